@@ -22,7 +22,8 @@ SCRIPTS := setup .ci/run $(wildcard tests/controlplane/build tests/controlplane/
 # binary alone is made of the host's own packages, so that no guest adds to it.
 # `--examples`, of which there are none, makes cargo count what tests ask for, too.
 CARGO_DEV := cargo build --workspace --examples
-CARGO_RELEASE := cargo build -p kubectl-chain -p chain-plugin-toolchain --release
+CARGO_HOST := cargo build -p kubectl-chain -p chain-plugin-toolchain
+CARGO_RELEASE := $(CARGO_HOST) --release
 # Tests run a build that can be stopped at each write: src/crash.rs.
 CRASHING := --features kubectl-chain/crash-points
 # The SDK, and what it is made of: the only crates that may be published.
@@ -154,10 +155,13 @@ plugins-release: setup-quietly
 	@$(CARGO_RELEASE) --bin chain-plugin
 	$(call embed,release)
 
-# The dev build, whose dependencies `make test` uses, too.
-.PHONY: build-dev
-build-dev: plugins
-	@$(CARGO_DEV) --bin kubectl-chain
+# The program of the demo, with the plugins that it names in PLUGINS.
+.PHONY: build-demo
+build-demo: BUILTINS := $(TARGET)/demo/builtins
+build-demo: setup-quietly
+	@$(CARGO_HOST) --profile demo --bin chain-plugin
+	$(call embed,demo)
+	@CHAIN_BUILTINS=$(abspath $(BUILTINS)) $(CARGO_HOST) --profile demo --bin kubectl-chain
 
 ## setup         find or install what the other targets need
 .PHONY: setup
