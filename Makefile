@@ -23,7 +23,9 @@ SCRIPTS := setup .ci/run $(wildcard tests/controlplane/build tests/controlplane/
 # `--examples`, of which there are none, makes cargo count what tests ask for, too.
 CARGO_DEV := cargo build --workspace --examples
 CARGO_HOST := cargo build -p kubectl-chain -p chain-plugin-toolchain
-CARGO_RELEASE := $(CARGO_HOST) --release
+# Messages of panics name source files: not by this machine's folders, so that others build the same bytes. As in packaging/dist.
+NO_PATHS := --config "build.rustflags=['--remap-path-prefix=$(or $(CARGO_HOME),$(HOME)/.cargo)=cargo']"
+CARGO_RELEASE := $(CARGO_HOST) --release $(NO_PATHS)
 # Tests run a build that can be stopped at each write: src/crash.rs.
 CRASHING := --features kubectl-chain/crash-points
 # The SDK, and what it is made of: the only crates that may be published.
@@ -139,7 +141,7 @@ bench: build
 profile: ARGS ?= create profile --nodes 1000 --dry-run=client -o yaml
 profile: plugins-release
 	@command -v perf >/dev/null || { echo 'perf is not installed; Debian has it as linux-perf'; exit 1; }
-	@CHAIN_BUILTINS=$(abspath $(BUILTINS)) cargo rustc --release --bin kubectl-chain -- -C strip=none
+	@CHAIN_BUILTINS=$(abspath $(BUILTINS)) cargo rustc --release $(NO_PATHS) --bin kubectl-chain -- -C strip=none
 	perf record --quiet --freq 10000 --output $(TARGET)/perf.data $(TARGET)/release/kubectl-chain $(ARGS) >/dev/null
 	@perf report --stdio --quiet --input $(TARGET)/perf.data --sort dso --percent-limit 1
 	@perf report --stdio --quiet --input $(TARGET)/perf.data --sort symbol --percent-limit 0.5

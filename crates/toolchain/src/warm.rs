@@ -8,7 +8,7 @@ use std::future::Future;
 use std::pin::pin;
 use std::task::{Context, Poll, Waker};
 
-use wasmtime::{Instance, Linker, Module, Store, Val};
+use wasmtime::{Engine, Instance, Linker, Module, OptLevel, Store, Val};
 use wasmtime_wizer::{InstanceState, SnapshotVal, ValType, Wizer};
 
 use crate::{BuildError, guest_panic};
@@ -25,7 +25,8 @@ fn snapshot(module: &[u8]) -> wasmtime::Result<Vec<u8>> {
     let mut wizer = Wizer::new();
     wizer.init_func(EXPORT);
     let (context, instrumented) = wizer.instrument(module)?;
-    let engine = crate::engine::engine()?;
+    // The module runs once, for milliseconds.
+    let engine = Engine::new(crate::engine::config()?.cranelift_opt_level(OptLevel::None))?;
     let mut store = Store::new(&engine, ());
     // No time limit: the epoch never advances. Who builds a plugin can stop the build.
     store.set_epoch_deadline(1);
