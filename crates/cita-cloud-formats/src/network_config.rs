@@ -5,28 +5,33 @@ use core::fmt::Write as _;
 /// The peer-to-peer port (TCP) inside a pod.
 pub const P2P_PORT: u16 = 40000;
 
-/// Another node of the chain, as this node dials it.
+/// Another node of the chain, as its table in the file: it stands in the files of all other nodes.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Peer {
-    /// Name or address, the key `ip` of the file. Looked up once, at start, and only the first
-    /// answer is used; a name that does not resolve ends the service.
-    pub ip: String,
-    /// Port (TCP).
-    pub port: u16,
+pub struct Peer(String);
+
+impl Peer {
+    /// The node at a name or address, the key `ip` of the file, and a port (TCP). A name is looked
+    /// up once, at start, and only the first answer is used; one that does not resolve ends the service.
+    #[must_use]
+    pub fn new(ip: &str, port: u16) -> Self {
+        let mut table = "[[peers]]\nip = ".to_owned();
+        push_basic_string(&mut table, ip);
+        Self(format!("{table}\nport = {port}\n\n"))
+    }
 }
 
 /// The content of `network-config.toml`.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct NetworkConfig {
+pub struct NetworkConfig<'a> {
     /// The port to listen on, normally [`P2P_PORT`].
     pub port: u16,
     /// All OTHER nodes, in node order.
-    pub peers: Vec<Peer>,
+    pub peers: Vec<&'a Peer>,
 }
 
-impl NetworkConfig {
+impl NetworkConfig<'_> {
     /// The name of the file.
-    pub const FILE_NAME: &str = "network-config.toml";
+    pub const FILE_NAME: &'static str = "network-config.toml";
 
     /// The text of the file, byte for byte as the original writes it. The key `peers` is there even
     /// when the node is alone: without it the service ends with `missing field peers`.
@@ -36,18 +41,10 @@ impl NetworkConfig {
         if self.peers.is_empty() {
             text.push_str("peers = []\n");
         }
-        for peer in &self.peers {
-            text.push_str("[[peers]]\nip = ");
-            push_basic_string(&mut text, &peer.ip);
-            text.push_str("\nport = ");
-            text.push_str(&peer.port.to_string());
-            text.push_str("\n\n");
-        }
+        text.extend(self.peers.iter().map(|peer| peer.0.as_str()));
         text
     }
-}
 
-impl NetworkConfig {
     /// The text for v5.0.0, which ends without the key `enable_tls`: sessions are encrypted, as in
     /// v4.0.0 always.
     #[must_use]
@@ -89,16 +86,13 @@ mod tests {
     #[test]
     fn vector_golden_files() {
         for golden in golden_files(NetworkConfig::FILE_NAME) {
-            let peers = (0..golden.nodes)
+            let peers: Vec<Peer> = (0..golden.nodes)
                 .filter(|&other| other != golden.node)
-                .map(|other| Peer {
-                    ip: format!("test-chain-{other}"),
-                    port: P2P_PORT,
-                })
+                .map(|other| Peer::new(&format!("test-chain-{other}"), P2P_PORT))
                 .collect();
             let config = NetworkConfig {
                 port: P2P_PORT,
-                peers,
+                peers: peers.iter().collect(),
             };
             assert_eq!(
                 config.render(),
@@ -124,12 +118,10 @@ mod tests {
     #[test]
     fn a_strange_name_stays_one_string() {
         let ip = "a\"]\nport = 1 \\ \u{7f}é".to_owned();
+        let peer = Peer::new(&ip, 2);
         let config = NetworkConfig {
             port: 1,
-            peers: vec![Peer {
-                ip: ip.clone(),
-                port: 2,
-            }],
+            peers: vec![&peer],
         };
         let read: toml::Table = config.render().parse().unwrap();
         assert_eq!(read["peers"][0]["ip"].as_str(), Some(ip.as_str()));

@@ -22,6 +22,7 @@ pub mod kms;
 pub mod log;
 pub mod new_account;
 mod paths;
+pub mod peers;
 pub mod raft_numbers;
 pub mod release;
 pub mod rpc;

@@ -18,15 +18,13 @@ use chain_plugin_sdk::{
     CallContext, Change, Delivery, Diagnostics, Plugin, Provisioned, Rendered, Topology,
     export_plugin,
 };
-use cita_cloud_formats::network_config::{NetworkConfig, P2P_PORT, Peer};
+use cita_cloud_formats::network_config::{NetworkConfig, P2P_PORT};
 use cita_cloud_formats::service::Service;
 use cita_cloud_service::container::{self, ServiceContainer};
+use cita_cloud_service::peers::{self, Peers};
 use cita_cloud_service::{NetworkFacts, Nodes, Release, Run, STACK_ROLE, facts};
 
 const SERVICE: Service = Service::Network;
-
-/// Name of the port between nodes, in endpoints.
-const P2P: &str = "network";
 
 /// The present list of peers. The copy that the init container made may be older, and name a node that has been removed since.
 const CURRENT_CONFIG: &str = "/etc/cita-cloud/network-config.toml";
@@ -34,14 +32,14 @@ const CURRENT_CONFIG: &str = "/etc/cita-cloud/network-config.toml";
 /// The plugin.
 #[derive(Debug)]
 pub struct Network {
-    nodes: Nodes,
+    peers: Peers,
 }
 
 fn ports() -> Vec<Port> {
     let mut grpc = container::grpc(SERVICE, "network-grpc", "pod", "grpc");
     // The stack's operation `observe` asks how many peers there are.
     grpc.operators = vec![STACK_ROLE.to_owned()];
-    vec![container::port(P2P, P2P_PORT, "peers", "p2p"), grpc]
+    vec![container::port(peers::PORT, P2P_PORT, "peers", "p2p"), grpc]
 }
 
 impl Plugin for Network {
@@ -61,7 +59,7 @@ impl Plugin for Network {
 
     fn open(topology: Topology) -> Result<Self, Diagnostics> {
         Ok(Self {
-            nodes: Nodes::new(topology),
+            peers: Peers::new(Nodes::new(topology)),
         })
     }
 
@@ -74,18 +72,7 @@ impl Plugin for Network {
     }
 
     fn render(&self, at: &CallContext<'_>) -> Result<Rendered, Diagnostics> {
-        let this = self.nodes.subject(&at.call.subject)?;
-        let others = self.nodes.all().filter(|node| node.id != this.id);
-        let peers = others
-            .map(|node| {
-                let (ip, port) = self.nodes.address(Some(this), node, P2P)?;
-                Ok(Peer { ip, port })
-            })
-            .collect::<Result<Vec<_>, Diagnostics>>()?;
-        let config = NetworkConfig {
-            port: P2P_PORT,
-            peers,
-        };
+        let config = self.peers.config(&at.call.subject)?;
         let container = ServiceContainer {
             service: SERVICE,
             run: Run::new("network", &["network", "run", "-p", "50000"])
@@ -130,7 +117,7 @@ mod tests {
             TestHost::topology(&[("chain", "chain"), ("node", "node/a"), ("node", "node/b")]);
         for node in &mut topology.subjects[1..] {
             node.endpoints = vec![Endpoint {
-                port: P2P.to_owned(),
+                port: peers::PORT.to_owned(),
                 service: format!("c-{}", node.name),
                 number: P2P_PORT,
                 outside: None,

@@ -20,10 +20,11 @@ use chain_plugin_sdk::{
     CallContext, Change, Delivery, Diagnostics, Item, Plugin, Provisioned, Rendered, Topology,
     error, export_plugin,
 };
-use cita_cloud_formats::network_config::{NetworkConfig, P2P_PORT, Peer};
+use cita_cloud_formats::network_config::{NetworkConfig, P2P_PORT};
 use cita_cloud_formats::network_key::NetworkKey;
 use cita_cloud_formats::service::Service;
 use cita_cloud_service::container::{self, ServiceContainer};
+use cita_cloud_service::peers::{self, Peers};
 use cita_cloud_service::release::Images;
 use cita_cloud_service::{NetworkFacts, Nodes, Release, Run, STACK_ROLE, facts};
 use serde::Deserialize;
@@ -49,12 +50,12 @@ const CURRENT_CONFIG: &str = "/etc/cita-cloud/network-config.toml";
 /// The plugin.
 #[derive(Debug)]
 pub struct Network {
-    nodes: Nodes,
+    peers: Peers,
 }
 
 fn ports() -> Vec<Port> {
     let p2p = Port {
-        name: "network".to_owned(),
+        name: peers::PORT.to_owned(),
         number: P2P_PORT,
         reach: "peers".to_owned(),
         purpose: "p2p".to_owned(),
@@ -103,7 +104,7 @@ impl Plugin for Network {
 
     fn open(topology: Topology) -> Result<Self, Diagnostics> {
         Ok(Self {
-            nodes: Nodes::new(topology),
+            peers: Peers::new(Nodes::new(topology)),
         })
     }
 
@@ -124,20 +125,7 @@ impl Plugin for Network {
     }
 
     fn render(&self, at: &CallContext<'_>) -> Result<Rendered, Diagnostics> {
-        let this = self.nodes.subject(&at.call.subject)?;
-        let peers = self
-            .nodes
-            .all()
-            .filter(|node| node.id != this.id)
-            .map(|node| {
-                let (ip, port) = self.nodes.address(Some(this), node, "network")?;
-                Ok(Peer { ip, port })
-            })
-            .collect::<Result<Vec<_>, Diagnostics>>()?;
-        let config = NetworkConfig {
-            port: P2P_PORT,
-            peers,
-        };
+        let config = self.peers.config(&at.call.subject)?;
         let container = ServiceContainer {
             service: SERVICE,
             run: Run::new(
@@ -155,7 +143,7 @@ impl Plugin for Network {
             .fresh(CURRENT_CONFIG, NetworkConfig::FILE_NAME),
             ports: ports(),
         };
-        let release = Release::of(&self.nodes.topology);
+        let release = Release::of(&self.peers.nodes.topology);
         let text = match release {
             Release::V4 => config.render(),
             Release::V5 => config.render_with_tls(),
