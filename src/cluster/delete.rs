@@ -264,6 +264,7 @@ pub async fn purge_records<H: Hooks>(
             labels: &labels,
             fields: &fields,
             metadata_only: true,
+            ..ListQuery::default()
         };
         for there in connection.list(&kind, namespace, query).await? {
             let id = ObjectId {

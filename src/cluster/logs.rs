@@ -13,6 +13,7 @@ mod error;
 mod fake_server;
 mod follow;
 mod line;
+mod listed;
 mod merge;
 mod nodes;
 pub mod resume;

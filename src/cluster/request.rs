@@ -6,6 +6,7 @@
 
 mod call;
 mod call_error;
+mod without_field;
 
 use std::fmt::Write as _;
 
@@ -60,6 +61,8 @@ pub struct ListQuery<'a> {
     pub fields: &'a str,
     /// Only `metadata` of each object: cheap, and no data of a Secret is read.
     pub metadata_only: bool,
+    /// Without `metadata.managedFields`. The server sends them all the same, but they are most of the work of reading a pod.
+    pub without_managed_fields: bool,
 }
 
 impl Connection {
@@ -152,25 +155,23 @@ impl Connection {
                     let _ = write!(path, "&{key}={}", escape(value));
                 }
             }
-            let answer = self
-                .call(&Call {
-                    verb: "list",
-                    method: Method::GET,
-                    path,
-                    kind: Some(kind),
-                    namespace,
-                    name: "",
-                    content_type: JSON,
-                    accept: if query.metadata_only {
-                        METADATA_LIST
-                    } else {
-                        JSON
-                    },
-                    body: Vec::new(),
-                    writes: false,
-                })
-                .await;
-            let mut answer = match answer {
+            let call = Call {
+                verb: "list",
+                method: Method::GET,
+                path,
+                kind: Some(kind),
+                namespace,
+                name: "",
+                content_type: JSON,
+                accept: if query.metadata_only {
+                    METADATA_LIST
+                } else {
+                    JSON
+                },
+                body: Vec::new(),
+                writes: false,
+            };
+            let answer = match self.call_for_bytes(&call).await {
                 // The `continue` token has expired between two pages: begin again.
                 Err(ClusterError::Refused { code: 410, .. }) if !next.is_empty() => {
                     items.clear();
@@ -179,6 +180,12 @@ impl Connection {
                 }
                 other => other?,
             };
+            let answer = if query.without_managed_fields {
+                without_field::parse(&answer, &["items", "metadata", "managedFields"])
+            } else {
+                serde_json::from_slice(&answer)
+            };
+            let mut answer = answer.map_err(|source| call.invalid_response(source))?;
             if let Some(Value::Array(mut page)) = answer.get_mut("items").map(Value::take) {
                 // Items of a list have no `apiVersion` and `kind`.
                 for item in page.iter_mut().filter_map(Value::as_object_mut) {

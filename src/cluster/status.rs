@@ -161,8 +161,7 @@ impl StatusReader<'_> {
                 kinds.insert("Secret".to_owned());
             }
         }
-        let here =
-            NamespaceObjects::complete(here, self.connection, ("", home), self.chain, &kinds);
+        let here = self.complete(here, self.connection, ("", home), &kinds);
         let others = self
             .other_namespaces
             .iter()
@@ -223,6 +222,18 @@ impl StatusReader<'_> {
         Ok(chains.into_values().filter(is_seen).collect())
     }
 
+    /// See [`NamespaceObjects::complete`].
+    async fn complete(
+        &self,
+        known: Option<NamespaceObjects>,
+        connection: &Connection,
+        location: (&str, &str),
+        kinds: &BTreeSet<String>,
+    ) -> Result<NamespaceObjects, ClusterError> {
+        let recorded = self.heads.iter().map(|it| it.chain.as_str()).collect();
+        NamespaceObjects::complete(known, connection, location, self.chain, kinds, &recorded).await
+    }
+
     /// The objects in one other namespace. If its cluster does not answer, that is no error for the whole status.
     async fn read_other(
         &self,
@@ -234,7 +245,7 @@ impl StatusReader<'_> {
             Err(error) => return Ok(Err(one_line(error))),
         };
         let location = (other.cluster.as_str(), other.namespace.as_str());
-        match NamespaceObjects::complete(None, connection, location, self.chain, kinds).await {
+        match self.complete(None, connection, location, kinds).await {
             Err(error) if !other.cluster.is_empty() => {
                 Ok(Err(one_line(&error.of_cluster(&other.cluster))))
             }

@@ -6,12 +6,9 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write as _;
 
-use futures::future::join_all;
-use k8s_openapi::api::apps::v1::StatefulSet;
-use k8s_openapi::api::core::v1::{Pod, PodSpec};
-use kube::Api;
-use kube::api::ListParams;
+use futures::future::{join, join_all};
 
+use super::listed::{Container, Listed, Metadata, list};
 use super::{LogTarget, server_message};
 use crate::cluster::heads::OtherNamespaces;
 use crate::state::labels;
@@ -202,65 +199,47 @@ pub async fn find_nodes(
 /// # Errors
 /// The server does not let pods be listed.
 pub async fn list_nodes(client: &kube::Client, namespace: &str) -> Result<Vec<NodePod>, FindError> {
-    let failed = |what| {
-        move |source: kube::Error| FindError::List {
-            what,
-            namespace: namespace.to_owned(),
-            message: server_message(&source),
-            source: Box::new(source),
-        }
-    };
-    let labelled = ListParams::default().labels(&format!("{},{}", labels::CHAIN, labels::NODE));
-    let pods: Api<Pod> = Api::namespaced(client.clone(), namespace);
-    let sets: Api<StatefulSet> = Api::namespaced(client.clone(), namespace);
-    let pods = pods.list(&labelled).await.map_err(failed("pods"))?;
-    let mut nodes: BTreeMap<(String, String), NodePod> = BTreeMap::new();
-    for pod in pods.items {
-        let spec = pod.spec.unwrap_or_default();
-        let name = pod.metadata.name.unwrap_or_default();
-        let labels = pod.metadata.labels.unwrap_or_default();
-        let annotations = pod.metadata.annotations.unwrap_or_default();
-        let node = node(namespace, &labels, &annotations, name, &spec);
-        nodes.insert((node.chain.clone(), node.pod.clone()), node);
-    }
+    let labelled = format!("{},{}", labels::CHAIN, labels::NODE);
+    let pods = format!("/api/v1/namespaces/{namespace}/pods");
+    let sets = format!("/apis/apps/v1/namespaces/{namespace}/statefulsets");
+    let (pods, sets) = join(
+        list(client, pods, &labelled),
+        list(client, sets, labels::CHAIN),
+    )
+    .await;
+    let pods = pods.map_err(|source| FindError::List {
+        what: "pods",
+        namespace: namespace.to_owned(),
+        message: server_message(&source),
+        source: Box::new(source),
+    })?;
     // A user who may not list StatefulSets still sees all nodes whose pods are there.
-    if let Ok(sets) = sets
-        .list(&ListParams::default().labels(labels::CHAIN))
-        .await
-    {
-        for set in sets.items {
-            let template = set.spec.template;
-            let name = format!("{}-0", set.metadata.name.unwrap_or_default());
-            let metadata = template.metadata.unwrap_or_default();
-            let labels = metadata.labels.unwrap_or_default();
-            if !labels.contains_key(labels::NODE) {
-                continue;
-            }
-            let annotations = metadata.annotations.unwrap_or_default();
-            let spec = template.spec.unwrap_or_default();
-            let node = node(namespace, &labels, &annotations, name, &spec);
-            nodes
-                .entry((node.chain.clone(), node.pod.clone()))
-                .or_insert(node);
-        }
+    let planned = sets.into_iter().flatten().filter_map(|set| {
+        let mut pod = *set.spec.template?;
+        pod.metadata.name = format!("{}-0", set.metadata.name);
+        pod.metadata
+            .labels
+            .contains_key(labels::NODE)
+            .then_some(pod)
+    });
+    let mut nodes: BTreeMap<(String, String), NodePod> = BTreeMap::new();
+    for pod in pods.into_iter().chain(planned) {
+        let node = node(namespace, pod);
+        nodes
+            .entry((node.chain.clone(), node.pod.clone()))
+            .or_insert(node);
     }
     Ok(nodes.into_values().collect())
 }
 
-fn node(
-    namespace: &str,
-    labels: &BTreeMap<String, String>,
-    annotations: &BTreeMap<String, String>,
-    pod: String,
-    spec: &PodSpec,
-) -> NodePod {
+fn node(namespace: &str, Listed { metadata, spec }: Listed) -> NodePod {
+    let Metadata {
+        name: pod,
+        labels,
+        annotations,
+    } = metadata;
     let label = |name: &str| labels.get(name).cloned().unwrap_or_default();
-    let names = |containers: &[k8s_openapi::api::core::v1::Container]| {
-        containers
-            .iter()
-            .map(|container| container.name.clone())
-            .collect()
-    };
+    let names = |containers: Vec<Container>| containers.into_iter().map(|it| it.name).collect();
     let workload = match label(labels::WORKLOAD) {
         empty if empty.is_empty() => pod.strip_suffix("-0").unwrap_or(&pod).to_owned(),
         name => name,
@@ -272,8 +251,8 @@ fn node(
         cluster: String::new(),
         namespace: namespace.to_owned(),
         pod,
-        containers: names(&spec.containers),
-        init_containers: names(spec.init_containers.as_deref().unwrap_or_default()),
+        containers: names(spec.containers),
+        init_containers: names(spec.init_containers),
         default_container: annotations.get(DEFAULT_CONTAINER).cloned(),
     }
 }

@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use bytes::Bytes;
 use http::{Method, Request, header};
 use kube::client::Body;
 use serde_json::Value;
@@ -45,11 +46,25 @@ impl Call<'_> {
             (None, _) => self.path.split('?').next().unwrap_or_default().to_owned(),
         }
     }
+
+    /// The error for an answer that is no JSON.
+    pub(super) fn invalid_response(&self, source: serde_json::Error) -> ClusterError {
+        ClusterError::InvalidResponse {
+            what: self.what(),
+            source,
+        }
+    }
 }
 
 impl Connection {
     /// One request with its retries and crash points.
     pub(super) async fn call(&self, call: &Call<'_>) -> Result<Value, ClusterError> {
+        let answer = self.call_for_bytes(call).await?;
+        serde_json::from_slice(&answer).map_err(|source| call.invalid_response(source))
+    }
+
+    /// As [`Connection::call`], with the answer as it came.
+    pub(super) async fn call_for_bytes(&self, call: &Call<'_>) -> Result<Bytes, ClusterError> {
         if call.writes {
             crash::point(format_args!(
                 "before {} {} {}",
@@ -70,12 +85,12 @@ impl Connection {
         result
     }
 
-    async fn send_with_retries(&self, call: &Call<'_>) -> Result<Value, ClusterError> {
+    async fn send_with_retries(&self, call: &Call<'_>) -> Result<Bytes, ClusterError> {
         let mut pause = FIRST_PAUSE;
         let mut attempt = 1;
         loop {
             let (error, retry_after) = match self.send_once(call, attempt).await {
-                Ok(value) => return Ok(value),
+                Ok(answer) => return Ok(answer),
                 Err(CallError::Permanent(error)) => return Err(error),
                 Err(CallError::Transient(error, retry_after)) => (error, retry_after),
             };
@@ -88,7 +103,7 @@ impl Connection {
         }
     }
 
-    async fn send_once(&self, call: &Call<'_>, attempt: u32) -> Result<Value, CallError> {
+    async fn send_once(&self, call: &Call<'_>, attempt: u32) -> Result<Bytes, CallError> {
         let mut request = Request::builder()
             .method(call.method.clone())
             .uri(&call.path)
@@ -136,12 +151,7 @@ impl Connection {
             Ok(Ok(answer)) => answer,
         };
         if status.is_success() {
-            return serde_json::from_slice(&bytes).map_err(|source| {
-                CallError::Permanent(ClusterError::InvalidResponse {
-                    what: call.what(),
-                    source,
-                })
-            });
+            return Ok(bytes);
         }
         Err(self.classify(call, attempt, status, retry_after, &bytes))
     }

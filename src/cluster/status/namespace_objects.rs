@@ -22,12 +22,10 @@ type GroupKind = (String, String);
 type ObjectsByName = Option<BTreeMap<String, Value>>;
 
 /// The kinds that are listed first, before it is known which chains there are.
-const OF_NODES: [(&str, &str); 4] = [
-    ("apps", "StatefulSet"),
-    ("", "Pod"),
-    ("apps", "Deployment"),
-    ("", "Service"),
-];
+const OF_NODES: [(&str, &str); 3] = [("apps", "StatefulSet"), ("", "Pod"), ("", "Service")];
+
+/// Few chains have these: they are listed when a head names the kind, or when there is no head that could.
+const DEPLOYMENTS: (&str, &str) = ("apps", "Deployment");
 
 /// The kinds without which there is no status of a node.
 const NEEDED: [&str; 2] = ["StatefulSet", "Pod"];
@@ -54,7 +52,7 @@ pub(super) enum Presence<'a> {
 }
 
 impl NamespaceObjects {
-    /// Lists the workloads, pods and Services of a chain, or of all chains, in a namespace.
+    /// Lists the `StatefulSets`, pods and Services of a chain, or of all chains, in a namespace.
     ///
     /// # Errors
     /// `StatefulSets` or pods may not be listed, or the server does not answer.
@@ -75,7 +73,7 @@ impl NamespaceObjects {
     }
 
     /// Lists these kinds too, named as in `ApplySet`, and the events if a workload is not ready. `known` has the
-    /// objects of [`look`](Self::look) if it was called already.
+    /// objects of [`look`](Self::look) if it was called already; the kinds are those of the chains that are `recorded`.
     ///
     /// # Errors
     /// As [`look`](Self::look).
@@ -85,12 +83,19 @@ impl NamespaceObjects {
         (cluster, namespace): (&str, &str),
         chain: Option<&str>,
         group_kinds: &BTreeSet<String>,
+        recorded: &BTreeSet<&str>,
     ) -> Result<Self, ClusterError> {
         let of_nodes = async {
             let mut place = match known {
                 Some(place) => place,
                 None => Self::look(connection, cluster, namespace, chain).await?,
             };
+            let is_all_recorded = !recorded.is_empty() && place.chains().is_subset(recorded);
+            if !is_all_recorded || group_kinds.contains("Deployment.apps") {
+                let kind = (DEPLOYMENTS.0.to_owned(), DEPLOYMENTS.1.to_owned());
+                let deployments = list(connection, namespace, chain, [kind]).await?;
+                place.objects.extend(deployments);
+            }
             if place.has_unready() {
                 place.events = list_events(connection, namespace).await;
             }
@@ -100,8 +105,7 @@ impl NamespaceObjects {
             let (kind, group) = it.split_once('.').unwrap_or((it, ""));
             (group.to_owned(), kind.to_owned())
         });
-        let others =
-            kinds.filter(|(group, kind)| !OF_NODES.contains(&(group.as_str(), kind.as_str())));
+        let others = kinds.filter(|(group, kind)| !is_of_nodes(group, kind));
         let others = list(connection, namespace, chain, others);
         let (mut place, others) = try_join(of_nodes, others).await?;
         place.objects.extend(others);
@@ -117,7 +121,7 @@ impl NamespaceObjects {
             namespace: "default".to_owned(),
             ..Self::default()
         };
-        for (group, kind) in OF_NODES {
+        for (group, kind) in OF_NODES.into_iter().chain([DEPLOYMENTS]) {
             place.put(group, kind);
         }
         for (group, kind, mut object) in objects {
@@ -184,6 +188,10 @@ impl NamespaceObjects {
     }
 }
 
+fn is_of_nodes(group: &str, kind: &str) -> bool {
+    OF_NODES.contains(&(group, kind)) || (group, kind) == DEPLOYMENTS
+}
+
 async fn list(
     connection: &Connection,
     namespace: &str,
@@ -217,10 +225,11 @@ async fn list_kind(
         Err(error) if error.is_forbidden() => return Ok(None),
         found => found?,
     };
-    let whole = OF_NODES.contains(&(group.as_str(), kind.as_str())) || kind == "Ingress";
+    let whole = is_of_nodes(group, kind) || kind == "Ingress";
     let query = ListQuery {
         labels,
         metadata_only: !whole,
+        without_managed_fields: true,
         ..ListQuery::default()
     };
     match connection.list(&api, namespace, query).await {
