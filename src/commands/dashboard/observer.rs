@@ -15,7 +15,7 @@ use tokio::time::{Instant, sleep_until};
 use super::board::{Board, Snapshot};
 use super::events::{Events, ShownEvent};
 use super::node_log::Homes;
-use super::turns::{PAUSE, Turns};
+use super::turns::{PAUSE, Turns, pause_for};
 use crate::cluster::changes::{Change, watch_changes};
 use crate::cluster::status::{ChainStatus, Fault};
 use crate::cluster::{ClusterError, Connection};
@@ -26,7 +26,7 @@ use crate::commands::status::{SeenChains, Status};
 use crate::state::{Head, Phase};
 use crate::ui::Printer;
 
-/// The status is read again after this time even if no watch told of a change: other namespaces and clusters have none.
+/// The status of few nodes is read again after this time even if no watch told of a change: other namespaces and clusters have none.
 const LONGEST_AGE: Duration = Duration::from_secs(30);
 
 /// The shortest time from one reading of the status to the next.
@@ -123,7 +123,9 @@ impl<'a> Observer<'a> {
             self.board.viewer().await;
             self.take(&mut changes);
             let now = Instant::now();
-            let is_old = now >= self.read_at + LONGEST_AGE;
+            let chains = self.status.iter().flat_map(|it| &it.chains);
+            let nodes = chains.map(|it| it.nodes.len()).sum();
+            let is_old = now >= self.read_at + pause_for(nodes, LONGEST_AGE);
             if (self.changed || is_old) && now >= self.next_status {
                 self.read_status().await;
                 // Shown before the nodes answer, which may take some seconds.

@@ -8,14 +8,21 @@ use tokio::time::Instant;
 /// Time from one turn to the next.
 pub const PAUSE: Duration = Duration::from_secs(2);
 
-/// Nodes that are asked in one turn.
-const AT_ONCE: usize = 6;
+/// Nodes that are asked in one turn. Of a large chain fewer are: its rounds of all nodes take their share of the API server.
+fn at_once(nodes: usize) -> usize {
+    (200 / nodes.max(1)).clamp(2, 6).min(nodes)
+}
 
 /// The shortest time between two questions about connections.
 const CONNECTIONS_PAUSE: Duration = Duration::from_secs(15);
 
-/// The same for each node: a hundred nodes are asked once a minute.
-const CONNECTIONS_PAUSE_PER_NODE: Duration = Duration::from_millis(600);
+/// Time between two looks at all of a chain, at least `shortest`. It grows with the chain, so that the load does not: two minutes for
+/// a hundred nodes.
+pub fn pause_for(nodes: usize, shortest: Duration) -> Duration {
+    let count = u32::try_from(nodes).unwrap_or(u32::MAX);
+    let pause = Duration::from_millis(1200).saturating_mul(count);
+    pause.max(shortest)
+}
 
 /// The turns of one chain.
 #[derive(Debug, Default)]
@@ -30,14 +37,12 @@ impl Turns {
     /// The nodes to ask now, and whether for their connections, too.
     pub fn next(&mut self, nodes: &[String], now: Instant) -> (Vec<String>, bool) {
         if self.connections_at.is_none_or(|at| at <= now) {
-            let count = u32::try_from(nodes.len()).unwrap_or(u32::MAX);
-            let pause = CONNECTIONS_PAUSE_PER_NODE.saturating_mul(count);
-            self.connections_at = Some(now + pause.max(CONNECTIONS_PAUSE));
+            self.connections_at = Some(now + pause_for(nodes.len(), CONNECTIONS_PAUSE));
             return (nodes.to_vec(), true);
         }
         let first = self.asked.checked_rem(nodes.len()).unwrap_or_default();
         let next = nodes.iter().cycle().skip(first);
-        let next: Vec<String> = next.take(AT_ONCE.min(nodes.len())).cloned().collect();
+        let next: Vec<String> = next.take(at_once(nodes.len())).cloned().collect();
         self.asked = first + next.len();
         (next, false)
     }
@@ -83,6 +88,6 @@ mod tests {
             .map(|turn| turns.next(&nodes, begun + PAUSE * turn).0.len())
             .sum();
         let seconds = usize::try_from(minutes * 60).unwrap();
-        assert!(asked / seconds < 5, "{asked} in {seconds} s");
+        assert!(asked / seconds < 2, "{asked} in {seconds} s");
     }
 }

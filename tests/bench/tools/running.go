@@ -39,10 +39,10 @@ func status(b bench) []figure {
 // server, as a share of the machine.
 func (b bench) dashboardLoad() figure {
 	// All nodes of a large chain are asked once in this time.
-	const period = time.Minute
+	const period = 2 * time.Minute
 	// The server comes to rest.
 	time.Sleep(5 * time.Second)
-	idle := b.serverSeconds(func() { time.Sleep(period) })
+	idle := 2 * b.serverSeconds(func() { time.Sleep(period / 2) })
 	dashboard := b.command("chain dashboard")
 	url := strings.TrimSpace(must(started(dashboard).ReadString('\n')))
 	defer end(dashboard)
@@ -52,11 +52,11 @@ func (b bench) dashboardLoad() figure {
 		if answer.StatusCode != http.StatusOK {
 			panic("the dashboard answers " + answer.Status)
 		}
-		time.Sleep(period / 12)
+		time.Sleep(period / 24)
 	}
 	look()
 	open := b.serverSeconds(func() {
-		for range 12 {
+		for range 24 {
 			look()
 		}
 	})
