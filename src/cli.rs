@@ -14,6 +14,7 @@ use crate::commands::{
     export, get, graph, history, join, logs, manual, metrics, plugin, port_forward, restart,
     restore, rollback, run, schema, set, status, stop, take_over, version,
 };
+use crate::plugin::flags::RESERVED;
 use crate::plugin::{Catalog, is_file_name};
 use crate::ui::{ColorChoice, program};
 
@@ -164,6 +165,13 @@ where
     T: Into<OsString> + Clone,
 {
     let args: Vec<OsString> = args.into_iter().map(Into::into).collect();
+    // Adding the flags of plugins takes longer than parsing. Help and errors need them, and are left to the second attempt.
+    if may_take_plugin_flags(&args)
+        && has_only_own_flags(&args)
+        && let Ok(matches) = command_for(catalog, None, |_| false).try_get_matches_from(&args)
+    {
+        return Ok((Cli::from_arg_matches(&matches)?, matches));
+    }
     let stack = stack_of(&args, catalog);
     let named = |verb: &str| args.iter().any(|word| word == verb);
     let mut command = command_for(catalog, stack.as_deref(), named);
@@ -174,6 +182,19 @@ where
             fault
         })?;
     Ok((Cli::from_arg_matches(&matches)?, matches))
+}
+
+/// Whether no word of `args` asks for help or could be the flag of a plugin.
+fn has_only_own_flags(args: &[OsString]) -> bool {
+    let words = args.iter().filter_map(|word| word.to_str());
+    let mut flags = words.filter_map(|word| word.strip_prefix("--")?.split('=').next());
+    flags.all(|flag| flag != "help" && RESERVED.contains(&flag))
+}
+
+/// As [`takes_plugin_flags`], but quick, and true of a chain that is called `create`, too.
+pub(crate) fn may_take_plugin_flags(args: &[OsString]) -> bool {
+    let is_named = |verb: &&str| args.iter().any(|word| word == verb);
+    WITH_PLUGIN_FLAGS.iter().any(is_named)
 }
 
 /// The command that `args` name.
@@ -222,7 +243,7 @@ mod tests {
     use std::collections::BTreeSet;
 
     use super::*;
-    use crate::plugin::flags::{RESERVED, TAKEN_LATER};
+    use crate::plugin::flags::TAKEN_LATER;
 
     /// A flag that is added to one of these commands takes a name from all plugins. Those that have it already must go on, so
     /// it belongs into `TAKEN_LATER`.

@@ -8,5 +8,5 @@ use kubectl_chain::commands;
 static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 
 fn main() -> ExitCode {
-    commands::main(std::env::args_os())
+    commands::main(std::env::args_os().collect())
 }

@@ -38,14 +38,17 @@ pub mod version;
 use std::ffi::OsString;
 use std::process::ExitCode;
 use std::sync::OnceLock;
+use std::time::Duration;
 
 use anyhow::Context as _;
 use clap::ArgMatches;
 use clap::error::ErrorKind;
+use clap::parser::ValueSource;
 
 use crate::cli::{self, Cli, Command};
 use crate::cluster::{ClusterError, Connection};
 use crate::pipeline::chain_update::{ChainUpdateError, LOCK_MS};
+use crate::pipeline::options;
 use crate::plugin::installed::{InstalledError, InstalledPlugins};
 use crate::plugin::{Catalog, PluginError, Runtime, SharedPlugin, is_file_name};
 use crate::state::lock::{self, LockError};
@@ -82,6 +85,14 @@ impl Context {
         Ok(self.engine.get_or_init(|| made).clone())
     }
 
+    /// The value of `--timeout`, if the user typed one.
+    pub fn typed_timeout(&self) -> Option<Duration> {
+        let commands = std::iter::successors(Some(&self.matches), |it| Some(it.subcommand()?.1));
+        let command = commands.last()?;
+        let timeout = command.try_get_one::<Duration>("timeout").ok()??;
+        (command.value_source("timeout") == Some(ValueSource::CommandLine)).then_some(*timeout)
+    }
+
     /// The id of this command in the revisions that it makes: the same, however often it changes a chain.
     pub fn change_id(&self, entropy: &shared::run_inputs::RunEntropy) -> &str {
         self.change_id.get_or_init(|| entropy.id())
@@ -89,8 +100,12 @@ impl Context {
 }
 
 /// Runs one command line.
-pub fn main(args: impl IntoIterator<Item = OsString>) -> ExitCode {
-    let args: Vec<OsString> = args.into_iter().collect();
+///
+/// Not generic: all commands would be compiled once more, in the crate that calls it.
+pub fn main(args: Vec<OsString>) -> ExitCode {
+    if cli::may_take_plugin_flags(&args) {
+        options::prepare_validators();
+    }
     if let Some(name) = args.first() {
         ui::program::init(name);
     }

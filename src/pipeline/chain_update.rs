@@ -12,6 +12,7 @@ mod differs;
 mod entries;
 mod error;
 mod head;
+mod hosts;
 mod known;
 mod lock;
 
@@ -107,6 +108,8 @@ pub struct Prepared {
     pub changes: NodeChanges,
     /// The options until now of each service that gets others, by the service's key; none for a new chain.
     pub changed_options: BTreeMap<String, Value>,
+    /// The hosts in the spec that the last revision does not have.
+    pub added_hosts: BTreeSet<String>,
     /// The voters of each consensus, as the records have them.
     pub quorums: Vec<Quorum>,
 }
@@ -176,6 +179,9 @@ pub async fn prepare_from<S: Store>(
     } else {
         Phase::Formed
     };
+    let spec = stopped::spec_with_stopped(resolved, effective_stopped);
+    let added_hosts = hosts::added(&spec, last.as_ref().map(|last| &last.spec));
+    hosts::check_parties(&subjects, &added_hosts)?;
     let earlier = last.as_ref().map(|last| (last, &public));
     let changes = NodeChanges::new(before.as_ref(), earlier, &leaving, &subjects, &stopped);
     update_subjects(&mut head, &subjects, resolved);
@@ -239,7 +245,7 @@ pub async fn prepare_from<S: Store>(
         by: settings.by.clone(),
         tool: env!("CARGO_PKG_VERSION").to_owned(),
         command: None,
-        spec: stopped::spec_with_stopped(resolved, effective_stopped),
+        spec,
         metadata: Some(differs::metadata(resolved)),
         lock: resolved.lock.clone(),
         public: public_digest(&outcome.public)?,
@@ -273,6 +279,7 @@ pub async fn prepare_from<S: Store>(
         previous,
         changes,
         changed_options,
+        added_hosts,
         quorums: identity.quorums,
     })
 }

@@ -285,6 +285,12 @@ pub fn validator(schema: &Value) -> Result<Validator, ValidationError<'static>> 
         .build(schema)
 }
 
+/// Has another thread do what the first [`validator`] would: compiling the schema of schemas takes as long as reading the command
+/// line. Without a thread it is done when it is needed.
+pub fn prepare_validators() {
+    let _ = std::thread::Builder::new().spawn(|| validator(&Value::Object(Map::new())).is_ok());
+}
+
 /// The text of a flag, as the type that the option's schema has: a number, a boolean, or a list, as JSON or of the parts between
 /// commas.
 pub fn from_text(schema: &Value, text: &str) -> Value {

@@ -40,7 +40,12 @@ async fn a_peer_in_another_cluster_gets_blocks_by_the_address_outside() {
         Operator::new(plane(), "fabricfar").await,
     );
     alpha.write_file("chain.yaml", ALPHA);
+    let (code, _, said) = alpha.output("create -f chain.yaml --dry-run=server");
+    let warning = "`host` one.far.example, orderer.far.example resolve to nothing on this machine";
+    assert!(code == Some(0) && said.contains(warning), "{said}");
     alpha.run("create -f chain.yaml --wait");
+    let (_, _, said) = alpha.output("apply -f chain.yaml");
+    assert!(!said.contains("to nothing"), "they are said once: {said}");
     let from_alpha = alpha.run("export far --party alpha");
     for address in ["orderer.far.example:443", "one.far.example:443"] {
         assert!(from_alpha.contains(address), "{from_alpha}");
@@ -49,6 +54,15 @@ async fn a_peer_in_another_cluster_gets_blocks_by_the_address_outside() {
 
     beta.write_file("alpha.yaml", &from_alpha);
     beta.run("join -f alpha.yaml --stack fabric --orgs fartwo --peers 1 --channel shared --wait");
+    let history = beta.run("history far");
+    beta.write_file("chain.yaml", &BETA.replace("two.far", "ONE.far"));
+    let said = beta.fails("apply -f chain.yaml");
+    let refusal = "peer0.fartwo is to be reached at one.far.example:443, which is the address of peer0.farone of another party";
+    assert!(said.contains(refusal), "{said}");
+    assert_eq!(
+        beta.run("history far").lines().count(),
+        history.lines().count()
+    );
     // Its peer gets blocks already; the certificate must have the name by which others will know it.
     beta.write_file("chain.yaml", BETA);
     beta.run("apply -f chain.yaml --wait");

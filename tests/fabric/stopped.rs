@@ -113,3 +113,24 @@ async fn a_network_whose_run_is_stopped_is_finished_by_the_next() {
         assert_eq!(run.await.unwrap(), wanted, "{stop:?}");
     }
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_timeout_ends_the_wait_for_silent_nodes_and_the_next_run_goes_on() {
+    if plane().pods_folder().is_none() {
+        return;
+    }
+    let one = Operator::new(plane(), "fabricsilent").await;
+    // Nothing answers behind the pods, and the plugin would try for minutes.
+    let mut said = one.fails(&format!("{} --timeout 3s", create("silent")));
+    // On a busy machine the time is over before the pods are ready.
+    for _ in 0..10 {
+        if said.contains("after-ready:") {
+            break;
+        }
+        said = one.fails("apply silent --timeout 3s");
+    }
+    assert!(said.contains("did not end within 3 s"), "{said}");
+    let front = Front::of(plane(), "silent").unwrap();
+    one.run("apply silent --wait");
+    assert_eq!(picture(&front.ledger(), "mychannel").sequence, 1);
+}

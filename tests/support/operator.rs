@@ -63,6 +63,8 @@ impl Operator {
             .current_dir(self.home.path())
             .env("KUBECONFIG", &self.kubeconfig)
             .env("HOME", self.home.path())
+            // The hosts of tests are made up: glibc asks no name server for them.
+            .env("RES_OPTIONS", "attempts:0")
             .env_remove("XDG_CACHE_HOME")
             .env_remove("XDG_CONFIG_HOME")
             .timeout(std::time::Duration::from_mins(3));

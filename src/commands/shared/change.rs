@@ -96,7 +96,7 @@ pub struct Change {
     /// Wait until all nodes are ready
     #[arg(help_heading = "Options", long)]
     pub wait: bool,
-    /// How long to wait, e.g. 90s or 10m
+    /// How long each wait may take, e.g. 90s or 10m
     #[arg(help_heading = "Options", long, value_name = "DURATION", default_value = "5m", value_parser = crate::commands::logs::parse_duration)]
     pub timeout: Duration,
     /// Take over objects that exist and belong to no chain

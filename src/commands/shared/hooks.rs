@@ -2,6 +2,7 @@
 //! removed, and before and between the restarts of one disruption group.
 
 use std::collections::BTreeSet;
+use std::time::Duration;
 
 use chain_plugin_sdk::descriptor::Operation;
 use futures::future::try_join_all;
@@ -47,6 +48,9 @@ pub struct HookRun<'a, S> {
     pub consents: &'a Consents,
     /// The run's seed.
     pub seed: [u8; 32],
+    /// How long each hook may take, where the user said so. Else its plugin decides: a node that makes its databases again takes
+    /// much longer than a pod that starts.
+    pub timeout: Option<Duration>,
 }
 
 impl<S: Store> HookRun<'_, S> {
@@ -287,7 +291,18 @@ impl<S: Store> HookRun<'_, S> {
                 .secrets(hook, service, operation, head.as_ref(), subject)
                 .await?,
         };
-        let report = run_operation(start, &scope, self.runtime, &executor).await?;
+        let running = run_operation(start, &scope, self.runtime, &executor);
+        // An operation may be cut off at any turn, and the hook stays due.
+        let timeout = self.timeout.unwrap_or(Duration::MAX);
+        let report =
+            tokio::time::timeout(timeout, running)
+                .await
+                .map_err(|_| OperateError::Timeout {
+                    operation: operation.name.clone(),
+                    plugin: service.plugin.name().to_owned(),
+                    subject: subject.to_owned(),
+                    after: timeout,
+                })??;
         for note in &report.notes {
             notes::show(service.plugin.name(), note, self.printer);
         }

@@ -67,6 +67,18 @@ pub enum ChainUpdateError {
         /// What to do.
         hint: String,
     },
+    /// A node is given the address of another party's node.
+    #[error(
+        "{node} is to be reached at {address}, which is the address of {other} of another party\nhint: give it a `host` that leads to it"
+    )]
+    AddressTaken {
+        /// The node of this party.
+        node: String,
+        /// Host and port.
+        address: String,
+        /// The other node.
+        other: String,
+    },
     /// `spec.stopped` names a node that does not exist.
     #[error("spec.stopped: {0}")]
     Stopped(#[from] StopError),

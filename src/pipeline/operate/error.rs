@@ -34,6 +34,21 @@ pub enum OperateError {
         /// The plugin.
         plugin: String,
     },
+    /// It took longer than the user wants to wait.
+    #[error(
+        "operation {operation} of {plugin} about {subject} did not end within {} s\nhint: kubectl chain status --probe tells what the nodes lack; the same command goes on from here, without --timeout for as long as the plugin waits",
+        after.as_secs()
+    )]
+    Timeout {
+        /// The operation.
+        operation: String,
+        /// The plugin.
+        plugin: String,
+        /// What it is about.
+        subject: String,
+        /// How long was waited.
+        after: std::time::Duration,
+    },
     /// It never ends.
     #[error("operation {operation} of {plugin} did not end within {MOST_TURNS} turns")]
     Endless {

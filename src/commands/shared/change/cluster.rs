@@ -3,6 +3,7 @@
 mod diff;
 mod disruption;
 mod examine;
+mod hosts;
 mod initial_state;
 mod lost_record;
 mod option_change;
@@ -18,6 +19,7 @@ mod wait;
 
 use std::collections::BTreeMap;
 use std::sync::Mutex;
+use std::time::Duration;
 
 use futures::future::join;
 
@@ -81,6 +83,7 @@ impl Change {
         }
         checked?;
         run.print_plan();
+        run.warn_of_unresolved_hosts().await;
         if matches!(self.goal, Goal::Diff) {
             return Box::pin(run.diff()).await;
         }
@@ -126,6 +129,8 @@ struct ClusterRun<'a> {
     parts: Vec<Part>,
     groups: Vec<DisruptionGroup>,
     options: ApplyOptions,
+    /// See [`HookRun::timeout`].
+    hook_timeout: Option<Duration>,
     /// Namespaces that are not there, or not known to be.
     missing: MissingNamespaces,
     /// Namespaces that are known not to be there.
@@ -208,6 +213,7 @@ impl<'a> ClusterRun<'a> {
             parts,
             groups,
             options,
+            hook_timeout: context.typed_timeout(),
             missing: MissingNamespaces::new(),
             absent: MissingNamespaces::new(),
             home_uid: None,
@@ -222,6 +228,12 @@ impl<'a> ClusterRun<'a> {
     fn print_plan(&self) {
         for line in plan::lines(&self.prepared, self.change.no_prune, &self.hooks()) {
             self.printer.note(&line);
+        }
+    }
+
+    async fn warn_of_unresolved_hosts(&self) {
+        if let Some(warning) = hosts::warning(&self.prepared.added_hosts).await {
+            self.printer.message(&warning);
         }
     }
 
@@ -491,6 +503,7 @@ impl<'a> ClusterRun<'a> {
             granted: &self.request.allowed,
             consents: &self.request.consents,
             seed: self.request.entropy.seed,
+            timeout: self.hook_timeout,
         }
     }
 }
