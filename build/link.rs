@@ -1,6 +1,9 @@
 //! Settings of the linker for release binaries.
 
 use std::path::Path;
+use std::process::Command;
+
+use crate::variable;
 
 /// Makes a release binary for Linux smaller: without relocations and without unwinding tables.
 ///
@@ -16,10 +19,31 @@ pub fn shrink_binary(out: &Path) {
     println!("cargo::rustc-link-arg-bins=-no-pie");
     let flags = std::env::var("CARGO_ENCODED_RUSTFLAGS").unwrap_or_default();
     if !flags.contains("fuse-ld") {
+        merge_equal_functions();
         let script = out.join("no-unwinding.ld");
         std::fs::write(&script, NO_UNWINDING).expect("OUT_DIR is writable");
         println!("cargo::rustc-link-arg-bins=-Wl,--no-eh-frame-hdr");
         println!("cargo::rustc-link-arg-bins=-T{}", script.display());
+    }
+}
+
+/// Has functions with the same code stored once, which saves 0.7 MB. GNU ld cannot: this takes the lld that comes with Rust,
+/// where it is the default anyway.
+fn merge_equal_functions() {
+    const TARGET: &str = "x86_64-unknown-linux-gnu";
+    if variable("TARGET") != TARGET || std::env::var_os("RUSTC_LINKER").is_some() {
+        return;
+    }
+    let asked = Command::new(variable("RUSTC"))
+        .args(["--print", "sysroot"])
+        .output()
+        .expect("rustc starts");
+    let sysroot = String::from_utf8_lossy(&asked.stdout);
+    let folder = format!("{}/lib/rustlib/{TARGET}/bin/gcc-ld", sysroot.trim());
+    if Path::new(&folder).join("ld.lld").exists() {
+        for argument in [&format!("-B{folder}"), "-fuse-ld=lld", "-Wl,--icf=all"] {
+            println!("cargo::rustc-link-arg-bins={argument}");
+        }
     }
 }
 

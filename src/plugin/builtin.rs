@@ -1,8 +1,8 @@
 //! The plugins in this binary: descriptor, digest and precompiled code of each, put here by the build script.
 //!
 //! The code that a default chain calls is embedded ready to run. All other code is compressed, each plugin by itself, so that only
-//! plugins that are called are unpacked. zstd compresses each with another plugin as its prefix, its base: for a service that is
-//! the plugin of its stack, for a stack the plugin of the default stack.
+//! plugins that are called are unpacked. zstd compresses each with another plugin as its prefix, its base: one that is similar,
+//! see `crates/toolchain/src/pack.rs`.
 
 // The build script generates the offsets.
 #![allow(clippy::unreadable_literal)]

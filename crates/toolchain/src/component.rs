@@ -59,9 +59,12 @@ fn validator_words(cause: &str) -> String {
     words.join(": ")
 }
 
-/// [`componentize`], and the code of the component for `target`.
+/// A built-in plugin: [`componentize`], and the code of the component for `target`. Neither has the names of functions, which are a
+/// tenth of the code; a panic tells file and line without them.
 pub fn compile(what: &str, module: &[u8], target: &str) -> Result<(Vec<u8>, Vec<u8>), BuildError> {
-    let (component, code) = wrap(what, module)?;
+    let nameless = section::without(module, &["name"])
+        .map_err(|cause| contract_fault(what, cause.to_string()))?;
+    let (component, code) = wrap(what, &nameless)?;
     if target == crate::engine::TARGET {
         // The sections that were added to the component have no code.
         return Ok((component, code));
