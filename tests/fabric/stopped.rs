@@ -130,7 +130,9 @@ async fn a_timeout_ends_the_wait_for_silent_nodes_and_the_next_run_goes_on() {
         said = one.fails("apply silent --timeout 3s");
     }
     assert!(said.contains("did not end within 3 s"), "{said}");
-    let front = Front::of(plane(), "silent").unwrap();
+    let _front = Front::of(plane(), "silent").unwrap();
     one.run("apply silent --wait");
-    assert_eq!(picture(&front.ledger(), "mychannel").sequence, 1);
+    one.run(r#"run chaincode-invoke kv --chain silent call=["add","n","1"]"#);
+    let said = one.run(r#"run chaincode-query kv --chain silent call=["get","n"]"#);
+    assert_eq!(said.trim(), "1");
 }
