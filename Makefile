@@ -24,7 +24,7 @@ SCRIPTS := setup .ci/run $(wildcard tests/controlplane/build tests/controlplane/
 CARGO_DEV := cargo build --workspace --examples
 CARGO_HOST := cargo build -p kubectl-chain -p chain-plugin-toolchain
 # Messages of panics name source files: not by this machine's folders, so that others build the same bytes. As in packaging/dist.
-NO_PATHS := --config "build.rustflags=['--remap-path-prefix=$(or $(CARGO_HOME),$(HOME)/.cargo)=cargo']"
+NO_PATHS := --config "build.rustflags=['--remap-path-prefix=$(or $(CARGO_HOME),$(HOME)/.cargo)=cargo', '--remap-path-prefix=$(abspath $(TARGET))=target']"
 CARGO_RELEASE := $(CARGO_HOST) --release $(NO_PATHS)
 # Tests run a build that can be stopped at each write: src/crash.rs.
 CRASHING := --features kubectl-chain/crash-points
