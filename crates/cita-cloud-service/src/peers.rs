@@ -71,7 +71,7 @@ mod tests {
 
     #[test]
     fn each_namespace_has_its_own_addresses_and_no_node_dials_itself() {
-        let nodes = [("node/a", "node"), ("node/b", "node"), ("node/c", "node")];
+        let nodes = [("node", "node/a"), ("node", "node/b"), ("node", "node/c")];
         let mut topology = TestHost::topology(&nodes);
         for (node, namespace) in topology.subjects.iter_mut().zip(["one", "one", "two"]) {
             node.namespace = namespace.to_owned();
