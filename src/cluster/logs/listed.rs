@@ -1,6 +1,6 @@
 //! Pods and `StatefulSet`s, as far as is needed to find a node's containers.
 //!
-//! All else in the server's answer is passed over: as the types of Kubernetes, those of a hundred nodes take 40 MB.
+//! All else in the server's answer is passed over: as the types of Kubernetes, those of a hundred nodes take 20 MB more.
 
 use std::collections::BTreeMap;
 
