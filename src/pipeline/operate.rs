@@ -49,18 +49,27 @@ pub const QUORUM: &str = "quorum";
 pub const METRICS: &str = "metrics";
 /// The hook that tells heights, leaders and connections, to people who look.
 pub const OBSERVE: &str = "observe";
+/// The hook that checks whether the network as a whole can commit transactions.
+pub const HEALTH: &str = "health";
+/// The hook that says how to get a consistent backup.
+pub const BACKUP: &str = "backup";
+/// The hook that `repair` calls.
+pub const REPAIR: &str = "repair";
 /// The hooks: when the host calls an operation by itself.
-pub const HOOKS: [&str; 11] = [
+pub const HOOKS: [&str; 14] = [
     "before-add",
     "after-ready",
+    BACKUP,
     BEFORE_CHANGE,
     "before-remove",
     BEFORE_RESTART,
     GATE,
+    HEALTH,
     METRICS,
     OBSERVE,
     QUORUM,
     READY,
+    REPAIR,
     STATUS,
 ];
 /// Longest time that one step may take.

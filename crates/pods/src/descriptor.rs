@@ -78,3 +78,51 @@ pub fn observe(summary: &str, covers: &[&str]) -> Operation {
         ..Operation::default()
     }
 }
+
+/// An operation with the hook `health`, which checks whether the network can commit transactions.
+pub fn health(summary: &str) -> Operation {
+    Operation {
+        name: "health".to_owned(),
+        summary: summary.to_owned(),
+        hook: "health".to_owned(),
+        args: json!({
+            "type": "object", "additionalProperties": false,
+            "properties": {"running": {
+                "type": "array", "items": {"type": "string"},
+                "description": "ids of the nodes to ask; all when absent",
+            }},
+        }),
+        ..Operation::default()
+    }
+}
+
+/// An operation with the hook `backup`, which says how to get a consistent backup.
+pub fn backup(name: &str, summary: &str) -> Operation {
+    Operation {
+        name: name.to_owned(),
+        summary: summary.to_owned(),
+        hook: "backup".to_owned(),
+        args: json!({"type": "object", "additionalProperties": false, "properties": {}}),
+        ..Operation::default()
+    }
+}
+
+/// An operation with the hook `repair` for nodes of `kind`. With `tracks_lost_volumes`, a node whose volume was replaced by an
+/// empty one is reported as broken until it is repaired; leave it off if the node recovers by itself.
+pub fn repair(name: &str, summary: &str, kind: &str, tracks_lost_volumes: bool) -> Operation {
+    let names = json!({"type": "array", "items": {"type": "string"}});
+    let mut properties = serde_json::Map::new();
+    properties.insert("plan".to_owned(), json!({"type": "boolean"}));
+    properties.insert("ready".to_owned(), names.clone());
+    if tracks_lost_volumes {
+        properties.insert("lostVolumes".to_owned(), names);
+    }
+    Operation {
+        name: name.to_owned(),
+        summary: summary.to_owned(),
+        kind: kind.to_owned(),
+        hook: "repair".to_owned(),
+        args: json!({"type": "object", "additionalProperties": false, "properties": properties}),
+        ..Operation::default()
+    }
+}

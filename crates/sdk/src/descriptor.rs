@@ -250,7 +250,7 @@ pub struct Operation {
     /// Runs without a cluster.
     pub offline: bool,
     /// When the host runs it by itself: `before-add`, `after-ready`, `before-change`, `before-remove`, `before-restart`, `gate`,
-    /// `ready`, `quorum`, `metrics`, `observe` or `status`. See `docs/plugin-operations.md`.
+    /// `ready`, `quorum`, `metrics`, `observe`, `status`, `health`, `backup` or `repair`. See `docs/plugin-operations.md`.
     #[serde(skip_serializing_if = "String::is_empty")]
     pub hook: String,
     /// Containers in which its steps may run programs.

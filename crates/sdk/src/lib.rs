@@ -8,15 +8,18 @@
 //!
 //! `kubectl chain plugin new` writes a crate to begin with.
 //!
-//! With `default-features = false` only [`beside`], [`change`], [`descriptor`], [`metrics`], [`observe`], [`quorum`] and [`spec`]
-//! remain: the types of the JSON that host and plugin exchange.
+//! With `default-features = false` only [`backup`], [`beside`], [`change`], [`descriptor`], [`health`], [`metrics`], [`observe`],
+//! [`quorum`], [`repair`] and [`spec`] remain: the types of the JSON that host and plugin exchange.
 
+pub mod backup;
 pub mod beside;
 pub mod change;
 pub mod descriptor;
+pub mod health;
 pub mod metrics;
 pub mod observe;
 pub mod quorum;
+pub mod repair;
 pub mod spec;
 
 #[cfg(feature = "guest")]

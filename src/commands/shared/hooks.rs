@@ -16,8 +16,9 @@ use crate::pipeline::chain_update::Prepared;
 use crate::pipeline::cluster_executor::ClusterExecutor;
 use crate::pipeline::expand::topology;
 use crate::pipeline::operate::{
-    BEFORE_CHANGE, BEFORE_RESTART, GATE, HOOKS, METRICS, OBSERVE, OperateError, OperationCall,
-    OperationScope, QUORUM, READY, STATUS, about, hooks, run_operation, serves,
+    BACKUP, BEFORE_CHANGE, BEFORE_RESTART, GATE, HEALTH, HOOKS, METRICS, OBSERVE, OperateError,
+    OperationCall, OperationScope, QUORUM, READY, REPAIR, STATUS, about, hooks, run_operation,
+    serves,
 };
 use crate::pipeline::secrets::{Consents, Secrets, SecretsUser};
 use crate::pipeline::{Resolved, ResolvedService};
@@ -348,7 +349,16 @@ impl<S: Store> HookRun<'_, S> {
 pub fn pod_rights(services: &[ResolvedService]) -> BTreeSet<Right> {
     let mut rights = BTreeSet::new();
     // These are optional: without them the stored records say who votes, and only changed options may need an answer.
-    let optional = [BEFORE_CHANGE, METRICS, OBSERVE, QUORUM, STATUS];
+    let optional = [
+        BACKUP,
+        BEFORE_CHANGE,
+        HEALTH,
+        METRICS,
+        OBSERVE,
+        QUORUM,
+        REPAIR,
+        STATUS,
+    ];
     for hook in HOOKS.into_iter().filter(|hook| !optional.contains(hook)) {
         for (_, operation) in hooks(services, hook) {
             rights.extend(Right::each("", "pods", &["get"]));

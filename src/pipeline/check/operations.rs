@@ -6,13 +6,14 @@ use super::contract::interface;
 use super::options::check_schema;
 use super::{Check, CheckedPlugin, first_duplicate, is_word};
 use crate::pipeline::operate::{
-    BEFORE_CHANGE, BEFORE_RESTART, GATE, HOOKS, METRICS, OBSERVE, QUORUM, READY, STATUS,
+    BACKUP, BEFORE_CHANGE, BEFORE_RESTART, GATE, HOOKS, METRICS, OBSERVE, QUORUM, READY, STATUS,
 };
 use crate::pipeline::run_state::covers;
 use crate::plugin::Runtime;
 
 /// Hooks that get no secrets: they are called during `apply` and `status`, and while somebody looks.
-const HOOKS_WITHOUT_SECRETS: [&str; 8] = [
+const HOOKS_WITHOUT_SECRETS: [&str; 9] = [
+    BACKUP,
     BEFORE_CHANGE,
     BEFORE_RESTART,
     GATE,

@@ -1,0 +1,29 @@
+//! Arguments of the hook `health`, which checks whether the network as a whole can commit transactions.
+//!
+//! `status --probe` and `doctor` call the hook once. `--wait` calls it until it reports no error. Each note of severity `error`
+//! in the report fails the command, so the note must name the affected nodes and give a command as its hint.
+//!
+//! A node that does not answer is not an error here: the hook `status` reports it. If no node answers, report a warning.
+
+use serde::{Deserialize, Serialize};
+
+/// The code of an error that waiting cannot fix, such as an expired certificate. `--wait` fails at once on such an error.
+pub const PERMANENT: &str = "permanent";
+
+/// The arguments that the host passes to the operation.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct Arguments {
+    /// Ids of the nodes that have a pod, whether or not the pod is ready. Absent when a user runs the operation by name.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub running: Option<Vec<String>>,
+}
+
+impl Arguments {
+    /// Whether the operation may send steps to a node.
+    #[must_use]
+    pub fn is_running(&self, node: &str) -> bool {
+        let running = self.running.as_ref();
+        running.is_none_or(|ids| ids.iter().any(|id| id == node))
+    }
+}
