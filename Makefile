@@ -65,6 +65,24 @@ endif
 			passed, failed, ignored, programs }' $(TARGET)/test.log; \
 	exit $$status
 
+## test-real     test-real-cluster and test-real-programs: tests with real nodes, see docs/testing.md
+.PHONY: test-real
+test-real: test-real-cluster test-real-programs
+
+## test-real-cluster  scenarios under traffic on CHAIN_TEST_KUBECONFIG; RUN=NETWORK/SCENARIO selects some
+.PHONY: test-real-cluster
+test-real-cluster: $(if $(CHAIN_TEST_BINARY),,build)
+	npm ci --prefix tests/real/gateway --ignore-scripts --no-audit --no-fund
+	CHAIN_TEST_BINARY=$(abspath $(or $(CHAIN_TEST_BINARY),$(TARGET)/release/kubectl-chain)) CGO_ENABLED=0 \
+		go -C tests/real test -v -count=1 -timeout=0 -run 'TestReal/$(RUN)'
+
+## test-real-programs  tests with Fabric's programs as local processes; SKIP="1_4 ..." leaves some out
+# The tests that inject a fault at each request start hundreds of networks, and are left out too.
+.PHONY: test-real-programs
+test-real-programs: setup-quietly
+	cargo test -p fabric-loopback -p fabric-rehearsal --tests --no-fail-fast -- --ignored --test-threads=1 \
+		$(addprefix --skip ,through_faults each_request_may_be_lost $(SKIP))
+
 ## test-js       build and try the sample plugin in JavaScript; needs npm
 .PHONY: test-js
 test-js: plugins

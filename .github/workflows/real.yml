@@ -1,0 +1,95 @@
+# Runs the scenarios of `make test-real` on kind with the official images: docs/testing.md.
+name: real
+
+on:
+  schedule:
+    - cron: '17 2 * * 1'
+  workflow_dispatch:
+
+permissions:
+  contents: read
+
+env:
+  RUSTUP_TOOLCHAIN: '1.95'
+
+jobs:
+  build:
+    runs-on: ubuntu-latest
+    timeout-minutes: 90
+    steps:
+      - uses: actions/checkout@v7
+        with:
+          persist-credentials: false
+      - run: rustup toolchain install "$RUSTUP_TOOLCHAIN" --profile minimal
+      - run: make build
+      - uses: actions/upload-artifact@v7
+        with:
+          name: kubectl-chain
+          path: target/release/kubectl-chain
+          if-no-files-found: error
+
+  scenarios:
+    name: ${{ matrix.network }}
+    needs: build
+    runs-on: ubuntu-latest
+    timeout-minutes: 90
+    strategy:
+      fail-fast: false
+      matrix:
+        # The scenario change-image needs a second tag of these images. The cluster pulls all other images itself.
+        include:
+          - network: besu
+            images: hyperledger/besu:26.8.0
+          - network: goquorum-qbft
+            images: quorumengineering/quorum:24.4.1
+          - network: goquorum-raft
+            images: quorumengineering/quorum:24.4.1
+          - network: fabric-2.5
+            images: hyperledger/fabric-orderer:2.5.16 hyperledger/fabric-peer:2.5.16
+          - network: fabric-3.1
+            images: hyperledger/fabric-orderer:3.1.5 hyperledger/fabric-peer:3.1.5
+          - network: fabric-couchdb
+            images: ''
+          - network: cita-6.7
+            images: registry.devops.rivtower.com/cita-cloud/controller_hsm:v6.7.3
+    env:
+      NETWORK: ${{ matrix.network }}
+      IMAGES: ${{ matrix.images }}
+      CHAIN_TEST_KUBECONFIG: ${{ github.workspace }}/target/kubeconfig
+      CHAIN_TEST_BINARY: ${{ github.workspace }}/target/kubectl-chain
+      CHAIN_TEST_LOGS: ${{ github.workspace }}/target/logs
+    steps:
+      - uses: actions/checkout@v7
+        with:
+          persist-credentials: false
+      - uses: actions/setup-go@v6
+        with:
+          go-version-file: tests/real/go.mod
+          cache-dependency-path: tests/real/go.sum
+      - uses: actions/download-artifact@v8
+        with:
+          name: kubectl-chain
+          path: target
+      - run: chmod +x "$CHAIN_TEST_BINARY"
+      # The runner's image includes kind, kubectl, Docker and Node.js.
+      - run: kind create cluster --kubeconfig "$CHAIN_TEST_KUBECONFIG" --wait 3m
+      - name: Pull and tag the node images
+        run: |
+          for image in $IMAGES; do
+            [[ ${image%%/*} == *.* ]] || image=docker.io/$image
+            docker exec kind-control-plane crictl pull "$image"
+            docker exec kind-control-plane ctr -n k8s.io images tag "$image" "$image-b"
+          done
+      - name: Build the chaincode images
+        if: startsWith(matrix.network, 'fabric')
+        run: |
+          for version in 1.0 2.0; do
+            docker build --build-arg "VERSION=$version" -t "chain-test/chaincode:$version" -f tests/real/chaincode/Dockerfile tests/real
+            kind load docker-image "chain-test/chaincode:$version"
+          done
+      - run: make test-real-cluster RUN="$NETWORK"
+      - uses: actions/upload-artifact@v7
+        if: failure()
+        with:
+          name: logs-${{ matrix.network }}
+          path: target/logs

@@ -1,0 +1,233 @@
+// Package client sends transactions to a chain on Kubernetes and checks what its nodes have stored.
+package client
+
+import (
+	"bufio"
+	"context"
+	"encoding/json"
+	"fmt"
+	"io"
+	"os"
+	"os/exec"
+	"regexp"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+)
+
+// Pod is the pod of a node.
+type Pod struct {
+	Name, UID            string
+	Node, Kind, Workload string
+	Images, Claims       []string
+	// Started means that every container has run at least once.
+	Started bool
+	// Ready means that a Service would route to the pod: it is ready and not terminating.
+	Ready bool
+}
+
+// Cluster watches the pods of one chain and reaches them through `kubectl port-forward`.
+type Cluster struct {
+	Kubeconfig, Namespace, Chain string
+
+	ctx      context.Context
+	children sync.WaitGroup
+	mutex    sync.Mutex
+	pods     map[string]Pod      // by UID
+	forwards map[string]*forward // by UID
+}
+
+type forward struct {
+	listening chan struct{}
+	address   string // empty if kubectl failed
+	stop      context.CancelFunc
+}
+
+// Watch follows the pods of a chain until ctx ends.
+func Watch(ctx context.Context, kubeconfig, namespace, chain string) *Cluster {
+	c := &Cluster{Kubeconfig: kubeconfig, Namespace: namespace, Chain: chain, ctx: ctx}
+	c.pods, c.forwards = map[string]Pod{}, map[string]*forward{}
+	c.children.Go(func() {
+		for ctx.Err() == nil {
+			c.watch()
+			_ = Sleep(ctx, time.Second)
+		}
+	})
+	return c
+}
+
+// Wait returns once the context of Watch has ended and all child processes have exited.
+func (c *Cluster) Wait() { c.children.Wait() }
+
+// Command prepares a call of kubectl or kubectl-chain in the chain's namespace.
+func (c *Cluster) Command(ctx context.Context, program string, args ...string) *exec.Cmd {
+	command := exec.CommandContext(ctx, program, slices.Concat(args, []string{"-n", c.Namespace})...)
+	command.Env = append(os.Environ(), "KUBECONFIG="+c.Kubeconfig, "NO_COLOR=1")
+	return command
+}
+
+// Pods returns the pods of the given kinds, or all pods without a kind, sorted by name.
+func (c *Cluster) Pods(kinds ...string) (pods []Pod) {
+	c.mutex.Lock()
+	defer c.mutex.Unlock()
+	for _, pod := range c.pods {
+		if len(kinds) == 0 || slices.Contains(kinds, pod.Kind) {
+			pods = append(pods, pod)
+		}
+	}
+	slices.SortFunc(pods, func(a, b Pod) int { return strings.Compare(a.Name, b.Name) })
+	return pods
+}
+
+// Pod returns the pod of a node.
+func (c *Cluster) Pod(node string) (Pod, error) {
+	for _, pod := range c.Pods() {
+		if pod.Node == node {
+			return pod, nil
+		}
+	}
+	return Pod{}, fmt.Errorf("%s has no pod", node)
+}
+
+type podEvent struct {
+	Type   string
+	Object struct {
+		Metadata struct {
+			Name, UID, DeletionTimestamp string
+			Labels                       map[string]string
+			OwnerReferences              []struct{}
+		}
+		Spec struct {
+			Containers []struct{ Image string }
+			Volumes    []struct{ PersistentVolumeClaim *struct{ ClaimName string } }
+		}
+		Status struct {
+			Phase      string
+			Conditions []struct{ Type, Status string }
+		}
+	}
+}
+
+func (c *Cluster) watch() {
+	command := c.Command(c.ctx, "kubectl", "get", "pods", "-l", "chain.dev/chain="+c.Chain, "-w", "--output-watch-events", "-o", "json")
+	command.Stderr = os.Stderr
+	output, err := command.StdoutPipe()
+	if err != nil || command.Start() != nil {
+		return
+	}
+	defer command.Wait()
+	defer command.Process.Kill()
+	c.mutex.Lock()
+	clear(c.pods)
+	c.mutex.Unlock()
+	for decoder := json.NewDecoder(output); ; {
+		var event podEvent
+		if decoder.Decode(&event) != nil {
+			return
+		}
+		// The pods that copy volumes for a backup have no owner.
+		if len(event.Object.Metadata.OwnerReferences) > 0 {
+			c.record(event)
+		}
+	}
+}
+
+func (c *Cluster) record(event podEvent) {
+	metadata, spec, status := event.Object.Metadata, event.Object.Spec, event.Object.Status
+	pod := Pod{Name: metadata.Name, UID: metadata.UID, Started: status.Phase == "Running"}
+	pod.Node, pod.Kind = metadata.Labels["chain.dev/node"], metadata.Labels["chain.dev/kind"]
+	pod.Workload = metadata.Labels["chain.dev/workload"]
+	for _, container := range spec.Containers {
+		pod.Images = append(pod.Images, container.Image)
+	}
+	for _, volume := range spec.Volumes {
+		if volume.PersistentVolumeClaim != nil {
+			pod.Claims = append(pod.Claims, volume.PersistentVolumeClaim.ClaimName)
+		}
+	}
+	for _, condition := range status.Conditions {
+		if condition.Type == "Ready" {
+			pod.Ready = condition.Status == "True" && metadata.DeletionTimestamp == ""
+		}
+	}
+	c.mutex.Lock()
+	defer c.mutex.Unlock()
+	c.pods[pod.UID] = pod
+	if event.Type == "DELETED" {
+		delete(c.pods, pod.UID)
+		if forward := c.forwards[pod.UID]; forward != nil {
+			forward.stop()
+		}
+	}
+}
+
+var forwarding = regexp.MustCompile(`^Forwarding from (127\.0\.0\.1:\d+)`)
+
+// address returns a loopback address that leads to the client port of a pod. It starts kubectl again if kubectl has exited.
+func (c *Cluster) address(ctx context.Context, pod Pod, port int) (string, error) {
+	c.mutex.Lock()
+	f := c.forwards[pod.UID]
+	if _, exists := c.pods[pod.UID]; !exists {
+		c.mutex.Unlock()
+		return "", fmt.Errorf("pod %s was deleted", pod.Name)
+	}
+	if f == nil {
+		running, stop := context.WithCancel(c.ctx)
+		f = &forward{listening: make(chan struct{}), stop: stop}
+		c.forwards[pod.UID] = f
+		c.children.Go(func() { c.forward(running, f, pod, port) })
+	}
+	c.mutex.Unlock()
+	select {
+	case <-f.listening:
+	case <-ctx.Done():
+		return "", ctx.Err()
+	}
+	if f.address == "" {
+		return "", fmt.Errorf("cannot forward port %d of pod %s", port, pod.Name)
+	}
+	return f.address, nil
+}
+
+func (c *Cluster) forward(ctx context.Context, f *forward, pod Pod, port int) {
+	defer func() {
+		f.stop()
+		c.mutex.Lock()
+		defer c.mutex.Unlock()
+		delete(c.forwards, pod.UID)
+	}()
+	command := c.Command(ctx, "kubectl", "port-forward", "--address=127.0.0.1", pod.Name, fmt.Sprintf(":%d", port))
+	output, err := command.StdoutPipe()
+	if err != nil || command.Start() != nil {
+		close(f.listening)
+		return
+	}
+	line, _ := bufio.NewReader(output).ReadString('\n')
+	if match := forwarding.FindStringSubmatch(line); match != nil {
+		f.address = match[1]
+	}
+	close(f.listening)
+	_, _ = io.Copy(io.Discard, output)
+	_ = command.Wait()
+}
+
+// Sleep waits for a duration, and fails if ctx ends first.
+func Sleep(ctx context.Context, duration time.Duration) error {
+	select {
+	case <-time.After(duration):
+		return nil
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+}
+
+// Eventually calls check until it succeeds. After the timeout it returns the last error.
+func Eventually(ctx context.Context, timeout, interval time.Duration, check func() error) error {
+	for deadline := time.Now().Add(timeout); ; {
+		err := check()
+		if err == nil || time.Now().After(deadline) || Sleep(ctx, interval) != nil {
+			return err
+		}
+	}
+}

@@ -1,0 +1,182 @@
+package real
+
+import (
+	"fmt"
+	"slices"
+	"time"
+
+	"chain.dev/real/client"
+)
+
+type object = map[string]any
+
+// network is a kind of chain, and the scenarios that apply to it.
+type network struct {
+	name, protocol string
+	// spec returns the spec of chain.yaml.
+	spec func(settings) object
+	// voters is the initial number of voters. Such a chain tolerates exactly one voter that is down.
+	voters int
+	// voterFormat makes a voter's name from its index.
+	voterFormat string
+	// others are the nodes that store blocks and do not vote.
+	others []string
+	// roundChange is the longest time that the consensus needs to replace one leader or proposer.
+	roundChange time.Duration
+	// remedy is the operation that `status` may name after an outage, because the consensus is slow to resume by itself.
+	remedy    string
+	scenarios []scenario
+}
+
+// settings are the parts of chain.yaml that scenarios change.
+type settings struct {
+	extraVoters int
+	// secondImage selects the tag with the suffix -b.
+	secondImage         bool
+	secondChaincode     bool
+	certificateValidity time.Duration
+}
+
+func (s settings) image(name string) string {
+	if s.secondImage {
+		name += "-b"
+	}
+	return image(name)
+}
+
+func (s settings) chaincodeVersion() string {
+	if s.secondChaincode {
+		return "2.0"
+	}
+	return "1.0"
+}
+
+func (n network) voter(index int) string { return fmt.Sprintf(n.voterFormat, index) }
+
+func networks() []network {
+	const besu, goquorum = "hyperledger/besu:26.8.0", "quorumengineering/quorum:24.4.1"
+	return []network{
+		qbft("besu", "evm", besu, 2, 6),
+		qbft("goquorum-qbft", "quorum", goquorum, 1, 4),
+		{
+			name: "goquorum-raft", protocol: "goquorum-raft", voters: 3, voterFormat: "node%d", roundChange: 2 * time.Second,
+			spec: func(s settings) object {
+				services := object{"client": object{"image": s.image(goquorum)}, "consensus": object{"plugin": "raft"}}
+				return object{"stack": "quorum", "nodes": 3 + s.extraVoters, "services": services}
+			},
+			scenarios: allScenarios(
+				scenario{name: "add-remove-voter", steps: addRemoveMember},
+				scenario{name: "lose-volume", steps: loseVolume("node1", "", needsRepair)},
+			),
+		},
+		fabric("2.5", "2.5.16"),
+		fabric("3.1", "3.1.5"),
+		fabricWithCouchDB(),
+		cita(),
+	}
+}
+
+// allScenarios combines the scenarios for every network with a network's own.
+func allScenarios(own ...scenario) []scenario {
+	return slices.Concat([]scenario{
+		{name: "restart", steps: restartAll, seamless: true},
+		{name: "change-image", steps: changeImage, seamless: true},
+		{name: "rollback", steps: rollBackImage, seamless: true},
+		{name: "stop-voter", steps: stopVoter},
+		{name: "lose-quorum", steps: loseQuorum},
+		{name: "backup-restore", steps: backUpAndRestore},
+	}, own)
+}
+
+func qbft(name, stack, clientImage string, blockPeriod, requestTimeout int) network {
+	return network{
+		name: name, protocol: name, voters: 4, voterFormat: "node%d", remedy: "restart-validators",
+		roundChange: time.Duration(blockPeriod+requestTimeout) * time.Second,
+		spec: func(s settings) object {
+			return object{"stack": stack, "nodes": 4 + s.extraVoters, "services": object{
+				"client":    object{"image": s.image(clientImage)},
+				"consensus": object{"plugin": "qbft", "options": object{"blockPeriod": blockPeriod, "requestTimeout": requestTimeout}},
+			}}
+		},
+		scenarios: allScenarios(
+			scenario{name: "add-remove-voter", steps: addRemoveValidator},
+			scenario{name: "lose-volume", steps: loseVolume("node1", "", mayResync)},
+		),
+	}
+}
+
+func fabricSpec(release, version string, s settings) object {
+	services := object{
+		"orderer": object{"image": s.image("hyperledger/fabric-orderer:" + version)},
+		"peer":    object{"image": s.image("hyperledger/fabric-peer:" + version)},
+	}
+	if s.certificateValidity > 0 {
+		services["msp"] = object{"options": object{"validity": fmt.Sprintf("%.0fs", s.certificateValidity.Seconds())}}
+	}
+	return object{
+		"stack": "fabric", "release": release, "orgs": 2, "peers": 2, "orderers": 3, "services": services,
+		"options":  object{"namespaces": "one", "batchTimeout": "1s"},
+		"channels": []object{{"name": client.FabricChannel}},
+		"chaincodes": []object{{
+			"name": client.FabricChaincode, "version": s.chaincodeVersion(), "image": image("chain-test/chaincode:" + s.chaincodeVersion()),
+		}},
+	}
+}
+
+func fabric(release, version string) network {
+	return network{
+		name: "fabric-" + release, protocol: "fabric", voters: 3, voterFormat: "orderer%d.orderer",
+		others: []string{"peer0.org1", "peer1.org1", "peer0.org2", "peer1.org2"},
+		// Raft starts an election after 10 to 20 ticks of 500 ms.
+		roundChange: 10 * time.Second,
+		spec:        func(s settings) object { return fabricSpec(release, version, s) },
+		scenarios: allScenarios(
+			scenario{name: "add-remove-voter", steps: addRemoveOrderer},
+			scenario{name: "upgrade-chaincode", steps: upgradeChaincode},
+			scenario{name: "lose-volume-peer", steps: loseVolume("peer1.org1", "", needsRepair)},
+			scenario{name: "lose-volume-orderer", steps: loseVolume("orderer1.orderer", "", needsRepair)},
+			scenario{name: "renew-certificates", steps: renewFabricCertificates},
+			scenario{name: "expired-certificates", steps: recoverFromExpiry, initial: &settings{certificateValidity: 2 * time.Minute}},
+		),
+	}
+}
+
+// fabricWithCouchDB is a small network for the one scenario that depends on the state database.
+func fabricWithCouchDB() network {
+	n := fabric("2.5", "2.5.16")
+	n.name, n.voters, n.others = "fabric-couchdb", 1, n.others[:2]
+	n.spec = func(s settings) object {
+		spec := fabricSpec("2.5", "2.5.16", s)
+		spec["orgs"], spec["orderers"] = 1, 1
+		spec["services"].(object)["state-db"] = object{"plugin": "couchdb", "image": image("couchdb:3.4.2")}
+		return spec
+	}
+	n.scenarios = []scenario{{name: "lose-volume-couchdb", steps: loseVolume("peer1.org1", "couchdb", needsRepair)}}
+	return n
+}
+
+func cita() network {
+	name := func(plugin string) string { return "registry.devops.rivtower.com/cita-cloud/" + plugin + ":v6.7.3" }
+	return network{
+		name: "cita-6.7", protocol: "cita", voters: 3, voterFormat: "node%d",
+		// Raft starts an election after 10 to 20 seconds, and the new leader then waits one block interval.
+		roundChange: 23 * time.Second,
+		spec: func(s settings) object {
+			return object{
+				"stack": "cita-cloud", "release": "6.7", "nodes": 3 + s.extraVoters, "expose": object{"type": "ClusterIP"},
+				"services": object{
+					"network":    object{"image": image(name("network_zenoh"))},
+					"consensus":  object{"image": image(name("consensus_raft"))},
+					"executor":   object{"image": image(name("executor_evm"))},
+					"storage":    object{"image": image(name("storage_opendal"))},
+					"controller": object{"image": s.image(name("controller_hsm"))},
+				},
+			}
+		},
+		scenarios: allScenarios(
+			scenario{name: "add-remove-voter", steps: addRemoveValidator},
+			scenario{name: "lose-volume", steps: loseVolume("node1", "", mayResync)},
+			scenario{name: "renew-certificates", steps: renewCertificates},
+		),
+	}
+}

@@ -1,0 +1,98 @@
+package real
+
+import (
+	"crypto/rand"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+
+	"chain.dev/real/client"
+)
+
+// recovery says how a node gets its data back after it has lost a volume.
+type recovery int
+
+const (
+	needsRepair recovery = iota
+	// mayResync means that the node may catch up by itself. If it cannot, `status` must name `repair`.
+	mayResync
+)
+
+// loseVolume deletes those PVCs of a node whose names end with the suffix, and then follows the product's hints.
+func loseVolume(node, suffix string, how recovery) func(*run) {
+	return func(r *run) {
+		old, hint := r.pod(node), "kubectl chain repair "+node
+		claims := slices.DeleteFunc(slices.Clone(old.Claims), func(claim string) bool { return !strings.HasSuffix(claim, suffix) })
+		r.kubectl(slices.Concat([]string{"delete", "pvc", "--wait=false"}, claims)...)
+		r.kubectl("delete", "pod", old.Name)
+		r.kubectl(slices.Concat([]string{"delete", "pvc", "--ignore-not-found"}, claims)...)
+		r.expectUnhealthy(node+" has no volume", "")
+
+		r.must("apply", chainName, timeoutFlag())
+		r.awaitNewPod(old)
+		var last outcome
+		settled := client.Eventually(interrupted, timeout, 3*time.Second, func() error {
+			if last = r.status(); last.err != nil && !strings.Contains(last.output, hint) {
+				return fmt.Errorf("%s neither recovers nor is `repair` named: %s", node, last)
+			}
+			return nil
+		})
+		r.check(settled)
+		if how == needsRepair || last.err != nil {
+			r.expectUnhealthy(node+" has lost its data", hint)
+			r.must("repair", node, "-y", "--chain", chainName, timeoutFlag())
+		}
+		r.check(r.traffic.Verify(r.nodes(), timeout))
+
+		// A repair of a healthy node changes nothing.
+		if how == needsRepair {
+			repaired := r.pod(node)
+			r.must("repair", node, "-y", "--chain", chainName, timeoutFlag())
+			if r.pod(node).UID != repaired.UID {
+				r.errorf("a second repair restarted %s", node)
+			}
+		}
+	}
+}
+
+func backUpAndRestore(r *run) {
+	folder := r.t.TempDir()
+	archive, passphrase := filepath.Join(folder, "backup.age"), filepath.Join(folder, "passphrase")
+	r.check(os.WriteFile(passphrase, []byte(rand.Text()), 0o600))
+	began := time.Now()
+	r.must("backup", chainName, "-o", archive, "--passphrase-file", passphrase, timeoutFlag())
+	r.awaitCommit()
+	r.must("delete", chainName, "--purge", "-y", timeoutFlag())
+	r.awaitStopped(r.nodes()...)
+	r.traffic.AllowLoss(began)
+	r.must("restore", archive, "--passphrase-file", passphrase, "--wait", timeoutFlag())
+}
+
+func renewCertificates(r *run) {
+	r.expectReplaced(false, func() { r.must("run", "cert-renew", "--chain", chainName) })
+}
+
+func renewFabricCertificates(r *run) {
+	expiry := r.fabric().Expiry
+	renewCertificates(r)
+	r.check(r.fabric().LoadIdentity(interrupted))
+	if !r.fabric().Expiry.After(expiry) {
+		r.errorf("the user's certificate still expires at %s", expiry)
+	}
+}
+
+// recoverFromExpiry lets the certificates of all nodes and users expire.
+func recoverFromExpiry(r *run) {
+	r.apply(func(s *settings) { s.certificateValidity = 24 * time.Hour })
+	r.sleep(time.Until(r.fabric().Expiry) + pauseAllowance)
+	if r.traffic.AwaitCommit(pauseAllowance) == nil {
+		r.check(fmt.Errorf("the client still commits after its certificate has expired"))
+	}
+	r.expectUnhealthy("all certificates have expired", "cert-renew")
+	// A node with an expired certificate keeps its connections, but cannot start again.
+	r.kubectl("delete", "pod", r.pod(r.voter(0)).Name, r.pod(r.others[0]).Name)
+	renewFabricCertificates(r)
+}
