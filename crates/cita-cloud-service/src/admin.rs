@@ -9,7 +9,7 @@ mod quorum;
 use chain_plugin_sdk::async_operation::{AsyncOperation, StepRunner};
 use chain_plugin_sdk::descriptor::Operation;
 use chain_plugin_sdk::{
-    Diagnostics, Host, Outcome, Ref, Report, Request, Step, Topology, Turn, warning,
+    Diagnostic, Diagnostics, Host, Outcome, Ref, Report, Request, Step, Topology, Turn, warning,
 };
 use cita_cloud_formats::signature;
 use cita_cloud_formats::system_change::{Change, SystemConfig};
@@ -19,8 +19,9 @@ use plugin_pods::fault::{refuse, refuse_with};
 use serde::Deserialize;
 use serde_json::{Value, json};
 
-use self::quorum::QuorumCheck;
-use crate::{Nodes, SUPER_ADMIN, rpc, v6};
+use crate::chain_info::{self, validator_address};
+use crate::query::system_config;
+use crate::{ChainInfo, SUPER_ADMIN, recorded_validators, rpc, v6};
 
 /// Gives a node a vote.
 pub const ADD_VALIDATOR: &str = "add-validator";
@@ -215,15 +216,15 @@ impl AdminOperation {
         Self(AsyncOperation::new(0, |_| async move { Ok(report) }))
     }
 
-    /// Begins it. `validator` gives the address by which a node votes, in hex; `signer` the key.
+    /// Starts the operation. `signer` returns the super admin's key.
     ///
     /// # Errors
     /// The release does not check who signs, or the validator is unknown.
     pub fn start(
         all: Topology,
         what: &Request,
+        host: &dyn Host,
         signer: impl FnOnce() -> Result<Signer, Diagnostics>,
-        validator: impl Fn(&str) -> Option<String>,
     ) -> Result<Self, Diagnostics> {
         if all.release == crate::RELEASE {
             return Err(refuse_with(
@@ -238,7 +239,9 @@ impl AdminOperation {
         }
         let arguments: Arguments = serde_json::from_str(&what.args)
             .map_err(|fault| refuse("args", "", fault.to_string()))?;
-        let nodes = Nodes::new(all);
+        let chain = ChainInfo::new(all, host);
+        let nodes = &chain.nodes;
+        let validator = |node: &str| validator_address(&nodes.topology, host, node);
         let address = || {
             let given = &arguments.validator;
             let node = nodes.all().find(|it| it.name == *given || it.id == *given);
@@ -263,18 +266,20 @@ impl AdminOperation {
             }
         };
         let signer = signer()?;
-        let asked: Vec<String> = nodes
-            .own()
-            .take(MAX_ASKED_NODES)
-            .map(|it| it.id.clone())
-            .collect();
-        let quorum = (!arguments.allow_quorum_loss).then(|| QuorumCheck::new(&nodes, validator));
+        let checks_quorum = !arguments.allow_quorum_loss;
+        let recorded = recorded_validators::read(host, &what.role);
         let is_slow =
             nodes.topology.release == v6::RELEASE && arguments.seconds >= v6::HEALTHY_SECONDS;
         Ok(Self(AsyncOperation::new(
             what.now_ms,
             move |runner| async move {
-                let mut report = change(runner, asked, update, signer, quorum).await?;
+                let (text, config) =
+                    change(&runner, &chain, &update, signer, checks_quorum).await?;
+                let mut report = report(text, &config);
+                if !matches!(update, Update::Set(_)) {
+                    let note = record(&runner, &config, recorded).await;
+                    report.notes.extend(note);
+                }
                 if is_slow {
                     let message = format!(
                         "a node is not ready, and the RPC's Service leaves it out, when no block came for {} s, or for two intervals of the genesis if that is more",
@@ -295,17 +300,37 @@ impl AdminOperation {
     }
 }
 
+/// Records the validators unless the records have them already. The change itself is final, so a failure is only a warning.
+async fn record(
+    runner: &StepRunner,
+    config: &SystemConfig,
+    recorded: Option<Vec<String>>,
+) -> Option<Diagnostic> {
+    let addresses = config.validators.iter();
+    let validators: Vec<String> = addresses.map(|address| chain_info::hex(address)).collect();
+    if recorded.as_ref() == Some(&validators) {
+        return None;
+    }
+    let reason = recorded_validators::write(runner, validators).await.err()?;
+    let message = format!(
+        "the disruption budget was not updated: {reason}; run this operation again to update it"
+    );
+    Some(warning("validators", "", message))
+}
+
+/// Makes the change unless it is in effect already. Returns what happened, and the settings afterward.
 async fn change(
-    runner: StepRunner,
-    nodes: Vec<String>,
-    update: Update,
+    runner: &StepRunner,
+    chain: &ChainInfo,
+    update: &Update,
     signer: Signer,
-    quorum: Option<QuorumCheck>,
-) -> Result<Report, Diagnostics> {
+    checks_quorum: bool,
+) -> Result<(&'static str, SystemConfig), Diagnostics> {
     let mut found = None;
     let mut why = "the chain has no node here".to_owned();
-    for node in nodes {
-        match settings(&runner, &node).await {
+    for node in chain.nodes.own().take(MAX_ASKED_NODES) {
+        let node = node.id.clone();
+        match system_config(runner, &node).await {
             Ok(config) => {
                 found = Some((node, config));
                 break;
@@ -318,7 +343,7 @@ async fn change(
     };
     let change = update.change(&config)?;
     if change.is_made(&config) {
-        return Ok(report("it is so already", &config));
+        return Ok(("it is so already", config));
     }
     if config.admin != signer.address {
         return Err(refuse_with(
@@ -332,8 +357,8 @@ async fn change(
             "give the key of the super admin: --file private_key",
         ));
     }
-    if let (Change::Validators(validators), Some(quorum)) = (&change, quorum) {
-        quorum.run(&runner, validators).await?;
+    if checks_quorum && let Change::Validators(validators) = &change {
+        quorum::check(runner, chain, validators).await?;
     }
     let transaction = change.transaction(&config, signer.family, &signer.private, &signer.address);
     let transaction =
@@ -348,10 +373,10 @@ async fn change(
         runner
             .sleep(&node, std::mem::take(&mut says), PAUSE_MS)
             .await;
-        if let Ok(config) = settings(&runner, &node).await
+        if let Ok(config) = system_config(runner, &node).await
             && change.is_made(&config)
         {
-            return Ok(report("it is in a block", &config));
+            return Ok(("it is in a block", config));
         }
         if runner.now_ms().saturating_sub(sent_at) > limit_ms {
             return Err(refuse_with(
@@ -365,13 +390,6 @@ async fn change(
             ));
         }
     }
-}
-
-async fn settings(runner: &StepRunner, node: &str) -> Result<SystemConfig, String> {
-    let act = rpc::call(rpc::GET_SYSTEM_CONFIG, &[]);
-    let answer = runner.act(step(node, "", act)).await;
-    SystemConfig::read(rpc::answer(&answer)?)
-        .ok_or_else(|| "the controller's answer cannot be read".to_owned())
 }
 
 fn step(node: &str, says: &str, act: chain_plugin_sdk::Act) -> Step {
@@ -403,12 +421,7 @@ fn report(text: &str, config: &SystemConfig) -> Report {
 }
 
 fn hex(bytes: &[u8]) -> String {
-    use std::fmt::Write as _;
-    bytes.iter().fold("0x".to_owned(), |mut text, byte| {
-        // Into a string: nothing to fail.
-        let _ = write!(text, "{byte:02x}");
-        text
-    })
+    format!("0x{}", chain_info::hex(bytes))
 }
 
 /// Bytes of an address in hex, with or without `0x`; none when it is no address.

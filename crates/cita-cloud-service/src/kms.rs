@@ -21,7 +21,7 @@ use serde_json::json;
 use crate::admin::{self, AdminOperation, Signer};
 use crate::container::{self, ServiceContainer};
 use crate::release::Images;
-use crate::{KmsFacts, Release, Run, facts, new_account};
+use crate::{CHAIN, KmsFacts, Release, Run, facts, new_account, recorded_validators};
 
 const SERVICE: Service = Service::Kms;
 
@@ -113,7 +113,8 @@ pub fn descriptor(kind: &Kind) -> Descriptor {
         images: kind.images.declared(),
         ..container::descriptor(SERVICE, kind.name, kind.summary, kind.images.v4)
     };
-    descriptor.on.insert(Phase::Provision, kinds());
+    let provisioned = [kinds(), vec![CHAIN.to_owned()]].concat();
+    descriptor.on.insert(Phase::Provision, provisioned);
     // At info this generation logs the hash of its password, and whoever may view a namespace reads logs.
     if let Some(level) = descriptor
         .options
@@ -142,6 +143,9 @@ impl Kms {
 
     /// Makes the account of a subject once, and tells its address.
     pub fn provision(&self, at: &CallContext<'_>) -> Result<Provisioned, Diagnostics> {
+        if at.call.subject == CHAIN {
+            return Ok(recorded_validators::provision(at));
+        }
         let is_account = self.accounts.contains(&at.call.subject);
         let (keep, address, key_id) = if let Some(address) = at.kept_text(NODE_ADDRESS) {
             let key_id = at
@@ -210,9 +214,5 @@ pub fn operation(
         return new_account::create(&all, what, family).map(AdminOperation::made);
     }
     let signer = || Signer::of(what, host, family, ADMIN_KEY);
-    AdminOperation::start(all, what, signer, |node| {
-        let (_, text) = host.facts(node, &what.role).into_iter().next()?;
-        let facts: KmsFacts = serde_json::from_str(&text).ok()?;
-        Some(facts.address)
-    })
+    AdminOperation::start(all, what, host, signer)
 }

@@ -16,21 +16,33 @@
 
 pub mod admin;
 pub mod authorities;
+pub mod chain_info;
 pub mod container;
 pub mod facts;
+mod forks;
+pub mod gate;
 pub mod grpc_call;
+pub mod health;
 pub mod kms;
 pub mod log;
 pub mod new_account;
 mod paths;
 pub mod peers;
+mod progress;
+pub mod query;
+pub mod raft;
 pub mod raft_numbers;
+pub mod recorded_validators;
 pub mod release;
+pub mod repair;
 pub mod rpc;
 pub mod run;
+#[cfg(test)]
+mod simulator;
 pub mod v6;
 
 pub use authorities::Authorities;
+pub use chain_info::ChainInfo;
 pub use container::ServiceContainer;
 pub use facts::{Grpc, KmsFacts, NetworkFacts};
 pub use paths::DATA;

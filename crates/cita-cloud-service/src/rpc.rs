@@ -13,6 +13,15 @@ pub const GET_BLOCK_NUMBER: &str = "/controller.RPCService/GetBlockNumber";
 /// The block at a height: a `BlockNumber`, then a `CompactBlock`.
 pub const GET_BLOCK: &str = "/controller.RPCService/GetBlockByNumber";
 
+/// The hash of the block at a height: takes a `BlockNumber`, returns a `Hash`.
+pub const GET_BLOCK_HASH: &str = "/controller.RPCService/GetBlockHash";
+
+/// The name of the network service's gRPC port.
+pub const NETWORK_PORT: &str = "network-grpc";
+
+/// The peer count, from the network service: takes `Empty`, returns a `NetworkStatusResponse`.
+pub const GET_NETWORK_STATUS: &str = "/network.NetworkService/GetNetworkStatus";
+
 /// The settings that the super admin changes: `Empty`, then a `SystemConfig`.
 pub const GET_SYSTEM_CONFIG: &str = "/controller.RPCService/GetSystemConfig";
 

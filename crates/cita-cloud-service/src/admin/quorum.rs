@@ -2,85 +2,47 @@
 //!
 //! The controller takes any list. One of which too few run stops the chain, and to take it back needs a block.
 
-use std::collections::BTreeMap;
-
+use chain_plugin_sdk::Diagnostics;
 use chain_plugin_sdk::async_operation::{StepRunner, join_all};
-use chain_plugin_sdk::quorum::Needed;
-use chain_plugin_sdk::spec::ServiceSpec;
-use chain_plugin_sdk::{Diagnostics, Subject};
 use plugin_pods::fault::refuse_with;
-use serde::Deserialize;
 
-use super::{hex, step, unhex};
-use crate::v6::voters::{Needs, more_than_two_thirds};
-use crate::{Nodes, rpc};
+use super::hex;
+use crate::{ChainInfo, query};
 
-/// What the check knows of a chain.
-#[derive(Debug)]
-pub struct QuorumCheck {
-    needs: Needs,
-    /// Nodes by the addresses by which they vote.
-    nodes: BTreeMap<Vec<u8>, Subject>,
+/// Refuses a list of validators if too few of them run.
+pub async fn check(
+    runner: &StepRunner,
+    chain: &ChainInfo,
+    validators: &[Vec<u8>],
+) -> Result<(), Diagnostics> {
+    let down = join_all(validators.iter().map(|it| why_down(runner, chain, it))).await;
+    let down: Vec<String> = down.into_iter().flatten().collect();
+    let all = validators.len();
+    let needed = chain.quorum(all);
+    if all.saturating_sub(down.len()) >= needed {
+        return Ok(());
+    }
+    let message = format!(
+        "the chain would halt, since {needed} of {all} validators must run then: {}",
+        down.join(", ")
+    );
+    let hint = format!(
+        "start them with `{}`, or pass allowQuorumLoss=true if they run elsewhere",
+        chain.command("start --all")
+    );
+    Err(refuse_with("quorum", "/validator", message, hint))
 }
 
-impl QuorumCheck {
-    /// `validator` gives the address by which a node votes, in hex.
-    pub fn new(nodes: &Nodes, validator: impl Fn(&str) -> Option<String>) -> Self {
-        #[derive(Default, Deserialize)]
-        #[serde(default)]
-        struct Extra {
-            services: Vec<ServiceSpec>,
-        }
-        let extra: Extra = serde_json::from_str(&nodes.topology.extra).unwrap_or_default();
-        // A consensus of somebody else's is held to the stricter rule.
-        let is_raft = extra
-            .services
-            .iter()
-            .any(|it| it.plugin == "consensus_raft");
-        let by_address = |node: &Subject| Some((unhex(&validator(&node.id)?)?, node.clone()));
-        Self {
-            needs: if is_raft {
-                |_| Needed::Majority
-            } else {
-                more_than_two_thirds
-            },
-            nodes: nodes.all().filter_map(by_address).collect(),
-        }
+/// `None` for a validator that runs, and for another party's validator, which cannot be asked.
+async fn why_down(runner: &StepRunner, chain: &ChainInfo, address: &[u8]) -> Option<String> {
+    let Some(node) = chain.node_at(address) else {
+        return Some(format!("{} is no node of this chain", hex(address)));
+    };
+    if node.foreign {
+        return None;
     }
-
-    /// Refuses a list of which too few run.
-    pub async fn run(
-        &self,
-        runner: &StepRunner,
-        validators: &[Vec<u8>],
-    ) -> Result<(), Diagnostics> {
-        let down = join_all(validators.iter().map(|it| self.why_down(runner, it))).await;
-        let down: Vec<String> = down.into_iter().flatten().collect();
-        let all = validators.len();
-        let needed = (self.needs)(all).of(all);
-        if all.saturating_sub(down.len()) >= needed {
-            return Ok(());
-        }
-        let message = format!(
-            "the chain would stand still, since {needed} of {all} validators must run then: {}",
-            down.join(", ")
-        );
-        let hint = "first start what is down: kubectl chain status; with allowQuorumLoss=true it is done all the same, as for validators that run elsewhere";
-        Err(refuse_with("quorum", "/validator", message, hint))
-    }
-
-    /// None for a validator that runs, and for one of another party, which cannot be asked.
-    async fn why_down(&self, runner: &StepRunner, address: &[u8]) -> Option<String> {
-        let Some(node) = self.nodes.get(address) else {
-            return Some(format!("{} is no node of this chain", hex(address)));
-        };
-        if node.foreign {
-            return None;
-        }
-        let ask = step(&node.id, "", rpc::call(rpc::GET_BLOCK_NUMBER, &[]));
-        let height = rpc::block_number(&runner.act(ask).await);
-        height
-            .is_err()
-            .then(|| format!("{} does not answer", node.name))
-    }
+    let height = query::height(runner, &node.id).await;
+    height
+        .is_err()
+        .then(|| format!("{} does not answer", node.name))
 }

@@ -16,6 +16,12 @@ struct Chain {
     consensus: &'static str,
     /// A node that does not answer.
     down: &'static str,
+    /// What the operations remembered about the chain.
+    state: Value,
+    /// The signer's facts about the chain, which follow the state when the chain is applied.
+    facts: Value,
+    /// How often the chain was applied.
+    applied: u32,
 }
 
 impl Chain {
@@ -80,6 +86,9 @@ fn chain() -> Chain {
         release: "v5.0.0",
         consensus: "consensus_raft",
         down: "",
+        state: json!({}),
+        facts: json!({}),
+        applied: 0,
     }
 }
 
@@ -110,12 +119,20 @@ fn topology(release: &str) -> Topology {
 
 /// Runs it; node0 votes as 0909…, node1 as 0101…, node2 as 0202…. A change is in the block after the next.
 fn run(chain: &mut Chain, operation: &str, args: &Value) -> Result<String, String> {
-    let vote = |node: &str| Some(node.replace('0', "9").replace("node/node", "0").repeat(20));
+    let mut host = TestHost::new().fact("chain", "kms", &chain.facts);
+    for (node, byte) in [
+        ("node/node0", "09"),
+        ("node/node1", "01"),
+        ("node/node2", "02"),
+    ] {
+        let facts = json!({"address": format!("0x{}", byte.repeat(20)), "keyId": 1});
+        host = host.fact(node, "kms", &facts);
+    }
     let mut all = topology(chain.release);
     let consensus = json!({"role": "consensus", "instance": "consensus", "plugin": chain.consensus, "version": "1", "ports": []});
     all.extra = json!({"services": [consensus]}).to_string();
     let first = |faults: Diagnostics| faults[0].message.clone();
-    let mut run = AdminOperation::start(all, &request(operation, args), || Ok(signer()), vote)
+    let mut run = AdminOperation::start(all, &request(operation, args), &host, || Ok(signer()))
         .map_err(first)?;
     let mut turn = run.next(Vec::new());
     let mut now = 0;
@@ -147,6 +164,15 @@ fn run(chain: &mut Chain, operation: &str, args: &Value) -> Result<String, Strin
                 Act::Http(http) if http.path == rpc::SEND_RAW_TRANSACTION => {
                     sent = Some(http.body[5..].to_vec());
                     vec![0x0a, 1, 1]
+                }
+                Act::Remember(state) => {
+                    chain.state = serde_json::from_str(&state).unwrap();
+                    Vec::new()
+                }
+                Act::Amend(_) => {
+                    chain.facts = chain.state.clone();
+                    chain.applied += 1;
+                    Vec::new()
                 }
                 other => panic!("{other:?}"),
             };
@@ -183,6 +209,20 @@ fn votes_are_given_and_taken_by_the_names_of_nodes() {
 }
 
 #[test]
+fn a_change_of_validators_is_recorded_once_even_after_an_interruption() {
+    let mut chain = chain();
+    let args = json!({"validator": "node0"});
+    let expected = json!({"validators": (["00", "01", "02", "09"].map(|byte| byte.repeat(20)))});
+    run(&mut chain, ADD_VALIDATOR, &args).unwrap();
+    run(&mut chain, ADD_VALIDATOR, &args).unwrap();
+    assert_eq!((&chain.facts, chain.applied), (&expected, 1));
+
+    chain.facts = json!({});
+    run(&mut chain, ADD_VALIDATOR, &args).unwrap();
+    assert_eq!(chain.facts, expected);
+}
+
+#[test]
 fn the_interval_and_the_brake_are_set() {
     let mut chain = chain();
     run(&mut chain, SET_BLOCK_INTERVAL, &json!({"seconds": 6})).unwrap();
@@ -216,7 +256,8 @@ fn what_would_harm_or_cannot_be_is_refused_with_its_reason() {
 #[test]
 fn v4_0_0_cannot_change_who_votes() {
     let what = request(ADD_VALIDATOR, &json!({"validator": "node0"}));
-    let refused = AdminOperation::start(topology("v4.0.0"), &what, || Ok(signer()), |_| None);
+    let refused =
+        AdminOperation::start(topology("v4.0.0"), &what, &TestHost::new(), || Ok(signer()));
     let fault = refused.unwrap_err().remove(0);
     assert!(fault.message.contains("v4.0.0 cannot"), "{}", fault.message);
 }

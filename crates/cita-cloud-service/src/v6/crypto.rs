@@ -10,10 +10,10 @@ use cita_cloud_formats::v6::Family;
 use cita_cloud_formats::v6::account::{Account, AccountOfScalar};
 use plugin_pods::descriptor::{need, text_item};
 
-use super::facts::{CryptoFacts, ServiceFacts};
+use super::facts::CryptoFacts;
 use super::{RELEASE, REPOSITORY, TAG, file, own_key};
 use crate::admin::{self, AdminOperation, Signer};
-use crate::{STACK, SUPER_ADMIN, facts, new_account};
+use crate::{CHAIN, STACK, SUPER_ADMIN, facts, new_account, recorded_validators};
 
 /// The role.
 pub const ROLE: &str = "crypto";
@@ -34,7 +34,7 @@ pub fn descriptor(name: &str, summary: &str) -> Descriptor {
         role: ROLE.to_owned(),
         series: vec![RELEASE.to_owned()],
         options: own_key::schema(),
-        on: [(Phase::Provision, kinds())].into(),
+        on: [(Phase::Provision, [kinds(), vec![CHAIN.to_owned()]].concat())].into(),
         kept: vec![
             KeptSpec {
                 name: file::PRIVATE_KEY.to_owned(),
@@ -76,6 +76,9 @@ pub fn provision(
     family: Family,
     of_scalar: AccountOfScalar,
 ) -> Result<Provisioned, Diagnostics> {
+    if at.call.subject == CHAIN {
+        return Ok(recorded_validators::provision(at));
+    }
     let (keep, address) = if let Some(address) = at.kept_text(file::NODE_ADDRESS) {
         (Vec::new(), address)
     } else {
@@ -133,9 +136,5 @@ pub fn operation(
         return new_account::create(&all, what, family).map(AdminOperation::made);
     }
     let signer = || Signer::of(what, host, family, ADMIN_KEY);
-    AdminOperation::start(all, what, signer, |node| {
-        let (_, text) = host.facts(node, "consensus").into_iter().next()?;
-        let facts: ServiceFacts = serde_json::from_str(&text).ok()?;
-        facts.validator_address
-    })
+    AdminOperation::start(all, what, host, signer)
 }

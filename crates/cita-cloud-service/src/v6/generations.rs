@@ -5,14 +5,13 @@
 
 use chain_plugin_sdk::descriptor::{Descriptor, Image, Need};
 use chain_plugin_sdk::{
-    Call, CallContext, Configured, Diagnostics, Host, Operate, Outcome, Plugin, Provisioned,
-    Rendered, Request, Topology, Turn,
+    Call, CallContext, Configured, Diagnostics, Plugin, Provisioned, Rendered, Topology,
 };
 use serde_json::Value;
 
 use super::RELEASE;
 
-/// A plugin, or its operations, for older releases and for 6.7.
+/// A plugin for older releases and for 6.7.
 #[derive(Debug)]
 pub enum Generations<Old, Current> {
     /// Of any release before 6.7.
@@ -63,34 +62,6 @@ impl<Old: Plugin, Current: Plugin> Plugin for Generations<Old, Current> {
                     host: at.host,
                 })
             }
-        }
-    }
-}
-
-impl<Old: Operate, Current: Operate> Operate for Generations<Old, Current> {
-    fn start(all: Topology, what: Request, host: &dyn Host) -> Result<Self, Diagnostics> {
-        if all.release == RELEASE {
-            Current::start(all, what, host).map(Self::Current)
-        } else {
-            Old::start(all, what, host).map(Self::Old)
-        }
-    }
-
-    fn next(&mut self, outcomes: Vec<Outcome>, host: &dyn Host) -> Turn {
-        match self {
-            Self::Old(operation) => operation.next(outcomes, host),
-            Self::Current(operation) => operation.next(outcomes, host),
-        }
-    }
-
-    fn ended(
-        &mut self,
-        outcomes: Vec<(u32, Outcome)>,
-        host: &dyn Host,
-    ) -> Result<Turn, Vec<(u32, Outcome)>> {
-        match self {
-            Self::Old(operation) => operation.ended(outcomes, host),
-            Self::Current(operation) => operation.ended(outcomes, host),
         }
     }
 }

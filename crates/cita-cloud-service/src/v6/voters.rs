@@ -1,5 +1,5 @@
-//! The hook `quorum` of both consensus plugins: who votes, as a controller knows it (`RPCService/GetSystemConfig`), or, where none
-//! answers, as the genesis has it. Votes can be given and taken away by the super admin.
+//! The hook `quorum` for v5.0.0 and later, where the super admin can change the validators. It asks a controller. If none answers,
+//! it uses the list that the last change recorded, or the validators of the genesis.
 
 use std::collections::BTreeMap;
 
@@ -10,8 +10,9 @@ use plugin_pods::fault::at as fault_at;
 use plugin_pods::operation::{done, step};
 use serde_json::json;
 
-use super::facts::ServiceFacts;
-use crate::{Nodes, rpc};
+use super::{RELEASE, crypto};
+use crate::chain_info::{command, hex, validator_address};
+use crate::{Nodes, recorded_validators, rpc};
 
 /// Number of the field `validators` of a `SystemConfig`.
 const VALIDATORS: u64 = 5;
@@ -40,6 +41,10 @@ pub struct Voters {
     nodes: BTreeMap<String, String>,
     /// Ids of the nodes that the genesis names.
     founders: Vec<String>,
+    /// Addresses of the validators after the last recorded change.
+    recorded: Option<Vec<String>>,
+    /// The command that removes a vote.
+    hint: String,
     /// Nodes that may be asked, the next one last.
     ready: Vec<String>,
 }
@@ -52,20 +57,6 @@ impl Voters {
         host: &dyn Host,
         needs: Needs,
     ) -> Result<Self, Diagnostics> {
-        Self::start_with(all, what, needs, |id| {
-            let (_, text) = host.facts(id, "consensus").into_iter().next()?;
-            let facts: ServiceFacts = serde_json::from_str(&text).ok()?;
-            facts.validator_address
-        })
-    }
-
-    /// As [`start`](Self::start), with the address by which a node votes, in hex without `0x`.
-    pub fn start_with(
-        all: Topology,
-        what: &Request,
-        needs: Needs,
-        address: impl Fn(&str) -> Option<String>,
-    ) -> Result<Self, Diagnostics> {
         let asked: Arguments =
             serde_json::from_str(&what.args).map_err(fault_at("args", "/ready"))?;
         let nodes = Nodes::new(all);
@@ -75,11 +66,19 @@ impl Voters {
         let mut ready: Vec<String> = asked.ready.unwrap_or_else(own);
         ready.truncate(MAX_ASKED_NODES);
         ready.reverse();
+        let address = |id: &str| validator_address(&nodes.topology, host, id);
         let by_address = |id: &str| Some((address(id)?, id.to_owned()));
+        let signer = if nodes.topology.release == RELEASE {
+            crypto::ROLE
+        } else {
+            "kms"
+        };
         Ok(Self {
             needs,
             founders: founders.map(|it| it.id.clone()).collect(),
             nodes: nodes.all().filter_map(|it| by_address(&it.id)).collect(),
+            recorded: recorded_validators::read(host, signer),
+            hint: command(&nodes, "run remove-validator validator={name}"),
             ready,
         })
     }
@@ -87,22 +86,27 @@ impl Voters {
     /// The next turn.
     pub fn next(&mut self, outcomes: &[Outcome]) -> Turn {
         if let Some(addresses) = outcomes.first().and_then(validators) {
-            let node = |address: &String| self.nodes.get(address).cloned();
-            let away: Vec<String> = addresses
-                .iter()
-                .filter(|address| node(address).is_none())
-                .map(|address| format!("{address}, which has no node here"))
-                .collect();
-            let voters = addresses.iter().filter_map(node).chain(away.clone());
-            return self.done(voters.collect(), away);
+            return self.done_with_addresses(&addresses);
         }
-        match self.ready.pop() {
-            Some(node) => {
+        match (self.ready.pop(), &self.recorded) {
+            (Some(node), _) => {
                 let ask = rpc::call(rpc::GET_SYSTEM_CONFIG, &[]);
                 Turn::Steps(vec![step(&node, "", REQUEST_TIMEOUT_MS, ask)])
             }
-            None => self.done(self.founders.clone(), Vec::new()),
+            (None, Some(addresses)) => self.done_with_addresses(addresses),
+            (None, None) => self.done(self.founders.clone(), Vec::new()),
         }
+    }
+
+    fn done_with_addresses(&self, addresses: &[String]) -> Turn {
+        let node = |address: &String| self.nodes.get(address).cloned();
+        let away: Vec<String> = addresses
+            .iter()
+            .filter(|address| node(address).is_none())
+            .map(|address| format!("{address}, which has no node here"))
+            .collect();
+        let voters = addresses.iter().filter_map(node).chain(away.clone());
+        self.done(voters.collect(), away)
     }
 
     fn done(&self, voters: Vec<String>, away: Vec<String>) -> Turn {
@@ -119,8 +123,7 @@ impl Voters {
             away,
             needed,
             follows: false,
-            hint: "first take its vote away: kubectl chain run remove-validator validator={name}"
-                .to_owned(),
+            hint: self.hint.clone(),
         };
         let answer = Answer {
             quorums: vec![quorum],
@@ -137,7 +140,7 @@ fn validators(outcome: &Outcome) -> Option<Vec<String>> {
             (VALIDATORS, protobuf::Value::Bytes(address)) => Some(address),
             _ => None,
         })
-        .map(|address| address.iter().map(|byte| format!("{byte:02x}")).collect())
+        .map(hex)
         .collect();
     (!found.is_empty()).then_some(found)
 }
@@ -148,9 +151,8 @@ mod tests {
 
     use super::*;
 
-    fn run(asked: Option<&[&str]>) -> Quorum {
+    fn run(asked: Option<&[&str]>, mut host: TestHost) -> Quorum {
         let nodes = [("chain", "chain"), ("node", "node/a"), ("node", "node/b")];
-        let mut host = TestHost::new();
         for (id, address) in [("node/a", "0a0a"), ("node/b", "0b0b")] {
             let facts = json!({"grpcPort": 1, "config": {}, "validatorAddress": address});
             host = host.fact(id, "consensus", &facts);
@@ -166,7 +168,8 @@ mod tests {
             now_ms: 0,
             seed: Vec::new(),
         };
-        let topology = TestHost::topology(&nodes);
+        let mut topology = TestHost::topology(&nodes);
+        RELEASE.clone_into(&mut topology.release);
         let mut run = Voters::start(topology, &what, &host, |_| Needed::Majority).unwrap();
         assert!(matches!(run.next(&[]), Turn::Steps(steps) if steps.len() == 1));
         let mut message = vec![0x20, 3];
@@ -193,13 +196,35 @@ mod tests {
 
     #[test]
     fn the_controller_knows_who_votes() {
-        let quorum = run(Some(&["0b0b", "0c0c"]));
+        let quorum = run(Some(&["0b0b", "0c0c"]), recorded(&["0a0a"]));
         assert_eq!(quorum.voters[0], "node/b");
         assert_eq!(quorum.away, ["0c0c, which has no node here"]);
     }
 
     #[test]
     fn without_an_answer_the_founders_vote() {
-        assert_eq!(run(None).voters, ["node/a", "node/b"]);
+        assert_eq!(run(None, TestHost::new()).voters, ["node/a", "node/b"]);
+    }
+
+    /// A host on which the signer has remembered these validators and the chain was applied.
+    fn recorded(validators: &[&str]) -> TestHost {
+        let signer = TestHost::new().state("chain", &json!({"validators": validators}));
+        let call = TestHost::call("chain", crypto::ROLE, &json!({}), &[]);
+        let facts = recorded_validators::provision(&signer.at(&call)).facts;
+        TestHost::new().fact(
+            "chain",
+            crypto::ROLE,
+            &serde_json::from_str(&facts).unwrap(),
+        )
+    }
+
+    #[test]
+    fn without_an_answer_the_last_recorded_change_counts() {
+        let quorum = run(None, recorded(&["0b0b"]));
+        assert_eq!(quorum.voters, ["node/b"]);
+        assert_eq!(
+            quorum.hint,
+            "kubectl chain run remove-validator validator={name} --chain test-chain -n default"
+        );
     }
 }

@@ -6,12 +6,12 @@ use chain_plugin_sdk::descriptor::{
 use chain_plugin_sdk::serde_json::Value;
 use cita_cloud_formats::syncthing::config::SYNC_PORT;
 use cita_cloud_service::{
-    CHAIN, RELEASE, Release as Older, STACK, STACK_ROLE, container, facts, run, v6,
+    CHAIN, RELEASE, Release as Older, STACK, STACK_ROLE, container, facts, gate, run, v6,
 };
-use plugin_pods::descriptor::{metrics, need, observe};
+use plugin_pods::descriptor::{health, metrics, need, observe};
 
 use crate::roles::{CURRENT_ROLES, ROLES};
-use crate::{convert, gate, made, options, status, sync, tools};
+use crate::{convert, made, options, status, sync, tools};
 
 /// The descriptor of the stack.
 pub fn descriptor() -> Descriptor {
@@ -89,6 +89,7 @@ pub fn descriptor() -> Descriptor {
         operations: [
             status(),
             catch_up(),
+            health("check that the chain produces blocks and that all nodes follow it"),
             metrics(crate::metrics::SUMMARY),
             observe(
                 "newest block of each node, who made it, and whether the nodes are connected",
@@ -175,7 +176,7 @@ fn role((name, default): (&str, &str), schema: fn(&str, &str) -> Value) -> Role 
 fn catch_up() -> Operation {
     Operation {
         name: gate::NAME.to_owned(),
-        summary: "wait until a node that was restarted is where the others are".to_owned(),
+        summary: "wait until a restarted node has a new block".to_owned(),
         kind: "node".to_owned(),
         hook: "gate".to_owned(),
         ..Operation::default()

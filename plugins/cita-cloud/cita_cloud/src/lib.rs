@@ -21,7 +21,6 @@ mod descriptor;
 mod device;
 mod expand;
 mod exposure;
-mod gate;
 mod made;
 mod metrics;
 mod names;

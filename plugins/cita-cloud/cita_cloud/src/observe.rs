@@ -11,25 +11,10 @@ use chain_plugin_sdk::serde_json::{self, json};
 use chain_plugin_sdk::{
     Diagnostics, Host, Operate, Outcome, Report, Request, Topology, Turn, error,
 };
-use cita_cloud_formats::protobuf::{Value, fields, push_number};
-use cita_cloud_service::v6::facts::ServiceFacts;
-use cita_cloud_service::{KmsFacts, Nodes, rpc};
-use plugin_pods::operation::step;
+use cita_cloud_service::{ChainInfo, query};
 
 /// The name of the operation.
 pub const NAME: &str = "observe";
-
-/// Milliseconds that a node may take to answer.
-const REQUEST_TIMEOUT_MS: u32 = 4000;
-
-/// The port of the network service, inside the pod.
-const NETWORK_PORT: &str = "network-grpc";
-
-/// The method that counts peers.
-const PEERS: &str = "/network.NetworkService/GetNetworkStatus";
-
-/// Hex digits of a proposer's address.
-const ADDRESS_DIGITS: usize = 40;
 
 /// A run.
 #[derive(Debug)]
@@ -39,20 +24,17 @@ impl Operate for Observe {
     fn start(all: Topology, what: Request, host: &dyn Host) -> Result<Self, Diagnostics> {
         let asked: Arguments = serde_json::from_str(&what.args)
             .map_err(|fault| vec![error("args", "/ready", fault.to_string())])?;
-        let nodes = Nodes::new(all);
-        let addresses = nodes
-            .all()
-            .filter_map(|it| Some((address(host, &it.id)?, it.id.clone())));
+        let chain = ChainInfo::new(all, host);
+        let nodes = &chain.nodes;
         let query = Query {
-            addresses: addresses.collect(),
             peers: asked.peers,
-            counts_itself: crate::current::is_current(&nodes.topology),
             asked: nodes
                 .own()
                 .filter(|node| asked.asks(&node.id))
                 .map(|node| node.id.clone())
                 .collect(),
             all: nodes.all().map(|node| node.id.clone()).collect(),
+            chain,
         };
         Ok(Self(AsyncOperation::new(what.now_ms, |runner| {
             query.run(runner)
@@ -64,30 +46,10 @@ impl Operate for Observe {
     }
 }
 
-/// The address by which blocks name a node as their proposer, in hex: that of its key, and in release 6.7 the first 20 bytes of
-/// that by which it votes.
-fn address(host: &dyn Host, id: &str) -> Option<String> {
-    let facts = |role: &str| Some(host.facts(id, role).into_iter().next()?.1);
-    let of_key = || {
-        let facts: KmsFacts = serde_json::from_str(&facts("kms")?).ok()?;
-        Some(facts.address)
-    };
-    let of_voter = || {
-        let facts: ServiceFacts = serde_json::from_str(&facts("consensus")?).ok()?;
-        facts.validator_address
-    };
-    let address = of_key().or_else(of_voter)?.to_ascii_lowercase();
-    let digits = address.trim_start_matches("0x").get(..ADDRESS_DIGITS)?;
-    Some(digits.to_owned())
-}
-
 /// What the requests need.
 struct Query {
-    /// Ids of nodes by the addresses of their keys, in hex.
-    addresses: BTreeMap<String, String>,
+    chain: ChainInfo,
     peers: bool,
-    /// Whether a node is among its own peers, as with `network_zenoh`.
-    counts_itself: bool,
     /// Ids of the nodes to ask.
     asked: Vec<String>,
     /// Ids of all nodes.
@@ -102,10 +64,11 @@ impl Query {
         let height = |node: &Node| node.ledgers.get("").map(|it| it.height);
         let highest = nodes.iter().filter_map(|(id, it)| Some((height(it)?, id)));
         if let Some((height, id)) = highest.max().map(|(height, id)| (height, id.clone())) {
-            let (time_ms, proposer) = self.newest_block(&runner, &id, height).await;
+            let header = query::header(&runner, &id, height).await;
+            let proposer = self.chain.node_at(&header.proposer).map(|it| it.id.clone());
             let ledgers = nodes.values_mut().flat_map(|it| it.ledgers.values_mut());
             for ledger in ledgers.filter(|it| it.height == height) {
-                ledger.time_ms = time_ms;
+                ledger.time_ms = header.time_ms;
                 ledger.leader.clone_from(&proposer);
             }
         }
@@ -123,22 +86,12 @@ impl Query {
     }
 
     async fn ask(&self, runner: &StepRunner, id: &str) -> Node {
-        let send = |port: &str, method: &str| {
-            let act = rpc::call_at(port, method, &[]);
-            runner.act(step(id, "", REQUEST_TIMEOUT_MS, act))
-        };
         let peers = async {
             if !self.peers {
                 return None;
             }
-            let outcome = send(NETWORK_PORT, PEERS).await;
-            // `NetworkStatusResponse {uint64 peer_count = 1}`.
-            let answer = rpc::answer_of("network", &outcome).ok()?;
-            let count = match fields(answer)?.first() {
-                Some((1, Value::Number(count))) => usize::try_from(*count).ok()?,
-                _ => 0,
-            };
-            let count = count.saturating_sub(usize::from(self.counts_itself));
+            let count = query::peer_count(runner, id).await?;
+            let count = count.saturating_sub(usize::from(self.chain.is_current()));
             let others = self.all.iter().filter(|it| *it != id);
             let others: Vec<String> = others.cloned().collect();
             match count {
@@ -146,8 +99,8 @@ impl Query {
                 _ => (count >= others.len()).then_some(others),
             }
         };
-        let (newest, peers) = join(send(rpc::PORT, rpc::GET_BLOCK_NUMBER), peers).await;
-        match rpc::block_number(&newest) {
+        let (newest, peers) = join(query::height(runner, id), peers).await;
+        match newest {
             Ok(height) => Node {
                 ledgers: [(
                     String::new(),
@@ -166,46 +119,13 @@ impl Query {
             },
         }
     }
-
-    /// When the block at a height was made, and the id of the node that made it.
-    async fn newest_block(
-        &self,
-        runner: &StepRunner,
-        id: &str,
-        height: u64,
-    ) -> (Option<u64>, Option<String>) {
-        let mut message = Vec::new();
-        push_number(&mut message, 1, height);
-        let act = rpc::call(rpc::GET_BLOCK, &message);
-        let outcome = runner.act(step(id, "", REQUEST_TIMEOUT_MS, act)).await;
-        // `CompactBlock {header = 2}` with `BlockHeader {uint64 timestamp = 2, bytes proposer = 5}`.
-        let block = rpc::answer(&outcome).ok().and_then(fields);
-        let header = block.into_iter().flatten().find_map(|field| match field {
-            (2, Value::Bytes(header)) => fields(header),
-            _ => None,
-        });
-        let (mut time, mut proposer) = (None, None);
-        for field in header.into_iter().flatten() {
-            match field {
-                (2, Value::Number(number)) => time = Some(number),
-                (5, Value::Bytes(address)) => {
-                    proposer = self.addresses.get(&hex(address)).cloned();
-                }
-                _ => {}
-            }
-        }
-        (time, proposer)
-    }
-}
-
-fn hex(bytes: &[u8]) -> String {
-    bytes.iter().map(|byte| format!("{byte:02x}")).collect()
 }
 
 #[cfg(test)]
 mod tests {
     use chain_plugin_sdk::{Act, Failure, Response, Subject, TestHost};
-    use cita_cloud_formats::protobuf::push_bytes;
+    use cita_cloud_formats::protobuf::{push_bytes, push_number};
+    use cita_cloud_service::rpc::{self, GET_NETWORK_STATUS as PEERS};
 
     use super::*;
 
@@ -245,8 +165,11 @@ mod tests {
     fn release_6_7_names_proposers_by_their_votes() {
         let facts = json!({"grpcPort": 1, "config": {}, "validatorAddress": "0C".repeat(48)});
         let host = TestHost::new().fact("node/node0", "consensus", &facts);
-        assert_eq!(address(&host, "node/node0"), Some("0c".repeat(20)));
-        assert_eq!(address(&host, "node/node1"), None);
+        let mut topology = TestHost::topology(&[("node", "node/node0"), ("node", "node/node1")]);
+        "6.7".clone_into(&mut topology.release);
+        let chain = ChainInfo::new(topology, &host);
+        assert_eq!(chain.node_at(&[0x0c; 20]).unwrap().id, "node/node0");
+        assert!(chain.node_at(&[0x0d; 20]).is_none());
     }
 
     /// Of three nodes node0 counts two peers, node1 one, and node2 is down.

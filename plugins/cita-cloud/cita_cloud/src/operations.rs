@@ -1,8 +1,9 @@
 //! The operations of the stack, by their names.
 
+use chain_plugin_sdk::async_operation::AsyncOperation;
 use chain_plugin_sdk::{Diagnostics, Host, Operate, Outcome, Report, Request, Topology, Turn};
+use cita_cloud_service::{gate, health};
 
-use crate::gate::{self, Gate};
 use crate::observe::{self, Observe};
 use crate::status::Status;
 use crate::{made, metrics};
@@ -10,8 +11,8 @@ use crate::{made, metrics};
 /// A run of one of them.
 #[derive(Debug)]
 pub enum Operation {
-    /// Whether a restarted node has caught up.
-    Gate(Gate),
+    /// The hook `gate` or `health`.
+    Check(AsyncOperation),
     /// The newest blocks, and who is connected.
     Observe(Observe),
     /// The height of a node.
@@ -26,7 +27,8 @@ impl Operate for Operation {
             return Ok(Self::Made(report));
         }
         match what.operation.as_str() {
-            gate::NAME => Gate::start(all, what, host).map(Self::Gate),
+            gate::NAME => Ok(Self::Check(gate::start(all, &what, host))),
+            "health" => health::start(all, &what, host).map(Self::Check),
             metrics::NAME => Ok(Self::Made(metrics::report(&all, host))),
             observe::NAME => Observe::start(all, what, host).map(Self::Observe),
             _ => Status::start(all, what, host).map(Self::Status),
@@ -35,7 +37,7 @@ impl Operate for Operation {
 
     fn next(&mut self, outcomes: Vec<Outcome>, host: &dyn Host) -> Turn {
         match self {
-            Self::Gate(run) => run.next(outcomes, host),
+            Self::Check(run) => run.next(outcomes),
             Self::Observe(run) => run.next(outcomes, host),
             Self::Status(run) => run.next(outcomes, host),
             Self::Made(report) => Turn::Done(report.clone()),

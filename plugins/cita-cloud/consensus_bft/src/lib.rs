@@ -25,7 +25,7 @@ use cita_cloud_formats::kms_db;
 use cita_cloud_formats::service::Service;
 use cita_cloud_service::container::{self, ServiceContainer};
 use cita_cloud_service::v6::voters;
-use cita_cloud_service::{Grpc, KmsFacts, Nodes, Release, Run, facts, kms};
+use cita_cloud_service::{Grpc, Nodes, Release, Run, facts, kms, recorded_validators};
 use plugin_pods::descriptor::{need, quorum};
 
 const SERVICE: Service = Service::Consensus;
@@ -63,6 +63,7 @@ impl Plugin for Consensus {
                 of_node(Phase::Render, "network"),
                 of_node(Phase::Render, "controller"),
                 of_node(Phase::Operate, "kms"),
+                recorded_validators::facts_need("kms"),
             ],
             kept: vec![kept(node_key::FILE, true), kept(node_key::ADDRESS, false)],
             takes: vec![take(kms_db::FILE_NAME), take(kms::KEY_FILE)],
@@ -138,12 +139,7 @@ pub struct Voters(voters::Voters);
 
 impl Operate for Voters {
     fn start(all: Topology, what: Request, host: &dyn Host) -> Result<Self, Diagnostics> {
-        let address = |node: &str| {
-            let (_, text) = host.facts(node, "kms").into_iter().next()?;
-            let account: KmsFacts = serde_json::from_str(&text).ok()?;
-            Some(account.address.trim_start_matches("0x").to_owned())
-        };
-        voters::Voters::start_with(all, &what, voters::more_than_two_thirds, address).map(Self)
+        voters::Voters::start(all, &what, host, voters::more_than_two_thirds).map(Self)
     }
 
     fn next(&mut self, outcomes: Vec<Outcome>, _host: &dyn Host) -> Turn {

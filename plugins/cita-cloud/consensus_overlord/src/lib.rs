@@ -14,6 +14,7 @@
 )]
 
 use bls12_381::{G1Affine, Scalar};
+use chain_plugin_sdk::async_operation::AsyncOperation;
 use chain_plugin_sdk::descriptor::{Descriptor, KeptSpec, Phase, Port, Take};
 use chain_plugin_sdk::serde_json::json;
 use chain_plugin_sdk::{
@@ -25,6 +26,7 @@ use cita_cloud_formats::v6::account::parse_private_key;
 use cita_cloud_service::v6::container::{self, CONFIG_PATH, ServiceContainer};
 use cita_cloud_service::v6::facts::{ServiceFacts, log_config, metrics_port};
 use cita_cloud_service::v6::{crypto, file, voters};
+use cita_cloud_service::{recorded_validators, repair};
 use plugin_pods::descriptor::{need, quorum, text_item};
 
 const SERVICE: Service = Service::Consensus;
@@ -43,13 +45,16 @@ fn port() -> Port {
 impl Plugin for Consensus {
     fn descriptor() -> Descriptor {
         Descriptor {
-            needs: vec![need(
-                Phase::Provision,
-                crypto::ROLE,
-                Phase::Provision,
-                "node",
-                false,
-            )],
+            needs: vec![
+                need(
+                    Phase::Provision,
+                    crypto::ROLE,
+                    Phase::Provision,
+                    "node",
+                    false,
+                ),
+                recorded_validators::facts_need(crypto::ROLE),
+            ],
             kept: vec![KeptSpec {
                 name: file::VALIDATOR_ADDRESS.to_owned(),
                 kinds: vec!["node".to_owned()],
@@ -60,11 +65,10 @@ impl Plugin for Consensus {
                 item: file::PRIVATE_KEY.to_owned(),
                 phases: vec![Phase::Provision],
             }],
-            operations: vec![quorum(
-                VOTERS,
-                "who votes, and how many must run",
-                &["node"],
-            )],
+            operations: vec![
+                quorum(VOTERS, "who votes, and how many must run", &["node"]),
+                repair::operation(false),
+            ],
             ports: vec![port()],
             resources: cita_cloud_service::container::requests("50m", "64Mi"),
             ..container::descriptor(
@@ -149,21 +153,32 @@ fn validator_address(scalar: &[u8; 32]) -> Option<String> {
     Some(hex::encode(point.to_compressed()))
 }
 
-/// The hook that tells who votes.
+/// A running operation.
 #[derive(Debug)]
-pub struct Voters(voters::Voters);
+pub enum Operation {
+    /// The hook `quorum`.
+    Voters(voters::Voters),
+    /// The hook `repair`.
+    Repair(AsyncOperation),
+}
 
-impl Operate for Voters {
+impl Operate for Operation {
     fn start(all: Topology, what: Request, host: &dyn Host) -> Result<Self, Diagnostics> {
-        voters::Voters::start(all, &what, host, voters::more_than_two_thirds).map(Self)
+        if what.operation == repair::NAME {
+            return repair::start(all, &what, host).map(Self::Repair);
+        }
+        voters::Voters::start(all, &what, host, voters::more_than_two_thirds).map(Self::Voters)
     }
 
     fn next(&mut self, outcomes: Vec<Outcome>, _host: &dyn Host) -> Turn {
-        self.0.next(&outcomes)
+        match self {
+            Self::Voters(run) => run.next(&outcomes),
+            Self::Repair(run) => run.next(outcomes),
+        }
     }
 }
 
-export_plugin!(Consensus, operate = Voters);
+export_plugin!(Consensus, operate = Operation);
 
 #[cfg(test)]
 mod tests {

@@ -2,16 +2,15 @@
 //! system configuration, added and removed with it, and it waits for the other services by itself.
 
 use chain_plugin_sdk::descriptor::{Descriptor, Phase};
-use chain_plugin_sdk::quorum::Needed;
 use chain_plugin_sdk::serde_json::json;
 use chain_plugin_sdk::{
-    CallContext, Diagnostics, Host, Operate, Outcome, Plugin, Provisioned, Rendered, Request,
-    Topology, Turn, error, reference,
+    CallContext, Diagnostics, Plugin, Provisioned, Rendered, Topology, error, reference,
 };
 use cita_cloud_formats::service::Service;
+use cita_cloud_service::recorded_validators;
 use cita_cloud_service::v6::container::{self, CONFIG_PATH, ServiceContainer};
 use cita_cloud_service::v6::facts::{CryptoFacts, ServiceFacts, log_level, metrics_port};
-use cita_cloud_service::v6::{crypto, file, voters};
+use cita_cloud_service::v6::{crypto, file};
 use plugin_pods::descriptor::need;
 
 use crate::{SERVICE, port};
@@ -23,13 +22,16 @@ pub struct Consensus;
 impl Plugin for Consensus {
     fn descriptor() -> Descriptor {
         Descriptor {
-            needs: vec![need(
-                Phase::Provision,
-                crypto::ROLE,
-                Phase::Provision,
-                "node",
-                false,
-            )],
+            needs: vec![
+                need(
+                    Phase::Provision,
+                    crypto::ROLE,
+                    Phase::Provision,
+                    "node",
+                    false,
+                ),
+                recorded_validators::facts_need(crypto::ROLE),
+            ],
             ..container::descriptor(SERVICE, "consensus_raft", "", "consensus_raft")
         }
     }
@@ -74,20 +76,6 @@ impl Plugin for Consensus {
             .rendered(at)
             .file(file::VALIDATOR_ADDRESS, address);
         Ok(rendered.build())
-    }
-}
-
-/// The hook that tells who votes.
-#[derive(Debug)]
-pub struct Voters(voters::Voters);
-
-impl Operate for Voters {
-    fn start(all: Topology, what: Request, host: &dyn Host) -> Result<Self, Diagnostics> {
-        voters::Voters::start(all, &what, host, |_| Needed::Majority).map(Self)
-    }
-
-    fn next(&mut self, outcomes: Vec<Outcome>, _host: &dyn Host) -> Turn {
-        self.0.next(&outcomes)
     }
 }
 

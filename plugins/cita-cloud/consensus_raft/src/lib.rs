@@ -27,17 +27,16 @@ use cita_cloud_service::release::Images;
 use cita_cloud_service::run::VOLUME_PATH;
 use cita_cloud_service::v6::Generations;
 use cita_cloud_service::{
-    Authorities, CHAIN, DATA, Grpc, Nodes, Release, Run, facts, raft_numbers,
+    Authorities, CHAIN, DATA, Grpc, Nodes, Release, Run, facts, raft_numbers, recorded_validators,
 };
-use plugin_pods::descriptor::quorum;
 
-pub use crate::voters::Voters;
+pub use crate::operations::Operation;
 
 const SERVICE: Service = Service::Consensus;
 
-mod changing_voters;
 mod current;
 mod numbers;
+mod operations;
 mod readiness;
 mod voters;
 mod wake;
@@ -124,12 +123,9 @@ impl Plugin for Consensus {
                 need_of_chain(),
                 need_of_interval(),
                 need_of_addresses(),
+                recorded_validators::facts_need("kms"),
             ],
-            operations: vec![quorum(
-                voters::NAME,
-                "who votes, and how many must run",
-                &["node"],
-            )],
+            operations: operations::descriptors(),
             ports: vec![port()],
             series: Release::series(),
             images: IMAGES.declared(),
@@ -280,10 +276,7 @@ impl Consensus {
 /// The plugin for all releases.
 pub type AnyConsensus = Generations<Consensus, current::Consensus>;
 
-/// Its operation for all releases.
-pub type AnyVoters = Generations<changing_voters::OlderVoters, current::Voters>;
-
-export_plugin!(AnyConsensus, operate = AnyVoters);
+export_plugin!(AnyConsensus, operate = Operation);
 
 #[cfg(test)]
 mod tests {

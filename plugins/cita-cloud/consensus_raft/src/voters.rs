@@ -84,9 +84,8 @@ impl Voters {
             away: (self.nodes.len()..count).map(name).collect(),
             needed: Needed::Majority,
             follows: false,
-            hint:
-                "keep {name}: v4.0.0 never takes a vote away; a chain of release v5.0.0 or 6.7 can"
-                    .to_owned(),
+            // No command removes a vote in this release.
+            hint: String::new(),
         };
         let text = format!(
             "{} of {count} validators must run: {}",
@@ -245,6 +244,7 @@ mod tests {
         let answer: Answer = serde_json::from_str(&report.table).unwrap();
         let quorum = answer.quorums.into_iter().next().unwrap();
         assert_eq!(quorum.needed, Needed::Majority);
+        assert_eq!(quorum.hint, "");
         (quorum.voters, quorum.away.len())
     }
 

@@ -13,6 +13,7 @@
     )
 )]
 
+mod expiry;
 mod own;
 mod tls;
 
@@ -79,6 +80,10 @@ impl Plugin for Network {
             secret,
             ..KeptSpec::default()
         };
+        let renewable = |name: &str, secret: bool| KeptSpec {
+            renewable: true,
+            ..kept(name, "node", secret)
+        };
         let both = || vec![CHAIN.to_owned(), "node".to_owned()];
         Descriptor {
             options: container::options(own::schema()),
@@ -93,9 +98,10 @@ impl Plugin for Network {
             kept: vec![
                 kept(tls::CA_CERTIFICATE, CHAIN, false),
                 kept(tls::CA_KEY, CHAIN, true),
-                kept(tls::NAMES, "node", false),
-                kept(tls::TLS, "node", true),
+                renewable(tls::NAMES, false),
+                renewable(tls::TLS, true),
             ],
+            operations: expiry::operations(),
             ports: ports(),
             resources: cita_cloud_service::container::requests("50m", "64Mi"),
             ..container::descriptor(
@@ -168,9 +174,9 @@ impl Plugin for Network {
 }
 
 impl Network {
-    /// Makes the certificate of a node once.
+    /// Creates the certificate of a node that is new, or whose certificate is renewed.
     fn certificate(&self, at: &CallContext<'_>, node: &Subject) -> Result<Vec<Item>, Diagnostics> {
-        if tls::is_certified(at) {
+        if tls::is_certified(at) && at.call.renew.is_empty() {
             return Ok(Vec::new());
         }
         let authority = if let Some(authority) = self.authority.get() {
@@ -216,7 +222,7 @@ impl Network {
     }
 }
 
-export_plugin!(Network);
+export_plugin!(Network, operate = expiry::Operation);
 
 #[cfg(test)]
 mod tests;

@@ -2,7 +2,10 @@
 
 use super::*;
 use chain_plugin_sdk::serde_json::{Value, from_str, json};
-use chain_plugin_sdk::{Content, Endpoint, TestHost};
+use chain_plugin_sdk::{
+    Act, Call, Content, Endpoint, Operate, Outcome, Report, Request, Response, Severity, TestHost,
+    Turn,
+};
 use fabric_identity::Certificate;
 
 fn network(nodes: usize) -> Network {
@@ -160,4 +163,121 @@ fn an_authority_and_certificates_that_are_there_already_are_taken_over() {
         "{}",
         refused.message
     );
+}
+
+/// The time of [`TestHost::call`], in seconds.
+const NOW: i64 = 1_618_560_000;
+
+/// A host whose nodes have imported certificates that expire in so many days.
+fn host_with_lifetimes(days: &[i64]) -> TestHost {
+    use fabric_identity::issue::Issuer;
+    use fabric_identity::validity::Validity;
+
+    let (mut host, given) = host(&network(days.len()), days.len());
+    let ca = Certificate::parse_pem(&kept(&given[0], tls::CA_CERTIFICATE)).unwrap();
+    let key = fabric_identity::PrivateKey::parse_pem(&kept(&given[0], tls::CA_KEY)).unwrap();
+    let serial =
+        fabric_identity::issue::draw_serial(&mut |length| vec![1; length as usize]).unwrap();
+    for (index, days) in days.iter().enumerate() {
+        let lines: toml::Table = kept(&given[index + 1], tls::TLS).parse().unwrap();
+        let old = Certificate::parse_pem(lines["cert"].as_str().unwrap()).unwrap();
+        let validity = Validity {
+            not_before: 0,
+            not_after: NOW + days * 86_400,
+        };
+        let issuer = Issuer::new(&ca, &key).unwrap();
+        let certificate = issuer.renew(&old, validity, &serial).unwrap();
+        let item = Item {
+            name: tls::TLS.to_owned(),
+            bytes: config_toml::entry("cert", &json!(certificate.to_pem())).into_bytes(),
+            secret: true,
+            media: String::new(),
+        };
+        host = host.kept(&format!("node/node{index}"), "network", &[item]);
+    }
+    host
+}
+
+/// Runs an operation on three nodes. A `renew` step provisions the node again, as the host does. Returns the report, the renewed
+/// nodes in order, and the host afterward.
+fn operate(name: &str, args: &Value, mut host: TestHost) -> (Report, Vec<String>, TestHost) {
+    let network = network(3);
+    let request = Request {
+        operation: name.to_owned(),
+        subject: CHAIN.to_owned(),
+        role: "network".to_owned(),
+        instance: "network".to_owned(),
+        options: "{}".to_owned(),
+        args: args.to_string(),
+        files: Vec::new(),
+        now_ms: NOW.unsigned_abs() * 1000,
+        seed: Vec::new(),
+    };
+    let topology = network.nodes.topology.clone();
+    let mut run = expiry::Operation::start(topology, request, &host).unwrap();
+    let (mut outcomes, mut renewed) = (Vec::new(), Vec::new());
+    loop {
+        let step = match run.next(outcomes, &host) {
+            Turn::Done(report) => return (report, renewed, host),
+            Turn::Steps(mut steps) => steps.remove(0),
+            Turn::Failed(faults) => panic!("{faults:?}"),
+        };
+        let Act::Renew(renew) = step.act else {
+            panic!("{step:?}")
+        };
+        // The stored options still name the imported certificate, but its key is not stored.
+        let options = json!({"certificate": "the expired certificate"});
+        let call = Call {
+            renew,
+            ..TestHost::call(&step.on, "network", &options, &[])
+        };
+        let given = network.provision(&host.at(&call)).unwrap();
+        host = host.kept(&step.on, "network", &given.keep);
+        renewed.push(step.on);
+        let answer = Ok(Response {
+            code: 0,
+            body: Vec::new(),
+            more: "{}".to_owned(),
+        });
+        outcomes = vec![Outcome { at_ms: 0, answer }];
+    }
+}
+
+#[test]
+fn an_expired_certificate_is_a_permanent_error_and_one_that_expires_soon_is_a_warning() {
+    let (report, ..) = operate(
+        expiry::CHECK,
+        &json!({}),
+        host_with_lifetimes(&[400, -1, 5]),
+    );
+    let [expired, expiring] = report.notes.as_slice() else {
+        panic!("{report:?}")
+    };
+    assert_eq!(
+        (expired.severity, &*expired.code),
+        (Severity::Error, "permanent")
+    );
+    assert_eq!(
+        expired.hint.as_deref(),
+        Some("kubectl chain run cert-renew only=node1 --chain test-chain -n default")
+    );
+    assert_eq!(expiring.severity, Severity::Warning);
+    assert!(expiring.message.contains("node2 expire within 30 days"));
+}
+
+#[test]
+fn without_access_to_secrets_the_check_is_skipped_with_a_warning() {
+    let (report, ..) = operate(expiry::CHECK, &json!({}), TestHost::new());
+    let severities: Vec<Severity> = report.notes.iter().map(|note| note.severity).collect();
+    assert_eq!(severities, [Severity::Warning]);
+}
+
+#[test]
+fn renewal_starts_with_expired_certificates_and_makes_all_valid() {
+    let host = host_with_lifetimes(&[400, 5, -1]);
+    let (_, renewed, host) = operate(expiry::RENEW, &json!({"only": ["node0"]}), host);
+    assert_eq!(renewed, ["node/node0"]);
+    let (_, renewed, host) = operate(expiry::RENEW, &json!({}), host);
+    assert_eq!(renewed, ["node/node2", "node/node1", "node/node0"]);
+    assert!(operate(expiry::CHECK, &json!({}), host).0.notes.is_empty());
 }

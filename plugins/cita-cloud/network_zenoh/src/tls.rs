@@ -1,7 +1,7 @@
 //! The chain's certificate authority, and the certificate of each node.
 //!
-//! As with `cloud-config`, the authority is `O=CITAHub, CN=CA` and signs itself, keys are of P-256, and certificates hold from 1975
-//! to 4096: when one ends, its node is alone, and nothing in this generation makes a new one.
+//! As with `cloud-config`, the authority is `O=CITAHub, CN=CA` and self-signed, keys are P-256, and certificates are valid from 1975
+//! to 4096. Only imported certificates expire earlier; see `expiry`.
 
 use chain_plugin_sdk::serde_json::json;
 use chain_plugin_sdk::{CallContext, Diagnostics, Item, Subject, error};
@@ -97,7 +97,7 @@ pub struct Authority {
 }
 
 impl Authority {
-    /// Reads what the chain keeps. Only the call for a new node may.
+    /// Reads what the chain keeps. Only the call for a new node or for a renewal may.
     pub fn read(at: &CallContext<'_>) -> Result<Self, Diagnostics> {
         let text = |name: &str| {
             let bytes = at.host.kept(&at.own_of(CHAIN, name));
@@ -130,11 +130,18 @@ pub fn certificate(
     node: &Subject,
 ) -> Result<Vec<Item>, Diagnostics> {
     let mut names = names(node);
-    if let Some((own, key)) = own::certificate(at, &authority.certificate, &names)? {
+    let is_renewal = !at.call.renew.is_empty();
+    if !is_renewal && let Some((own, key)) = own::certificate(at, &authority.certificate, &names)? {
         names.retain(|name| own.covers(name));
         return Ok(kept(authority, &own, &key, &names));
     }
     let signer = authority.key.as_ref().ok_or_else(|| {
+        if is_renewal {
+            return fault(format!(
+                "cannot renew the certificate of {}: the chain was created without the key of its certificate authority; replace the node with one that has a valid certificate",
+                node.name
+            ));
+        }
         let message = format!(
             "{} has no certificate, and the key of the chain's authority is not here to make one",
             node.name

@@ -1,0 +1,255 @@
+//! The hook `health` of the stack: checks that the chain can commit transactions and that every node follows it.
+
+use chain_plugin_sdk::async_operation::{AsyncOperation, StepRunner, join, join_all};
+use chain_plugin_sdk::health::{Arguments, PERMANENT};
+use chain_plugin_sdk::{
+    Diagnostic, Diagnostics, Host, Report, Request, Severity, Topology, error, warning,
+};
+use cita_cloud_formats::system_change::SystemConfig;
+use plugin_pods::fault;
+
+pub use plugin_pods::descriptor::health as operation;
+
+use crate::chain_info::hex;
+use crate::query::{self, Heights};
+use crate::{ChainInfo, RELEASE, forks, progress};
+
+/// Starts the hook.
+///
+/// # Errors
+/// The arguments are invalid.
+pub fn start(
+    topology: Topology,
+    request: &Request,
+    host: &dyn Host,
+) -> Result<AsyncOperation, Diagnostics> {
+    let chain = ChainInfo::new(topology, host);
+    let running = running_nodes(&chain, request)?;
+    Ok(AsyncOperation::new(request.now_ms, |runner| async move {
+        let heights = query::heights(&runner, running.iter()).await;
+        let Some((highest, _)) = query::highest(&heights) else {
+            let message = "no node answers, so block production was not checked";
+            return Ok(report("", vec![warning("no-answer", "", message)]));
+        };
+        let config = query::system_config(&runner, highest).await;
+        let check = Check {
+            runner: &runner,
+            chain: &chain,
+            running: &running,
+            heights: &heights,
+            config: config.unwrap_or_default(),
+        };
+        let healthy = "the chain produces blocks, and its nodes agree";
+        Ok(report(healthy, check.run().await))
+    }))
+}
+
+/// The ids of this party's nodes that a `health` hook may send steps to.
+///
+/// # Errors
+/// The arguments are invalid.
+pub fn running_nodes(chain: &ChainInfo, request: &Request) -> Result<Vec<String>, Diagnostics> {
+    let arguments: Arguments =
+        serde_json::from_str(&request.args).map_err(fault::at("args", "/running"))?;
+    let ids = chain.nodes.own().map(|node| node.id.clone());
+    Ok(ids.filter(|id| arguments.is_running(id)).collect())
+}
+
+/// The report of a `health` hook. Its text is `healthy` if there are no notes.
+#[must_use]
+pub fn report(healthy: &str, notes: Vec<Diagnostic>) -> Report {
+    let errors = notes.iter().filter(|note| note.severity == Severity::Error);
+    let errors = errors.count();
+    Report {
+        text: if notes.is_empty() {
+            healthy.to_owned()
+        } else {
+            format!("errors: {errors}, warnings: {}", notes.len() - errors)
+        },
+        table: "{}".to_owned(),
+        files: Vec::new(),
+        notes,
+    }
+}
+
+/// One run of the checks.
+struct Check<'a> {
+    runner: &'a StepRunner,
+    chain: &'a ChainInfo,
+    /// Ids of the nodes that have a pod.
+    running: &'a [String],
+    heights: &'a Heights,
+    config: SystemConfig,
+}
+
+impl Check<'_> {
+    async fn run(&self) -> Vec<Diagnostic> {
+        let newest = self.heights.values().copied().max().unwrap_or_default();
+        if newest == 0 && self.chain.has_other_parties() {
+            // Each party creates its nodes before it can join the other parties.
+            let message = "the chain has no block yet; it may need the nodes of the other parties";
+            return vec![warning("no-block", "", message)];
+        }
+        let mut notes = self.validators_without_nodes();
+        notes.extend(self.emergency_brake());
+        let (forked, fork_notes) = self.forked_nodes().await;
+        notes.extend(fork_notes);
+        if let Some(note) = self.lost_quorum() {
+            notes.push(note);
+            return notes;
+        }
+
+        let mut heights = self.heights.clone();
+        heights.retain(|node, _| !forked.contains(node));
+        let newest = heights.values().copied().max().unwrap_or_default();
+        let interval = self.config.block_interval;
+        let (is_advancing, stuck) = join(
+            progress::is_advancing(self.runner, self.chain, &heights, interval),
+            progress::stuck_nodes(self.runner, &heights, newest),
+        )
+        .await;
+        let isolated = self.isolated_nodes().await;
+        notes.extend(isolated.iter().map(|node| self.isolated(node)));
+        let stuck = stuck.iter().filter(|(node, _)| !isolated.contains(node));
+        notes.extend(stuck.map(|(node, height)| self.stuck(node, *height, newest)));
+        if !is_advancing {
+            notes.push(self.halted(newest));
+        }
+        notes
+    }
+
+    /// An address without a node may belong to another party, so chains of several parties are not checked.
+    fn validators_without_nodes(&self) -> Vec<Diagnostic> {
+        if self.chain.has_other_parties() {
+            return Vec::new();
+        }
+        let note = |address: &Vec<u8>| {
+            let address = hex(address);
+            let message =
+                format!("validator 0x{address} has no node, but still counts toward the quorum");
+            if self.chain.nodes.topology.release == RELEASE {
+                let message = format!("{message}; release {RELEASE} cannot remove validators");
+                return warning("validator-without-node", "", message);
+            }
+            let remove = format!("run remove-validator validator=0x{address}");
+            error(PERMANENT, "", message).hint(self.chain.command(&remove))
+        };
+        let validators = self.config.validators.iter();
+        let missing = validators.filter(|address| self.chain.node_at(address).is_none());
+        missing.map(note).collect()
+    }
+
+    /// The super admin sets the brake on purpose, often for maintenance, so it must not fail a `--wait`.
+    fn emergency_brake(&self) -> Option<Diagnostic> {
+        self.config.emergency_brake.then(|| {
+            let message = "the emergency brake is on: the chain accepts only the super admin's configuration changes";
+            warning("emergency-brake", "", message)
+                .hint(self.chain.command("run emergency-brake on=false"))
+        })
+    }
+
+    /// The ids of the nodes that are not on the main branch, and an error for each of them.
+    async fn forked_nodes(&self) -> (Vec<String>, Vec<Diagnostic>) {
+        let validators = &self.config.validators;
+        let branches = forks::branches(self.runner, self.chain, self.heights, validators).await;
+        let mut branches = branches.into_iter();
+        let main = branches.next().map(|main| self.chain.names(&main.nodes));
+        let main = main.unwrap_or_default();
+        let forked: Vec<String> = branches.flat_map(|branch| branch.nodes).collect();
+        let note = |node: &String| {
+            let name = self.chain.name(node);
+            let message =
+                format!("{name} has forked: its block hashes differ from those of {main}");
+            // Older releases share block files, so a running node keeps spreading its own.
+            let verb = if self.chain.is_current() {
+                "repair"
+            } else {
+                "stop"
+            };
+            error(PERMANENT, "", message).hint(self.chain.command(&format!("{verb} {name}")))
+        };
+        let notes = forked.iter().map(note).collect();
+        (forked, notes)
+    }
+
+    /// An error if so many validators are stopped that waiting for a block is pointless.
+    fn lost_quorum(&self) -> Option<Diagnostic> {
+        let validators = &self.config.validators;
+        let nodes = validators.iter().filter_map(|it| self.chain.node_at(it));
+        let stopped: Vec<String> = nodes
+            .filter(|node| !node.foreign && !self.running.contains(&node.id))
+            .map(|node| node.id.clone())
+            .collect();
+        let needed = self.chain.quorum(validators.len());
+        (validators.len() - stopped.len() < needed).then(|| {
+            let message = format!(
+                "the chain is halted: {needed} of {} validators must run; not running: {}",
+                validators.len(),
+                self.chain.names(&stopped)
+            );
+            error("no-quorum", "", message).hint(self.chain.command("start --all"))
+        })
+    }
+
+    /// The ids of the nodes that have no peer although another node runs.
+    async fn isolated_nodes(&self) -> Vec<String> {
+        if self.heights.len() < 2 {
+            return Vec::new();
+        }
+        let itself = usize::from(self.chain.is_current());
+        let requests = self.heights.keys().map(|node| async move {
+            (query::peer_count(self.runner, node).await? <= itself).then(|| node.clone())
+        });
+        join_all(requests).await.into_iter().flatten().collect()
+    }
+
+    fn isolated(&self, node: &str) -> Diagnostic {
+        let name = self.chain.name(node);
+        let message = format!(
+            "{name} has no peers; check that network policies allow port 40000, then restart the node"
+        );
+        error("no-peers", "", message).hint(self.chain.command(&format!("restart {name}")))
+    }
+
+    fn stuck(&self, node: &str, height: u64, newest: u64) -> Diagnostic {
+        let name = self.chain.name(node);
+        let state =
+            format!("{name} is stuck at block {height}, and the chain is at block {newest}");
+        let message = if self.chain.is_current() {
+            let repair = self.chain.command(&format!("repair {name}"));
+            format!("{state}; restart the node, and if it stays behind, run `{repair}`")
+        } else {
+            state
+        };
+        error("stuck", "", message).hint(self.chain.command(&format!("restart {name}")))
+    }
+
+    fn halted(&self, newest: u64) -> Diagnostic {
+        let interval = self.config.block_interval;
+        let state = format!(
+            "the chain is halted at block {newest}: a block is due every {interval} s, and none was produced in {} s",
+            self.chain.block_timeout_ms(interval) / 1000
+        );
+        let validators = self.config.validators.iter();
+        let silent: Vec<String> = validators
+            .filter_map(|address| self.chain.node_at(address))
+            .filter(|node| !node.foreign && !self.heights.contains_key(&node.id))
+            .map(|node| node.id.clone())
+            .collect();
+        let Some(first) = silent.first() else {
+            return error("halted", "", state).hint(self.chain.command("restart --all"));
+        };
+        let verb = if self.running.contains(first) {
+            "restart"
+        } else {
+            "start"
+        };
+        let names = self.chain.names(&silent);
+        let remedy = format!("{verb} {}", self.chain.name(first));
+        let message = format!("{state}; validators that do not answer: {names}");
+        error("halted", "", message).hint(self.chain.command(&remedy))
+    }
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,68 @@
+//! Watches whether a chain produces blocks, and whether its nodes follow.
+
+use chain_plugin_sdk::async_operation::StepRunner;
+
+use crate::chain_info::MAX_WATCHED_INTERVAL;
+use crate::query::{self, Heights};
+use crate::{CHAIN, ChainInfo};
+
+/// Milliseconds between two polls.
+pub const POLL_INTERVAL_MS: u32 = 1000;
+
+/// How many nodes are polled for a new block. One is not enough: the highest node may be the one that is cut off.
+const MAX_POLLED_NODES: usize = 3;
+
+/// Blocks by which a working node may lag. The readiness probe of release 6.7 allows the same.
+pub const MAX_LAG: u64 = 2;
+
+/// Milliseconds that a lagging node gets to fetch its next block.
+const STUCK_TIMEOUT_MS: u64 = 15_000;
+
+/// Milliseconds of clock skew that are tolerated when a block's timestamp is compared with the local clock.
+const CLOCK_SKEW_MS: u64 = 60_000;
+
+/// Whether the chain produces blocks. `heights` are the heights that the nodes reported just now.
+///
+/// CITA-Cloud produces a block in every interval, even without transactions. So the function waits for a block that no node had
+/// before. If the interval is too long for that, it checks the age of the newest block.
+pub async fn is_advancing(
+    runner: &StepRunner,
+    chain: &ChainInfo,
+    heights: &Heights,
+    interval_seconds: u64,
+) -> bool {
+    let Some((highest, newest)) = query::highest(heights) else {
+        return false;
+    };
+    let timeout_ms = chain.block_timeout_ms(interval_seconds);
+    if interval_seconds > MAX_WATCHED_INTERVAL {
+        let age_ms = query::block_age_ms(runner, highest, newest).await;
+        // The genesis may have any timestamp.
+        return newest == 0 || age_ms.is_none_or(|age_ms| age_ms <= timeout_ms + CLOCK_SKEW_MS);
+    }
+    let mut polled: Vec<&String> = heights.keys().collect();
+    polled.sort_by_key(|node| std::cmp::Reverse(heights.get(*node)));
+    polled.truncate(MAX_POLLED_NODES);
+    let deadline_ms = runner.now_ms().saturating_add(timeout_ms);
+    while runner.now_ms() < deadline_ms {
+        runner.sleep(CHAIN, "", POLL_INTERVAL_MS).await;
+        let current = query::heights(runner, polled.iter().copied()).await;
+        if current.values().any(|height| *height > newest) {
+            return true;
+        }
+    }
+    false
+}
+
+/// The nodes that lag behind `newest` and fetch no block, with their heights. Returns at once if no node lags.
+pub async fn stuck_nodes(runner: &StepRunner, heights: &Heights, newest: u64) -> Heights {
+    let mut stuck = heights.clone();
+    stuck.retain(|_, height| newest.saturating_sub(*height) > MAX_LAG);
+    let deadline_ms = runner.now_ms().saturating_add(STUCK_TIMEOUT_MS);
+    while !stuck.is_empty() && runner.now_ms() < deadline_ms {
+        runner.sleep(CHAIN, "", POLL_INTERVAL_MS).await;
+        let current = query::heights(runner, stuck.keys()).await;
+        stuck.retain(|node, height| current.get(node) == Some(height));
+    }
+    stuck
+}

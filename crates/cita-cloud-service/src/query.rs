@@ -1,0 +1,119 @@
+//! Read-only requests to a running node. All releases answer them in the same way.
+
+use std::collections::BTreeMap;
+
+use chain_plugin_sdk::Outcome;
+use chain_plugin_sdk::async_operation::{StepRunner, join_all};
+use cita_cloud_formats::protobuf::{Value, fields, push_number};
+use cita_cloud_formats::system_change::SystemConfig;
+use plugin_pods::operation::step;
+
+use crate::rpc;
+
+/// Milliseconds that a node may take to answer.
+const REQUEST_TIMEOUT_MS: u32 = 4000;
+
+/// Block heights by node id.
+pub type Heights = BTreeMap<String, u64>;
+
+/// The fields of a block header that operations use.
+#[derive(Debug, Default)]
+pub struct Header {
+    /// When the block was proposed, in milliseconds since 1970.
+    pub time_ms: Option<u64>,
+    /// The first 20 bytes of the proposer's validator address.
+    pub proposer: Vec<u8>,
+}
+
+async fn send(runner: &StepRunner, node: &str, method: &str, message: &[u8]) -> Outcome {
+    let act = rpc::call(method, message);
+    runner.act(step(node, "", REQUEST_TIMEOUT_MS, act)).await
+}
+
+/// Calls a method that takes a `BlockNumber`, and returns a bytes field of its answer.
+async fn field_at(
+    runner: &StepRunner,
+    node: &str,
+    method: &str,
+    height: u64,
+    field: u64,
+) -> Option<Vec<u8>> {
+    let mut message = Vec::new();
+    push_number(&mut message, 1, height);
+    let outcome = send(runner, node, method, &message).await;
+    let answer = fields(rpc::answer(&outcome).ok()?)?;
+    answer.into_iter().find_map(|found| match found {
+        (number, Value::Bytes(bytes)) if number == field => Some(bytes.to_vec()),
+        _ => None,
+    })
+}
+
+/// The height of a node's chain. The controller answers with or without a quorum.
+///
+/// # Errors
+/// Why the node gave no height.
+pub async fn height(runner: &StepRunner, node: &str) -> Result<u64, String> {
+    rpc::block_number(&send(runner, node, rpc::GET_BLOCK_NUMBER, &[]).await)
+}
+
+/// The heights of the nodes that answer.
+pub async fn heights<'a>(runner: &StepRunner, nodes: impl Iterator<Item = &'a String>) -> Heights {
+    let requests =
+        nodes.map(|node| async move { Some((node.clone(), height(runner, node).await.ok()?)) });
+    join_all(requests).await.into_iter().flatten().collect()
+}
+
+/// The node with the greatest height, and that height.
+#[must_use]
+pub fn highest(heights: &Heights) -> Option<(&str, u64)> {
+    let (node, height) = heights.iter().max_by_key(|(_, height)| **height)?;
+    Some((node, *height))
+}
+
+/// The chain's settings, as of the node's newest block.
+///
+/// # Errors
+/// Why the node gave no settings.
+pub async fn system_config(runner: &StepRunner, node: &str) -> Result<SystemConfig, String> {
+    let outcome = send(runner, node, rpc::GET_SYSTEM_CONFIG, &[]).await;
+    SystemConfig::read(rpc::answer(&outcome)?)
+        .ok_or_else(|| "the controller's answer cannot be read".to_owned())
+}
+
+/// The hash of a block, or `None` if the node does not answer or does not have the block.
+pub async fn block_hash(runner: &StepRunner, node: &str, height: u64) -> Option<Vec<u8>> {
+    // `Hash {bytes hash = 1}`
+    field_at(runner, node, rpc::GET_BLOCK_HASH, height, 1).await
+}
+
+/// The header of a block. Its fields are empty if the node does not answer.
+pub async fn header(runner: &StepRunner, node: &str, height: u64) -> Header {
+    // `CompactBlock {header = 2}` with `BlockHeader {uint64 timestamp = 2, bytes proposer = 5}`
+    let bytes = field_at(runner, node, rpc::GET_BLOCK, height, 2).await;
+    let mut header = Header::default();
+    for field in bytes.as_deref().and_then(fields).into_iter().flatten() {
+        match field {
+            (2, Value::Number(time_ms)) => header.time_ms = Some(time_ms),
+            (5, Value::Bytes(address)) => header.proposer = address.to_vec(),
+            _ => {}
+        }
+    }
+    header
+}
+
+/// Milliseconds since a block was proposed. The result includes any clock skew between this computer and the proposer.
+pub async fn block_age_ms(runner: &StepRunner, node: &str, height: u64) -> Option<u64> {
+    let time_ms = header(runner, node, height).await.time_ms?;
+    Some(runner.now_ms().saturating_sub(time_ms))
+}
+
+/// The number that the network service reports as its peer count. `network_zenoh` includes the node itself.
+pub async fn peer_count(runner: &StepRunner, node: &str) -> Option<usize> {
+    let act = rpc::call_at(rpc::NETWORK_PORT, rpc::GET_NETWORK_STATUS, &[]);
+    let outcome = runner.act(step(node, "", REQUEST_TIMEOUT_MS, act)).await;
+    // `NetworkStatusResponse {uint64 peer_count = 1}`
+    match fields(rpc::answer_of("network", &outcome).ok()?)?.first() {
+        Some((1, Value::Number(count))) => usize::try_from(*count).ok(),
+        _ => Some(0),
+    }
+}

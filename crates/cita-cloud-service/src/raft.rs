@@ -1,0 +1,177 @@
+//! Operations that are specific to `consensus_raft`: find the leader, restart it last, and detect a lost Raft log.
+//!
+//! A Raft leader keeps in memory how much of the log each follower has acknowledged, and its heartbeats commit up to that index.
+//! A follower that lost its log panics on such a heartbeat, at every start. A newly elected leader starts from index 0 for every
+//! follower and sends a snapshot, so one election fixes the follower.
+
+use chain_plugin_sdk::async_operation::{AsyncOperation, StepRunner, join_all};
+use chain_plugin_sdk::descriptor::Operation;
+use chain_plugin_sdk::{Act, Diagnostics, Exec, Host, Logs, Report, Request, Topology, error};
+use plugin_pods::fault::refuse_with;
+use plugin_pods::operation::step;
+use serde_json::json;
+
+use crate::{ChainInfo, health, query};
+
+/// The name of the hook `health` of `consensus_raft`.
+pub const HEALTH: &str = "raft-health";
+
+/// The name of the hook `before-restart`.
+pub const LEADER: &str = "raft-leader";
+
+/// The container of the consensus service.
+pub const CONTAINER: &str = "consensus";
+
+/// Milliseconds of the log that are searched. The kubelet restarts a crashing container at least every five minutes.
+const LOG_WINDOW_MS: u64 = 10 * 60 * 1000;
+
+/// Bytes at the end of the log that are searched. The panic message follows the backtrace.
+const LOG_TAIL_BYTES: u32 = 16 * 1024;
+
+/// Milliseconds that a step in the consensus container may take.
+const STEP_TIMEOUT_MS: u32 = 10_000;
+
+/// Ends the consensus process, which the kubelet or `run.sh` then restarts. Fails if no such process exists.
+const TERMINATE_SCRIPT: &str = r#"for process in /proc/[0-9]*; do
+  case $(tr '\0' ' ' 2>/dev/null <"$process/cmdline") in
+    'consensus run '*) kill "${process#/proc/}"; exit ;;
+  esac
+done
+echo 'the consensus process is not running' >&2
+exit 1"#;
+
+/// The hooks `health` and `before-restart`, for the descriptor.
+#[must_use]
+pub fn operations() -> [Operation; 2] {
+    let health = Operation {
+        name: HEALTH.to_owned(),
+        exec: vec![CONTAINER.to_owned()],
+        ..health::operation("check that no validator has lost its Raft log")
+    };
+    let leader = Operation {
+        name: LEADER.to_owned(),
+        summary: "check whether a node is the Raft leader, which is restarted last".to_owned(),
+        kind: "node".to_owned(),
+        hook: "before-restart".to_owned(),
+        ..Operation::default()
+    };
+    [health, leader]
+}
+
+/// Starts the hook `health`. The node's controller keeps fetching blocks while its consensus crashes, so heights do not show the
+/// problem.
+///
+/// # Errors
+/// The arguments are invalid.
+pub fn check_logs(
+    topology: Topology,
+    request: &Request,
+    host: &dyn Host,
+) -> Result<AsyncOperation, Diagnostics> {
+    let chain = ChainInfo::new(topology, host);
+    let running = health::running_nodes(&chain, request)?;
+    Ok(AsyncOperation::new(request.now_ms, |runner| async move {
+        let (runner, chain) = (&runner, &chain);
+        let checks = running.iter().map(|node| async move {
+            has_lost_log(runner, chain, node).await.then(|| {
+                let name = chain.name(node);
+                let message = format!(
+                    "{name} has lost its Raft log and cannot vote: its consensus crashes with `to_commit is out of range`"
+                );
+                error("raft-log", "", message).hint(chain.command(&format!("repair {name}")))
+            })
+        });
+        let notes = join_all(checks).await.into_iter().flatten().collect();
+        Ok(health::report("no node reports a lost Raft log", notes))
+    }))
+}
+
+/// Whether the node's consensus container ended with the panic of a lost log. In older releases, `run.sh` restarts the process
+/// inside its container, so the log also contains panics that are over; they are not checked.
+pub async fn has_lost_log(runner: &StepRunner, chain: &ChainInfo, node: &str) -> bool {
+    if !chain.is_current() {
+        return false;
+    }
+    let logs = Act::Logs(Logs {
+        container: CONTAINER.to_owned(),
+        since_ms: runner.now_ms().saturating_sub(LOG_WINDOW_MS),
+        limit: LOG_TAIL_BYTES,
+    });
+    let outcome = runner.act(step(node, "", STEP_TIMEOUT_MS, logs)).await;
+    outcome.answer.is_ok_and(|response| {
+        let log = String::from_utf8_lossy(&response.body);
+        log.lines()
+            .any(|line| line.contains("to_commit") && line.contains("is out of range"))
+    })
+}
+
+/// Starts the hook `before-restart`. With the leader last, a rollout causes one election instead of up to one for each node.
+#[must_use]
+pub fn restart_order(topology: Topology, request: &Request, host: &dyn Host) -> AsyncOperation {
+    let chain = ChainInfo::new(topology, host);
+    let node = request.subject.clone();
+    AsyncOperation::new(request.now_ms, |runner| async move {
+        let leader = match query::height(&runner, &node).await {
+            Ok(height) => leader(&runner, &chain, &node, height).await,
+            Err(_) => None,
+        };
+        let (text, table) = match leader {
+            Some(leader) if leader == node => (
+                "the node is the Raft leader".to_owned(),
+                json!({"later": "it is the Raft leader"}),
+            ),
+            Some(leader) => (format!("the leader is {}", chain.name(&leader)), json!({})),
+            None => ("the leader is unknown".to_owned(), json!({})),
+        };
+        Ok(Report {
+            text,
+            table: table.to_string(),
+            files: Vec::new(),
+            notes: Vec::new(),
+        })
+    })
+}
+
+/// The id of the node that proposed the block at `height`, according to `node`. Only the leader proposes blocks.
+pub async fn leader(
+    runner: &StepRunner,
+    chain: &ChainInfo,
+    node: &str,
+    height: u64,
+) -> Option<String> {
+    let header = query::header(runner, node, height).await;
+    Some(chain.node_at(&header.proposer)?.id.clone())
+}
+
+/// Restarts the leader's consensus process, which forces an election. The leader's other services keep running.
+///
+/// # Errors
+/// The process was not signaled, for example because the leader belongs to another party.
+pub async fn force_election(
+    runner: &StepRunner,
+    chain: &ChainInfo,
+    leader: &str,
+) -> Result<(), Diagnostics> {
+    let exec = Act::Exec(Exec {
+        container: CONTAINER.to_owned(),
+        command: ["sh", "-c", TERMINATE_SCRIPT].map(str::to_owned).into(),
+        stdin: Vec::new(),
+        tty: false,
+    });
+    let says = "restarting the consensus service to force an election";
+    let reason = match runner
+        .act(step(leader, says, STEP_TIMEOUT_MS, exec))
+        .await
+        .answer
+    {
+        Ok(response) if response.code == 0 => return Ok(()),
+        Ok(response) => format!("exit code {}", response.code),
+        Err(failure) => failure.message,
+    };
+    let name = chain.name(leader);
+    let message = format!(
+        "cannot restart the consensus service of the leader {name}: {reason}; restart that node, then repeat the repair"
+    );
+    let hint = chain.command(&format!("restart {name}"));
+    Err(refuse_with("election", "", message, hint))
+}

@@ -1,0 +1,273 @@
+//! The hook `repair` of the consensus plugins.
+//!
+//! A node with an empty volume fetches all blocks from the other nodes. With `consensus_raft` it also needs an election; see
+//! [`crate::raft`]. A node of release 6.7 that has forked or is stuck gets an empty volume: that release keeps no keys on it.
+
+use chain_plugin_sdk::async_operation::{AsyncOperation, StepRunner};
+use chain_plugin_sdk::descriptor::Operation;
+use chain_plugin_sdk::repair::{Arguments, Plan, discard_data, start_node, stop_node};
+use chain_plugin_sdk::{Act, Diagnostics, Host, Report, Request, Topology};
+use plugin_pods::fault::{self, refuse, refuse_with};
+use plugin_pods::operation::step;
+use serde::{Deserialize, Serialize};
+use serde_json::json;
+
+use crate::container::VOLUME;
+use crate::query::{self, Heights};
+use crate::{ChainInfo, forks, progress, raft};
+
+/// The name of the operation.
+pub const NAME: &str = "repair-node";
+
+/// Milliseconds that stopping a node, discarding its data, or starting it may take.
+const STEP_TIMEOUT_MS: u32 = 10 * 60 * 1000;
+
+/// The hook, for the descriptor of a consensus plugin. Only Raft needs to know about lost volumes.
+#[must_use]
+pub fn operation(is_raft: bool) -> Operation {
+    let summary = "rejoin a node that lost its volume, has forked, or is stuck";
+    let mut operation = plugin_pods::descriptor::repair(NAME, summary, "node", is_raft);
+    if is_raft {
+        operation.exec = vec![raft::CONTAINER.to_owned()];
+    }
+    operation
+}
+
+/// A repair that was started and has not finished. A stopped node cannot be diagnosed, so the repair remembers this first.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+enum Pending {
+    Discard,
+    Election,
+}
+
+/// The plugin's remembered state about a node.
+#[derive(Debug, Default, Serialize, Deserialize)]
+struct State {
+    repair: Option<Pending>,
+}
+
+/// What a node needs.
+#[derive(Debug, Default)]
+struct Diagnosis {
+    /// Whether the node's data is discarded.
+    discards: bool,
+    /// The id of the Raft leader, if an election is needed.
+    leader: Option<String>,
+    losses: Vec<String>,
+}
+
+struct Repair {
+    runner: StepRunner,
+    chain: ChainInfo,
+    node: String,
+    has_lost_volume: bool,
+    pending: Option<Pending>,
+}
+
+/// Starts the hook.
+///
+/// # Errors
+/// The arguments are invalid.
+pub fn start(
+    topology: Topology,
+    request: &Request,
+    host: &dyn Host,
+) -> Result<AsyncOperation, Diagnostics> {
+    let arguments: Arguments =
+        serde_json::from_str(&request.args).map_err(fault::at("args", ""))?;
+    let state = host.state(&request.subject).unwrap_or_default();
+    let state: State = serde_json::from_str(&state).unwrap_or_default();
+    let chain = ChainInfo::new(topology, host);
+    let node = request.subject.clone();
+    Ok(AsyncOperation::new(request.now_ms, |runner| async move {
+        let repair = Repair {
+            runner,
+            chain,
+            node,
+            has_lost_volume: arguments.lost_volumes.iter().any(|name| name == VOLUME),
+            pending: state.repair,
+        };
+        let diagnosis = repair.diagnose().await?;
+        let plan = repair.plan(&diagnosis);
+        if !arguments.plan {
+            repair.carry_out(&diagnosis).await?;
+        }
+        Ok(Report {
+            text: plan.actions.join("\n"),
+            table: json!(plan).to_string(),
+            files: Vec::new(),
+            notes: Vec::new(),
+        })
+    }))
+}
+
+impl Repair {
+    async fn diagnose(&self) -> Result<Diagnosis, Diagnostics> {
+        let (runner, chain) = (&self.runner, &self.chain);
+        let heights = query::heights(runner, chain.nodes.own().map(|node| &node.id)).await;
+        let mut others = heights.clone();
+        others.remove(&self.node);
+        let Some((highest, _)) = query::highest(&others) else {
+            return self.without_other_nodes();
+        };
+        let config = query::system_config(runner, highest).await;
+        let validators = config
+            .map_err(|reason| refuse(NAME, "", format!("{}: {reason}", chain.name(highest))))?
+            .validators;
+
+        let mut diagnosis = Diagnosis::default();
+        if self.has_lost_volume && !chain.is_current() {
+            let loss = "keys that were added to the node's kms.db; its own key is restored";
+            diagnosis.losses.push(loss.to_owned());
+        }
+        let branches = forks::branches(runner, chain, &heights, &validators).await;
+        let own = branches.iter().find(|it| it.nodes.contains(&self.node));
+        let rival = branches.iter().find(|it| !it.nodes.contains(&self.node));
+        // In a tie, the user chooses the branch to give up by naming its node.
+        let is_forked = own
+            .zip(rival)
+            .is_some_and(|(own, rival)| own.validators <= rival.validators);
+        if let Some(kept) = if is_forked { rival } else { branches.first() } {
+            others.retain(|node, _| kept.nodes.contains(node));
+        }
+        if is_forked {
+            diagnosis.losses.push(self.fork_loss(&others)?);
+        }
+        let source = query::highest(&others);
+        // The node may have recovered since an interrupted repair, and must not lose blocks that only it has.
+        let resumes_discard = self.pending == Some(Pending::Discard)
+            && heights.get(&self.node).copied() <= source.map(|(_, newest)| newest);
+        diagnosis.discards = is_forked || resumes_discard || self.is_stuck(&heights, source).await;
+
+        if chain.is_raft
+            && chain.is_validator(&self.node, &validators)
+            && let Some((source, newest)) = source
+            && (diagnosis.discards
+                || self.has_lost_volume
+                || self.pending.is_some()
+                || raft::has_lost_log(runner, chain, &self.node).await)
+        {
+            // If the node itself was the leader, its successor has no record of its log.
+            let leader = raft::leader(runner, chain, source, newest).await;
+            diagnosis.leader = leader.filter(|leader| *leader != self.node);
+        }
+        Ok(diagnosis)
+    }
+
+    /// What discarding a forked node's data loses. `others` are the nodes whose blocks it fetches instead.
+    fn fork_loss(&self, others: &Heights) -> Result<String, Diagnostics> {
+        let name = self.chain.name(&self.node);
+        if !self.chain.is_current() {
+            let message = format!(
+                "{name} has forked, and its volume holds keys; stop the node, save its kms.db, delete its PVC, and repeat the repair"
+            );
+            let hint = self.chain.command(&format!("stop {name}"));
+            return Err(refuse_with(NAME, "", message, hint));
+        }
+        let others: Vec<String> = others.keys().cloned().collect();
+        Ok(format!(
+            "the blocks of {name} that differ from those of {}, and their transactions",
+            self.chain.names(&others)
+        ))
+    }
+
+    /// Without another node there is nothing to compare with, and nothing to fetch blocks from.
+    fn without_other_nodes(&self) -> Result<Diagnosis, Diagnostics> {
+        let mut diagnosis = Diagnosis::default();
+        if !self.has_lost_volume && self.pending.is_none() {
+            return Ok(diagnosis);
+        }
+        let name = self.chain.name(&self.node);
+        if self.chain.nodes.own().count() > 1 {
+            let message = format!("{name} must fetch its blocks, but no other node answers");
+            let hint = self.chain.command("start --all");
+            return Err(refuse_with(NAME, "", message, hint));
+        }
+        if !self.chain.has_other_parties() {
+            diagnosis.losses.push(format!(
+                "all blocks: {name} is the only node, so the chain restarts at block 0 unless you restore a backup"
+            ));
+        }
+        Ok(diagnosis)
+    }
+
+    /// Whether the node fetches no blocks although `source` has newer ones. A new volume is empty already.
+    async fn is_stuck(&self, heights: &Heights, source: Option<(&str, u64)>) -> bool {
+        let (Some(height), Some((_, newest))) = (heights.get(&self.node), source) else {
+            return false;
+        };
+        if !self.chain.is_current() || self.has_lost_volume {
+            return false;
+        }
+        let own = Heights::from([(self.node.clone(), *height)]);
+        let stuck = progress::stuck_nodes(&self.runner, &own, newest).await;
+        !stuck.is_empty()
+    }
+
+    fn plan(&self, diagnosis: &Diagnosis) -> Plan {
+        let name = self.chain.name(&self.node);
+        let mut actions = Vec::new();
+        if diagnosis.discards {
+            actions.push(format!("discard the blocks and state of {name}"));
+        }
+        if let Some(leader) = &diagnosis.leader {
+            actions.push(format!(
+                "restart the consensus service of the Raft leader {}; blocks pause for one election",
+                self.chain.name(leader)
+            ));
+        }
+        if self.has_work(diagnosis) {
+            actions.push(format!(
+                "restart {name}, which fetches missing blocks from the other nodes"
+            ));
+        }
+        Plan {
+            actions,
+            losses: diagnosis.losses.clone(),
+        }
+    }
+
+    fn has_work(&self, diagnosis: &Diagnosis) -> bool {
+        diagnosis.discards || diagnosis.leader.is_some() || self.pending.is_some()
+    }
+
+    /// The node stays stopped until the old leader is gone. Otherwise it could acknowledge its old log to the new leader.
+    async fn carry_out(&self, diagnosis: &Diagnosis) -> Result<(), Diagnostics> {
+        if !self.has_work(diagnosis) {
+            return Ok(());
+        }
+        if diagnosis.discards {
+            self.remember(Some(Pending::Discard)).await?;
+            self.act("discarding data", discard_data(VOLUME, &["."]))
+                .await?;
+        } else {
+            self.remember(Some(Pending::Election)).await?;
+            self.act("stopping", stop_node()).await?;
+        }
+        if let Some(leader) = &diagnosis.leader {
+            raft::force_election(&self.runner, &self.chain, leader).await?;
+        }
+        self.remember(None).await?;
+        self.act("starting", start_node()).await
+    }
+
+    async fn remember(&self, repair: Option<Pending>) -> Result<(), Diagnostics> {
+        let state = json!(State { repair }).to_string();
+        self.act("", Act::Remember(state)).await
+    }
+
+    async fn act(&self, says: &str, act: Act) -> Result<(), Diagnostics> {
+        let step = step(&self.node, says, STEP_TIMEOUT_MS, act);
+        let outcome = self.runner.act(step).await;
+        outcome.answer.map(drop).map_err(|failure| {
+            let name = self.chain.name(&self.node);
+            let message = format!("the repair of {name} was interrupted: {}", failure.message);
+            let hint = self.chain.command(&format!("repair {name}"));
+            refuse_with(NAME, "", message, hint)
+        })
+    }
+}
+
+#[cfg(test)]
+mod tests;
