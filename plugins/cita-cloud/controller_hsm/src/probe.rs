@@ -84,9 +84,13 @@ mod tests {
             stream.read(&mut piece).ok()
         });
         let text = text.replace(&format!("PATIENCE={PATIENCE}"), "PATIENCE=2");
-        let text = format!("grpc-health-probe() {{ {is_healthy}; }}\n{text}");
+        // Without a PATH, the probe fails if it starts a program other than these two. Such programs can leave zombies.
+        let programs =
+            format!("grpc-health-probe() {{ {is_healthy}; }}\ndd() {{ command -p dd \"$@\"; }}");
+        let text = format!("{programs}\nPATH=/nonexistent\n{text}");
         let ran = Command::new("bash")
             .args(["-c", &text, FILE, what])
+            .env("LC_ALL", "C.UTF-8")
             .output()
             .unwrap();
         (!ran.status.success()).then(|| String::from_utf8(ran.stderr).unwrap())
@@ -117,6 +121,17 @@ mod tests {
             "the node is at block 70000, and most others are ahead\n"
         );
         assert_eq!(of(100, &[Some(100), Some(1 << 40)]), None, "one lies");
+    }
+
+    #[test]
+    fn every_byte_value_is_read_in_any_locale() {
+        let mut message = Vec::new();
+        push_bytes(&mut message, 2, &(0..=255).collect::<Vec<u8>>());
+        message.extend(status(0, 0x3fff, &[Some(0x4a5c)]));
+        assert_eq!(
+            complaint(true, &message).unwrap(),
+            "the node is at block 16383, and most others are ahead\n"
+        );
     }
 
     #[test]

@@ -9,10 +9,16 @@ fail() {
 	exit 1
 }
 
-# Reads so many bytes of the answer into $got.
+# Reads $1 bytes of the answer into $got. It uses builtins only: the controller is process 1 and never reaps orphans, such as the
+# one that `timeout` of BusyBox leaves. A NUL byte ends the read and leaves $char empty, which printf converts to 0.
 receive() {
-	read -r -d '' -a got < <(timeout "$patience" dd bs=1 count="$1" <&3 2>/dev/null | od -An -v -tu1)
-	((${#got[@]} == $1)) || fail 'the controller does not answer'
+	local LC_ALL=C char byte
+	got=()
+	while ((${#got[@]} < $1)); do
+		IFS= read -r -d '' -n 1 -t "$patience" -u 3 char || fail 'the controller does not answer'
+		printf -v byte %d "'$char"
+		got+=($((byte & 255)))
+	done
 }
 
 # Reads a number of protobuf at $at of $bytes into $number.
