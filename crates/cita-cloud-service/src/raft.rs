@@ -58,8 +58,7 @@ pub fn operations() -> [Operation; 2] {
     [health, leader]
 }
 
-/// Starts the hook `health`. The node's controller keeps fetching blocks while its consensus crashes, so heights do not show the
-/// problem.
+/// Starts the hook `health`. The stack's own check sees only a stuck node, which a restart usually fixes.
 ///
 /// # Errors
 /// The arguments are invalid.

@@ -138,15 +138,16 @@ impl Repair {
         // The node may have recovered since an interrupted repair, and must not lose blocks that only it has.
         let resumes_discard = self.pending == Some(Pending::Discard)
             && heights.get(&self.node).copied() <= source.map(|(_, newest)| newest);
-        diagnosis.discards = is_forked || resumes_discard || self.is_stuck(&heights, source).await;
+        let has_lost_data = self.has_lost_volume
+            || (chain.is_raft && raft::has_lost_log(runner, chain, &self.node).await);
+        diagnosis.discards = is_forked
+            || resumes_discard
+            || (!has_lost_data && self.is_stuck(&heights, source).await);
 
         if chain.is_raft
             && chain.is_validator(&self.node, &validators)
             && let Some((source, newest)) = source
-            && (diagnosis.discards
-                || self.has_lost_volume
-                || self.pending.is_some()
-                || raft::has_lost_log(runner, chain, &self.node).await)
+            && (diagnosis.discards || has_lost_data || self.pending.is_some())
         {
             // If the node itself was the leader, its successor has no record of its log.
             let leader = raft::leader(runner, chain, source, newest).await;
@@ -192,12 +193,12 @@ impl Repair {
         Ok(diagnosis)
     }
 
-    /// Whether the node fetches no blocks although `source` has newer ones. A new volume is empty already.
+    /// Whether the node fetches no blocks although `source` has newer ones.
     async fn is_stuck(&self, heights: &Heights, source: Option<(&str, u64)>) -> bool {
         let (Some(height), Some((_, newest))) = (heights.get(&self.node), source) else {
             return false;
         };
-        if !self.chain.is_current() || self.has_lost_volume {
+        if !self.chain.is_current() {
             return false;
         }
         let own = Heights::from([(self.node.clone(), *height)]);

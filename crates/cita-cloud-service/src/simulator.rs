@@ -2,7 +2,7 @@
 //!
 //! It models these behaviors of the real services:
 //! - A block is produced in every interval while a quorum of validators takes part.
-//! - A controller answers without a quorum, and fetches blocks while its consensus service crashes.
+//! - A controller answers without a quorum, but fetches no blocks while its consensus service crashes.
 //! - `network_zenoh` counts the node itself as a peer.
 //! - A Raft follower that lost its log crashes for as long as the same leader leads.
 //! - Stopping the Raft leader pauses the chain for an election.
@@ -145,7 +145,8 @@ impl Network {
         if has_block {
             self.last_block_ms = self.now_ms;
         }
-        for node in self.nodes.iter_mut().filter(|node| node.fault.is_none()) {
+        let follows = |node: &&mut Node| node.fault.is_none() && !node.has_lost_log;
+        for node in self.nodes.iter_mut().filter(follows) {
             node.height = newest.min(node.height + 10);
         }
     }

@@ -34,7 +34,7 @@ fn a_raft_follower_that_lost_its_volume_needs_an_election() {
         let mut network = Network::new(4);
         network.lose_volume(1);
         assert_eq!(
-            problems(&mut network)[0].hint.as_deref(),
+            problems(&mut network).pop().unwrap().hint.as_deref(),
             Some("kubectl chain repair node1 --chain test-chain -n default")
         );
         assert!(
