@@ -73,7 +73,7 @@ async fn what_leaves_too_few_validators_is_refused_with_the_arithmetic_and_the_w
     assert!(said.contains("3 must run, and node3 is stopped"), "{said}");
     one.run("apply r --client-verbosity 3");
     // It is missed all the same when it is removed, and nothing more may go.
-    one.run("apply r --nodes 3");
+    one.run("apply r --nodes 3 --allow-quorum-loss");
     let said = one.fails("apply r --nodes 2");
     assert!(said.contains("this leaves 2: node0, node1\n"), "{said}");
     one.run("apply r --nodes 2 --allow-quorum-loss");
@@ -99,7 +99,7 @@ pub(super) fn serve(result: impl Fn() -> Value + Send + 'static) -> u16 {
             let Ok(mut stream) = stream else { return };
             let mut asked = Vec::new();
             let mut bytes = [0; 4096];
-            while !asked.ends_with(b"}") {
+            while !asked.ends_with(b"}") && !asked.ends_with(b"}]") {
                 match stream.read(&mut bytes) {
                     Ok(count) if count > 0 => asked.extend(&bytes[..count]),
                     _ => break,

@@ -5,7 +5,7 @@
 //! of the chain, `rpc` the JSON-RPC of a client. Nothing here depends on one implementation of a role. Operations that clients have
 //! in common, such as votes (`vote`, `validators`) and acceptance (`accept`), ask by the methods that the client names.
 //! `metrics` tells where clients serve metrics, and what they mean. `transitions` are rules that change at a later block, and
-//! `transition_check` asks whether that block lies ahead.
+//! `transition_check` asks whether that block lies ahead. `probe` reads the state of running nodes for health checks and repairs.
 
 #![cfg_attr(
     test,
@@ -20,14 +20,23 @@
 pub mod accept;
 pub mod auxiliary_pod;
 pub mod bft;
+pub mod block_timing;
 pub mod container;
 pub mod contract;
 pub mod facts;
+pub mod fork;
 pub mod member;
+pub mod members_call;
 pub mod metrics;
 pub mod nodes;
 pub mod privacy;
+pub mod private_data;
+pub mod probe;
 pub mod quorum;
+pub mod raft_cluster;
+pub mod report;
+pub mod restart_validators;
+pub mod resync;
 pub mod rpc;
 pub mod topology_extra;
 pub mod transition_check;

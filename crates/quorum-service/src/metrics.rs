@@ -6,9 +6,9 @@ use chain_plugin_sdk::metrics::{Alert, Answer, Endpoint, Panel};
 use chain_plugin_sdk::{Diagnostic, Host, Request, Topology, Turn, warning};
 use serde_json::{Value, json};
 
+use crate::block_timing::ClientPace;
 use crate::facts::{ConsensusFacts, known};
 use crate::operation::done_with;
-use crate::transitions::ClientPace;
 use crate::{CHAIN, CLIENT, CONSENSUS, MONITOR, Nodes, descriptor};
 
 /// The name of the operation.

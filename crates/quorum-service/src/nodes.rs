@@ -46,6 +46,31 @@ impl Nodes {
     pub fn founders(&self) -> impl Iterator<Item = &Subject> {
         self.all().filter(|node| self.is_founder(node))
     }
+
+    /// The name of the node with this id, as the user types it.
+    pub fn name<'a>(&'a self, id: &'a str) -> &'a str {
+        self.subject(id).map_or(id, |node| &node.name)
+    }
+
+    /// The names of the nodes with these ids, for a message.
+    pub fn names(&self, ids: &[impl AsRef<str>]) -> String {
+        let names: Vec<&str> = ids.iter().map(|id| self.name(id.as_ref())).collect();
+        names.join(", ")
+    }
+
+    /// A command for a hint, such as `kubectl chain repair node0 --chain demo -n prod`.
+    pub fn command(&self, words: &str) -> String {
+        self.chain_command(&format!("{words} --chain"))
+    }
+
+    /// The same for a command that takes the chain as its argument, such as `kubectl chain status demo -n prod`.
+    pub fn chain_command(&self, words: &str) -> String {
+        let namespace = self.chain().map_or("", |chain| &chain.namespace);
+        format!(
+            "kubectl chain {words} {} -n {namespace}",
+            self.topology.chain
+        )
+    }
 }
 
 /// Host and port by which the other nodes of the chain reach a port of a node: those outside of the cluster where the stack is set

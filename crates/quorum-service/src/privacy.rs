@@ -53,6 +53,7 @@ pub fn descriptor(name: &str, summary: &str, image: &str, memory: &str) -> Descr
         }],
         ports: vec![port(PEERS, PEER_PORT, "peers", "p2p")],
         resources: requests("50m", memory),
+        operations: crate::private_data::operations(),
         ..Descriptor::default()
     }
 }

@@ -11,7 +11,6 @@ use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value, json};
 
 use crate::fault::{at as fault_at, refuse, refuse_with};
-use crate::member::MILLIS_PER_SECOND;
 
 /// The path of the option.
 pub const PATH: &str = "/transitions";
@@ -148,35 +147,6 @@ pub fn of(at: &CallContext<'_>) -> Result<Option<Vec<Transition>>, Diagnostics> 
     read(&options)
 }
 
-/// What the client may say about a node beside [`ClientFacts`](crate::facts::ClientFacts): how often blocks are due.
-#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(rename_all = "camelCase", default)]
-pub struct ClientPace {
-    /// The longest time between two blocks that transitions bring, in milliseconds.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub longest_period_ms: Option<u64>,
-}
-
-impl ClientPace {
-    /// As the options of this call have it.
-    pub fn of(at: &CallContext<'_>) -> Result<Self, Diagnostics> {
-        Ok(Self {
-            longest_period_ms: longest_period_ms(of(at)?.as_deref()),
-        })
-    }
-}
-
-/// The longest time between two blocks that transitions bring, in milliseconds.
-fn longest_period_ms(all: Option<&[Transition]>) -> Option<u64> {
-    let periods = all
-        .unwrap_or_default()
-        .iter()
-        .flat_map(|it| [it.block_period, it.empty_block_period])
-        .flatten();
-    let longest = periods.max().filter(|seconds| *seconds > 0);
-    longest.map(|seconds| seconds.saturating_mul(MILLIS_PER_SECOND))
-}
-
 /// A genesis file with a changed `config`. Its block is checked to be the same.
 pub fn with_config(
     text: &str,
@@ -255,7 +225,6 @@ mod tests {
             all[0].rules(),
             [("blockPeriod", "a block every 2 s".to_owned())]
         );
-        assert_eq!(longest_period_ms(Some(&all)), Some(2000));
         let twice = json!({"transitions": [{"block": 5, "gasLimit": 5000}, {"block": 5, "blockPeriod": 2}]});
         let fault = read(&twice).unwrap_err();
         assert_eq!(fault[0].message, "there are two transitions at block 5");
@@ -266,7 +235,6 @@ mod tests {
         assert_eq!(read(&json!({"chainId": 7})).unwrap(), None);
         assert_eq!(read(&Value::Null).unwrap(), None);
         assert_eq!(read(&json!({"transitions": []})).unwrap(), Some(Vec::new()));
-        assert_eq!(longest_period_ms(None), None);
     }
 
     #[test]

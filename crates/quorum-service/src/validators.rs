@@ -34,6 +34,8 @@ struct ValidatorQuery {
     port: String,
     methods: VoteMethods,
     kind: String,
+    /// The command that removes the vote of `{name}`.
+    remove_command: String,
     /// Whether each validator makes blocks in turn, so that one that made none for long is away.
     by_turns: bool,
     /// Id of each node by its address, and whether it is another party's.
@@ -87,6 +89,7 @@ impl Validators {
                 away: Vec::new(),
                 notes: Vec::new(),
                 kind: consensus.kind,
+                remove_command: nodes.command("run remove-validator validator={name}"),
             }
         });
         Ok(Self {
@@ -177,8 +180,7 @@ impl ValidatorQuery {
             away: self.members.iter().filter(is_away).map(name).collect(),
             needed: needed(&self.kind),
             follows: false,
-            hint: "first take its vote away: kubectl chain run remove-validator validator={name}"
-                .to_owned(),
+            hint: format!("first remove its vote: {}", self.remove_command),
         };
         let count = quorum.voters.len();
         let text = format!(
@@ -195,7 +197,7 @@ impl ValidatorQuery {
 
 /// Validators that made none of the last blocks, where those were enough for each to have its turn twice. Clients tell it in two
 /// forms: a map from address to number beside the number of all blocks, or a list with an entry for each validator.
-fn idle(activity: &Value, validators: usize) -> Vec<Address> {
+pub fn idle(activity: &Value, validators: usize) -> Vec<Address> {
     let made: Vec<(&str, u64)> = match activity {
         Value::Array(all) => {
             let of = |it: &Value| it.get("proposedBlockCount").and_then(rpc::quantity);

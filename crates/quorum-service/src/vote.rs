@@ -184,10 +184,10 @@ impl Vote {
             }
             Stage::TakenBack => self.taken_back(outcomes),
             Stage::Stored(notes) => {
-                let mut notes = std::mem::take(notes);
+                let notes = std::mem::take(notes);
                 if let Err(why) = step_result(outcomes.first()) {
                     let message = format!("the new list of validators was not stored: {why}");
-                    notes.push(warning("remember", "", message));
+                    return failed("remember", message, "run the same command again");
                 }
                 done_with(
                     format!("{} is {}", self.target, self.target_state()),

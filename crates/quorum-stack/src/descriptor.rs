@@ -10,7 +10,7 @@ use quorum_service::{
 };
 use serde_json::{Value, json};
 
-use crate::{gate, options, status};
+use crate::{gate, health, options, status};
 
 /// What distinguishes the stacks that are made of this crate.
 #[derive(Debug, Clone, Copy)]
@@ -103,6 +103,7 @@ fn descriptor(profile: &StackProfile) -> Descriptor {
                 ..Operation::default()
             },
             gate::operation(),
+            health::operation(),
         ],
         releases: [(
             profile.release.to_owned(),

@@ -1,14 +1,19 @@
-//! The hook `gate`: a node that was restarted has the blocks of the others, so that the next one may be taken down.
+//! The hook `gate`: waits until a restarted node takes part in the consensus again, so that the next node may be restarted.
 //!
-//! A client is ready before it has fetched what it missed: GoQuorum when it listens, Besu with its first peer. Until it has those
-//! blocks it takes no part in the consensus. Where nodes cannot be asked, their readiness must do.
+//! A client is ready before it takes part: GoQuorum as soon as it listens, Besu with its first peer. Equal heights are not enough
+//! either. A validator can have all blocks and still lack connections, or be in another round than the others. If the next
+//! validator stopped then, the chain would halt until the rounds line up. So a validator must propose a block first.
 
-use chain_plugin_sdk::async_operation::{AsyncOperation, StepRunner, join_all};
+use std::fmt;
+
+use chain_plugin_sdk::async_operation::{AsyncOperation, StepRunner};
 use chain_plugin_sdk::descriptor::Operation;
-use chain_plugin_sdk::{Diagnostics, Report, Request, Topology, warning};
+use chain_plugin_sdk::{Diagnostics, Host, Report, Request, Topology, warning};
 use quorum_service::fault::refuse_with;
-use quorum_service::operation::step;
-use quorum_service::{Nodes, rpc};
+use quorum_service::probe::{ChainProbe, MAX_WATCH_MS, NodeState, POLL_INTERVAL_MS};
+use quorum_service::report::report;
+use quorum_service::rpc::RpcError;
+use quorum_service::{raft_cluster, restart_validators};
 use serde_json::json;
 
 /// The name of the operation.
@@ -17,140 +22,215 @@ pub const NAME: &str = "catch-up";
 /// How many other nodes are asked for their height.
 const MAX_ASKED_NODES: usize = 4;
 
-/// Milliseconds that a node may take to answer.
-const REQUEST_TIMEOUT_MS: u32 = 5000;
+/// After this many failed requests in a row, the node counts as unreachable and its readiness must suffice.
+const MAX_FAILED_REQUESTS: u8 = 5;
 
-/// Milliseconds between two requests.
-const POLL_INTERVAL_MS: u32 = 2000;
+/// The time after which the check fails.
+const TIMEOUT_MS: u64 = 600_000;
 
-/// Requests in a row without an answer after which a node that is ready counts as out of reach.
-const MAX_SILENCES: u8 = 3;
+/// How long to wait for connections. GoQuorum dials a peer again after 35 s, Besu after 60 s.
+const PEERS_TIMEOUT_MS: u64 = 90_000;
 
-/// Milliseconds after which the restarts stop.
-const LIMIT_MS: u64 = 600_000;
+/// If one turn of all validators takes longer than this, any new block is accepted instead of the node's own.
+const MAX_ROTATION_MS: u64 = 120_000;
 
-/// The operation for the descriptor.
+/// After this many overdue blocks in a row, the chain counts as halted. That is enough for three round changes.
+const MAX_MISSED_BLOCKS: u32 = 8;
+
+/// The entry for the descriptor.
 pub fn operation() -> Operation {
     Operation {
         name: NAME.to_owned(),
-        summary: "wait until a node that was restarted is where the others are".to_owned(),
+        summary: "wait until a restarted node takes part in the consensus again".to_owned(),
         kind: "node".to_owned(),
         hook: "gate".to_owned(),
         ..Operation::default()
     }
 }
 
-/// Begins.
-pub fn start(all: Topology, what: Request) -> AsyncOperation {
-    let port = rpc::port(&all);
-    let nodes = Nodes::new(all);
-    let others = nodes.own().filter(|it| it.id != what.subject);
-    let others = others
-        .take(MAX_ASKED_NODES)
-        .map(|it| it.id.clone())
-        .collect();
-    AsyncOperation::new(what.now_ms, |runner| {
-        catch_up(runner, port, what.subject, others)
-    })
-}
-
-async fn catch_up(
-    runner: StepRunner,
-    port: String,
-    node: String,
-    others: Vec<String>,
-) -> Result<Report, Diagnostics> {
-    let ends_ms = runner.now_ms().saturating_add(LIMIT_MS);
-    let heights = join_all(others.iter().map(|other| height(&runner, &port, other))).await;
-    let Some(wanted) = heights.into_iter().flatten().max() else {
-        return Ok(report("no other node answers".to_owned()));
-    };
-    let mut silences = 0_u8;
-    while silences < MAX_SILENCES {
-        silences = match height(&runner, &port, &node).await {
-            Some(own) if own >= wanted => {
-                return Ok(report(format!("it has block {wanted}, like the others")));
-            }
-            Some(_) => 0,
-            None => silences.saturating_add(1),
+/// Starts the check for the node that the request is about.
+pub fn start(
+    topology: Topology,
+    request: Request,
+    host: &dyn Host,
+) -> Result<AsyncOperation, Diagnostics> {
+    let probe = ChainProbe::new(topology, host)?;
+    Ok(AsyncOperation::new(request.now_ms, |runner| async move {
+        let id = request.subject.as_str();
+        let others = probe.own_ids().filter(|other| *other != id);
+        let others = probe.states(&runner, others.take(MAX_ASKED_NODES)).await;
+        let Some(top) = others.first() else {
+            return Ok(report("no other node answers", &json!({}), Vec::new()));
         };
-        if runner.now_ms() > ends_ms {
-            let message = format!("{node} does not come to block {wanted}, which others have");
-            let hint = "see `kubectl chain logs` of it; the next run goes on here";
-            return Err(refuse_with(NAME, "", message, hint));
+        let gate = Gate {
+            runner: &runner,
+            probe: &probe,
+            id,
+            started_ms: runner.now_ms(),
+            start_height: top.height,
+            peers: others.len() as u64,
+            scanned_height: top.height,
+        };
+        gate.wait().await
+    }))
+}
+
+/// What the node still lacks.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum Missing {
+    Blocks(u64),
+    Peers,
+    Leader,
+    NewBlock,
+    Proposal,
+}
+
+impl fmt::Display for Missing {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Blocks(height) => write!(f, "catch up to block {height}"),
+            Self::Peers => f.write_str("connect to its peers"),
+            Self::Leader => f.write_str("find the Raft leader"),
+            Self::NewBlock => f.write_str("receive a new block"),
+            Self::Proposal => f.write_str("propose a block"),
         }
-        let says = format!("waits for block {wanted}");
-        runner.sleep(&node, &says, POLL_INTERVAL_MS).await;
-    }
-    let message = format!("{node} does not say whether it has block {wanted}, which others have");
-    Ok(Report {
-        notes: vec![warning(NAME, "", message)],
-        ..report("it does not answer".to_owned())
-    })
-}
-
-async fn height(runner: &StepRunner, port: &str, node: &str) -> Option<u64> {
-    let act = rpc::request(port, "eth_blockNumber", &json!([]));
-    let outcome = runner.act(step(node, "", REQUEST_TIMEOUT_MS, act)).await;
-    rpc::quantity(&rpc::result(Some(&outcome)).ok()?)
-}
-
-fn report(text: String) -> Report {
-    Report {
-        text,
-        table: "{}".to_owned(),
-        files: Vec::new(),
-        notes: Vec::new(),
     }
 }
 
-#[cfg(test)]
-mod tests {
-    use chain_plugin_sdk::{Outcome, Response, Step, Turn};
-    use quorum_service::{STACK_ROLE, fixture};
+struct Gate<'a> {
+    runner: &'a StepRunner,
+    probe: &'a ChainProbe,
+    id: &'a str,
+    started_ms: u64,
+    /// The height of the other nodes when the check started.
+    start_height: u64,
+    /// The number of other nodes that answered then.
+    peers: u64,
+    /// The newest block that is known not to be a proposal of the restarted node.
+    scanned_height: u64,
+}
 
-    use super::*;
-
-    /// How the gate of a node at block 37 ends, and after how many turns. Each takes a minute and brings it `speed` blocks;
-    /// without one it is silent.
-    fn gate(others: Option<u64>, speed: Option<u64>) -> (Result<String, String>, u64) {
-        let what = fixture::request(STACK_ROLE, NAME, "node/node0", &json!({}));
-        let mut run = start(fixture::topology(3, 0), what);
-        let (mut outcomes, mut turn) = (Vec::new(), 0);
-        loop {
-            let answer = |step: &Step| {
-                let own = speed.map(|speed| 37 + speed * turn);
-                let height = if step.on == "node/node0" { own } else { others };
-                let body = json!({"result": height.map(|it| format!("{it:#x}"))});
-                let response = Response {
-                    code: 200,
-                    body: body.to_string().into_bytes(),
-                    more: "{}".to_owned(),
-                };
-                Outcome {
-                    at_ms: turn * 60_000,
-                    answer: Ok(response),
+impl Gate<'_> {
+    async fn wait(mut self) -> Result<Report, Diagnostics> {
+        let (runner, probe) = (self.runner, self.probe);
+        let name = probe.nodes.name(self.id);
+        let gap = probe.timing.max_gap_ms(true, 1).unwrap_or(MAX_WATCH_MS);
+        let (mut height, mut due_ms) = (self.start_height, self.started_ms.saturating_add(gap));
+        let (mut failed_requests, mut missed_blocks, mut announced) = (0, 0, None);
+        while failed_requests < MAX_FAILED_REQUESTS {
+            let Some(state) = probe.state(runner, self.id).await else {
+                failed_requests += 1;
+                runner.sleep(self.id, "", POLL_INTERVAL_MS).await;
+                continue;
+            };
+            failed_requests = 0;
+            let Some(missing) = self.missing(&state).await else {
+                let text = format!("{name} is back at block {}", state.height);
+                return Ok(report(text, &json!({}), Vec::new()));
+            };
+            let now_ms = runner.now_ms();
+            let needs_others = !matches!(missing, Missing::Blocks(_) | Missing::Peers);
+            if state.height > height || !needs_others {
+                height = height.max(state.height);
+                (missed_blocks, due_ms) = (0, now_ms.saturating_add(gap));
+            } else if now_ms > due_ms {
+                (missed_blocks, due_ms) = (missed_blocks + 1, now_ms.saturating_add(gap));
+                if let Some(reason) = self.halted_anyway(height, missed_blocks).await? {
+                    return Ok(unverified(format!("{name} cannot {missing}: {reason}")));
                 }
+            }
+            if now_ms.saturating_sub(self.started_ms) > TIMEOUT_MS {
+                let message = format!("{name} did not {missing} in {} s", TIMEOUT_MS / 1000);
+                let hint = probe.nodes.command(&format!("logs {name}"));
+                return Err(refuse_with(NAME, "", message, hint));
+            }
+            let says = match announced.replace(missing) {
+                Some(before) if before == missing => String::new(),
+                _ => format!("waiting for it to {missing}"),
             };
-            outcomes = match run.next(outcomes) {
-                Turn::Steps(steps) => steps.iter().map(answer).collect(),
-                Turn::Done(report) => return (Ok(report.text), turn),
-                Turn::Failed(faults) => return (Err(faults[0].message.clone()), turn),
-            };
-            turn += 1;
+            runner.sleep(self.id, &says, POLL_INTERVAL_MS).await;
         }
+        let message = format!("{name} is ready but does not answer, so its state is unknown");
+        Ok(unverified(message))
     }
 
-    #[test]
-    fn a_node_passes_when_it_has_the_blocks_of_those_that_answer() {
-        let passed = "it has block 40, like the others".to_owned();
-        assert_eq!(gate(Some(40), Some(1)), (Ok(passed), 4));
-        let stuck = "node/node0 does not come to block 40, which others have".to_owned();
-        assert_eq!(gate(Some(40), Some(0)), (Err(stuck), 12));
-        assert_eq!(gate(Some(40), None).0.unwrap(), "it does not answer");
-        assert_eq!(
-            gate(None, Some(0)),
-            (Ok("no other node answers".to_owned()), 1)
-        );
+    async fn missing(&mut self, state: &NodeState) -> Option<Missing> {
+        let (probe, timing) = (self.probe, self.probe.timing);
+        if state.height < self.start_height {
+            return Some(Missing::Blocks(self.start_height));
+        }
+        let waited_ms = self.runner.now_ms().saturating_sub(self.started_ms);
+        if state.peers.is_some_and(|peers| peers < self.peers) && waited_ms < PEERS_TIMEOUT_MS {
+            return Some(Missing::Peers);
+        }
+        if probe.is_raft() {
+            return (!raft_cluster::has_leader(&state.raft_members)).then_some(Missing::Leader);
+        }
+        if !(timing.is_regular() || state.has_pending) || timing.period_ms > MAX_WATCH_MS {
+            return None;
+        }
+        if state.height == self.start_height {
+            return Some(Missing::NewBlock);
+        }
+        let validators = state.validators.len() as u64;
+        let is_own = |address: &String| probe.is_identity_of(address, self.id);
+        let must_propose = probe.has_rounds()
+            && probe.takes_turns()
+            && state.validators.iter().any(is_own)
+            && validators.saturating_mul(timing.period_ms) <= MAX_ROTATION_MS;
+        if !must_propose {
+            return None;
+        }
+        let scanned = self
+            .scanned_height
+            .max(state.height.saturating_sub(validators));
+        for height in scanned + 1..=state.height {
+            match probe.proposer(self.runner, self.id, height).await {
+                Ok(address) if !is_own(&address) => self.scanned_height = height,
+                Err(RpcError::Unreachable(_)) => break,
+                // Old releases of GoQuorum do not report the proposer.
+                Ok(_) | Err(RpcError::Refused(_)) => return None,
+            }
+        }
+        Some(Missing::Proposal)
     }
+
+    /// Called when a block is overdue. Returns the reason if the chain would be halted without this restart too: the restarts
+    /// continue then, because they may be the fix. Fails if the chain has halted since the restart.
+    async fn halted_anyway(
+        &self,
+        height: u64,
+        missed_blocks: u32,
+    ) -> Result<Option<&'static str>, Diagnostics> {
+        let probe = self.probe;
+        let states = probe.states(self.runner, probe.own_ids()).await;
+        let Some(top) = states.first().filter(|top| top.height <= height) else {
+            return Ok(None);
+        };
+        if !probe.attendance(&states).has_quorum() {
+            return Ok(Some("too few voters are running"));
+        }
+        let halted_ms = self.started_ms.saturating_sub(top.time_ms);
+        let idle_gap = probe.timing.max_gap_ms(false, 1);
+        if idle_gap.is_some_and(|gap| halted_ms > gap.saturating_add(TIMEOUT_MS)) {
+            return Ok(Some("the chain was halted before the restart"));
+        }
+        if missed_blocks < MAX_MISSED_BLOCKS {
+            return Ok(None);
+        }
+        let name = probe.nodes.name(self.id);
+        let message = format!("the chain has halted at block {height} after the restart of {name}");
+        let remedy = if probe.has_rounds() {
+            format!("run {}", restart_validators::NAME)
+        } else {
+            format!("logs {name}")
+        };
+        Err(refuse_with(NAME, "", message, probe.nodes.command(&remedy)))
+    }
+}
+
+/// A report that lets the restarts continue with a warning.
+fn unverified(message: String) -> Report {
+    let notes = vec![warning(NAME, "", message.clone())];
+    report(message, &json!({}), notes)
 }

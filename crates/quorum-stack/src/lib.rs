@@ -2,7 +2,7 @@
 //!
 //! One pod per node: the client and, if the chain has one, a privacy manager beside it. The stack decides which subjects the
 //! chain has ([`Network::expand`]) and renders what belongs to no single role: Services, Ingresses, the `NetworkPolicy`, and the
-//! labels that they select pods by. It has the operations `status`, `observe`, `catch-up` and `endpoints`. What differs between
+//! labels that they select pods by. It has the operations `status`, `health`, `observe`, `catch-up` and `endpoints`. What differs between
 //! clients it knows by their facts and ports.
 
 #![cfg_attr(
@@ -20,8 +20,8 @@ mod endpoints;
 mod expand;
 mod exposure;
 mod gate;
+mod health;
 mod ingress;
-mod members;
 pub mod names;
 mod objects;
 mod observe;
@@ -127,8 +127,8 @@ pub enum RunningOperation {
     Observe(Observe),
     /// Where nodes are reached.
     Endpoints(Endpoints),
-    /// Waits for a node that was restarted.
-    Gate(AsyncOperation),
+    /// The health check of the network, or the check of a restarted node.
+    Check(AsyncOperation),
 }
 
 impl Operate for RunningOperation {
@@ -136,7 +136,8 @@ impl Operate for RunningOperation {
         match what.operation.as_str() {
             "endpoints" => Endpoints::start(all, what, host).map(Self::Endpoints),
             "observe" => Observe::start(all, what, host).map(Self::Observe),
-            gate::NAME => Ok(Self::Gate(gate::start(all, what))),
+            gate::NAME => gate::start(all, what, host).map(Self::Check),
+            health::NAME => health::start(all, &what, host).map(Self::Check),
             _ => Status::start(all, what, host).map(Self::Status),
         }
     }
@@ -144,7 +145,7 @@ impl Operate for RunningOperation {
     fn next(&mut self, outcomes: Vec<Outcome>, host: &dyn Host) -> Turn {
         match self {
             Self::Status(status) => status.next(outcomes, host),
-            Self::Gate(gate) => gate.next(outcomes),
+            Self::Check(check) => check.next(outcomes),
             Self::Observe(observe) => observe.next(outcomes, host),
             Self::Endpoints(endpoints) => endpoints.next(outcomes, host),
         }

@@ -6,14 +6,14 @@ use std::collections::BTreeMap;
 use chain_plugin_sdk::async_operation::{AsyncOperation, StepRunner, join_all};
 use chain_plugin_sdk::observe::{Answer, Arguments, Ledger, Node};
 use chain_plugin_sdk::{Diagnostics, Host, Operate, Outcome, Report, Request, Topology, Turn};
-use quorum_service::facts::{ClientFacts, ConsensusFacts, known};
+use quorum_service::facts::{ConsensusFacts, known};
 use quorum_service::fault::at as fault_at;
+use quorum_service::members_call::MembersCall;
 use quorum_service::operation::step;
+use quorum_service::probe::identities;
 use quorum_service::rpc;
-use quorum_service::{CHAIN, CLIENT, CONSENSUS, Nodes};
+use quorum_service::{CHAIN, CONSENSUS, Nodes};
 use serde_json::{Value, json};
-
-use crate::members::MembersCall;
 
 /// Milliseconds that a node may take to answer.
 const REQUEST_TIMEOUT_MS: u32 = 4000;
@@ -41,16 +41,9 @@ impl Operate for Observe {
         let port = rpc::port(&all);
         let nodes = Nodes::new(all);
         let consensus: Option<ConsensusFacts> = known(host, CHAIN, CONSENSUS);
-        let names = nodes.all().flat_map(|node| {
-            let facts: Option<ClientFacts> = known(host, &node.id, CLIENT);
-            let names =
-                facts.map(|it| [Some(it.node_id), Some(it.node_address), it.account_address]);
-            let names = names.into_iter().flatten().flatten();
-            names.map(move |name| (name.to_ascii_lowercase(), node.id.clone()))
-        });
         let query = Query {
             port,
-            names: names.collect(),
+            names: identities(&nodes, host),
             members: MembersCall::of(host),
             in_nanoseconds: consensus.is_some_and(|it| it.kind == RAFT),
             peers: asked.peers,
@@ -209,7 +202,7 @@ fn in_turn(signers: &[Value], height: u64, difficulty: u64) -> Option<&str> {
 #[cfg(test)]
 mod tests {
     use chain_plugin_sdk::{Act, Failure, Response};
-    use quorum_service::{STACK_ROLE, fixture};
+    use quorum_service::{CLIENT, STACK_ROLE, fixture};
 
     use super::*;
 

@@ -8,32 +8,20 @@ use chain_plugin_sdk::async_operation::{AsyncOperation, StepRunner, join};
 use chain_plugin_sdk::{
     Diagnostics, Host, Operate, Outcome, Report, Request, Topology, Turn, error,
 };
+use quorum_service::block_timing::{BlockTiming, ClientPace};
 use quorum_service::facts::{ClientFacts, ConsensusFacts, known};
+use quorum_service::members_call::MembersCall;
 use quorum_service::operation::step;
+use quorum_service::probe::{CLOCK_SKEW_MS, MAX_WATCH_MS, POLL_INTERVAL_MS};
 use quorum_service::rpc::{self, RpcError};
-use quorum_service::transitions::ClientPace;
 use quorum_service::{CHAIN, CLIENT, CONSENSUS};
 use serde_json::{Value, json};
-
-use crate::members::MembersCall;
 
 /// The columns of `kubectl chain status` that it fills.
 pub const COLUMNS: [&str; 4] = ["HEIGHT", "PEERS", "VALIDATOR", "SYNCING"];
 
 /// Milliseconds that a node may take for one answer.
 const REQUEST_TIMEOUT_MS: u32 = 5000;
-
-/// Milliseconds between two requests for the height.
-const POLL_INTERVAL_MS: u32 = 1000;
-
-/// Milliseconds that a round without a block may last, where the consensus has no request timeout.
-const DEFAULT_ROUND_MS: u64 = 10_000;
-
-/// Most milliseconds for which the height is polled.
-const MAX_WATCH_MS: u64 = 60_000;
-
-/// The consensus that makes blocks only when there are transactions, whatever its period.
-const RAFT: &str = "raft";
 
 /// A run about one node.
 #[derive(Debug)]
@@ -81,17 +69,10 @@ struct BlockRate {
 
 impl BlockRate {
     fn of(facts: &ConsensusFacts, pace: ClientPace) -> Option<Self> {
-        let period = facts
-            .block_period_ms
-            .max(facts.empty_block_period_ms.unwrap_or_default())
-            .max(pace.longest_period_ms.unwrap_or_default());
-        if facts.block_period_ms == 0 || facts.kind == RAFT {
-            return None;
-        }
-        let round = facts.request_timeout_ms.unwrap_or(DEFAULT_ROUND_MS);
+        let timing = BlockTiming::of(facts, pace);
         Some(Self {
-            period,
-            max_gap: period.saturating_add(round),
+            period: timing.idle_period_ms?,
+            max_gap: timing.max_gap_ms(false, 1)?,
         })
     }
 
@@ -222,7 +203,7 @@ impl StatusQuery {
         }
         let made_ms = rpc::quantity(block.get("timestamp")?)?.saturating_mul(1000);
         let age = runner.now_ms().saturating_sub(made_ms);
-        (age > block_rate.max_gap.saturating_add(MAX_WATCH_MS)).then(|| block_rate.stalled(age))
+        (age > block_rate.max_gap.saturating_add(CLOCK_SKEW_MS)).then(|| block_rate.stalled(age))
     }
 
     /// Whether a list of members names this node.

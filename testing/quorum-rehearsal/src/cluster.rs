@@ -1,7 +1,7 @@
 //! A model of Quorum's Raft membership with the JSON-RPC methods `raft_*`. A change is proposed first, and takes effect a little
 //! later.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use serde_json::{Value, json};
 
@@ -35,6 +35,10 @@ pub struct Cluster {
     pub additions: u32,
     /// Number of members that were removed.
     pub removals: u32,
+    /// Whether no leader is elected. A leader that loses its quorum keeps its role.
+    pub leaderless: bool,
+    /// The public keys of the members that are down.
+    pub inactive: BTreeSet<String>,
     proposed: Vec<Change>,
 }
 
@@ -76,6 +80,7 @@ impl Cluster {
             // A node that is no member has an empty list.
             ("cluster", None) => Ok(json!([])),
             ("cluster", Some(_)) => Ok(self.list()),
+            ("role", _) => Ok(json!(own.map_or("", |number| self.role(number)))),
             (_, None) => Err("node not part of raft cluster. operations not allowed".to_owned()),
             ("addPeer", _) => self.add(first.and_then(Value::as_str).unwrap_or_default()),
             ("removePeer", _) => {
@@ -95,16 +100,20 @@ impl Cluster {
         })
     }
 
+    fn role(&self, number: u16) -> &'static str {
+        let leader = self.members.iter().find(|(_, member)| !member.learner);
+        match self.members.get(&number) {
+            _ if self.leaderless => "",
+            _ if leader.is_some_and(|(leader, _)| *leader == number) => "minter",
+            Some(member) if member.learner => "learner",
+            _ => "verifier",
+        }
+    }
+
     fn list(&self) -> Value {
-        let leader = self.members.iter().find(|(_, it)| !it.learner);
-        let leader = leader.map(|(number, _)| *number);
         let one = |(number, member): (&u16, &Member)| {
-            let role = match member {
-                _ if Some(*number) == leader => "minter",
-                member if member.learner => "learner",
-                _ => "verifier",
-            };
-            json!({"raftId": number, "nodeId": member.node_id, "role": role, "nodeActive": true})
+            let (role, active) = (self.role(*number), !self.inactive.contains(&member.node_id));
+            json!({"raftId": number, "nodeId": member.node_id, "role": role, "nodeActive": active})
         };
         self.members.iter().map(one).collect()
     }

@@ -2,17 +2,17 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use chain_plugin_sdk::quorum::Needed;
+use chain_plugin_sdk::repair::{DISCARD_DATA, START_NODE, STOP_NODE};
 use chain_plugin_sdk::{Act, Exec, Failure, Http, Response, TestHost, Topology};
 use quorum_service::facts::{ClientFacts, text};
 use quorum_service::{CHAIN, CLIENT, CONSENSUS, PRIVACY, fixture};
 use serde_json::{Value, json};
 
 use crate::cluster::Cluster;
+use crate::ledger::{GENESIS, Ledger};
 use crate::store::{AskedNode, Store};
 use crate::voters::Voters;
-
-/// Hash of block 0.
-const GENESIS: &str = "0x1111111111111111111111111111111111111111111111111111111111111111";
 
 /// A model of a Quorum network.
 #[derive(Debug, Clone)]
@@ -37,8 +37,14 @@ pub struct Network {
     pub rendered: BTreeMap<String, Value>,
     /// Nodes that do not answer.
     pub silent: BTreeSet<String>,
-    /// Blocks so far.
-    pub height: u64,
+    /// The blocks.
+    pub ledger: Ledger,
+    /// The nodes whose processes were terminated, in order.
+    pub restarts: Vec<String>,
+    /// Raft members without their logs, with the Raft IDs under which they crash.
+    lost_logs: BTreeMap<String, u16>,
+    /// How many voters a block needs.
+    needed: Needed,
     /// The time.
     pub now_ms: u64,
 }
@@ -52,15 +58,17 @@ fn consensus(kind: &str, identity: &str, members: &[String]) -> Value {
 
 impl Network {
     /// A chain of `nodes` nodes, the last `late` of which were added after its creation.
-    fn new(nodes: u32, late: u32) -> Self {
+    fn new(nodes: u32, late: u32, members_method: &str) -> Self {
         let client = |index: u32| (format!("node/node{index}"), fixture::client(index));
         let clients: BTreeMap<String, ClientFacts> = (0..nodes).map(client).collect();
         let facts = clients.iter().map(|(id, client)| {
             let facts = serde_json::from_str(&text(client)).unwrap_or_default();
             (id.clone(), CLIENT.to_owned(), facts)
         });
-        let chain = json!({"chainId": 1, "networkId": 1, "genesisHash": GENESIS});
+        let chain = json!({"chainId": 1, "networkId": 1, "genesisHash": GENESIS, "membersMethod": members_method});
         let facts = facts.chain([(CHAIN.to_owned(), CLIENT.to_owned(), chain)]);
+        let mut ledger = Ledger::default();
+        (ledger.height, ledger.time_ms) = (5, fixture::BORN);
         Self {
             topology: fixture::topology(nodes, late),
             facts: facts.collect(),
@@ -73,14 +81,22 @@ impl Network {
             remembered: BTreeMap::new(),
             rendered: BTreeMap::new(),
             silent: BTreeSet::new(),
-            height: 5,
-            now_ms: 1_700_000_000_000,
+            ledger,
+            restarts: Vec::new(),
+            lost_logs: BTreeMap::new(),
+            needed: Needed::Majority,
+            now_ms: fixture::BORN,
         }
     }
 
     /// A chain whose first nodes vote, in `istanbul`, `qbft` or `clique`.
     pub fn voting(kind: &str, nodes: u32, voters: u32) -> Self {
-        let mut network = Self::new(nodes, nodes - voters);
+        let (method, needed) = match kind {
+            "clique" => ("clique_getSigners", Needed::Majority),
+            _ => ("istanbul_getValidators", Needed::TwoThirds),
+        };
+        let mut network = Self::new(nodes, nodes - voters, method);
+        network.needed = needed;
         let address = |client: &ClientFacts| match (kind, &client.account_address) {
             ("clique", Some(account)) => account.clone(),
             _ => client.node_address.clone(),
@@ -103,7 +119,8 @@ impl Network {
 
     /// A chain of Raft; the last `late` nodes are to join it.
     pub fn raft(nodes: u32, late: u32) -> Self {
-        let mut network = Self::new(nodes, late);
+        let mut network = Self::new(nodes, late, "raft_cluster");
+        network.ledger.on_demand = true;
         let founders = (0..nodes - late).map(|index| fixture::client(index).node_id);
         network.cluster = Cluster::of(founders);
         let numbers: BTreeMap<&str, u16> = network
@@ -120,6 +137,36 @@ impl Network {
             .facts
             .push((CHAIN.to_owned(), CONSENSUS.to_owned(), facts));
         network
+    }
+
+    /// The same chain with a long time between empty blocks.
+    #[must_use]
+    pub fn with_empty_block_period(mut self, seconds: u64) -> Self {
+        let facts = self.facts.iter_mut().find(|(_, role, _)| role == CONSENSUS);
+        if let Some((_, _, Value::Object(facts))) = facts {
+            facts.insert("emptyBlockPeriodMs".to_owned(), json!(seconds * 1000));
+        }
+        self.ledger.on_demand = true;
+        self
+    }
+
+    /// Empties the volume of a node. A Raft member then crashes until it is started with another Raft ID.
+    pub fn lose_volume(&mut self, id: &str) {
+        self.ledger.forked.remove(id);
+        let client = self.clients.get(id);
+        if let Some(number) = client.and_then(|client| self.cluster.number(&client.node_id)) {
+            self.lost_logs.insert(id.to_owned(), number);
+        }
+    }
+
+    /// Whether the process of a node is running.
+    pub fn is_up(&self, id: &str) -> bool {
+        let started_with = self.rendered.get(id).and_then(|state| state.get("number"));
+        let crashes = self
+            .lost_logs
+            .get(id)
+            .is_some_and(|lost| started_with.is_none_or(|number| number == lost));
+        self.clients.contains_key(id) && !self.silent.contains(id) && !crashes
     }
 
     /// The same with a privacy manager beside each node.
@@ -186,6 +233,19 @@ impl Network {
                 self.rendered = self.remembered.clone();
                 Ok(response(0, ""))
             }
+            Act::Other((kind, _)) if kind == START_NODE => {
+                if self.silent.remove(on) {
+                    self.rendered = self.remembered.clone();
+                }
+                Ok(response(0, ""))
+            }
+            Act::Other((kind, _)) if kind == STOP_NODE || kind == DISCARD_DATA => {
+                self.silent.insert(on.to_owned());
+                if kind == DISCARD_DATA {
+                    self.lose_volume(on);
+                }
+                Ok(response(0, ""))
+            }
             _ => Err(failure(
                 "unsupported",
                 "this test driver does not support it",
@@ -193,30 +253,47 @@ impl Network {
         }
     }
 
-    /// Lets time pass: a block is made, and proposals take effect.
+    /// Lets time pass: a block is made if enough voters take part, and proposals take effect.
     pub fn sleep(&mut self, ms: u32) {
         self.now_ms += u64::from(ms);
-        self.height += 1;
-        self.voters.block(&self.voting);
+        let voters = self
+            .voting
+            .iter()
+            .filter(|(id, address)| self.is_up(id) && self.voters.members.contains(*address));
+        let running: Vec<(String, String)> = voters
+            .map(|(id, address)| (id.clone(), address.clone()))
+            .collect();
+        let needed = self.needed.of(self.voters.members.len());
+        if self.ledger.try_block(self.now_ms, &running, needed) {
+            self.voters.block(&self.voting);
+        }
         self.cluster.apply_proposals();
         self.store.block();
     }
 
     fn http(&mut self, on: &str, http: &Http) -> Result<Response, Failure> {
-        if self.silent.contains(on) || !self.clients.contains_key(on) {
+        if !self.is_up(on) {
             return Err(failure("refused", "connection refused"));
         }
         if (http.port.as_str(), http.path.as_str(), http.method.as_str()) != ("rpc", "/", "POST") {
             return Ok(response(404, ""));
         }
         let body: Value = serde_json::from_slice(&http.body).unwrap_or_default();
-        let method = body.get("method").and_then(Value::as_str);
-        let params = body.get("params").cloned().unwrap_or_default();
-        let answer = match self.answer(on, method.unwrap_or_default(), &params) {
-            Ok(result) => json!({"jsonrpc": "2.0", "id": 1, "result": result}),
-            Err(why) => {
-                json!({"jsonrpc": "2.0", "id": 1, "error": {"code": -32000, "message": why}})
+        let down = self.clients.iter().filter(|(id, _)| !self.is_up(id));
+        self.cluster.inactive = down.map(|(_, client)| client.node_id.clone()).collect();
+        let mut reply = |call: &Value| {
+            let method = call.get("method").and_then(Value::as_str);
+            let (id, params) = (call.get("id"), call.get("params").unwrap_or(&Value::Null));
+            match self.answer(on, method.unwrap_or_default(), params) {
+                Ok(result) => json!({"jsonrpc": "2.0", "id": id, "result": result}),
+                Err(why) => {
+                    json!({"jsonrpc": "2.0", "id": id, "error": {"code": -32000, "message": why}})
+                }
             }
+        };
+        let answer = match &body {
+            Value::Array(calls) => calls.iter().map(reply).collect(),
+            call => reply(call),
         };
         Ok(response(200, &answer.to_string()))
     }
@@ -240,15 +317,21 @@ impl Network {
         if let Some(answer) = self.store.answer(asked, method, params) {
             return answer;
         }
+        let peers = self
+            .clients
+            .iter()
+            .filter(|(id, _)| *id != on && self.is_up(id));
+        if let Some(answer) = self
+            .ledger
+            .answer(on, peers.clone().count(), method, params)
+        {
+            return Ok(answer);
+        }
         match method {
-            "net_peerCount" => Ok(json!(format!("{:#x}", self.clients.len() - 1))),
-            "eth_blockNumber" => Ok(json!(format!("{:#x}", self.height))),
-            "eth_syncing" => Ok(json!(false)),
-            "eth_getBlockByNumber" => Ok(match params.get(0).and_then(Value::as_str) {
-                Some("0x0") => json!({"hash": GENESIS}),
-                Some(number) => json!({"hash": format!("{number}-of-all")}),
-                None => Value::Null,
-            }),
+            "admin_peers" => Ok(peers
+                .map(|(_, peer)| json!({"enode": peer.enode}))
+                .collect()),
+            "istanbul_status" | "clique_status" => Ok(self.ledger.activity(&self.voters.members)),
             other => Err(format!("the method {other} does not exist")),
         }
     }
@@ -260,9 +343,14 @@ impl Network {
         }
         let words: Vec<&str> = exec.command.iter().map(String::as_str).collect();
         match words.as_slice() {
+            ["sh", "-c", "kill 1"] => {
+                self.restarts.push(on.to_owned());
+                self.ledger.backed_off.remove(on);
+                Ok(response(0, ""))
+            }
             ["sh", "/geth-helpers/geth-attach.sh"] if exec.tty => Ok(response(0, "")),
             ["sh", "/geth-helpers/geth-exec.sh", "eth.blockNumber"] => {
-                Ok(response(0, &format!("{}\n", self.height)))
+                Ok(response(0, &format!("{}\n", self.ledger.height)))
             }
             ["sh", "/geth-helpers/geth-exec.sh", _] => {
                 Ok(response(0, "ReferenceError: it is not defined\n"))

@@ -7,6 +7,11 @@
     clippy::indexing_slicing
 )]
 
+#[path = "looking/health.rs"]
+mod health;
+#[path = "looking/restarts.rs"]
+mod restarts;
+
 use std::collections::BTreeMap;
 
 use chain_plugin_sdk::Turn;

@@ -7,6 +7,9 @@
     clippy::indexing_slicing
 )]
 
+#[path = "membership/repair.rs"]
+mod repair;
+
 use quorum_rehearsal::driver::{OperationCall, sweep};
 use quorum_rehearsal::network::Network;
 use quorum_service::fixture;

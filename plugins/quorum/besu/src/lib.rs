@@ -27,11 +27,11 @@ use chain_plugin_sdk::descriptor::{Descriptor, Image, Phase};
 use chain_plugin_sdk::{
     CallContext, Configured, Diagnostics, Plugin, Provisioned, Rendered, Topology, export_plugin,
 };
+use quorum_service::block_timing::ClientPace;
 use quorum_service::container::{kept, need};
 use quorum_service::facts::{self, ClientFacts, ClientSupport};
 use quorum_service::fault::refuse_with;
 use quorum_service::nodes::plain_enode;
-use quorum_service::transitions::ClientPace;
 use quorum_service::{CHAIN, CLIENT, CONSENSUS, EXPLORER, MONITOR, Nodes, PRIVACY, RELEASE, STACK};
 use serde::Serialize;
 

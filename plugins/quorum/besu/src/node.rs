@@ -7,6 +7,7 @@ use chain_plugin_sdk::{
     CallContext, Change, Delivery, Diagnostics, Rendered, RenderedBuilder, Subject,
 };
 use quorum_formats::node_list::NodeList;
+use quorum_formats::version::Version;
 use quorum_service::facts::{ClientChain, ClientFacts, ConsensusFacts, ConsensusNode};
 use quorum_service::fault::{at as fault_at, refuse_with};
 use quorum_service::nodes::plain_enode;
@@ -48,6 +49,9 @@ const GRACE_PERIOD_SECONDS: u32 = 120;
 const START_PROBES: u32 = 120;
 /// The same for one that waits for blocks and executes them all: for a week.
 const IMPORT_PROBES: u32 = 120_960;
+
+/// The first release that can save its transaction pool at shutdown.
+const FIRST_WITH_SAVED_POOL: Version = Version::new(23, 4, 0);
 
 /// The port of GraphQL, which is open where the user wants it.
 const GRAPHQL_PORT: u16 = 8547;
@@ -133,6 +137,7 @@ pub fn render_node(nodes: &Nodes, at: &CallContext<'_>) -> Result<Rendered, Diag
     let memory = json!({"resourceFieldRef": {
         "containerName": CONTAINER, "resource": "requests.memory", "divisor": "1Mi",
     }});
+    let version = Version::of_image(&at.image(CONTAINER)).ok();
     let ready = format!("/readiness?minPeers={}", min_peers(nodes, node));
     // A node that comes later has the blocks from its peers.
     let imports = options.from_goquorum && nodes.is_founder(node);
@@ -150,7 +155,7 @@ pub fn render_node(nodes: &Nodes, at: &CallContext<'_>) -> Result<Rendered, Diag
             "name": CONTAINER,
             "image": at.image(CONTAINER),
             "command": ["sh", format!("{FILES}/{script}")],
-            "args": arguments(&options, &chain, &consensus.kind, nodes),
+            "args": arguments(&options, &chain, &consensus.kind, nodes, version.as_ref()),
             "env": [
                 {"name": "CHAIN_DATA", "value": DATA},
                 {"name": "CHAIN_NODES", "value": format!("{FILES}/nodes/{LIST}")},
@@ -220,7 +225,13 @@ pub fn min_peers(nodes: &Nodes, node: &Subject) -> u8 {
     u8::from(!from_outside && nodes.own().any(was_there))
 }
 
-fn arguments(options: &Options, chain: &ClientChain, kind: &str, nodes: &Nodes) -> Vec<String> {
+fn arguments(
+    options: &Options,
+    chain: &ClientChain,
+    kind: &str,
+    nodes: &Nodes,
+    version: Option<&Version>,
+) -> Vec<String> {
     let api = genesis::namespace(kind).to_ascii_uppercase();
     let apis = format!("ETH,NET,WEB3,ADMIN,DEBUG,TXPOOL,{api}");
     let mut all = Vec::new();
@@ -250,6 +261,10 @@ fn arguments(options: &Options, chain: &ClientChain, kind: &str, nodes: &Nodes) 
         &options.storage_format.to_ascii_uppercase(),
     );
     set("min-gas-price", &options.min_gas_price.to_string());
+    // Without this, a restart drops accepted transactions, and the gap blocks all later nonces of their senders.
+    if version.is_none_or(|version| *version >= FIRST_WITH_SAVED_POOL) {
+        set("tx-pool-enable-save-restore", "true");
+    }
     set("logging", &options.logging.to_ascii_uppercase());
     set("host-allowlist", "*");
     set("rpc-http-enabled", "true");

@@ -1,5 +1,6 @@
 //! The operations of the client: votes on validators, and whether the chain works.
 
+use chain_plugin_sdk::async_operation::AsyncOperation;
 use chain_plugin_sdk::descriptor::Operation;
 use chain_plugin_sdk::{Diagnostics, Host, Operate, Outcome, Request, Topology, Turn};
 use quorum_service::accept::{self, Accept};
@@ -8,7 +9,9 @@ use quorum_service::metrics::{self, MetricNames, Metrics};
 use quorum_service::transition_check::{self, TransitionCheck};
 use quorum_service::validators::Validators;
 use quorum_service::vote::Vote;
-use quorum_service::voting;
+use quorum_service::{restart_validators, resync, voting};
+
+use crate::options::CONTAINER;
 
 /// The names of the client's metrics.
 const METRICS: MetricNames = MetricNames {
@@ -19,6 +22,14 @@ const METRICS: MetricNames = MetricNames {
         "besu_blockchain_chain_head_transaction_count",
     ),
 };
+
+/// The blocks and the state on the data volume. The marker of an import from GoQuorum is not among them.
+const CHAIN_DATA: &[&str] = &[
+    "besu/database",
+    "besu/caches",
+    "besu/DATABASE_METADATA.json",
+    "besu/VERSION_METADATA.json",
+];
 
 /// A running operation.
 #[derive(Debug)]
@@ -33,6 +44,8 @@ pub enum RunningOperation {
     Accept(Accept),
     /// Whether changed transitions lie ahead, for the hook `before-change`.
     Transitions(TransitionCheck),
+    /// Recovers from a fork or from long rounds.
+    Recovery(AsyncOperation),
 }
 
 impl Operate for RunningOperation {
@@ -45,6 +58,10 @@ impl Operate for RunningOperation {
             "accept" => Accept::start(all, &what, host).map(Self::Accept),
             transition_check::NAME => {
                 TransitionCheck::start(all, &what, host).map(Self::Transitions)
+            }
+            resync::NAME => resync::start(all, what, host, CHAIN_DATA).map(Self::Recovery),
+            restart_validators::NAME => {
+                restart_validators::start(all, &what, host, CONTAINER).map(Self::Recovery)
             }
             other => Err(refuse(
                 "operation",
@@ -61,6 +78,7 @@ impl Operate for RunningOperation {
             Self::Metrics(metrics) => metrics.turn(),
             Self::Accept(accept) => accept.next(&outcomes),
             Self::Transitions(check) => check.next(outcomes),
+            Self::Recovery(recovery) => recovery.next(outcomes),
         }
     }
 }
@@ -70,6 +88,8 @@ pub fn operations() -> Vec<Operation> {
     let mut all = voting::operations();
     all.push(transition_check::operation());
     all.push(metrics::operation());
+    all.push(resync::operation());
+    all.push(restart_validators::operation(CONTAINER));
     all.push(accept::operation(
         "whether the chain works: peers, one genesis block, one head",
     ));

@@ -277,6 +277,7 @@ fn options_become_arguments() {
     for expected in [
         "--profile=enterprise",
         "--min-gas-price=0",
+        "--tx-pool-enable-save-restore=true",
         "--data-storage-format=FOREST",
         "--rpc-http-api=ETH,NET,WEB3,ADMIN,DEBUG,TXPOOL,QBFT",
         "--discovery-enabled=false",

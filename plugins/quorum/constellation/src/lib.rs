@@ -21,6 +21,7 @@ use chain_plugin_sdk::{
 use quorum_formats::constellation::Constellation as Arguments;
 use quorum_service::facts::{self, PrivacyChain};
 use quorum_service::privacy::{self, DATA, KEYS, PEERS, SOCKET, SOCKETS};
+use quorum_service::private_data::PrivateData;
 use quorum_service::{CHAIN, Nodes, container};
 use serde::Deserialize;
 use serde_json::json;
@@ -138,7 +139,7 @@ fn url(host: &str, port: u16) -> String {
     format!("https://@{host}@:{port}/")
 }
 
-export_plugin!(Constellation);
+export_plugin!(Constellation, operate = PrivateData);
 
 #[cfg(test)]
 mod tests {

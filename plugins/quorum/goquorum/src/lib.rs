@@ -24,16 +24,17 @@ mod operations;
 mod options;
 mod peers;
 mod permissions;
+mod recommit;
 mod transitions;
 
 use chain_plugin_sdk::descriptor::{Budget, Descriptor, Image, Phase};
 use chain_plugin_sdk::{
     CallContext, Configured, Diagnostics, Plugin, Provisioned, Rendered, Topology, export_plugin,
 };
+use quorum_service::block_timing::ClientPace;
 use quorum_service::container::{kept, need, requests};
 use quorum_service::facts::{self, ClientFacts};
 use quorum_service::nodes::enode;
-use quorum_service::transitions::ClientPace;
 use quorum_service::{CHAIN, CLIENT, CONSENSUS, Nodes, PRIVACY, RELEASE, STACK};
 use serde::Serialize;
 

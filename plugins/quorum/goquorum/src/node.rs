@@ -8,6 +8,7 @@ use chain_plugin_sdk::{
 use quorum_formats::client_flags::{ClientFlags, private_config};
 use quorum_formats::dropped_flags::{FlagChange, replace_dropped_flags};
 use quorum_formats::version::Version;
+use quorum_service::block_timing::{BlockTiming, ClientPace};
 use quorum_service::facts::{
     self, ClientChain, ClientFacts, ConsensusFacts, ConsensusNode, PrivacyNode,
 };
@@ -20,7 +21,7 @@ use serde_json::{Value, json};
 
 use crate::chain_facts::ChainFacts;
 use crate::options::{CHAIN_ID_CLAIM, CONTAINER, Options};
-use crate::{genesis, helpers, keys, peers, permissions, transitions};
+use crate::{genesis, helpers, keys, peers, permissions, recommit, transitions};
 
 /// The folder of the chain.
 const DATA: &str = "/etc/quorum/qdata/dd";
@@ -120,9 +121,10 @@ pub fn render_node(nodes: &Nodes, at: &CallContext<'_>) -> Result<Rendered, Diag
     let (further, changes) = replace_dropped_flags(&options.extra_args, &version);
     let mut arguments = flags.arguments(&version);
     let later_rules = transitions::of_node(at, &consensus, &version)?;
-    arguments.extend(transitions::arguments(
-        later_rules.as_deref().unwrap_or_default(),
-    ));
+    let rules = later_rules.as_deref().unwrap_or_default();
+    arguments.extend(transitions::arguments(rules));
+    let timing = BlockTiming::of(&consensus, ClientPace::of(at)?);
+    arguments.extend(recommit::argument(&options, &consensus, rules, timing));
     arguments.extend(further);
     // A node that is added to Raft later cannot start before the members have given it a Raft ID.
     let pending = consensus.kind == "raft" && !member.founder && member.member_number.is_none();

@@ -2,6 +2,7 @@
 
 pub mod script;
 
+use chain_plugin_sdk::async_operation::AsyncOperation;
 use chain_plugin_sdk::descriptor::{Need, Operation, Phase};
 use chain_plugin_sdk::{Diagnostics, Host, Operate, Outcome, Request, Topology, Turn};
 use quorum_service::accept::{self, Accept};
@@ -13,7 +14,7 @@ use quorum_service::transition_check::{self, TransitionCheck};
 use quorum_service::validators::Validators;
 use quorum_service::vote::Vote;
 use quorum_service::voting::{self, patience};
-use quorum_service::{CHAIN, CONSENSUS, PRIVACY};
+use quorum_service::{CHAIN, CONSENSUS, PRIVACY, restart_validators, resync};
 use serde_json::json;
 
 use crate::options::CONTAINER;
@@ -25,6 +26,9 @@ const METRICS: MetricNames = MetricNames {
     peers: "p2p_peers",
     transactions: ("Pending transactions", "txpool_pending"),
 };
+
+/// The client's folder on the data volume. The privacy manager's folder is next to it.
+const CHAIN_DATA: &[&str] = &["dd"];
 
 /// A running operation.
 #[derive(Debug)]
@@ -43,6 +47,8 @@ pub enum RunningOperation {
     Accept(Accept),
     /// Whether changed transitions lie ahead, for the hook `before-change`.
     Transitions(TransitionCheck),
+    /// Recovers from a fork or from long rounds.
+    Recovery(AsyncOperation),
 }
 
 impl Operate for RunningOperation {
@@ -58,6 +64,10 @@ impl Operate for RunningOperation {
                 TransitionCheck::start(all, &what, host).map(Self::Transitions)
             }
             "exec-js" | "console" => Script::start(&all, &what).map(Self::Script),
+            resync::NAME => resync::start(all, what, host, CHAIN_DATA).map(Self::Recovery),
+            restart_validators::NAME => {
+                restart_validators::start(all, &what, host, CONTAINER).map(Self::Recovery)
+            }
             other => Err(refuse(
                 "operation",
                 "",
@@ -75,6 +85,7 @@ impl Operate for RunningOperation {
             Self::Contract(contract) => contract.next(&outcomes),
             Self::Accept(accept) => accept.next(&outcomes),
             Self::Transitions(check) => check.next(outcomes),
+            Self::Recovery(recovery) => recovery.next(outcomes),
         }
     }
 }
@@ -102,6 +113,8 @@ pub fn operations() -> Vec<Operation> {
     all.extend([
         transition_check::operation(),
         metrics::operation(),
+        resync::operation(),
+        restart_validators::operation(CONTAINER),
         of_node(
             "exec-js",
             "evaluates an expression in the console of a node",

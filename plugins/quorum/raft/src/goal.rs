@@ -1,9 +1,7 @@
 //! The membership that an operation is to reach, and the request that leads there.
 
-use chain_plugin_sdk::quorum::Needed;
+use quorum_service::raft_cluster::{Member, has_quorum};
 use serde_json::{Value, json};
-
-use crate::cluster::Member;
 
 /// How a member is identified.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -23,6 +21,8 @@ pub enum Goal {
         node_id: String,
         /// Where the members reach it.
         enode: String,
+        /// Whether it is added without a vote.
+        learner: bool,
     },
     /// It is no longer a member.
     Removed(MemberName),
@@ -51,31 +51,37 @@ impl MemberName {
 }
 
 impl Goal {
+    /// The goal that the node of this key and URL is a member, and has a vote if it is added.
+    pub fn member(node_id: String, enode: String) -> Self {
+        Self::Member {
+            node_id,
+            enode,
+            learner: false,
+        }
+    }
+
     /// Whether the members have a quorum now, and would lose it by the removal.
     pub fn loses_quorum(&self, members: &[Member]) -> bool {
         let Self::Removed(target) = self else {
             return false;
         };
         let goes = target.of(members).map(|it| it.number);
-        let voters = || members.iter().filter(|it| it.role != "learner");
-        let has_quorum = |of: &[&Member]| {
-            let active = of.iter().filter(|it| it.active != Some(false));
-            active.count() >= Needed::Majority.of(of.len())
-        };
-        let now: Vec<&Member> = voters().collect();
-        let then: Vec<&Member> = voters().filter(|it| Some(it.number) != goes).collect();
-        has_quorum(&now) && !has_quorum(&then)
+        let remaining = members.iter().filter(|member| Some(member.number) != goes);
+        has_quorum(members) && !has_quorum(remaining)
     }
 
     /// What is left to do, given the present members.
     pub fn progress(&self, members: &[Member]) -> Progress {
         match self {
-            Self::Member { node_id, enode } => {
-                match MemberName::Node(node_id.clone()).of(members) {
-                    Some(member) => Progress::Reached(Some(member.number)),
-                    None => Progress::Requires("raft_addPeer", json!([enode])),
-                }
-            }
+            Self::Member {
+                node_id,
+                enode,
+                learner,
+            } => match MemberName::Node(node_id.clone()).of(members) {
+                Some(member) => Progress::Reached(Some(member.number)),
+                None if *learner => Progress::Requires("raft_addLearner", json!([enode])),
+                None => Progress::Requires("raft_addPeer", json!([enode])),
+            },
             Self::Removed(target) => match target.of(members) {
                 None => Progress::Reached(None),
                 Some(_) if members.len() == 1 => {

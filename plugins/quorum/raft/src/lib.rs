@@ -1,7 +1,7 @@
 //! The consensus `raft`: for parties that trust each other; a leader makes blocks, a majority of the members goes on.
 //!
 //! Members are known by their Raft ID. That of a founder is its place in the first list of nodes; a node that is added later
-//! gets one from the members before it starts (`join`). The operation stores it, for it never changes.
+//! gets one from the members before it starts (`join`). The operation stores the ID. It changes only when the node is repaired.
 
 #![cfg_attr(
     test,
@@ -13,15 +13,17 @@
     )
 )]
 
-mod cluster;
 mod goal;
+mod leader_last;
+mod members;
 mod membership_change;
 mod quorum;
+mod records;
+mod rejoin;
 
 use chain_plugin_sdk::descriptor::{Descriptor, Operation, Phase};
 use chain_plugin_sdk::{
-    CallContext, Configured, Diagnostics, Host, Plugin, Provisioned, Subject, Topology,
-    export_plugin,
+    CallContext, Configured, Diagnostics, Host, Plugin, Provisioned, Topology, export_plugin,
 };
 use quorum_formats::extra_data::RAFT;
 use quorum_formats::genesis::RAFT_MIX_HASH;
@@ -31,11 +33,12 @@ use quorum_service::fault::{refuse, refuse_with};
 use quorum_service::nodes::is_initial_validator;
 use quorum_service::quorum::hook as hook_of_members;
 use quorum_service::{CHAIN, CLIENT, CONSENSUS, Nodes, RAFT_ENDPOINT, RAFT_PORT, member};
-use serde::{Deserialize, Serialize};
+use serde::Deserialize;
 use serde_json::{Value, json};
 
 pub use crate::membership_change::MembershipChange;
 pub use crate::quorum::RunningOperation;
+use crate::records::{StoredRaftId, is_founding_member};
 
 /// The name by which clients know it.
 pub const KIND: &str = "raft";
@@ -58,39 +61,6 @@ impl Default for Options {
             fragile: false,
         }
     }
-}
-
-/// The stored state of a node that was added later.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct StoredRaftId {
-    /// Its Raft ID, which never changes.
-    pub number: u16,
-}
-
-/// The stored state of the chain: the founders that were removed. One that is added again gets a new Raft ID.
-#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(default)]
-pub(crate) struct RemovedFounders {
-    /// Their ids.
-    pub left: std::collections::BTreeSet<String>,
-}
-
-/// The removed founders, from the stored state of the chain.
-pub(crate) fn removed_founders(host: &dyn Host) -> RemovedFounders {
-    let state = host.state(CHAIN);
-    state
-        .and_then(|text| serde_json::from_str(&text).ok())
-        .unwrap_or_default()
-}
-
-/// Whether a node has the Raft ID of its place in the first list.
-pub(crate) fn is_founding_member(nodes: &Nodes, host: &dyn Host, node: &Subject) -> bool {
-    nodes.is_founder(node) && !removed_founders(host).left.contains(&node.id)
-}
-
-/// The stored Raft ID of a node; nothing for a founder.
-pub(crate) fn stored_raft_id(host: &dyn Host, node: &str) -> Option<StoredRaftId> {
-    serde_json::from_str(&host.state(node)?).ok()
 }
 
 /// The plugin.
@@ -141,6 +111,12 @@ fn operations() -> Vec<Operation> {
             "ends the membership of a node before it is removed",
             "before-remove",
         ),
+        hook(
+            leader_last::NAME,
+            "show the Raft role of a node; the leader is restarted last",
+            "before-restart",
+        ),
+        rejoin::operation(),
         member("raft-promote", "gives a learner a vote"),
         member(
             "raft-add",
@@ -193,13 +169,10 @@ impl Plugin for Raft {
                 }),
             )
         };
-        descriptor.needs.push(need(
-            Phase::Operate,
-            CLIENT,
-            Phase::Provision,
-            "node",
-            false,
-        ));
+        descriptor.needs.extend([
+            need(Phase::Operate, CLIENT, Phase::Provision, "node", false),
+            need(Phase::Operate, CLIENT, Phase::Configure, CHAIN, false),
+        ]);
         descriptor
     }
 
@@ -222,7 +195,7 @@ impl Plugin for Raft {
         Ok(facts::provisioned(&ConsensusNode {
             kind: KIND.to_owned(),
             founder: is_founding_member(&self.nodes, at.host, node),
-            member_number: stored_raft_id(at.host, &node.id).map(|it| it.number),
+            member_number: StoredRaftId::of(at.host, &node.id).map(|it| it.number),
         }))
     }
 
@@ -271,7 +244,7 @@ impl Plugin for Raft {
 
 /// The Raft ID of a member: the stored one, or its place among the founders.
 pub(crate) fn raft_id(host: &dyn Host, node: &str) -> Option<u16> {
-    if let Some(StoredRaftId { number }) = stored_raft_id(host, node) {
+    if let Some(StoredRaftId { number }) = StoredRaftId::of(host, node) {
         return Some(number);
     }
     let (_, text) = host.facts(CHAIN, CONSENSUS).into_iter().next()?;

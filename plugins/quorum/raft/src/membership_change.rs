@@ -1,75 +1,42 @@
-//! Operations that change who is a member: list the members, request a change, list them again until they agree, and store
-//! the result.
-//!
-//! A request whose answer was lost may have been carried out, so the members are listed after every request, and nothing is
-//! requested that they have already. A Raft ID counts only when `raft_cluster` lists it: two nodes that are added at the same
-//! time can be answered with the same one.
+//! The operations that add, promote and remove members. Each one changes the cluster and then stores the result.
 
+use chain_plugin_sdk::async_operation::{AsyncOperation, StepRunner};
 use chain_plugin_sdk::{
-    Act, Diagnostics, Host, Operate, Outcome, Request, Subject, Topology, Turn, warning,
+    Act, Diagnostics, Host, Operate, Outcome, Report, Request, Subject, Topology, Turn, warning,
 };
 use quorum_service::fault::{refuse, refuse_with};
 use quorum_service::nodes::enode;
-use quorum_service::operation::{done, done_with, failed, pause, step, step_result};
+use quorum_service::operation::step;
+use quorum_service::report::{perform, report};
 use quorum_service::{CHAIN, Nodes, rpc};
 use serde::Deserialize;
-use serde_json::json;
+use serde_json::{Value, json};
 
-use crate::cluster;
-use crate::goal::{Goal, MemberName, Progress};
-use crate::{
-    RemovedFounders, StoredRaftId, is_founding_member, node_id, raft_id, removed_founders,
-    stored_raft_id,
-};
+use crate::goal::{Goal, MemberName};
+use crate::members::Members;
+use crate::records::{StoredMembership, StoredRaftId, has_raft_id, is_founding_member};
+use crate::{node_id, raft_id};
 
-/// Milliseconds between two rounds.
-const POLL_INTERVAL_MS: u32 = 1000;
-
-/// Rounds after which the operation fails.
-const MAX_ROUNDS: u32 = 60;
-
-/// A run.
+/// A run of one of these operations.
 #[derive(Debug)]
-pub struct MembershipChange {
-    subject: String,
-    /// What to store about the chain once the subject has left it.
-    removal: Option<RemovedFounders>,
-    /// The name of another party's node, whose party is told its Raft ID.
-    foreign_node: Option<String>,
-    port: String,
-    goal: Goal,
-    /// Nodes that may be asked, the next one first.
-    candidates: Vec<String>,
-    rounds: u32,
-    /// Whether to remove a member only if enough of the others run.
-    check_quorum: bool,
-    stage: Stage,
-    /// The last error that a member gave.
-    last_error: String,
-}
+pub struct MembershipChange(AsyncOperation);
 
-#[derive(Debug)]
-enum Stage {
-    /// Nothing is to be done.
-    Idle(String),
-    /// Neither the key nor the Raft ID of the subject is known, so its membership cannot be ended.
-    Unknown,
-    /// Nothing was asked yet, or a pause has ended.
-    NextRound,
-    /// The first candidate was asked for the list of members.
-    Listed,
-    /// The change was requested of it.
-    Requested,
-    /// The Raft ID of the subject is being stored.
-    StoringRaftId(u16),
-    /// That the subject has left is being stored.
-    StoringRemoval,
-    /// A node was given a Raft ID by another party's members, which is to be stored.
-    ForeignRaftId(String, u16),
-    /// That Raft ID is being stored.
-    StoringForeignRaftId(String, u16),
-    /// The node is being started with that Raft ID.
-    StartingNode(String, u16),
+/// What an operation does. Nodes are given by their ids.
+enum Change {
+    /// Nothing; this is the result.
+    None(Report),
+    /// `join`: adds a node of this party.
+    Join(String, Goal),
+    /// `leave`: ends the membership of a node that is being removed.
+    Leave(String, MemberName),
+    /// `raft-add`: adds a node of another party.
+    AddForeign(String, Goal),
+    /// `raft-number`: starts a node with the Raft ID that another party's members gave it.
+    Number(String, u16),
+    /// `raft-promote`.
+    Promote(MemberName),
+    /// `raft-remove`: the member, its node if it has one, and whether to protect the quorum.
+    Remove(MemberName, Option<String>, bool),
 }
 
 #[derive(Deserialize)]
@@ -83,301 +50,180 @@ struct Args {
 }
 
 impl Operate for MembershipChange {
-    fn start(all: Topology, what: Request, host: &dyn Host) -> Result<Self, Diagnostics> {
-        let port = rpc::port(&all);
-        let nodes = Nodes::new(all);
-        let subject = what.subject.clone();
-        let (mut stage, mut foreign_node) = (Stage::NextRound, None);
-        let mut check_quorum = false;
-        let goal = match what.operation.as_str() {
+    fn start(topology: Topology, request: Request, host: &dyn Host) -> Result<Self, Diagnostics> {
+        let port = rpc::port(&topology);
+        let nodes = Nodes::new(topology);
+        let change = Change::of(&request, &nodes, host)?;
+        let candidates = nodes
+            .own()
+            .filter(|node| node.id != request.subject && has_raft_id(&nodes, host, node));
+        let members = Members {
+            port,
+            candidates: candidates.map(|node| node.id.clone()).collect(),
+        };
+        let stored = StoredMembership::of(host);
+        Ok(Self(AsyncOperation::new(request.now_ms, |runner| {
+            change.apply(runner, members, stored)
+        })))
+    }
+
+    fn next(&mut self, outcomes: Vec<Outcome>, _host: &dyn Host) -> Turn {
+        self.0.next(outcomes)
+    }
+}
+
+impl Change {
+    fn of(request: &Request, nodes: &Nodes, host: &dyn Host) -> Result<Self, Diagnostics> {
+        let subject = request.subject.clone();
+        match request.operation.as_str() {
             "join" => {
                 let node = nodes.subject(&subject)?;
-                // A node with a Raft ID is looked up too: it may have been removed since, and added again.
-                if is_founding_member(&nodes, host, node) {
-                    stage = Stage::Idle(format!("{} is a founder of the chain", node.name));
+                // A node with a stored Raft ID is looked up too: it may have been removed since, and added again.
+                if is_founding_member(nodes, host, node) {
+                    let text = format!("{} is a founder of the chain", node.name);
+                    return Ok(Self::None(report(text, &Value::Null, Vec::new())));
                 }
                 let (node_id, enode) = node_id(host, &subject).ok_or_else(|| {
                     let message = format!("the key of {subject} is not known");
                     refuse_with("node-id", "", message, "run the same command again")
                 })?;
-                Goal::Member { node_id, enode }
+                return Ok(Self::Join(subject, Goal::member(node_id, enode)));
             }
             "leave" => {
                 // The facts about a removed node may already be deleted; its Raft ID is still stored.
-                let known = node_id(host, &subject).map(|(node_id, _)| MemberName::Node(node_id));
-                let number = raft_id(host, &subject).map(MemberName::RaftId);
-                if known.is_none() && number.is_none() {
-                    stage = Stage::Unknown;
-                }
-                Goal::Removed(known.or(number).unwrap_or(MemberName::RaftId(0)))
+                let by_key = node_id(host, &subject).map(|(key, _)| MemberName::Node(key));
+                let member = by_key.or_else(|| raft_id(host, &subject).map(MemberName::RaftId));
+                return Ok(match member {
+                    Some(member) => Self::Leave(subject, member),
+                    None => Self::None(unknown_member(nodes, &subject)),
+                });
             }
+            _ => {}
+        }
+        let args: Args = serde_json::from_str(&request.args)
+            .map_err(quorum_service::fault::at("args", "/member"))?;
+        Ok(match request.operation.as_str() {
             "raft-add" => {
-                let Args { member, .. } = args(&what.args)?;
-                let node = named(&member, nodes.all().filter(|node| node.foreign))?;
-                let known = node_id(host, &node.id).and_then(|(id, _)| id.parse().ok());
-                let id = known.ok_or_else(|| {
-                    let message = format!("the key of {member} is not known");
+                let node = named(&args.member, nodes.all().filter(|node| node.foreign))?;
+                let key = node_id(host, &node.id).and_then(|(key, _)| key.parse().ok());
+                let key = key.ok_or_else(|| {
+                    let message = format!("the key of {} is not known", args.member);
                     refuse("node-id", "/member", message)
                 })?;
-                foreign_node = Some(node.id.rsplit('/').next().unwrap_or(&member).to_owned());
-                Goal::Member {
-                    node_id: format!("{id}"),
-                    enode: enode(&nodes, node, id)?.to_string(),
-                }
+                let goal = Goal::member(format!("{key}"), enode(nodes, node, key)?.to_string());
+                Self::AddForeign(node.id.clone(), goal)
             }
             "raft-number" => {
-                let Args { member, number, .. } = args(&what.args)?;
-                let node = named(&member, nodes.own())?;
-                stage = Stage::ForeignRaftId(node.id.clone(), number);
-                Goal::Voter(MemberName::RaftId(number))
+                Self::Number(named(&args.member, nodes.own())?.id.clone(), args.number)
             }
-            operation => {
-                let Args {
-                    member,
-                    allow_quorum_loss,
-                    ..
-                } = args(&what.args)?;
-                let target = parse_member(&member, &nodes, host)?;
-                // Before `leave` the host itself checks the quorum.
-                check_quorum = operation == "raft-remove" && !allow_quorum_loss;
-                if operation == "raft-promote" {
-                    Goal::Voter(target)
-                } else {
-                    Goal::Removed(target)
-                }
+            "raft-promote" => Self::Promote(parse_member(&args.member, nodes, host)?.0),
+            _ => {
+                let (member, node) = parse_member(&args.member, nodes, host)?;
+                Self::Remove(member, node, !args.allow_quorum_loss)
             }
-        };
-        let members = nodes.own().filter(|node| {
-            node.id != subject
-                && (is_founding_member(&nodes, host, node)
-                    || stored_raft_id(host, &node.id).is_some())
-        });
-        let removal = (what.operation == "leave").then(|| {
-            let mut removed = removed_founders(host);
-            removed.left.insert(subject.clone());
-            removed
-        });
-        Ok(Self {
-            candidates: members.map(|node| node.id.clone()).collect(),
-            subject,
-            removal,
-            foreign_node,
-            port,
-            goal,
-            rounds: 0,
-            check_quorum,
-            stage,
-            last_error: "there is no other member to ask".to_owned(),
         })
     }
 
-    fn next(&mut self, outcomes: Vec<Outcome>, _host: &dyn Host) -> Turn {
-        let outcome = outcomes.first();
-        match &self.stage {
-            Stage::Idle(text) => done(text.clone(), &json!(null)),
-            Stage::Unknown => {
-                let message = format!(
-                    "the Raft ID of {} is not known, so its membership was not ended",
-                    self.subject
-                );
-                let hint = "see `raft.cluster`, and `kubectl chain run raft-remove member=NUMBER`";
-                done_with(
-                    message.clone(),
-                    &json!(null),
-                    vec![warning("raft", "", message).hint(hint)],
-                )
-            }
-            Stage::ForeignRaftId(node, number) => {
-                let (node, number) = (node.clone(), *number);
-                let turn = Turn::Steps(vec![step(
-                    &node,
-                    format!("stores Raft ID {number}"),
-                    0,
-                    Act::Remember(json!(StoredRaftId { number }).to_string()),
-                )]);
-                self.stage = Stage::StoringForeignRaftId(node, number);
-                turn
-            }
-            Stage::StoringForeignRaftId(node, number) => match step_result(outcome) {
-                Ok(()) => {
-                    let says = format!("starts {node} with it");
-                    self.stage = Stage::StartingNode(node.clone(), *number);
-                    // The spec does not change: the stored Raft ID is rendered.
-                    Turn::Steps(vec![step(CHAIN, says, 0, Act::Amend("{}".to_owned()))])
-                }
-                Err(why) => failed("remember", why, "run the same command again"),
-            },
-            Stage::StartingNode(node, number) => match step_result(outcome) {
-                Ok(()) => done(
-                    format!("{node} has Raft ID {number}"),
-                    &json!({"node": node, "number": number}),
-                ),
-                Err(why) => failed("amend", why, "run the same command again"),
-            },
-            Stage::NextRound => self.list_members(),
-            Stage::Listed => match rpc::result(outcome).map(|answer| cluster::read(&answer)) {
-                Ok(Some(members)) => match self.goal.progress(&members) {
-                    Progress::Reached(number) => self.finish(number),
-                    Progress::Impossible(why) => failed("raft", why, ""),
-                    Progress::Requires(..)
-                        if self.check_quorum && self.goal.loses_quorum(&members) =>
-                    {
-                        let hint = "bring back first who is down: kubectl chain status; with allowQuorumLoss=true it is done all the same, and the chain stands still";
-                        let count = members.len().saturating_sub(1);
-                        let message = format!("of the {count} members that are left too few run");
-                        failed("quorum", message, hint)
-                    }
-                    Progress::Requires(method, params) => {
-                        let Some(node) = self.candidates.first() else {
-                            return self.no_answer();
-                        };
-                        self.stage = Stage::Requested;
-                        Turn::Steps(vec![step(
-                            node,
-                            format!("asks the members: {method} about {}", self.subject),
-                            rpc::REQUEST_TIMEOUT_MS,
-                            rpc::request(&self.port, method, &params),
-                        )])
-                    }
-                },
-                Ok(None) => self.ask_next("its answer lists no members".to_owned()),
-                Err(fault) => self.ask_next(fault.message().to_owned()),
-            },
-            Stage::Requested => {
-                if let Err(fault) = rpc::result(outcome) {
-                    self.last_error = fault.message().to_owned();
-                }
-                self.stage = Stage::NextRound;
-                pause(
-                    &self.subject,
-                    "waits for the members to agree",
-                    POLL_INTERVAL_MS,
-                )
-            }
-            Stage::StoringRemoval => match step_result(outcome) {
-                Ok(()) => done(
-                    format!("{} is no member any more", self.subject),
-                    &json!(null),
-                ),
-                Err(why) => failed("remember", why, "run the same command again"),
-            },
-            Stage::StoringRaftId(number) => match step_result(outcome) {
-                Ok(()) => done(
-                    format!("{} has Raft ID {number}", self.subject),
-                    &json!({"node": self.subject, "number": number}),
-                ),
-                Err(why) => failed("remember", why, "run the same command again"),
-            },
-        }
-    }
-}
-
-impl MembershipChange {
-    fn list_members(&mut self) -> Turn {
-        if self.rounds >= MAX_ROUNDS {
-            return failed(
-                "raft",
-                format!(
-                    "the members did not agree within {MAX_ROUNDS} attempts: {}",
-                    self.last_error
-                ),
-                "see that a majority of the members runs, and run the same command again",
-            );
-        }
-        self.rounds = self.rounds.saturating_add(1);
-        let Some(node) = self.candidates.first() else {
-            return self.no_answer();
+    async fn apply(
+        self,
+        runner: StepRunner,
+        mut members: Members,
+        mut stored: StoredMembership,
+    ) -> Result<Report, Diagnostics> {
+        let runner = &runner;
+        let has_id = |node: &str, number: u16| {
+            let text = format!("{node} has Raft ID {number}");
+            (text, json!({"node": node, "number": number}))
         };
-        self.stage = Stage::Listed;
-        Turn::Steps(vec![step(
-            node,
-            "asks who is a member",
-            rpc::REQUEST_TIMEOUT_MS,
-            rpc::request(&self.port, "raft_cluster", &json!([])),
-        )])
-    }
-
-    /// Drops the first candidate, which gave no list, and asks the next one.
-    fn ask_next(&mut self, last_error: String) -> Turn {
-        if let Some(node) = (!self.candidates.is_empty()).then(|| self.candidates.remove(0)) {
-            self.last_error = format!("{node}: {last_error}");
-        }
-        self.list_members()
-    }
-
-    fn no_answer(&self) -> Turn {
-        failed(
-            "raft",
-            format!("no member answers: {}", self.last_error),
-            "see that the others run, and run the same command again",
-        )
-    }
-
-    fn finish(&mut self, number: Option<u16>) -> Turn {
-        match (&self.goal, number) {
-            (Goal::Member { .. }, Some(number)) if self.foreign_node.is_some() => {
-                let node = self.foreign_node.as_deref().unwrap_or_default();
+        let (text, table) = match self {
+            Self::None(report) => return Ok(report),
+            Self::Join(node, goal) => {
+                let number = members.add(runner, &goal).await?;
+                StoredRaftId { number }.store(runner, &node).await?;
+                stored.store_vote(runner, &node, true).await?;
+                has_id(&node, number)
+            }
+            Self::Leave(node, member) => {
+                // The host has checked the quorum before this hook.
+                members.reach(runner, &Goal::Removed(member), false).await?;
+                stored.left.insert(node.clone());
+                stored.store(runner).await?;
+                (format!("{node} is no longer a member"), Value::Null)
+            }
+            Self::AddForeign(id, goal) => {
+                let number = members.add(runner, &goal).await?;
+                stored.store_vote(runner, &id, true).await?;
+                let node = id.rsplit('/').next().unwrap_or_default();
                 let text = format!(
-                    "it has Raft ID {number}; its party types: kubectl chain run raft-number member={node} number={number}"
+                    "it has Raft ID {number}; its party must run: kubectl chain run raft-number member={node} number={number}"
                 );
-                done(text, &json!({"node": node, "number": number}))
+                (text, json!({"node": node, "number": number}))
             }
-            (Goal::Member { .. }, Some(number)) => {
-                self.stage = Stage::StoringRaftId(number);
-                Turn::Steps(vec![step(
-                    &self.subject,
-                    format!("stores Raft ID {number}"),
-                    0,
-                    Act::Remember(json!(StoredRaftId { number }).to_string()),
-                )])
+            Self::Number(node, number) => {
+                StoredRaftId { number }.store(runner, &node).await?;
+                stored.store_vote(runner, &node, true).await?;
+                // The spec does not change: the stored Raft ID is rendered.
+                let render = Act::Amend("{}".to_owned());
+                perform(runner, step(CHAIN, format!("starting {node}"), 0, render)).await?;
+                has_id(&node, number)
             }
-            (Goal::Removed(_), None) if self.removal.is_some() => {
-                self.stage = Stage::StoringRemoval;
-                Turn::Steps(vec![step(
-                    CHAIN,
-                    format!("stores that {} has left", self.subject),
-                    0,
-                    Act::Remember(json!(self.removal).to_string()),
-                )])
+            Self::Promote(member) => {
+                let number = members.reach(runner, &Goal::Voter(member), false).await?;
+                ("it has a vote".to_owned(), json!({"number": number}))
             }
-            (Goal::Voter(_), number) => done("it has a vote", &json!({"number": number})),
-            _ => done("it is no member any more", &json!(null)),
-        }
+            Self::Remove(member, node, keep_quorum) => {
+                let goal = Goal::Removed(member);
+                members.reach(runner, &goal, keep_quorum).await?;
+                if let Some(node) = node {
+                    stored.store_vote(runner, &node, false).await?;
+                }
+                ("it is no longer a member".to_owned(), Value::Null)
+            }
+        };
+        Ok(report(text, &table, Vec::new()))
     }
 }
 
-fn args(text: &str) -> Result<Args, Diagnostics> {
-    serde_json::from_str(text).map_err(quorum_service::fault::at("args", "/member"))
+fn unknown_member(nodes: &Nodes, id: &str) -> Report {
+    let message = format!("the Raft ID of {id} is not known, so its membership was not ended");
+    let hint = format!(
+        "`{}` lists the members, and `run raft-remove member=NUMBER` removes one",
+        nodes.command("run raft-members")
+    );
+    let notes = vec![warning("raft", "", message.clone()).hint(hint)];
+    report(message, &Value::Null, notes)
 }
 
-/// The node of that name among `these`.
+/// The node of that name among `candidates`.
 fn named<'a>(
     name: &str,
-    these: impl Iterator<Item = &'a Subject>,
+    candidates: impl Iterator<Item = &'a Subject>,
 ) -> Result<&'a Subject, Diagnostics> {
-    let these: Vec<&Subject> = these.collect();
-    let found = these.iter().find(|node| node.name == name).copied();
+    let candidates: Vec<&Subject> = candidates.collect();
+    let found = candidates.iter().find(|node| node.name == name).copied();
     found.ok_or_else(|| {
-        let names: Vec<&str> = these.iter().map(|node| node.name.as_str()).collect();
+        let names: Vec<&str> = candidates.iter().map(|node| node.name.as_str()).collect();
         let message = format!("there is no such node {name}");
-        refuse_with(
-            "member",
-            "/member",
-            message,
-            format!("nodes: {}", names.join(", ")),
-        )
+        let hint = format!("nodes: {}", names.join(", "));
+        refuse_with("member", "/member", message, hint)
     })
 }
 
-/// A member as the user names it: a node by its name, or any member by its Raft ID.
-fn parse_member(text: &str, nodes: &Nodes, host: &dyn Host) -> Result<MemberName, Diagnostics> {
+/// A member as the user names it, by the name of its node or by its Raft ID, and the id of its node if that is known.
+fn parse_member(
+    text: &str,
+    nodes: &Nodes,
+    host: &dyn Host,
+) -> Result<(MemberName, Option<String>), Diagnostics> {
     if let Ok(number) = text.parse() {
-        return Ok(MemberName::RaftId(number));
+        let mut ids = nodes.all().map(|node| &node.id);
+        let node = ids.find(|id| raft_id(host, id) == Some(number));
+        return Ok((MemberName::RaftId(number), node.cloned()));
     }
     let node = nodes.all().find(|node| node.name == text);
-    let known = node.and_then(|node| node_id(host, &node.id));
+    let known = node.and_then(|node| Some((node_id(host, &node.id)?.0, node.id.clone())));
     known
-        .map(|(node_id, _)| MemberName::Node(node_id))
+        .map(|(key, id)| (MemberName::Node(key), Some(id)))
         .ok_or_else(|| {
             let names: Vec<&str> = nodes.all().map(|node| node.name.as_str()).collect();
             let message = format!("there is no node {text}");

@@ -5,17 +5,19 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use chain_plugin_sdk::async_operation::AsyncOperation;
 use chain_plugin_sdk::quorum::{Answer, Arguments, Quorum};
 use chain_plugin_sdk::{Diagnostics, Host, Operate, Outcome, Request, Topology, Turn, warning};
 use quorum_service::fault::at as fault_at;
 use quorum_service::operation::{done_with, step};
 use quorum_service::quorum::needed;
+use quorum_service::raft_cluster::{self, Member};
 use quorum_service::{Nodes, rpc};
 use serde_json::json;
 
-use crate::cluster::{self, Member};
 use crate::membership_change::MembershipChange;
-use crate::{KIND, is_founding_member, node_id, stored_raft_id};
+use crate::records::{StoredMembership, has_raft_id};
+use crate::{KIND, leader_last, node_id, rejoin};
 
 /// The name of the hook.
 pub const NAME: &str = "raft-members";
@@ -30,24 +32,28 @@ const MAX_ASKED_MEMBERS: usize = 3;
 #[derive(Debug)]
 pub enum RunningOperation {
     /// It changes who is a member.
-    Membership(Box<MembershipChange>),
+    Membership(MembershipChange),
     /// It tells who is one.
     Members(Members),
+    /// A hook about one node.
+    Node(AsyncOperation),
 }
 
 impl Operate for RunningOperation {
     fn start(all: Topology, what: Request, host: &dyn Host) -> Result<Self, Diagnostics> {
-        if what.operation == NAME {
-            return Members::start(all, &what, host).map(Self::Members);
+        match what.operation.as_str() {
+            NAME => Members::start(all, &what, host).map(Self::Members),
+            leader_last::NAME => Ok(Self::Node(leader_last::start(&all, what))),
+            rejoin::NAME => rejoin::start(all, what, host).map(Self::Node),
+            _ => MembershipChange::start(all, what, host).map(Self::Membership),
         }
-        let work = MembershipChange::start(all, what, host)?;
-        Ok(Self::Membership(Box::new(work)))
     }
 
     fn next(&mut self, outcomes: Vec<Outcome>, host: &dyn Host) -> Turn {
         match self {
             Self::Membership(work) => work.next(outcomes, host),
             Self::Members(members) => members.next(&outcomes),
+            Self::Node(hook) => hook.next(outcomes),
         }
     }
 }
@@ -63,6 +69,8 @@ pub struct Members {
     /// Nodes that may be asked, the next one first.
     ready: Vec<String>,
     asked: usize,
+    /// The command that ends the membership of `{name}`.
+    remove_command: String,
     notes: Diagnostics,
 }
 
@@ -72,13 +80,12 @@ impl Members {
             serde_json::from_str(&what.args).map_err(fault_at("args", "/ready"))?;
         let port = rpc::port(&all);
         let nodes = Nodes::new(all);
-        let is_member = |id: &str| stored_raft_id(host, id).is_some();
+        let without_vote = StoredMembership::of(host).without_vote;
         // No Raft ID is stored for nodes of other parties; they are members since the parties joined.
         let recorded: Vec<String> = nodes
             .all()
-            .filter(|node| {
-                node.foreign || is_founding_member(&nodes, host, node) || is_member(&node.id)
-            })
+            .filter(|node| node.foreign || has_raft_id(&nodes, host, node))
+            .filter(|node| !without_vote.contains(&node.id))
             .map(|node| node.id.clone())
             .collect();
         let members: BTreeSet<&String> = recorded.iter().collect();
@@ -99,6 +106,7 @@ impl Members {
                 .collect(),
             recorded,
             asked: 0,
+            remove_command: nodes.command("run raft-remove member={name}"),
             notes: Vec::new(),
         })
     }
@@ -106,7 +114,7 @@ impl Members {
     fn next(&mut self, outcomes: &[Outcome]) -> Turn {
         if let Some(outcome) = outcomes.first() {
             let answer = rpc::result(Some(outcome));
-            match answer.as_ref().map(cluster::read) {
+            match answer.as_ref().map(raft_cluster::read) {
                 Ok(Some(members)) => return self.answer(&members),
                 Ok(None) => self.skip_member("it lists no members"),
                 Err(fault) => self.skip_member(fault.message()),
@@ -141,9 +149,9 @@ impl Members {
             let found = self.nodes.get(&member.node_id).cloned();
             found.unwrap_or_else(|| format!("member {}", member.number))
         };
-        let voters = || members.iter().filter(|it| it.role != "learner");
+        let voters = || members.iter().filter(|member| member.votes());
         let away = voters()
-            .filter(|it| it.active == Some(false))
+            .filter(|member| !member.is_active())
             .map(name)
             .collect();
         self.done(voters().map(name).collect(), away)
@@ -163,8 +171,7 @@ impl Members {
             away,
             needed,
             follows: true,
-            hint: "first end its membership: kubectl chain run raft-remove member={name}"
-                .to_owned(),
+            hint: format!("first end its membership: {}", self.remove_command),
         };
         let answer = Answer {
             quorums: vec![quorum],

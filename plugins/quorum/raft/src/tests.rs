@@ -1,6 +1,7 @@
 //! The operations against members that live here, with connections that break where it hurts.
 
 use super::*;
+use crate::records::StoredMembership;
 use chain_plugin_sdk::{Act, Failure, Operate, Outcome, Request, Response, TestHost, Turn};
 use quorum_service::fixture;
 
@@ -11,7 +12,7 @@ struct Members {
     last: u16,
     added: u32,
     remembered: Option<u16>,
-    gone: Option<RemovedFounders>,
+    gone: Option<StoredMembership>,
     /// Requests that are carried out, but whose answer is lost.
     lose: Vec<&'static str>,
     /// Requests that never arrive.

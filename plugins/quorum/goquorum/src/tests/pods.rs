@@ -203,6 +203,28 @@ fn the_period_is_told_where_a_genesis_file_that_was_there_does_not_say_it() {
 }
 
 #[test]
+fn qbft_rebuilds_its_block_less_often_than_a_round_expires() {
+    let recommit = |kind: &str, options: Value| -> Vec<String> {
+        let host = host(kind, 4, 0, None);
+        let args = args(&rendered_as(&host, 4, 0, "node/node0", &options, IMAGE.1));
+        let flags = args
+            .split(' ')
+            .filter_map(|arg| arg.strip_prefix("--miner.recommit"));
+        flags.map(str::to_owned).collect()
+    };
+    assert_eq!(recommit("qbft", json!({})), ["=2562s"]);
+    let delayed = json!({"transitions": [{"block": 9, "emptyBlockPeriod": 60}]});
+    assert_eq!(recommit("qbft", delayed), ["=12s"]);
+    let own = json!({"extraArgs": ["--miner.recommit=20s"]});
+    assert_eq!(recommit("qbft", own), ["=20s"]);
+    let later = json!({"transitions": [{"block": 9, "consensus": "qbft"}]});
+    assert_eq!(recommit("istanbul", later), ["=2562s"]);
+    for kind in ["istanbul", "raft", "clique"] {
+        assert_eq!(recommit(kind, json!({})), [""; 0]);
+    }
+}
+
+#[test]
 fn arguments_follow_consensus_and_version() {
     let of = |kind: &str, image: &str| {
         args(&rendered_as(

@@ -1,9 +1,10 @@
 //! How a client is asked who takes part in the consensus. Its facts name the method.
 
 use chain_plugin_sdk::Host;
-use quorum_service::facts::{ClientChain, ClientVotes, known};
-use quorum_service::{CHAIN, CLIENT};
 use serde_json::{Value, json};
+
+use crate::facts::{ClientChain, ClientVotes, known};
+use crate::{CHAIN, CLIENT};
 
 /// The call that lists the members: addresses, or objects with a `nodeId`.
 #[derive(Debug)]

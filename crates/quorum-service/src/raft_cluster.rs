@@ -1,5 +1,6 @@
 //! The members of Raft as a node lists them: the answer of `raft_cluster`.
 
+use chain_plugin_sdk::quorum::Needed;
 use serde::Deserialize;
 use serde_json::Value;
 
@@ -18,6 +19,34 @@ pub struct Member {
     /// Whether the answering node is connected to it; old clients do not tell.
     #[serde(rename = "nodeActive", default)]
     pub active: Option<bool>,
+}
+
+impl Member {
+    /// Whether the member counts toward the quorum.
+    pub fn votes(&self) -> bool {
+        self.role != "learner"
+    }
+
+    /// Whether the answering node is connected to the member, or does not tell.
+    pub fn is_active(&self) -> bool {
+        self.active != Some(false)
+    }
+}
+
+/// Whether the answering node is connected to a majority of the voters among `members`.
+pub fn has_quorum<'a>(members: impl IntoIterator<Item = &'a Member>) -> bool {
+    let voters: Vec<&Member> = members
+        .into_iter()
+        .filter(|member| member.votes())
+        .collect();
+    let active = voters.iter().filter(|member| member.is_active());
+    active.count() >= Needed::Majority.of(voters.len())
+}
+
+/// Whether the answering node is connected to a leader, or is the leader.
+pub fn has_leader(members: &[Member]) -> bool {
+    let is_leader = |member: &Member| member.role == "minter" && member.is_active();
+    members.iter().any(is_leader)
 }
 
 /// The members in an answer. Nothing when it is no list, or an empty one: a node that is no member itself lists nobody, which

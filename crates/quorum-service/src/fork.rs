@@ -1,0 +1,77 @@
+//! Finds nodes whose blocks differ from the blocks of the other nodes.
+
+use std::collections::BTreeMap;
+
+use chain_plugin_sdk::async_operation::{StepRunner, join_all};
+use serde_json::{Value, json};
+
+use crate::probe::{ChainProbe, NodeState};
+
+/// At how many heights the hashes are compared, so that the number of requests grows linearly with the nodes.
+const MAX_COMPARED_HEIGHTS: usize = 4;
+
+/// Nodes that have different blocks at one height.
+#[derive(Debug)]
+pub struct Fork {
+    /// The height that was compared. The chains may have diverged earlier.
+    pub height: u64,
+    /// The ids of the largest group of nodes that agree. Of two equally large groups, this is the one with the longer chain.
+    pub majority: Vec<String>,
+    /// The ids of the nodes that have another block.
+    pub minority: Vec<String>,
+}
+
+/// Compares block hashes at the heights of the nodes, and returns the lowest disagreement. Comparing only at the lowest height
+/// would miss a fork while one node is syncing from the start.
+pub async fn find(runner: &StepRunner, probe: &ChainProbe, states: &[NodeState]) -> Option<Fork> {
+    // Clique replaces its newest blocks when two signers seal at the same time.
+    let reorg_depth = match states.first() {
+        Some(top) if probe.consensus.kind == "clique" => top.validators.len() as u64 + 1,
+        _ => 0,
+    };
+    let final_height = |state: &NodeState| state.height.saturating_sub(reorg_depth);
+    // The greatest height is left out unless two nodes have it.
+    let mut heights: Vec<u64> = states.iter().skip(1).map(final_height).collect();
+    heights.dedup();
+    let stride = heights.len().div_ceil(MAX_COMPARED_HEIGHTS).max(1);
+    for height in heights.into_iter().step_by(stride).rev() {
+        let params = &json!([format!("{height:#x}"), false]);
+        let asked = states.iter().filter(|state| final_height(state) >= height);
+        let hashes = join_all(asked.map(|state| async move {
+            let block = probe.call(runner, &state.id, "eth_getBlockByNumber", params);
+            let block = block.await.ok()?;
+            Some((block.get("hash").and_then(Value::as_str)?.to_owned(), state))
+        }));
+        let mut groups: BTreeMap<String, Vec<&NodeState>> = BTreeMap::new();
+        for (hash, state) in hashes.await.into_iter().flatten() {
+            groups.entry(hash).or_default().push(state);
+        }
+        let mut groups: Vec<Vec<&NodeState>> = groups.into_values().collect();
+        groups.sort_by_key(|group| (group.len(), group.first().map(|state| state.height)));
+        if let Some(majority) = groups.pop().filter(|_| !groups.is_empty()) {
+            return Some(Fork {
+                height,
+                majority: sorted_ids(majority),
+                minority: sorted_ids(groups.concat()),
+            });
+        }
+    }
+    None
+}
+
+/// The fork that has the node `id` in its minority, if there is one.
+pub async fn of_node(
+    runner: &StepRunner,
+    probe: &ChainProbe,
+    states: &[NodeState],
+    id: &str,
+) -> Option<Fork> {
+    let fork = find(runner, probe, states).await;
+    fork.filter(|fork| fork.minority.iter().any(|forked| forked == id))
+}
+
+fn sorted_ids(states: Vec<&NodeState>) -> Vec<String> {
+    let mut ids: Vec<String> = states.iter().map(|state| state.id.clone()).collect();
+    ids.sort();
+    ids
+}

@@ -1,0 +1,27 @@
+//! Results of asynchronous operations and of their steps.
+
+use chain_plugin_sdk::async_operation::StepRunner;
+use chain_plugin_sdk::{Diagnostics, Report, Step};
+use serde_json::Value;
+
+use crate::fault::refuse_with;
+
+/// A report without files.
+pub fn report(text: impl Into<String>, table: &Value, notes: Diagnostics) -> Report {
+    Report {
+        text: text.into(),
+        table: table.to_string(),
+        files: Vec::new(),
+        notes,
+    }
+}
+
+/// Runs a step that returns no data, such as `remember`, and fails if the step fails.
+pub async fn perform(runner: &StepRunner, step: Step) -> Result<(), Diagnostics> {
+    let context = format!("{}: {}", step.on, step.says);
+    let answer = runner.act(step).await.answer;
+    answer.map(drop).map_err(|failure| {
+        let message = format!("{context} failed: {}", failure.message);
+        refuse_with("step", "", message, "run the same command again")
+    })
+}

@@ -1,0 +1,143 @@
+//! The operation `restart-validators`, which ends the long rounds of QBFT and IBFT after an outage.
+//!
+//! Validators double the round timeout each time a round fails. Validators that return after an outage start at round 0, and no
+//! block is produced until they reach the round of the others. Restarting all validators together resets every one to round 0.
+//!
+//! The operation terminates the clients' processes, and the kubelet starts them again. Neither the chain's spec nor a workload
+//! changes, so stopped nodes stay stopped and an interrupted run leaves nothing to undo. GoQuorum's `miner_stop` and `miner_start`
+//! would not be enough: the process ignores round-change messages that it has seen before.
+
+use chain_plugin_sdk::async_operation::{AsyncOperation, StepRunner, join_all};
+use chain_plugin_sdk::descriptor::Operation;
+use chain_plugin_sdk::{Act, Diagnostics, Exec, Host, Report, Request, Topology};
+use serde_json::json;
+
+use crate::CHAIN;
+use crate::fault::{refuse, refuse_with};
+use crate::operation::step;
+use crate::probe::{ChainProbe, POLL_INTERVAL_MS, Progress};
+use crate::report::report;
+
+/// The name of the operation.
+pub const NAME: &str = "restart-validators";
+
+/// The time that the validators have to restart and produce a block.
+const RESUME_TIMEOUT_MS: u64 = 300_000;
+
+/// The entry for the descriptor of a client that runs in `container`.
+pub fn operation(container: &str) -> Operation {
+    Operation {
+        name: NAME.to_owned(),
+        summary: "restart all validators together if no blocks are produced after an outage"
+            .to_owned(),
+        args: json!({"type": "object", "additionalProperties": false, "properties": {}}),
+        exec: vec![container.to_owned()],
+        ..Operation::default()
+    }
+}
+
+/// Starts the operation for a client that runs as process 1 of `container`.
+pub fn start(
+    topology: Topology,
+    request: &Request,
+    host: &dyn Host,
+    container: &'static str,
+) -> Result<AsyncOperation, Diagnostics> {
+    let probe = ChainProbe::new(topology, host)?;
+    if !probe.has_rounds() {
+        let message = format!("{} has no rounds to reset", probe.consensus.kind);
+        let hint = probe.nodes.command("restart --all");
+        return Err(refuse_with("consensus", "", message, hint));
+    }
+    Ok(AsyncOperation::new(request.now_ms, |runner| async move {
+        restart(&runner, &probe, container).await
+    }))
+}
+
+async fn restart(
+    runner: &StepRunner,
+    probe: &ChainProbe,
+    container: &str,
+) -> Result<Report, Diagnostics> {
+    let nodes = &probe.nodes;
+    let states = probe.states(runner, probe.own_ids()).await;
+    let Some(top) = states.first() else {
+        let hint = nodes.chain_command("status");
+        return Err(refuse_with("nodes", "", "no node answers", hint));
+    };
+    let attendance = probe.attendance(&states);
+    if !attendance.has_quorum() {
+        return Err(vec![probe.quorum_error(&attendance)]);
+    }
+    runner.sleep(CHAIN, "checking for new blocks", 0).await;
+    let progress = probe.progress(runner, &states, attendance.down.len()).await;
+    if progress == Progress::Advancing {
+        let text = "the chain is producing blocks; no validator was restarted";
+        return Ok(report(text, &json!({"restarted": []}), Vec::new()));
+    }
+    let is_validator = |id: &&str| {
+        let mut validators = top.validators.iter();
+        validators.any(|address| probe.is_identity_of(address, id))
+    };
+    let answering = states.iter().map(|state| state.id.as_str());
+    let mut validators: Vec<&str> = answering.filter(is_validator).collect();
+    validators.sort_unstable();
+    if validators.is_empty() {
+        let message = "no running node of this party is a validator";
+        return Err(refuse("validators", "", message));
+    }
+    let signals = validators.iter().map(|id| terminate(runner, id, container));
+    let failures: Diagnostics = join_all(signals).await.into_iter().flatten().collect();
+    if failures.len() == validators.len() {
+        return Err(failures);
+    }
+    let restarted = format!("restarted {}", nodes.names(&validators));
+    let table = json!({"restarted": validators});
+    if !matches!(progress, Progress::Stalled(_)) {
+        let text = format!("{restarted}; the next block is not due yet");
+        return Ok(report(text, &table, failures));
+    }
+    let deadline = runner.now_ms().saturating_add(RESUME_TIMEOUT_MS);
+    let mut says = "waiting for a new block";
+    while runner.now_ms() < deadline {
+        let says = std::mem::take(&mut says);
+        runner.sleep(CHAIN, says, POLL_INTERVAL_MS).await;
+        let state = probe.states(runner, validators.iter().copied().take(3));
+        if let Some(state) = state.await.iter().find(|state| state.height > top.height) {
+            let text = format!("{restarted}; the chain resumed with block {}", state.height);
+            return Ok(report(text, &table, Vec::new()));
+        }
+    }
+    let others = if top.validators.len() > validators.len() + attendance.down.len() {
+        "; other parties must restart their validators at the same time"
+    } else {
+        ""
+    };
+    let seconds = RESUME_TIMEOUT_MS / 1000;
+    let message = format!("{restarted}, but no block was produced in {seconds} s{others}");
+    let mut errors = refuse_with(
+        "stalled",
+        "",
+        message,
+        nodes.command("logs --all --tail 20"),
+    );
+    errors.extend(failures);
+    Err(errors)
+}
+
+/// Sends SIGTERM to the client, which then saves its pending transactions and exits. Returns the error if that fails.
+async fn terminate(runner: &StepRunner, id: &str, container: &str) -> Diagnostics {
+    let exec = Act::Exec(Exec {
+        container: container.to_owned(),
+        command: ["sh", "-c", "kill 1"].map(str::to_owned).into(),
+        stdin: Vec::new(),
+        tty: false,
+    });
+    let reason = match runner.act(step(id, "restarting", 0, exec)).await.answer {
+        // The container can end before the shell does, which kills the shell.
+        Ok(response) if response.code == 0 || response.code > 128 => return Vec::new(),
+        Ok(response) => format!("`kill 1` exited with {}", response.code),
+        Err(failure) => failure.message,
+    };
+    refuse("restart", "", format!("cannot restart {id}: {reason}"))
+}

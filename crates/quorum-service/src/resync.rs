@@ -1,0 +1,74 @@
+//! The clients' hook `repair`: discards the blocks of a node that has forked, so that the node downloads the chain again.
+//!
+//! A node that lost its volume needs no action here, because it downloads the chain by itself. The node stays stopped: the Raft
+//! plugin must give it a new Raft ID first, and the host starts it after all hooks.
+
+use chain_plugin_sdk::async_operation::{AsyncOperation, StepRunner};
+use chain_plugin_sdk::descriptor::Operation;
+use chain_plugin_sdk::repair::{Arguments, Plan, discard_data};
+use chain_plugin_sdk::{Diagnostics, Host, Report, Request, Topology};
+use plugin_pods::descriptor::repair;
+use serde_json::json;
+
+use crate::fault::at as fault_at;
+use crate::operation::step;
+use crate::probe::ChainProbe;
+use crate::report::{perform, report};
+use crate::{DATA_VOLUME, fork};
+
+/// The name of the operation.
+pub const NAME: &str = "resync";
+
+/// The time that a step may take to stop or start a node.
+pub const NODE_STEP_TIMEOUT_MS: u32 = 600_000;
+
+/// The entry for the descriptor of a client.
+pub fn operation() -> Operation {
+    let summary = "discard the blocks of a node that has forked, and sync it again";
+    repair(NAME, summary, "node", false)
+}
+
+/// Starts the operation. `chain_data` lists the paths on the data volume that hold the client's blocks and state.
+pub fn start(
+    topology: Topology,
+    request: Request,
+    host: &dyn Host,
+    chain_data: &'static [&'static str],
+) -> Result<AsyncOperation, Diagnostics> {
+    let args: Arguments = serde_json::from_str(&request.args).map_err(fault_at("args", ""))?;
+    let probe = ChainProbe::new(topology, host)?;
+    Ok(AsyncOperation::new(request.now_ms, |runner| async move {
+        resync(&runner, &probe, &request.subject, args.plan, chain_data).await
+    }))
+}
+
+async fn resync(
+    runner: &StepRunner,
+    probe: &ChainProbe,
+    id: &str,
+    plan_only: bool,
+    chain_data: &[&str],
+) -> Result<Report, Diagnostics> {
+    let name = probe.nodes.name(id);
+    let states = probe.states(runner, probe.own_ids()).await;
+    let Some(fork) = fork::of_node(runner, probe, &states, id).await else {
+        let text = format!("no fork found on {name}");
+        return Ok(report(text, &json!(Plan::default()), Vec::new()));
+    };
+    let majority = probe.nodes.names(&fork.majority);
+    let plan = Plan {
+        actions: vec![format!(
+            "discard the blocks of {name}, and download the chain of {majority}"
+        )],
+        losses: vec![format!(
+            "transactions that exist only on the fork of {name}; its block {} differs from that block on {majority}",
+            fork.height
+        )],
+    };
+    if !plan_only {
+        let discard = discard_data(DATA_VOLUME, chain_data);
+        let discard = step(id, "discarding its blocks", NODE_STEP_TIMEOUT_MS, discard);
+        perform(runner, discard).await?;
+    }
+    Ok(report(plan.actions.join("\n"), &json!(plan), Vec::new()))
+}

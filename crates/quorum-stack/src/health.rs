@@ -1,0 +1,195 @@
+//! The hook `health`: checks whether the network as a whole can commit transactions.
+//!
+//! On a healthy network it sends one request to each node, compares block hashes, and waits for one block if a block is due.
+
+mod raft;
+mod validators;
+
+use chain_plugin_sdk::async_operation::{AsyncOperation, StepRunner, join};
+use chain_plugin_sdk::descriptor::Operation;
+use chain_plugin_sdk::health::{Arguments, PERMANENT};
+use chain_plugin_sdk::{
+    Diagnostic, Diagnostics, Host, Report, Request, Severity, Topology, error, warning,
+};
+use quorum_service::fault::at as fault_at;
+use quorum_service::fork::{self, Fork};
+use quorum_service::probe::{ChainProbe, NodeState, POLL_INTERVAL_MS, Progress};
+use quorum_service::report::report;
+use quorum_service::restart_validators;
+use serde_json::json;
+
+/// The name of the operation.
+pub const NAME: &str = "health";
+
+/// How many blocks a node may lag. A node that missed a block announcement fetches the block with the next one. This does not
+/// apply to Raft, where the leader sends every block.
+const TOLERATED_LAG: u64 = 2;
+
+/// The time that a lagging node has to import a block. GoQuorum starts a sync every 10 s.
+const SYNC_TIMEOUT_MS: u64 = 20_000;
+
+/// The entry for the descriptor.
+pub fn operation() -> Operation {
+    plugin_pods::descriptor::health("check that the network can commit transactions")
+}
+
+/// Starts the check.
+pub fn start(
+    topology: Topology,
+    request: &Request,
+    host: &dyn Host,
+) -> Result<AsyncOperation, Diagnostics> {
+    let args: Arguments = serde_json::from_str(&request.args).map_err(fault_at("args", ""))?;
+    let probe = ChainProbe::new(topology, host)?;
+    Ok(AsyncOperation::new(request.now_ms, |runner| async move {
+        Ok(summary(check(&runner, &probe, &args).await))
+    }))
+}
+
+fn summary(notes: Diagnostics) -> Report {
+    let is_error = |note: &&Diagnostic| note.severity == Severity::Error;
+    let errors = notes.iter().filter(is_error).count();
+    let text = format!("errors: {errors}, warnings: {}", notes.len() - errors);
+    report(text, &json!({"errors": errors}), notes)
+}
+
+async fn check(runner: &StepRunner, probe: &ChainProbe, args: &Arguments) -> Diagnostics {
+    let nodes = &probe.nodes;
+    let running = probe.own_ids().filter(|id| args.is_running(id));
+    let mut states = probe.states(runner, running).await;
+    let Some(top) = states.first() else {
+        let message = "no node answers, so the health of the network is unknown";
+        return vec![warning(NAME, "", message)];
+    };
+    // A party that joins a chain has no blocks until the other parties have added its nodes.
+    if top.height == 0 && !probe.is_raft() && nodes.all().any(|node| node.foreign) {
+        let message =
+            "no node has a block yet; the other parties may still have to add these nodes";
+        return vec![warning(NAME, "", message)];
+    }
+    let mut notes = Diagnostics::new();
+    if let Some(fork) = fork::find(runner, probe, &states).await {
+        notes.extend(fork_errors(probe, &fork));
+        return notes;
+    }
+    let attendance = probe.attendance(&states);
+    if !attendance.has_quorum() {
+        return vec![probe.quorum_error(&attendance)];
+    }
+    let mut absent = attendance.down.len();
+    if probe.is_raft() {
+        notes.extend(raft::check(probe, &states, args));
+    } else {
+        let orphans = validators::without_node(runner, probe, top).await;
+        absent += orphans.len();
+        notes.extend(orphans);
+    }
+    let is_alone = states.len() == 1 && attendance.voters <= 1;
+    for state in states.extract_if(.., |state| state.peers == Some(0) && !is_alone) {
+        let name = nodes.name(&state.id);
+        let message = format!("{name} has no peers, so it cannot exchange transactions or blocks");
+        notes.push(error("no-peers", "", message).hint(nodes.command(&format!("restart {name}"))));
+    }
+    // The errors above explain a stall, and waiting for a block would only delay them.
+    if notes.iter().any(|note| note.severity == Severity::Error) {
+        return notes;
+    }
+    let (progress, lagging) = join(
+        probe.progress(runner, &states, absent),
+        lagging_nodes(runner, probe, &states),
+    )
+    .await;
+    notes.extend(stall(probe, &states, progress));
+    notes.extend(lagging);
+    notes
+}
+
+fn fork_errors(probe: &ChainProbe, fork: &Fork) -> Diagnostics {
+    let nodes = &probe.nodes;
+    // Clique nodes switch to the heavier chain once they are connected.
+    let heals = probe.consensus.kind == "clique";
+    let code = if heals { "fork" } else { PERMANENT };
+    let errors = fork.minority.iter().map(|id| {
+        let name = nodes.name(id);
+        let message = format!(
+            "{name} has forked: its block {} differs from that block on {}",
+            fork.height,
+            nodes.names(&fork.majority)
+        );
+        error(code, "", message).hint(nodes.command(&format!("repair {name}")))
+    });
+    errors.collect()
+}
+
+/// The note for a chain that does not produce the blocks that are due.
+fn stall(probe: &ChainProbe, states: &[NodeState], progress: Progress) -> Option<Diagnostic> {
+    let top = states.first()?;
+    let mut note = match progress {
+        Progress::Advancing | Progress::Idle => return None,
+        Progress::Stalled(ms) => {
+            let pending = states.iter().any(|state| state.has_pending);
+            let message = format!(
+                "the chain has halted at block {}: no block was produced in {} s{}",
+                top.height,
+                ms / 1000,
+                if pending {
+                    ", and transactions are pending"
+                } else {
+                    ""
+                }
+            );
+            error("stalled", "", message)
+        }
+        // Not an error: GoQuorum waits a whole empty-block period after it starts, but commits a transaction at once.
+        Progress::Overdue(_) if top.height == 0 => return None,
+        Progress::Overdue(age) => {
+            let message = format!("the newest block is {} s old", age / 1000);
+            warning("stalled", "", message)
+        }
+    };
+    if !probe.has_rounds() {
+        return Some(note.hint(probe.nodes.command("logs --all --tail 20")));
+    }
+    note.message.push_str(
+        "; after an outage, validators wait in long rounds until you restart them together",
+    );
+    let remedy = format!("run {}", restart_validators::NAME);
+    Some(note.hint(probe.nodes.command(&remedy)))
+}
+
+/// An error for each node that is behind and imports no blocks, and a warning for each node that is still catching up.
+async fn lagging_nodes(
+    runner: &StepRunner,
+    probe: &ChainProbe,
+    states: &[NodeState],
+) -> Diagnostics {
+    let top = states.first().map_or(0, |top| top.height);
+    let tolerated = if probe.is_raft() { 0 } else { TOLERATED_LAG };
+    let is_behind = |state: &NodeState| top.saturating_sub(state.height) > tolerated;
+    let describe = |state: &NodeState| {
+        let name = probe.nodes.name(&state.id);
+        (name.to_owned(), format!("block {} of {top}", state.height))
+    };
+    let mut stuck: Vec<&NodeState> = states.iter().filter(|state| is_behind(state)).collect();
+    let mut notes = Diagnostics::new();
+    let deadline = runner.now_ms().saturating_add(SYNC_TIMEOUT_MS);
+    while let Some(first) = stuck.first().filter(|_| runner.now_ms() < deadline) {
+        runner.sleep(&first.id, "", POLL_INTERVAL_MS).await;
+        let ids: Vec<&str> = stuck.iter().map(|state| state.id.as_str()).collect();
+        for now in probe.states(runner, ids).await {
+            let count = stuck.len();
+            stuck.retain(|before| before.id != now.id || before.height >= now.height);
+            if stuck.len() < count && is_behind(&now) {
+                let (name, position) = describe(&now);
+                let message = format!("{name} is catching up ({position})");
+                notes.push(warning("behind", "", message));
+            }
+        }
+    }
+    notes.extend(stuck.into_iter().map(|state| {
+        let (name, position) = describe(state);
+        let hint = probe.nodes.command(&format!("restart {name}"));
+        error("behind", "", format!("{name} is stuck at {position}")).hint(hint)
+    }));
+    notes
+}

@@ -1,0 +1,103 @@
+//! A model of block production and of the ways in which real nodes fail: forks, lost connections, long rounds after an outage, and
+//! restarted validators that have all blocks but do not take part yet.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use serde_json::{Value, json};
+
+/// The hash of block 0.
+pub const GENESIS: &str = "0x1111111111111111111111111111111111111111111111111111111111111111";
+
+/// After this many failed attempts at one block, the running validators are in rounds that others take long to reach.
+const ATTEMPTS_UNTIL_BACKOFF: u32 = 30;
+
+/// The blocks of a chain, and how each node deviates from them. Nodes are given by their ids.
+#[derive(Debug, Clone, Default)]
+pub struct Ledger {
+    /// The number of the newest block.
+    pub height: u64,
+    /// The time of that block, in milliseconds since 1970.
+    pub time_ms: u64,
+    /// The address that proposed each block.
+    pub proposers: BTreeMap<u64, String>,
+    /// Whether only transactions trigger a block.
+    pub on_demand: bool,
+    /// Whether transactions are waiting in the pools.
+    pub pending: bool,
+    /// Nodes that import no blocks, with their heights.
+    pub stuck: BTreeMap<String, u64>,
+    /// Nodes that have other blocks, with the first such height.
+    pub forked: BTreeMap<String, u64>,
+    /// Nodes without peers.
+    pub isolated: BTreeSet<String>,
+    /// Validators that import blocks but sign none before this time.
+    pub passive_until: BTreeMap<String, u64>,
+    /// Validators that wait in a long round. Only a restart of the process ends that in time.
+    pub backed_off: BTreeSet<String>,
+    failed_attempts: u32,
+}
+
+impl Ledger {
+    /// Tries to produce a block. `running` has the ids and addresses of the running voters, of which a block needs `needed`.
+    pub fn try_block(&mut self, now_ms: u64, running: &[(String, String)], needed: usize) -> bool {
+        if self.on_demand && !self.pending {
+            return false;
+        }
+        let signs = |id: &String| {
+            let is_passive = self.passive_until.get(id).is_some_and(|end| now_ms < *end);
+            !is_passive && !self.backed_off.contains(id) && !self.isolated.contains(id)
+        };
+        let signers: Vec<_> = running.iter().filter(|(id, _)| signs(id)).collect();
+        if signers.len() < needed {
+            self.failed_attempts += 1;
+            if self.failed_attempts == ATTEMPTS_UNTIL_BACKOFF && running.len() < needed {
+                self.backed_off = running.iter().map(|(id, _)| id.clone()).collect();
+            }
+            return false;
+        }
+        (self.height, self.time_ms) = (self.height + 1, now_ms);
+        (self.pending, self.failed_attempts) = (false, 0);
+        let turn = usize::try_from(self.height).unwrap_or_default();
+        if let Some((_, address)) = signers.get(turn % signers.len().max(1)) {
+            self.proposers.insert(self.height, address.clone());
+        }
+        true
+    }
+
+    /// The answer of the node `on`, which has `peers` running peers. `None` if the method is not about blocks or peers.
+    pub fn answer(&self, on: &str, peers: usize, method: &str, params: &Value) -> Option<Value> {
+        let quantity = |number: u64| json!(format!("{number:#x}"));
+        let head = self.stuck.get(on).copied().unwrap_or(self.height);
+        let digits = params
+            .get(0)
+            .and_then(|tag| tag.as_str()?.strip_prefix("0x"));
+        let number = digits.and_then(|digits| u64::from_str_radix(digits, 16).ok());
+        let number = number.unwrap_or(head);
+        Some(match method {
+            "net_peerCount" if self.isolated.contains(on) => quantity(0),
+            "net_peerCount" => quantity(peers as u64),
+            "eth_blockNumber" => quantity(head),
+            "eth_syncing" => json!(false),
+            "txpool_status" => json!({"pending": quantity(self.pending.into())}),
+            "eth_getBlockByNumber" if number > head => Value::Null,
+            "eth_getBlockByNumber" => {
+                let hash = match self.forked.get(on) {
+                    _ if number == 0 => GENESIS.to_owned(),
+                    Some(first) if number >= *first => format!("{number}-of-{on}"),
+                    _ => format!("{number}-of-all"),
+                };
+                json!({"number": quantity(number), "hash": hash, "timestamp": quantity(self.time_ms / 1000)})
+            }
+            "istanbul_getSignersFromBlock" => json!({"author": self.proposers.get(&number)}),
+            _ => return None,
+        })
+    }
+
+    /// The answer to `istanbul_status`: how many blocks each of `validators` has proposed.
+    pub fn activity(&self, validators: &BTreeSet<String>) -> Value {
+        let count = |address| self.proposers.values().filter(|by| *by == address).count();
+        let counts = validators.iter().map(|address| (address, count(address)));
+        let counts: BTreeMap<&String, usize> = counts.collect();
+        json!({"sealerActivity": counts, "numBlocks": self.proposers.len()})
+    }
+}

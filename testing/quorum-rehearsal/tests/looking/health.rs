@@ -1,0 +1,181 @@
+//! The hook `health`, and the operation that it names for a chain in long rounds.
+
+use std::collections::BTreeMap;
+
+use chain_plugin_sdk::{Diagnostic, Severity, Turn};
+use quorum_rehearsal::driver::{OperationCall, run, sweep};
+use quorum_rehearsal::network::Network;
+use serde_json::json;
+
+const STRANGER: &str = "0x00000000000000000000000000000000000000aa";
+
+fn notes(network: &mut Network) -> (Vec<Diagnostic>, usize) {
+    let call = OperationCall::new("stack", "health", "chain", json!({}));
+    let end = run::<quorum::RunningOperation>(network, &call, &BTreeMap::new());
+    let Turn::Done(report) = end.turn else {
+        panic!("{end:?}")
+    };
+    (report.notes, end.sent)
+}
+
+/// Each error as `code: message => hint`.
+fn errors(network: &mut Network) -> Vec<String> {
+    let notes = notes(network).0.into_iter();
+    let errors = notes.filter(|note| note.severity == Severity::Error);
+    let line =
+        |note: Diagnostic| format!("{}: {} => {}", note.code, note.message, note.hint.unwrap());
+    errors.map(line).collect()
+}
+
+fn assert_error(network: &mut Network, message: &str, command: &str) {
+    let errors = errors(network);
+    let command = format!("kubectl chain {command} --chain demo -n ns");
+    let matches = |error: &String| error.contains(message) && error.contains(&command);
+    assert!(errors.len() == 1 && matches(&errors[0]), "{errors:#?}");
+}
+
+fn node(index: u32) -> String {
+    format!("node/node{index}")
+}
+
+#[test]
+fn a_working_network_has_no_notes_and_costs_few_requests() {
+    for mut network in [
+        Network::voting("qbft", 4, 4),
+        Network::voting("clique", 5, 4),
+        Network::raft(3, 0),
+    ] {
+        let (notes, requests) = notes(&mut network);
+        assert!(notes.is_empty(), "{notes:?}");
+        assert!(requests <= 13, "{requests}");
+    }
+}
+
+#[test]
+fn nodes_that_do_not_answer_are_an_error_only_without_a_quorum() {
+    let mut network = Network::voting("qbft", 4, 4);
+    network.silent.insert(node(3));
+    assert_eq!(errors(&mut network), [""; 0]);
+    network.silent.insert(node(2));
+    assert_error(&mut network, "3 of 4 voters must run", "start node2 node3");
+    network.silent.extend([node(0), node(1)]);
+    let (notes, requests) = notes(&mut network);
+    assert_eq!((notes.len(), requests), (1, 4));
+    assert_eq!(notes[0].severity, Severity::Warning);
+}
+
+#[test]
+fn long_rounds_after_an_outage_end_when_the_validators_restart_together() {
+    let mut network = Network::voting("qbft", 5, 4);
+    network.silent.extend([node(2), node(3)]);
+    (0..40).for_each(|_| network.sleep(1000));
+    let restart = OperationCall::new("client", "restart-validators", "chain", json!({}));
+    let end = run::<goquorum::RunningOperation>(&mut network, &restart, &BTreeMap::new());
+    assert!(matches!(end.turn, Turn::Failed(_)) && network.restarts.is_empty());
+
+    // node3 stays stopped, and node4 is not a validator.
+    network.silent.remove(&node(2));
+    assert_error(&mut network, "halted at block 5", "run restart-validators");
+    let mut resumed = network.clone();
+    for _ in 0..2 {
+        run::<goquorum::RunningOperation>(&mut resumed, &restart, &BTreeMap::new());
+        assert_eq!(resumed.restarts, [node(0), node(1), node(2)]);
+    }
+    assert_eq!(errors(&mut resumed), [""; 0]);
+    let outcome = |network: &Network| (network.ledger.backed_off.len(), network.silent.clone());
+    sweep::<goquorum::RunningOperation, _>(&network, &restart, false, outcome).unwrap();
+}
+
+#[test]
+fn a_chain_without_empty_blocks_has_halted_only_if_transactions_are_pending() {
+    let mut network = Network::voting("qbft", 4, 4).with_empty_block_period(600);
+    network.ledger.backed_off.extend([node(0), node(1)]);
+    assert_eq!(errors(&mut network), [""; 0]);
+    network.ledger.pending = true;
+    assert_error(
+        &mut network,
+        "transactions are pending",
+        "run restart-validators",
+    );
+    network.ledger.backed_off.clear();
+    assert_eq!(errors(&mut network), [""; 0]);
+}
+
+#[test]
+fn a_fork_is_found_even_while_another_node_syncs_from_the_start() {
+    let mut network = Network::voting("qbft", 5, 5);
+    network.ledger.forked.insert(node(1), 3);
+    network.ledger.stuck.extend([(node(1), 4), (node(4), 0)]);
+    let message =
+        "permanent: node1 has forked: its block 4 differs from that block on node0, node2, node3";
+    assert_error(&mut network, message, "repair node1");
+}
+
+#[test]
+fn clique_may_disagree_on_its_newest_blocks() {
+    let mut network = Network::voting("clique", 4, 4);
+    network.ledger.height = 50;
+    network.ledger.forked.insert(node(1), 49);
+    assert_eq!(errors(&mut network), [""; 0]);
+    network.ledger.forked.insert(node(1), 20);
+    assert_error(&mut network, "fork: node1 has forked", "repair node1");
+}
+
+#[test]
+fn a_node_that_is_stuck_or_has_no_peers_is_an_error() {
+    for mut network in [Network::voting("qbft", 4, 4), Network::raft(3, 0)] {
+        network.ledger.stuck.insert(node(2), 1);
+        assert_error(
+            &mut network,
+            "node2 is stuck at block 1 of 5",
+            "restart node2",
+        );
+        network.ledger.isolated.insert(node(2));
+        assert_error(&mut network, "node2 has no peers", "restart node2");
+    }
+}
+
+#[test]
+fn a_validator_without_a_node_is_an_error_unless_it_takes_part() {
+    let remove = format!("run remove-validator validator={STRANGER}");
+    let mut closed = Network::voting("qbft", 4, 4);
+    closed.voters.members.insert(STRANGER.to_owned());
+    let mut open = closed
+        .clone()
+        .with_foreign_node("node/beta/node0", "beta-node0", "beta");
+    assert_error(&mut closed, "has no node", &remove);
+
+    (0..10).for_each(|_| open.sleep(1000));
+    assert_error(&mut open, "has no node", &remove);
+    open.ledger.proposers.insert(1, STRANGER.to_owned());
+    assert_eq!(errors(&mut open), [""; 0]);
+}
+
+#[test]
+fn raft_needs_a_leader_a_connected_majority_and_a_node_for_each_member() {
+    let mut network = Network::raft(3, 0);
+    network.cluster.leaderless = true;
+    assert_error(&mut network, "has no leader", "logs --all --tail 20");
+
+    let mut network = Network::raft(3, 0);
+    network.topology.subjects.pop();
+    network.silent.insert(node(2));
+    assert_error(
+        &mut network,
+        "member 3 has a vote but no node",
+        "run raft-remove member=3",
+    );
+
+    // The leader keeps its role.
+    let mut network = Network::raft(3, 0);
+    network.silent.extend([node(1), node(2)]);
+    assert_error(&mut network, "no quorum", "start node1 node2");
+}
+
+#[test]
+fn a_raft_member_that_crashes_gets_the_hint_to_repair_it() {
+    let mut network = Network::raft(3, 0);
+    network.lose_volume(&node(1));
+    let hint = notes(&mut network).0.remove(0).hint.unwrap();
+    assert_eq!(hint, "kubectl chain repair node1 --chain demo -n ns");
+}
