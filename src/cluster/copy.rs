@@ -5,18 +5,16 @@
 
 use std::io::{self, Write as _};
 use std::path::{Path, PathBuf};
+use std::time::Duration;
 
 use cap_std::ambient_authority;
 use cap_std::fs::{Dir, OpenOptions};
-use futures::FutureExt as _;
-use futures::future::{Either, select, try_join};
-use k8s_openapi::api::core::v1::Pod;
-use kube::Api;
-use kube::api::{AttachParams, AttachedProcess};
+use futures::future::try_join;
 use tokio::io::{AsyncRead, AsyncReadExt as _, AsyncWrite, AsyncWriteExt as _};
 
-use super::exec::{ExecError, ExecRequest, exit_code, refused};
+use super::exec::{ExecError, ExecRequest, exec};
 use super::tar::{END, Entry, EntryKind, header, next_entry, padding};
+use super::tar_process::{ON_FAILURE, TarProcess};
 
 /// Bytes that are read at once.
 pub(super) const CHUNK: usize = 64 * 1024;
@@ -37,6 +35,28 @@ pub enum CopyError {
         /// What it wrote to stderr.
         said: String,
     },
+    /// The connection ended without an exit status.
+    #[error("the connection to tar in {at} broke{}", after_colon(stderr))]
+    Disconnected {
+        /// `pod/container`.
+        at: String,
+        /// What tar wrote to stderr until then.
+        stderr: String,
+    },
+    /// No data was transferred for too long.
+    #[error(
+        "tar in {at} transferred no data for {} s{}\nhint: check that the volume is not full; --timeout sets a longer limit",
+        after.as_secs(),
+        after_colon(stderr)
+    )]
+    Stalled {
+        /// `pod/container`.
+        at: String,
+        /// The limit.
+        after: Duration,
+        /// What tar wrote to stderr until then.
+        stderr: String,
+    },
     /// A local file cannot be read or written, or the archive is damaged.
     #[error("cannot copy {}", path.display())]
     File {
@@ -46,6 +66,23 @@ pub enum CopyError {
         #[source]
         source: io::Error,
     },
+}
+
+fn after_colon(text: &str) -> String {
+    if text.is_empty() {
+        String::new()
+    } else {
+        format!(": {text}")
+    }
+}
+
+impl CopyError {
+    pub(super) fn of_file(path: &Path) -> impl Fn(io::Error) -> Self {
+        move |source| Self::File {
+            path: path.to_owned(),
+            source,
+        }
+    }
 }
 
 /// Copies a file or folder out of a container. `command` of the request is not used. Returns the entries that were left out,
@@ -60,25 +97,29 @@ pub async fn download(
     to: &Path,
 ) -> Result<Vec<String>, CopyError> {
     let command = ["tar", "cf", "-", from];
-    let mut process = start(client, request, &command, false).await?;
-    let stdout = process.stdout();
-    let unpacking = async {
-        let Some(mut stdout) = stdout else {
-            return Ok(Vec::new());
-        };
-        let skipped = unpack(&mut stdout, from, to).await?;
-        // More empty blocks may follow the end, and the program ends when they are read.
-        tokio::io::copy(&mut stdout, &mut tokio::io::sink()).await?;
-        Ok::<_, io::Error>(skipped)
+    let mut process = TarProcess::start(client, request, &command, false).await?;
+    let (mut pipe, mut archive) = tokio::io::duplex(CHUNK);
+    let receiving = async move {
+        let mut buffer = vec![0; CHUNK];
+        loop {
+            let length = process.read(&mut buffer).await?;
+            let Some(bytes) = buffer.get(..length).filter(|bytes| !bytes.is_empty()) else {
+                return process.finish().await;
+            };
+            pipe.write_all(bytes)
+                .await
+                .map_err(CopyError::of_file(to))?;
+        }
     };
-    let errors = read_errors(&mut process).map(Ok);
-    let (skipped, said) = try_join(unpacking, errors)
-        .await
-        .map_err(|source| CopyError::File {
-            path: to.to_owned(),
-            source,
-        })?;
-    finish(request, process, said).await?;
+    let unpacking = async {
+        let skipped = unpack(&mut archive, from, to).await;
+        let skipped = skipped.map_err(CopyError::of_file(to))?;
+        // More empty blocks may follow the end, and the program ends when they are read.
+        let rest = tokio::io::copy(&mut archive, &mut tokio::io::sink()).await;
+        rest.map_err(CopyError::of_file(to))?;
+        Ok(skipped)
+    };
+    let ((), skipped) = try_join(receiving, unpacking).await?;
     Ok(skipped)
 }
 
@@ -94,96 +135,48 @@ pub async fn upload(
 ) -> Result<(), CopyError> {
     let (folder, name) = to.rsplit_once('/').unwrap_or((".", to));
     let folder = if folder.is_empty() { "/" } else { folder };
-    let command = ["tar", "xmf", "-", "-C", folder];
-    let mut process = start(client, request, &command, true).await?;
-    let stdin = process.stdin();
-    let packing = async {
-        let Some(mut stdin) = stdin else {
-            return Ok(());
-        };
-        pack(from, name, &mut stdin).await?;
-        stdin.write_all(&END).await?;
-        stdin.shutdown().await
+    let script = format!("tar xmf - -C \"$1\" {ON_FAILURE}");
+    let command = if has_shell(client, request).await {
+        ["sh", "-c", &script, "sh", folder]
+    } else {
+        ["tar", "xmf", "-", "-C", folder]
     };
-    let errors = read_errors(&mut process);
-    let said = match select(Box::pin(packing), Box::pin(errors)).await {
-        Either::Left((Ok(()), errors)) => errors.await,
-        Either::Left((Err(source), _)) => {
-            return Err(CopyError::File {
-                path: from.to_owned(),
-                source,
-            });
+    let mut process = TarProcess::start(client, request, &command, true).await?;
+    let (mut archive, mut pipe) = tokio::io::duplex(CHUNK);
+    let packing = async move {
+        pack(from, name, &mut archive).await?;
+        archive.write_all(&END).await
+    };
+    let sending = async move {
+        let mut buffer = vec![0; CHUNK];
+        loop {
+            let length = pipe
+                .read(&mut buffer)
+                .await
+                .map_err(CopyError::of_file(from))?;
+            let bytes = buffer.get(..length).unwrap_or_default();
+            if bytes.is_empty() || !process.write(bytes).await? {
+                return process.finish().await;
+            }
         }
-        // It has ended and reads no more: what it said tells why.
-        Either::Right((said, _)) => said,
     };
-    finish(request, process, said).await
+    tokio::pin!(sending);
+    tokio::select! {
+        biased;
+        packed = packing => packed.map_err(CopyError::of_file(from))?,
+        sent = &mut sending => return sent,
+    }
+    sending.await
 }
 
-pub(super) async fn start(
-    client: &kube::Client,
-    request: &ExecRequest,
-    command: &[&str],
-    stdin: bool,
-) -> Result<AttachedProcess, ExecError> {
-    let pods: Api<Pod> = Api::namespaced(client.clone(), &request.namespace);
-    let parameters = AttachParams::default()
-        .container(&request.container)
-        .stdin(stdin)
-        .stdout(!stdin)
-        .stderr(true)
-        .max_stdin_buf_size(CHUNK)
-        .max_stdout_buf_size(CHUNK)
-        .max_stderr_buf_size(CHUNK);
-    let started = pods.exec(&request.pod, command.iter().copied(), &parameters);
-    started
+async fn has_shell(client: &kube::Client, request: &ExecRequest) -> bool {
+    let request = ExecRequest {
+        command: ["sh", "-c", ":"].map(ToOwned::to_owned).to_vec(),
+        ..request.clone()
+    };
+    exec(client, &request)
         .await
-        .map_err(|source| refused("tar", &place(request), source))
-}
-
-fn place(request: &ExecRequest) -> String {
-    format!("{}/{}", request.pod, request.container)
-}
-
-/// What the program writes to stderr, the beginning of it.
-pub(super) fn read_errors(process: &mut AttachedProcess) -> impl Future<Output = String> + use<> {
-    let stderr = process.stderr();
-    async move {
-        let mut said = Vec::new();
-        if let Some(mut stderr) = stderr {
-            let _ = (&mut stderr).take(4096).read_to_end(&mut said).await;
-            let _ = tokio::io::copy(&mut stderr, &mut tokio::io::sink()).await;
-        }
-        String::from_utf8_lossy(&said).trim().to_owned()
-    }
-}
-
-pub(super) async fn finish(
-    request: &ExecRequest,
-    mut process: AttachedProcess,
-    said: String,
-) -> Result<(), CopyError> {
-    let status = match process.take_status() {
-        Some(status) => status.await,
-        None => None,
-    };
-    let at = place(request);
-    let Some(status) = status else {
-        return Err(CopyError::Exec(ExecError::Broken {
-            program: "tar".to_owned(),
-            at,
-            source: None,
-        }));
-    };
-    match exit_code(&status) {
-        Ok(0) => Ok(()),
-        Ok(code) => Err(CopyError::Failed { at, code, said }),
-        Err(message) => Err(CopyError::Exec(ExecError::NotStarted {
-            program: "tar".to_owned(),
-            at,
-            message,
-        })),
-    }
+        .is_ok_and(|output| output.code == 0)
 }
 
 /// Writes what an archive has below the path `from` to `to`.

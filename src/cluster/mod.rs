@@ -46,6 +46,7 @@ pub mod status;
 pub mod stop_order;
 pub mod store;
 pub(crate) mod tar;
+mod tar_process;
 mod transport;
 mod vault_object;
 pub mod vaults;

@@ -3,14 +3,9 @@
 use std::io;
 use std::path::Path;
 
-use futures::FutureExt as _;
-use futures::future::try_join;
-use kube::api::AttachedProcess;
-use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _, SimplexStream, WriteHalf};
-use tokio::task::JoinHandle;
-
-use super::copy::{CHUNK, CopyError, finish, read_errors, start};
+use super::copy::{CHUNK, CopyError};
 use super::exec::ExecRequest;
+use super::tar_process::{ON_FAILURE, TarProcess};
 
 /// Writes an archive of what is in a folder; nothing for an empty one. The folder itself is not in it, since only the cluster
 /// may change its owner and mode, and neither is what file systems keep for themselves.
@@ -40,40 +35,20 @@ pub async fn save(
     to: &Path,
     mut take: impl FnMut(&[u8]) -> io::Result<()>,
 ) -> Result<(), CopyError> {
-    let mut process = start(client, request, &["sh", "-c", SAVE, "sh", folder], false).await?;
-    let stdout = process.stdout();
-    let reading = async {
-        let Some(mut stdout) = stdout else {
-            return Ok::<_, io::Error>(());
+    let command = ["sh", "-c", SAVE, "sh", folder];
+    let mut process = TarProcess::start(client, request, &command, false).await?;
+    let mut buffer = vec![0; CHUNK];
+    loop {
+        let length = process.read(&mut buffer).await?;
+        let Some(bytes) = buffer.get(..length).filter(|bytes| !bytes.is_empty()) else {
+            return process.finish().await;
         };
-        let mut buffer = vec![0; CHUNK];
-        loop {
-            let length = stdout.read(&mut buffer).await?;
-            let Some(bytes) = buffer.get(..length).filter(|it| !it.is_empty()) else {
-                return Ok(());
-            };
-            take(bytes)?;
-        }
-    };
-    let errors = read_errors(&mut process).map(Ok::<_, io::Error>);
-    let ((), said) = try_join(reading, errors)
-        .await
-        .map_err(|source| CopyError::File {
-            path: to.to_owned(),
-            source,
-        })?;
-    finish(request, process, said).await
+        take(bytes).map_err(CopyError::of_file(to))?;
+    }
 }
 
 /// A volume that is being filled.
-pub struct VolumeUpload {
-    request: ExecRequest,
-    process: AttachedProcess,
-    stdin: Option<WriteHalf<SimplexStream>>,
-    errors: JoinHandle<String>,
-    /// What the program wrote to stderr, once it has ended.
-    said: Option<String>,
-}
+pub struct VolumeUpload(TarProcess);
 
 impl VolumeUpload {
     /// Empties a folder in a pod, and begins to fill it. `command` of the request is not used.
@@ -85,49 +60,27 @@ impl VolumeUpload {
         request: &ExecRequest,
         folder: &str,
     ) -> Result<Self, CopyError> {
-        let mut process = start(client, request, &["sh", "-c", FILL, "sh", folder], true).await?;
-        let stdin = process.stdin();
-        let errors = tokio::spawn(read_errors(&mut process));
-        Ok(Self {
-            request: request.clone(),
-            process,
-            stdin,
-            errors,
-            said: None,
-        })
+        let script = format!("({FILL}) {ON_FAILURE}");
+        let command = ["sh", "-c", &script, "sh", folder];
+        Ok(Self(
+            TarProcess::start(client, request, &command, true).await?,
+        ))
     }
 
     /// Sends the next bytes of the archive. Returns false when the program has ended: [`finish`](Self::finish) tells why.
     ///
     /// # Errors
-    /// The connection is broken.
-    pub async fn write(&mut self, bytes: &[u8]) -> io::Result<bool> {
-        let Some(stdin) = self.stdin.as_mut().filter(|_| self.said.is_none()) else {
-            return Ok(false);
-        };
-        tokio::select! {
-            written = stdin.write_all(bytes) => written.map(|()| true),
-            said = &mut self.errors => {
-                self.said = Some(said.unwrap_or_default());
-                Ok(false)
-            }
-        }
+    /// The connection is broken, or the pod accepts no data within the request's timeout.
+    pub async fn write(&mut self, bytes: &[u8]) -> Result<bool, CopyError> {
+        self.0.write(bytes).await
     }
 
     /// Ends the archive, and waits until all of it is written.
     ///
     /// # Errors
     /// The program failed, for instance since the volume is full.
-    pub async fn finish(mut self) -> Result<(), CopyError> {
-        if let Some(mut stdin) = self.stdin.take() {
-            // It may have ended before.
-            let _ = stdin.shutdown().await;
-        }
-        let said = match self.said.take() {
-            Some(said) => said,
-            None => self.errors.await.unwrap_or_default(),
-        };
-        finish(&self.request, self.process, said).await
+    pub async fn finish(self) -> Result<(), CopyError> {
+        self.0.finish().await
     }
 }
 

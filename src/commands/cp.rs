@@ -36,6 +36,9 @@ pub struct Cp {
     /// The chain, when the namespace has several with such a node
     #[arg(long, value_name = "NAME")]
     pub chain: Option<String>,
+    /// Fail when no data is transferred for this long, e.g. 90s or 10m
+    #[arg(long, value_name = "DURATION", default_value = "5m", value_parser = super::logs::parse_duration)]
+    pub timeout: Duration,
 }
 
 /// One side of a copy.
@@ -78,7 +81,7 @@ impl Cp {
             container: found.container(self.container.as_deref())?,
             command: Vec::new(),
             stdin: Vec::new(),
-            timeout: Duration::from_secs(30),
+            timeout: self.timeout,
         };
         let client = &found.connection.client;
         if let Side::Local(local) = &to {

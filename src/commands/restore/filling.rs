@@ -177,7 +177,8 @@ impl Filler<'_> {
                 let part = self.archive.part(length);
                 let part = part.map_err(|fault| told(&self.restore.file, fault))?;
                 total += part.len() as u64;
-                if self.interrupt.during(open.write(&part)).await? {
+                let sent = self.interrupt.during(open.write(&part)).await;
+                if sent.with_context(|| format!("cannot fill {} of {}", volume.claim, node.name))? {
                     upload = Some(open);
                 } else {
                     // The program has ended: by an error, or since only what fills up the archive follows.
