@@ -11,8 +11,8 @@ use crate::cluster::ConnectFlags;
 use crate::commands::shared::spec_flags;
 use crate::commands::{
     apply, backup, completion, convert, cp, create, dashboard, delete, diff, doctor, events, exec,
-    export, get, graph, history, join, logs, manual, metrics, plugin, port_forward, restart,
-    restore, rollback, run, schema, set, status, stop, take_over, version,
+    export, get, graph, history, join, logs, manual, metrics, plugin, port_forward, repair,
+    restart, restore, rollback, run, schema, set, status, stop, take_over, version,
 };
 use crate::plugin::flags::RESERVED;
 use crate::plugin::{Catalog, is_file_name};
@@ -78,6 +78,7 @@ pub enum Command {
     Stop(stop::Stop),
     Start(stop::Start),
     Restart(restart::Restart),
+    Repair(repair::Repair),
     TakeOver(take_over::TakeOver),
     Exec(exec::Exec),
     PortForward(port_forward::PortForward),

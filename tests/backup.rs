@@ -12,6 +12,10 @@
     clippy::print_stderr
 )]
 
+#[path = "backup/consistency.rs"]
+mod consistency;
+#[path = "backup/nodes.rs"]
+mod nodes;
 #[path = "support/operator.rs"]
 mod operator;
 #[path = "support/pages.rs"]
@@ -174,6 +178,10 @@ async fn the_page_moves_a_chain_to_another_cluster() {
         again.lines().all(|it| it.ends_with(" unchanged")),
         "{again}"
     );
+    // The original knows of the copy in the other cluster.
+    let stderr = home.fails("start demo --all");
+    let copy = format!("status demo --context west -n {}", west.admin.namespace);
+    assert!(stderr.contains(&copy), "{stderr}");
     // What was applied here is not touched from there.
     assert!(!home.of_chain("", "Service").await.is_empty());
     let (code, said) = run(&home, restore);

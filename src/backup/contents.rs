@@ -5,6 +5,10 @@ use serde::{Deserialize, Serialize};
 /// The format of the archive that this host writes, and the latest that it reads.
 pub const FORMAT: u32 = 1;
 
+/// The last file of the archive: the block heights that each node had just before it was copied, by node id and ledger. Backups
+/// without this file were not copied in a consistent order.
+pub const HEIGHTS: &str = "heights.json";
+
 /// What a backup is of.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
@@ -30,7 +34,7 @@ pub struct Contents {
 }
 
 /// Where a chain was when it was saved: there it may still run.
-#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct Origin {
     /// Context of the kubeconfig, "" if there was none.

@@ -74,8 +74,8 @@ pub enum ForwardError {
         message: String,
     },
     /// The handshake failed: a certificate of the wrong name or of another root, for one.
-    #[error("no TLS connection")]
-    Handshake(#[source] io::Error),
+    #[error("no TLS connection: {0}")]
+    Handshake(io::Error),
     /// The request is not well-formed.
     #[error("the request cannot be sent")]
     Request(#[source] ::http::Error),

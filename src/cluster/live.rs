@@ -47,6 +47,18 @@ impl LiveObjects {
         self.objects.get(id)
     }
 
+    /// Whether the pod of a StatefulSet is being deleted. The StatefulSet counts it as ready until its containers exit. Pods must
+    /// be among the listed kinds.
+    pub fn has_terminating_pod(&self, workload: &ObjectId) -> bool {
+        let pod = ObjectId {
+            group: String::new(),
+            kind: "Pod".to_owned(),
+            name: format!("{}-0", workload.name),
+            ..workload.clone()
+        };
+        workload.kind == "StatefulSet" && self.get(&pod).is_some_and(is_terminating)
+    }
+
     /// All objects, in order.
     pub fn iter(&self) -> impl Iterator<Item = (&ObjectId, &Value)> {
         self.objects.iter()

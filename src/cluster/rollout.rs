@@ -22,7 +22,7 @@ use super::clusters::Clusters;
 use super::connect::Connection;
 use super::error::ClusterError;
 use super::live::{LiveObjects, is_terminating};
-use super::object_api::show_object;
+use super::object_api::{ApiKind, show_object};
 use super::readiness::readiness;
 use crate::state::ObjectId;
 
@@ -331,6 +331,7 @@ async fn down_in(
     let mut wanted = BTreeSet::new();
     for id in here() {
         wanted.insert((connection.kind_of_id(id).await?, id.namespace.clone()));
+        wanted.extend(ApiKind::known("", "Pod").map(|kind| (kind, id.namespace.clone())));
     }
     let live = LiveObjects::list(connection, cluster, chain, &wanted).await?;
     let mut down = BTreeMap::new();
@@ -345,6 +346,8 @@ async fn down_in(
                 id.clone(),
                 format!("{} of {} pods are ready", state.available, state.wanted),
             );
+        } else if live.has_terminating_pod(id) {
+            down.insert(id.clone(), "its pod is terminating".to_owned());
         }
     }
     Ok(down)

@@ -79,6 +79,35 @@ pub struct Fault {
     pub hint: Option<String>,
 }
 
+impl Fault {
+    /// A problem of a node that `kubectl chain repair` fixes.
+    pub fn needing_repair(message: String, node: &str, chain: &str, home: &str) -> Self {
+        Self {
+            message,
+            hint: Some(repair_command(node, chain, home)),
+        }
+    }
+
+    /// One fault for each node that got an empty volume in place of a deleted one and was not repaired since.
+    pub fn of_lost_volumes(head: &Head, home: &str) -> Vec<Self> {
+        let nodes = head.subjects.iter().filter(|(_, record)| !record.retired);
+        let faults = nodes.filter_map(|(id, _)| {
+            let volumes: Vec<String> = head.lost_volumes(id).into_iter().collect();
+            let name = record::short_name(id);
+            (!volumes.is_empty()).then(|| {
+                let message = format!("{name} lost the data on volume {}", volumes.join(", "));
+                Self::needing_repair(message, name, &head.chain, home)
+            })
+        });
+        faults.collect()
+    }
+}
+
+/// The command that repairs a node of a chain whose primary namespace is `home`.
+pub fn repair_command(node: &str, chain: &str, home: &str) -> String {
+    format!("kubectl chain repair {node} --chain {chain} -n {home}")
+}
+
 impl ChainStatus {
     /// A chain without any nodes yet.
     fn empty(name: &str, namespace: &str) -> Self {

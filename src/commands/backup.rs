@@ -2,6 +2,7 @@
 
 mod copying;
 mod nodes;
+mod order;
 mod pauses;
 
 use std::path::{Path, PathBuf};
@@ -12,18 +13,19 @@ use clap::{Args, ValueEnum};
 
 use self::copying::Copier;
 use self::nodes::{Node, Way};
+use self::order::CopyOrder;
 use self::pauses::Pauses;
 use super::Context;
 use super::shared::chain_context::ChainContext;
 use super::shared::interrupt::Interrupt;
+use super::shared::other_copies::place_of;
 use super::shared::passphrase;
 use super::shared::run_inputs::{RunEntropy, draw};
 use super::shared::volume_copy::size;
 use crate::backup::age::{Recipient, encrypt};
-use crate::backup::contents::FORMAT;
-use crate::backup::{ArchiveWriter, Contents, Lock, Origin, Records, TargetFile};
+use crate::backup::contents::{FORMAT, HEIGHTS};
+use crate::backup::{ArchiveWriter, Contents, Lock, Records, TargetFile};
 use crate::cluster::Connection;
-use crate::cluster::preflight::{NamespaceState, cluster_uid, namespace_state};
 use crate::state::Phase;
 
 /// Save a chain with its keys and data in an encrypted file
@@ -32,7 +34,8 @@ use crate::state::Phase;
 /// kubectl chain restore makes the chain of it again, here or in another place.
 /// Volumes are copied while the nodes run where the storage makes snapshots; else
 /// one node after the other is stopped for as long as its data is copied, and
-/// never so many voters that the chain stands still.
+/// never so many voters that the chain halts. A restored chain has every
+/// transaction that was committed before the backup began.
 ///
 /// The file is in the format of age: it is encrypted for keys of age-keygen, or
 /// with a passphrase.
@@ -65,7 +68,7 @@ pub struct Backup {
     /// An image with sh and tar to copy volumes with (default: that of each node)
     #[arg(long, value_name = "IMAGE")]
     pub image: Option<String>,
-    /// How long one node may take to stop or to come back, e.g. 90s or 10m
+    /// How long a node may take to stop, to come back or to send data, e.g. 90s or 10m
     #[arg(long, value_name = "DURATION", default_value = "5m", value_parser = super::logs::parse_duration)]
     pub timeout: Duration,
     /// Stop nodes even if the chain then has too few voters to go on
@@ -112,6 +115,8 @@ impl Backup {
             chain = ChainContext::read(context, &connection, Some(&self.name)).await?;
         }
         let nodes = nodes::find(&chain, &self, &context.printer).await?;
+        let mut order = CopyOrder::new(&chain, &nodes, self.timeout).await?;
+        let groups = order.groups(&nodes);
         let records = Records::read(&chain.store, chain.head.clone()).await?;
         let contents = self.contents(&chain, &nodes, &draw()?).await?;
         let name = self.output.display();
@@ -127,17 +132,22 @@ impl Backup {
             printer: &context.printer,
             interrupt: &interrupt,
             archive: &mut archive,
+            order: &mut order,
         };
-        // Those for which nobody has to stop come first: the others wait the less.
-        let (pausing, others): (Vec<&Node>, Vec<&Node>) =
-            nodes.iter().partition(|it| it.way == Way::Pause);
-        let pauses = Pauses::new(&self, context, &chain).await?;
-        pauses.check_last(&pausing)?;
-        for node in others {
-            copier.copy(node).await?;
+        let is_paused = |node: &&Node| node.way == Way::Pause;
+        let pauses = Pauses::new(&self, context, &chain);
+        pauses.check_last(&nodes.iter().filter(is_paused).collect::<Vec<_>>())?;
+        for group in groups {
+            let (paused, others): (Vec<&Node>, Vec<&Node>) = group.into_iter().partition(is_paused);
+            for node in others {
+                copier.prepare(node).await?;
+                copier.copy(node).await?;
+            }
+            pauses.copy_each(&paused, &mut copier).await?;
         }
-        pauses.copy_each(&pausing, &mut copier).await?;
         interrupt.check()?;
+        let heights = serde_json::to_vec(&order.heights)?;
+        archive.add(HEIGHTS, &heights).with_context(named)?;
         archive.finish().with_context(named)?.commit()?;
         let length = std::fs::metadata(&self.output).map_or(0, |it| it.len());
         context.printer.line(&format!(
@@ -194,11 +204,6 @@ impl Backup {
         nodes: &[Node],
         entropy: &RunEntropy,
     ) -> anyhow::Result<Contents> {
-        let home = chain.clusters.of("")?;
-        let namespace_uid = match namespace_state(home, &home.namespace).await? {
-            NamespaceState::Exists { uid, .. } => uid,
-            _ => String::new(),
-        };
         Ok(Contents {
             format: FORMAT,
             id: entropy.id(),
@@ -207,13 +212,7 @@ impl Backup {
             created_ms: entropy.now_ms,
             by: entropy.by.clone(),
             tool: env!("CARGO_PKG_VERSION").to_owned(),
-            origin: Origin {
-                context: home.context_name.clone(),
-                server: home.server.clone(),
-                namespace: home.namespace.clone(),
-                namespace_uid,
-                cluster_uid: cluster_uid(home).await?,
-            },
+            origin: place_of(chain.clusters.of("")?).await?,
             volumes: nodes.iter().flat_map(|it| it.own.volumes.clone()).collect(),
         })
     }

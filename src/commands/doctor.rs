@@ -14,19 +14,21 @@ use super::Context;
 use super::shared::chain_context::ChainContext;
 use super::shared::change::{Change, Examined, Goal, run_stored};
 use super::shared::home_connection;
+use super::status::probe::{Probe, probe};
 use super::status::{self, Status};
 use crate::cluster::preflight::{Finding, Severity};
 use crate::cluster::reasons::{Reason, group_by_reason};
-use crate::cluster::status::ChainStatus;
+use crate::cluster::status::{ChainStatus, Fault};
 use crate::cluster::{Connection, error::one_line};
 use crate::manifest::yaml;
 use crate::ui::{program, sanitize};
 
 /// Find what is wrong with a chain
 ///
-/// Looks at the user's rights, the version of Kubernetes, quotas, storage classes
-/// and machines, ports and names that others have, keys, certificates, clocks, and
-/// at what differs from what was applied. Each finding comes with its remedy.
+/// Asks the nodes whether the network can commit transactions. Also checks your
+/// permissions, the Kubernetes version, quotas, storage classes, Kubernetes nodes,
+/// port and name conflicts, keys, certificates, clocks, and drift from the applied
+/// state. Each finding comes with its remedy.
 ///
 /// Exits with 1 when something is wrong. What may become wrong is a warning.
 #[derive(Debug, Clone, Args)]
@@ -43,6 +45,9 @@ pub struct Doctor {
     /// Make objects again that are missing, and finish what was interrupted
     #[arg(long)]
     pub fix: bool,
+    /// Do not ask the nodes; check only the Kubernetes objects
+    #[arg(long)]
+    pub no_probe: bool,
     /// Output format
     #[arg(short, long, value_enum)]
     pub output: Option<DoctorOutput>,
@@ -127,9 +132,12 @@ impl Doctor {
             is_fixable |= can_be_applied(status);
         }
         findings.extend(identities::check(&home, &head, &chains).await?);
-        if head.revision > 0 && head.phase != crate::state::Phase::Tombstone {
+        if status::can_be_probed(&head) {
             match ChainContext::of(context, &home, head.clone()).await {
                 Ok(stored) => {
+                    for status in chains.iter().filter(|_| !self.no_probe) {
+                        findings.extend(of_probe(probe(&stored, status, &context.printer).await?));
+                    }
                     findings.extend(certificates::check(&stored));
                     findings.extend(clocks::check(&stored, &chains).await);
                     findings.extend(of_change(context, &stored).await);
@@ -168,6 +176,31 @@ async fn of_change(context: &Context, stored: &ChainContext) -> Vec<Finding> {
     );
     findings.extend(failed.as_ref().map(of_error));
     findings
+}
+
+/// What the nodes report. If no request reaches any node, the nodes' state is unknown, and only their pods can be judged.
+fn of_probe(mut probe: Probe) -> Vec<Finding> {
+    if probe.is_unreachable {
+        let reason = probe.node_faults.first().map_or("", |fault| &fault.message);
+        probe.warnings.push(Fault {
+            message: format!("no node can be reached, so the network was not checked: {reason}"),
+            hint: None,
+        });
+        probe.node_faults.clear();
+    }
+    let errors = probe.network_faults.into_iter().chain(probe.node_faults);
+    let errors = errors.map(|fault| (Severity::Error, fault));
+    let warnings = probe
+        .warnings
+        .into_iter()
+        .map(|fault| (Severity::Warning, fault));
+    let finding = |(severity, Fault { message, hint })| Finding {
+        severity,
+        message,
+        hint,
+        claim: None,
+    };
+    errors.chain(warnings).map(finding).collect()
 }
 
 fn of_error(fault: &anyhow::Error) -> Finding {
@@ -284,7 +317,7 @@ fn document(diagnosis: &Diagnosis) -> Value {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::cluster::status::{Fault, NodeStatus};
+    use crate::cluster::status::NodeStatus;
 
     fn status(hints: &[&str]) -> ChainStatus {
         let fault = |hint: &&str| Fault {

@@ -23,6 +23,7 @@ pub mod manual;
 pub mod metrics;
 pub mod plugin;
 pub mod port_forward;
+pub mod repair;
 pub mod restart;
 pub mod restore;
 pub mod rollback;
@@ -167,6 +168,7 @@ async fn dispatch(cli: Cli, mut context: Context, failure: ExitCode) -> ExitCode
         Command::History(command) => command.run(&context).await,
         Command::Rollback(command) => Box::pin(command.run(&mut context)).await,
         Command::Restart(command) => Box::pin(command.run(&mut context)).await,
+        Command::Repair(command) => Box::pin(command.run(&mut context)).await,
         Command::Exec(command) => command.run(&context).await,
         Command::PortForward(command) => command.run(&context).await,
         Command::Cp(command) => command.run(&context).await,
@@ -226,6 +228,11 @@ impl DistinctNotes {
     /// Prints what is waited for, and why.
     fn waiting(&self, printer: &Printer, what: &str, id: &ObjectId, why: &str) {
         let text = format!("waiting for {what}{}: {why}", cluster_suffix(&id.cluster));
+        self.once(printer, text);
+    }
+
+    /// Prints a note unless it was printed before.
+    fn once(&self, printer: &Printer, text: String) {
         let mut told_before = self
             .0
             .lock()
@@ -340,6 +347,7 @@ fn needs_plugins(command: &Command) -> bool {
         | Command::Doctor(_)
         | Command::Rollback(_)
         | Command::Restart(_)
+        | Command::Repair(_)
         | Command::Run(_)
         | Command::Stop(_)
         | Command::Start(_)

@@ -5,22 +5,28 @@ mod filling;
 mod moving;
 mod opening;
 mod original;
+mod starting;
 
+use std::collections::BTreeMap;
 use std::path::PathBuf;
 use std::time::Duration;
 
 use anyhow::bail;
 use clap::Args;
 
+use self::checks::Progress;
 use self::opening::Saved;
+use self::starting::Starter;
 use super::Context;
 use super::shared::chain_context::{ChainContext, connect_clusters};
 use super::shared::change::{Change, run_stored};
 use super::shared::interrupt::Interrupt;
+use super::shared::network_hooks::NetworkHooks;
 use super::shared::stored_spec::file_of;
 use crate::backup::Records;
 use crate::cluster::preflight::ensure_namespace;
 use crate::cluster::{ClusterStore, Clusters, Connection};
+use crate::pipeline::stopped::stopped;
 use crate::spec::{ChainFile, Stopped};
 use crate::state::store::update_head;
 use crate::state::{ClusterNamespace, Head, HeadCreation, Store as _, StoreError};
@@ -30,7 +36,8 @@ use crate::state::{ClusterNamespace, Head, HeadCreation, Store as _, StoreError}
 /// The chain has the keys, the genesis block and the data that it had, in the
 /// namespace that it had or in the one that -n names, of whatever cluster. The
 /// whole file is read and checked before anything is written. An interrupted
-/// restore goes on when it is run again.
+/// restore resumes when it is run again. The node with the newest data starts
+/// first, so that no block of the backup is replaced.
 ///
 /// No key ever signs in two places: while the chain runs where it was saved, it
 /// is not restored. Stop it there first.
@@ -61,7 +68,7 @@ pub struct Restore {
     /// An image with sh and tar to fill volumes with (default: that of each node)
     #[arg(long, value_name = "IMAGE")]
     pub image: Option<String>,
-    /// Wait until all nodes are ready
+    /// Wait until all nodes are ready and the network can commit transactions
     #[arg(long)]
     pub wait: bool,
     /// How long one step may take, e.g. 90s or 10m
@@ -83,7 +90,12 @@ impl Restore {
             context.catalog.add_file(path)?;
         }
         let unlock = opening::unlock(&self, &context.printer)?;
-        let Saved { contents, records } = opening::read(&self.file, &unlock).await?;
+        let Saved {
+            contents,
+            records,
+            copied,
+            heights,
+        } = opening::read(&self.file, &unlock).await?;
         let saved = records.check()?.clone();
         let origin = &contents.origin;
         let connection = Connection::open(&context.connect).await?;
@@ -93,8 +105,9 @@ impl Restore {
         let head = moving::head(&saved, origin, home, &contents.id);
         moving::check_address(&records, &saved, origin, home)?;
         let store = ClusterStore::new(&connection, chain, &head.uid, home);
-        let is_begun = checks::name(&store, &head, home).await?;
-        let original = original::find(&self, context, &connection, &contents).await?;
+        let progress = checks::name(&store, &head, home).await?;
+        let is_begun = progress != Progress::NotBegun;
+        let others = original::find(&self, context, &connection, &contents).await?;
         let clusters = connect_clusters(context, &connection, &head).await?;
         if !is_begun {
             checks::other_namespaces(&clusters, &head, home, self.original_is_gone).await?;
@@ -125,24 +138,44 @@ impl Restore {
             }
         }
         interrupt.check()?;
-        self.make(context, &store, &records, &head, &file).await?;
-        let made = ChainContext::read(context, &connection, Some(chain.as_str())).await?;
-        filling::fill(
-            &self,
-            &contents,
-            &unlock,
-            &made,
-            &context.printer,
-            &interrupt,
-        )
-        .await?;
-        self.start(context, &store, &saved, file).await?;
+        original::link(&others, &connection, &store, &context.printer).await?;
+        if progress != Progress::Starting {
+            self.make(context, &store, &records, &head, &file).await?;
+            let made = ChainContext::read(context, &connection, Some(chain.as_str())).await?;
+            filling::fill(
+                &self,
+                &contents,
+                &unlock,
+                &made,
+                &context.printer,
+                &interrupt,
+            )
+            .await?;
+            let marking = update_head(&store, |head: &mut Head| {
+                head.mark_restored(None);
+                head.mark_starting(Some(&contents.id));
+                Ok::<(), StoreError>(())
+            });
+            marking.await?;
+        }
+        let restored = ChainContext::current(context, &connection, chain).await?;
+        let no_heights = BTreeMap::new();
+        let starter = Starter {
+            restore: &self,
+            context,
+            chain: &restored,
+            file: &file,
+            recorded: heights.as_ref().unwrap_or(&no_heights),
+            interrupt: &interrupt,
+        };
+        Box::pin(self.start(&starter, &saved, &copied, heights.is_some())).await?;
         context
             .printer
             .line(&format!("chain/{chain} restored in namespace {home}"))?;
-        if let Some(flags) = original {
+        for other in others {
             context.printer.note(&format!(
-                "where it was saved it must not start again: kubectl chain delete {chain} {flags}"
+                "the other copy must not start again; to remove it with its data: kubectl chain delete {chain} --purge {}",
+                other.flags
             ));
         }
         Ok(true)
@@ -168,17 +201,22 @@ impl Restore {
         Ok(())
     }
 
-    /// Lets the nodes run that ran when the chain was saved.
+    /// Starts the nodes that ran when the chain was saved. `copied` has the nodes in the order of the backup, and `is_ordered`
+    /// says whether the backup followed the order that the stack requires.
     async fn start(
         &self,
-        context: &Context,
-        store: &ClusterStore,
+        starter: &Starter<'_>,
         saved: &Head,
-        mut file: ChainFile,
+        copied: &[String],
+        is_ordered: bool,
     ) -> anyhow::Result<()> {
-        let updated = update_head(store, |head: &mut Head| {
-            head.mark_restored(None);
-            // What plugins still had to do then is done when the nodes run.
+        let (context, chain) = (starter.context, starter.chain);
+        let mut file = starter.file.clone();
+        let named = file.spec.stopped.take().unwrap_or_default();
+        let left_stopped = stopped(&named, &chain.topology.subjects)?;
+        starter.start_quorum(copied, &left_stopped).await?;
+        let resuming = update_head(&chain.store, |head: &mut Head| {
+            // Hooks that were due when the chain was saved are called once the nodes run.
             for (id, record) in &mut head.subjects {
                 if let Some(then) = saved.subjects.get(id) {
                     record.due.extend(then.due.iter().cloned());
@@ -186,21 +224,40 @@ impl Restore {
             }
             Ok::<(), StoreError>(())
         });
-        updated.await?;
-        let stopped = file.spec.stopped.take().unwrap_or_default();
-        if stopped == Stopped::All(true) {
-            let chain = &saved.chain;
+        resuming.await?;
+        let (name, flags) = (
+            &saved.chain,
+            context.connect.selecting(&chain.resolved.namespace),
+        );
+        let is_stopped = named == Stopped::All(true);
+        file.spec.stopped = Some(named);
+        if is_stopped {
             context.printer.note(&format!(
-                "the chain was stopped when it was saved, and is so here: kubectl chain start {chain} --all"
+                "the chain was stopped when it was saved, and is stopped here; to start it: kubectl chain start {name} --all {flags}"
             ));
-            return Ok(());
+        } else {
+            Box::pin(run_stored(context, file.clone(), &self.change())).await?;
         }
-        file.spec.stopped = Some(stopped);
-        let change = Change {
-            wait: self.wait,
-            ..self.change()
-        };
-        Box::pin(run_stored(context, file, &change)).await?;
+        let finishing = update_head(&chain.store, |head: &mut Head| {
+            head.mark_starting(None);
+            Ok::<(), StoreError>(())
+        });
+        finishing.await?;
+        let was_live = copied.iter().any(|id| !left_stopped.contains(id));
+        let is_suspect = was_live && !is_ordered && warn_if_inconsistent(context, chain).await?;
+        if is_suspect || (self.wait && !is_stopped) {
+            let change = Change {
+                wait: true,
+                ..self.change()
+            };
+            let checked = Box::pin(run_stored(context, file, &change)).await;
+            if checked.is_err() {
+                context.printer.note(&format!(
+                    "the data is restored; kubectl chain doctor {name} {flags} shows which nodes need a repair"
+                ));
+            }
+            checked?;
+        }
         Ok(())
     }
 
@@ -212,6 +269,20 @@ impl Restore {
             ..Change::plain()
         }
     }
+}
+
+/// For a backup of a running chain that ignored the plugins' rules: warns and returns true if the chain has such rules.
+async fn warn_if_inconsistent(context: &Context, chain: &ChainContext) -> anyhow::Result<bool> {
+    let rules = NetworkHooks::new(chain)?.backup_rules().await?;
+    let risk = match (rules.requires_stop.as_str(), rules.order.as_slice()) {
+        ("", []) => return Ok(false),
+        ("", _) => "some nodes may have blocks that the voters lack",
+        (reason, _) => reason,
+    };
+    context.printer.warning(&format!(
+        "an older release made this backup while the chain ran: {risk}; checking the network"
+    ));
+    Ok(true)
 }
 
 /// Creates the namespaces of the chain that are not there.

@@ -36,7 +36,7 @@ pub struct Rollback {
     /// Only show what would happen
     #[arg(long, value_enum, value_name = "WHERE", default_value = "none", num_args = 0..=1, default_missing_value = "server", require_equals = true)]
     pub dry_run: DryRun,
-    /// Wait until all nodes are ready
+    /// Wait until all nodes are ready and the network can commit transactions
     #[arg(long)]
     pub wait: bool,
     /// How long to wait, e.g. 90s or 10m

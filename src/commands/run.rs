@@ -4,27 +4,27 @@ mod offline;
 
 use std::borrow::Cow;
 use std::path::PathBuf;
-use std::sync::Arc;
 
 use anyhow::{Context as _, bail};
 use chain_plugin_sdk::descriptor::Operation;
 use clap::Args;
-use futures::FutureExt as _;
 
 use super::Context;
 use super::shared::address_finder::AddressFinder;
-use super::shared::arguments::{arguments, sole_required};
+use super::shared::arguments::{arguments, positional};
 use super::shared::chain_context::ChainContext;
-use super::shared::grants::{consents, permissions, read};
+use super::shared::network_hooks::NetworkHooks;
 use super::shared::run_inputs::draw;
 use super::shared::{change, node_arguments};
 use crate::cluster::Connection;
-use crate::pipeline::cluster_executor::{Amend, ClusterExecutor};
-use crate::pipeline::operate::{OperationCall, OperationScope, about, run_operation};
-use crate::pipeline::secrets::{Secrets, SecretsUser};
+use crate::cluster::status::repair_command;
+use crate::pipeline::cluster_executor::{Amendment, blocking_amend};
+use crate::pipeline::operate::{OperationCall, OperationScope, REPAIR, about, run_operation};
+use crate::pipeline::secrets::Secrets;
 use crate::plugin::contract::Blob;
 use crate::plugin::contract::operate::Report;
 use crate::plugin::nearest;
+use crate::state::Store as _;
 use crate::ui::{Printer, Table, program, sanitize};
 
 /// Run an operation of a plugin
@@ -148,7 +148,7 @@ impl Run {
         };
         let kind = about(operation);
         let (subject, words) = if kind == "chain" {
-            let words = match sole_required(&operation.args) {
+            let words = match positional(&operation.args) {
                 Some(_) => words,
                 None => node_arguments::without_chain(words, &chain.head),
             };
@@ -183,22 +183,16 @@ impl Run {
             seed: draw()?.seed,
             secrets: Secrets::default(),
         };
-        let grants = read(&chain.resolved, &[])?;
-        let granted = permissions(&chain.resolved, &grants);
-        let consents = consents(&chain.resolved, &grants);
-        let secrets = Secrets::of_operation(
-            &chain.store,
-            &chain.head,
-            &chain.public,
-            &chain.topology.subjects,
-            &SecretsUser {
-                service,
-                operation,
-                subject: &subject.id,
-                consents: &consents,
-            },
-        )
-        .await?;
+        if operation.hook == REPAIR {
+            let (name, home) = (&chain.head.chain, &chain.resolved.namespace);
+            bail!(
+                "operation `{}` is part of a repair\nhint: {}",
+                operation.name,
+                repair_command(&subject.name, name, home)
+            );
+        }
+        let network = NetworkHooks::new(&chain)?;
+        let secrets = network.secrets((service, operation), &subject.id).await?;
         let start = OperationCall { secrets, ..start };
         let mut topology = Cow::Borrowed(&chain.topology);
         if wants_addresses(operation) {
@@ -206,40 +200,46 @@ impl Run {
         }
         let scope = OperationScope {
             topology: &topology,
-            public: &chain.public,
-            head: Some(&chain.head),
-            granted: &granted,
-            consents: &consents,
+            ..network.scope()
         };
         let allow_quorum_loss = start.args.get("allowQuorumLoss") == Some(&true.into());
-        let (context, chain_to_amend) = (&*context, &chain);
-        let command = format!("run {}", operation.name);
-        let amend: Amend<'_> = Arc::new(move |amendment| {
-            // The pipeline's futures stay on this thread: an operation waits for its amendment anyway.
-            let amended = tokio::task::block_in_place(|| {
-                let work = change::amend(
-                    context,
-                    chain_to_amend,
-                    &amendment,
-                    &command,
-                    allow_quorum_loss,
-                );
-                tokio::runtime::Handle::current().block_on(work)
-            });
-            futures::future::ready(amended.map_err(|fault| format!("{fault:#}"))).boxed()
+        let (context, stored) = (&*context, &chain);
+        let command = &format!("run {}", operation.name);
+        let amend = blocking_amend(move |amendment| async move {
+            change::amend(context, stored, &amendment, command, allow_quorum_loss).await
         });
-        let executor = ClusterExecutor {
-            clusters: &chain.clusters,
-            store: &chain.store,
-            printer,
-            amend: Some(amend),
-        };
+        let executor = network.executor(printer, Some(amend));
         let report = run_operation(start, &scope, &chain.runtime, &executor).await?;
+        if let Err(error) = Box::pin(update_budgets(context, &chain, command)).await {
+            printer.warning(&format!(
+                "the voters changed, and the disruption budgets could not be updated: {error:#}"
+            ));
+        }
         if operation.offline {
             return offline::show(&report, printer);
         }
         show(&report, printer)
     }
+}
+
+/// Applies the chain again if an operation changed its voters, so that the disruption budgets match the new quorum. `before` is
+/// the chain as it was before the operation.
+async fn update_budgets(
+    context: &Context,
+    before: &ChainContext,
+    command: &str,
+) -> anyhow::Result<()> {
+    let stored = before.store.load_head().await?;
+    if stored.is_none_or(|stored| stored.head.subjects == before.head.subjects) {
+        return Ok(());
+    }
+    let after = before.reload(context).await?;
+    let old = NetworkHooks::new(before)?.quorums(&[]).await?;
+    if old == NetworkHooks::new(&after)?.quorums(&[]).await? {
+        return Ok(());
+    }
+    let unchanged = Amendment::Spec(serde_json::json!({}));
+    change::amend(context, &after, &unchanged, command, false).await
 }
 
 /// Reads the files that the user names for an operation.
@@ -266,7 +266,7 @@ fn wants_addresses(operation: &Operation) -> bool {
 }
 
 /// Prints a report: its text, else its table as JSON; its files into this folder.
-fn show(report: &Report, printer: &Printer) -> anyhow::Result<bool> {
+pub(super) fn show(report: &Report, printer: &Printer) -> anyhow::Result<bool> {
     for note in &report.notes {
         printer.note(&sanitize::one_line(&note.message));
         if let Some(hint) = &note.hint {

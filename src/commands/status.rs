@@ -1,7 +1,8 @@
 //! `kubectl chain status`: how chains and their nodes are, and why a node is not ready.
 
 mod everywhere;
-mod probe;
+mod network;
+pub(super) mod probe;
 mod watch;
 
 use std::collections::BTreeSet;
@@ -19,19 +20,19 @@ use super::shared::notes::notices;
 use super::shared::run_inputs::now_ms;
 use crate::cluster::connect::{ConnectFlags, Connection};
 use crate::cluster::error::one_line;
-use crate::cluster::status::{ChainColumns, ChainStatus, NamespaceObjects, StatusReader};
+use crate::cluster::status::{ChainColumns, ChainStatus, Fault, NamespaceObjects, StatusReader};
 use crate::cluster::{ClusterError, home_of, list_other_namespaces, records};
 use crate::pipeline::holder::expire;
 use crate::plugin::SharedPlugin;
-use crate::state::{Head, HomeReference};
-use crate::ui::{self, Printer};
+use crate::state::{Head, HomeReference, Phase};
+use crate::ui::{self, Level, Message, Printer};
 
 /// Show how chains and their nodes are
 ///
 /// Compares what is stored of a chain with what is in the cluster. Exits with 1
 /// when a node is not ready, when something of the chain is missing, or when a
 /// change of it was interrupted; with --probe also when a node does not answer or
-/// does not do its work.
+/// the network cannot commit transactions.
 #[derive(Debug, Clone, Default, Args)]
 #[command(after_help = "Examples:
   # All chains of the namespace
@@ -58,7 +59,7 @@ pub struct Status {
     /// No line of headers
     #[arg(long)]
     pub no_headers: bool,
-    /// Ask the services themselves, for the columns that plugins add
+    /// Ask the nodes for their heights, and check the health of the network
     #[arg(long)]
     pub probe: bool,
     /// A plugin that is not built in
@@ -114,16 +115,28 @@ pub(super) async fn look(
     if command.probe {
         for (home, head) in heads {
             let chain = chains.iter_mut().find(|it| it.name == head.chain);
-            let Some(chain) = chain.filter(|it| it.nodes.iter().any(|node| node.pod.is_some()))
-            else {
+            let Some(chain) = chain.filter(|_| can_be_probed(&head)) else {
                 continue;
             };
             let stored = ChainContext::of(context, &home, head).await?;
-            let columns = probe(&stored, chain, &context.printer).await;
-            extra.insert(chain.name.clone(), columns);
+            let probe = probe(&stored, chain, &context.printer).await?;
+            chain.faults.extend(probe.node_faults);
+            chain.faults.extend(probe.network_faults);
+            for Fault { message, hint } in probe.warnings {
+                let warning = Message::new(Level::Warning, message).hint(hint);
+                context.printer.message(&warning);
+            }
+            if chain.nodes.iter().any(|node| node.pod.is_some()) {
+                extra.insert(chain.name.clone(), probe.columns);
+            }
         }
     }
     Ok((chains, extra))
+}
+
+/// Whether a chain was created completely and is not deleted.
+pub(super) fn can_be_probed(head: &Head) -> bool {
+    head.revision > 0 && head.phase != Phase::Tombstone
 }
 
 /// The chains that were read.

@@ -54,6 +54,9 @@ pub struct Start {
     #[command(flatten)]
     #[allow(missing_docs)]
     pub who: Selection,
+    /// Confirm that the copy which was restored from this chain will never run again
+    #[arg(long)]
+    pub other_copy_is_gone: bool,
 }
 
 /// Which nodes to stop or start.
@@ -77,39 +80,50 @@ pub struct Selection {
 impl Stop {
     /// Stops them.
     pub async fn run(self, context: &mut Context) -> anyhow::Result<bool> {
-        Box::pin(self.who.set_stopped(true, self.allow_quorum_loss, context)).await
+        let stored = self.who.read_chain(context).await?;
+        let stopping = self
+            .who
+            .set_stopped(&stored, true, self.allow_quorum_loss, context);
+        Box::pin(stopping).await
     }
 }
 
 impl Start {
     /// Starts them.
     pub async fn run(self, context: &mut Context) -> anyhow::Result<bool> {
-        Box::pin(self.who.set_stopped(false, false, context)).await
+        let stored = self.who.read_chain(context).await?;
+        if self.other_copy_is_gone {
+            let forgetting = update_head(&stored.store, |head: &mut Head| {
+                head.forget_other_copies();
+                Ok::<(), StoreError>(())
+            });
+            forgetting.await?;
+        }
+        Box::pin(self.who.set_stopped(&stored, false, false, context)).await
     }
 }
 
 impl Selection {
-    /// Changes the list of stopped nodes in the chain's spec, and applies that.
-    async fn set_stopped(
-        &self,
-        stop: bool,
-        allow_quorum_loss: bool,
-        context: &mut Context,
-    ) -> anyhow::Result<bool> {
+    async fn read_chain(&self, context: &mut Context) -> anyhow::Result<ChainContext> {
         for path in &self.plugins {
             context.catalog.add_file(path)?;
         }
         let connection = Connection::open(&context.connect).await?;
-        let stored = ChainContext::read_for_arguments(
-            context,
-            &connection,
-            self.chain.as_deref(),
-            &self.nodes,
-        )
-        .await?;
+        let chain = self.chain.as_deref();
+        ChainContext::read_for_arguments(context, &connection, chain, &self.nodes).await
+    }
+
+    /// Changes the list of stopped nodes in the chain's spec, and applies that.
+    async fn set_stopped(
+        &self,
+        stored: &ChainContext,
+        stop: bool,
+        allow_quorum_loss: bool,
+        context: &Context,
+    ) -> anyhow::Result<bool> {
         let current = stored.resolved.spec.stopped.clone().unwrap_or_default();
         let chain = &stored.head.chain;
-        let nodes = self.selected_nodes(stop, &current, &stored)?;
+        let nodes = self.selected_nodes(stop, &current, stored)?;
         if let (Some(place), true) = (&stored.from, nodes.is_none() && stop) {
             // In a namespace with a part of the chain, `--all` may be meant for that part only.
             let home = &stored.resolved.namespace;
@@ -127,7 +141,7 @@ impl Selection {
                 let secrets = KnownSecrets::list(&stored.clusters, &stored.head).await?;
                 key_check::check(&secrets, &stored.head, stop, &context.printer)?;
             }
-            forget_backup(nodes, &stored).await?;
+            forget_backup(nodes, stored).await?;
             let word = if stop { "stopped" } else { "started" };
             context
                 .printer
@@ -135,7 +149,7 @@ impl Selection {
             return Ok(true);
         }
         if !stop {
-            remove_left_pods(&stored, &stored.head.stopped_for_backup()).await?;
+            remove_left_pods(stored, &stored.head.stopped_for_backup()).await?;
         }
         let patch = json!({"stopped": wanted});
         let amendment = if stop {
@@ -144,8 +158,8 @@ impl Selection {
             Amendment::Spec(patch)
         };
         let command = format!("{} {names}", if stop { "stop" } else { "start" });
-        change::amend(context, &stored, &amendment, &command, allow_quorum_loss).await?;
-        forget_backup(nodes, &stored).await?;
+        change::amend(context, stored, &amendment, &command, allow_quorum_loss).await?;
+        forget_backup(nodes, stored).await?;
         if !stop {
             context.printer.note(&format!(
                 "see how it comes up: kubectl chain status {chain}"

@@ -13,7 +13,7 @@ use crate::plugin::{PluginError, Runtime};
 
 /// What one plugin answered.
 #[derive(Debug)]
-pub(super) struct HookAnswer<T> {
+pub struct HookAnswer<T> {
     /// Name of the plugin.
     pub plugin: String,
     /// The table of its report.
@@ -26,7 +26,7 @@ pub(super) struct HookAnswer<T> {
 ///
 /// # Errors
 /// A plugin failed, or its table has another form.
-pub(super) async fn call<T: DeserializeOwned, A: StepExecutor>(
+pub async fn call<T: DeserializeOwned, A: StepExecutor>(
     hook: &str,
     args: &Value,
     services: &[ResolvedService],

@@ -9,6 +9,7 @@ mod changed_options;
 mod checks;
 mod commit;
 mod differs;
+pub mod draining;
 mod entries;
 mod error;
 mod head;
@@ -162,6 +163,14 @@ pub async fn prepare_from<S: Store>(
         phase => phase,
     };
     load_built_in(resolved, settings.runtime);
+    if let (Some(stored), Some(last)) = (&stored, &last) {
+        let foreign = parties::subjects(&public.parties);
+        draining::recover_extras(&mut head, last, resolved, foreign, settings.runtime);
+        // Git decides which subjects such a chain has.
+        if !stored.version.is_from_git() {
+            draining::forget_drained(&mut head);
+        }
+    }
     let mut subjects = expand(
         resolved,
         Some(&head),
@@ -186,6 +195,7 @@ pub async fn prepare_from<S: Store>(
     let earlier = last.as_ref().map(|last| (last, &public));
     let changes = NodeChanges::new(before.as_ref(), earlier, &leaving, &subjects, &stopped);
     update_subjects(&mut head, &subjects, resolved);
+    draining::record_extras(&mut head, &subjects, resolved);
     head.chosen.clone_from(&resolved.chosen);
     record_clusters(&mut head, settings.clusters);
     let vaults = find_vaults(store, resolved, &head, before.as_ref()).await?;

@@ -3,10 +3,11 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use chain_plugin_sdk::repair::{DISCARD_DATA, DiscardData, START_NODE, STOP_NODE};
 use futures::future::BoxFuture;
 use serde_json::{Value, json};
 
-use super::operate::{StepExecutor, done, streams};
+use super::operate::{StepExecutor, done, streams, unknown_act};
 use super::run::Renewal;
 use crate::cluster::attach::attach;
 use crate::cluster::exec::{ExecRequest, exec};
@@ -29,10 +30,42 @@ pub enum Amendment {
     Stop(Value),
     /// Items to make again.
     Renew(Renewal),
+    /// A step of a `repair` hook.
+    Node {
+        /// The id of the node.
+        subject: String,
+        /// What to do with the node.
+        step: NodeStep,
+    },
+}
+
+/// What a `repair` hook may do with its node.
+#[derive(Debug, Clone)]
+pub enum NodeStep {
+    /// Stop it and wait until its pod is gone.
+    Stop,
+    /// Start it.
+    Start,
+    /// Stop it and take data out of use.
+    Discard(DiscardData),
 }
 
 /// Carries an amendment out: the whole pipeline, for what changed.
 pub type Amend<'a> = Arc<dyn Fn(Amendment) -> BoxFuture<'a, Result<(), String>> + Send + Sync + 'a>;
+
+/// An [`Amend`] that runs each amendment to its end on the calling thread. The pipeline's futures cannot move between threads,
+/// and an operation waits for its amendment anyway.
+pub fn blocking_amend<'a, F: Future<Output = anyhow::Result<()>>>(
+    amend: impl Fn(Amendment) -> F + Send + Sync + 'a,
+) -> Amend<'a> {
+    Arc::new(move |amendment| {
+        let runtime = tokio::runtime::Handle::current();
+        let result = tokio::task::block_in_place(|| runtime.block_on(amend(amendment)));
+        Box::pin(std::future::ready(
+            result.map_err(|error| format!("{error:#}")),
+        ))
+    })
+}
 
 /// Carries out each step in the cluster and namespace of its subject.
 pub struct ClusterExecutor<'a, S> {
@@ -216,9 +249,27 @@ impl<S: Store> StepExecutor for ClusterExecutor<'_, S> {
     }
 
     async fn renew(&self, on: &Subject, items: &[String]) -> Result<Response, Failure> {
-        let items = items.iter().cloned().collect();
-        let renewal = Renewal::from([(on.id.clone(), items)]);
+        let mut renewal = Renewal::new();
+        for item in items {
+            // `SUBJECT:ITEM` names an item of another subject, so that many nodes restart in one rollout.
+            let (subject, name) = item.rsplit_once(':').unwrap_or((&on.id, item));
+            let names = renewal.entry(subject.to_owned()).or_default();
+            names.insert(name.to_owned());
+        }
         self.pipeline(Amendment::Renew(renewal)).await
+    }
+
+    async fn other(&self, on: &Subject, kind: &str, argument: Value) -> Result<Response, Failure> {
+        let step = match kind {
+            STOP_NODE => NodeStep::Stop,
+            START_NODE => NodeStep::Start,
+            DISCARD_DATA => NodeStep::Discard(
+                serde_json::from_value(argument).map_err(|error| fault("invalid", error))?,
+            ),
+            _ => return Err(unknown_act(kind)),
+        };
+        let subject = on.id.clone();
+        self.pipeline(Amendment::Node { subject, step }).await
     }
 
     fn now_ms(&self) -> u64 {

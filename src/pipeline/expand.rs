@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
+use chain_plugin_sdk::repair::{DISCARD_DATA, START_NODE, STOP_NODE};
 use chain_plugin_sdk::spec::{ExpandSpec, ForeignSpec, NodeSpec, ServiceSpec};
 use serde_json::{Value, json};
 
@@ -30,7 +31,7 @@ pub(super) fn recorded_subject(id: &str, record: &SubjectRecord) -> Subject {
         workload: None,
         endpoints: Vec::new(),
         folder: String::new(),
-        extra: "{}".to_owned(),
+        extra: (record.extra.as_ref()).map_or_else(|| "{}".to_owned(), Value::to_string),
     }
 }
 
@@ -149,7 +150,9 @@ pub fn topology(resolved: &Resolved, subjects: Vec<Subject>) -> Topology {
         stack: resolved.stack.plugin.descriptor.stack.clone(),
         release: resolved.release.clone(),
         subjects,
-        host_features: Vec::new(),
+        host_features: [STOP_NODE, START_NODE, DISCARD_DATA]
+            .map(ToOwned::to_owned)
+            .to_vec(),
         extra: json!({
             "services": services,
             "options": Value::Object(resolved.stack.options.public.clone()),

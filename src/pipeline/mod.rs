@@ -9,7 +9,7 @@
 //! `prepare` does all of this in memory. `Prepared::commit` then writes the records of the chain, and only after that does the
 //! caller apply the objects: so a run that is interrupted can be finished by the next one.
 
-mod chain_hook;
+pub mod chain_hook;
 pub mod chain_schema;
 pub mod chain_update;
 pub mod check;

@@ -134,6 +134,16 @@ pub trait StepExecutor: Send + Sync {
         items: &[String],
     ) -> impl Future<Output = Result<Response, Failure>> + Send;
 
+    /// Carries out an act of a kind that `host-features` lists.
+    fn other(
+        &self,
+        _on: &Subject,
+        kind: &str,
+        _argument: Value,
+    ) -> impl Future<Output = Result<Response, Failure>> + Send {
+        std::future::ready(Err(unknown_act(kind)))
+    }
+
     /// Now, in milliseconds since 1970.
     fn now_ms(&self) -> u64;
 
@@ -316,6 +326,10 @@ pub(super) fn failure(kind: &str, message: impl Into<String>) -> Failure {
     }
 }
 
+pub(super) fn unknown_act(kind: &str) -> Failure {
+    failure("unsupported", format!("this host knows no act `{kind}`"))
+}
+
 /// An answer without a body.
 pub fn done() -> Response {
     Response {
@@ -428,10 +442,10 @@ async fn carry_out<A: StepExecutor>(
         Act::Remember(state) => executor.remember(on, &service.key(), json(&state)?).await,
         Act::Amend(patch) => executor.amend(json(&patch)?).await,
         Act::Renew(items) => executor.renew(on, &items).await,
-        Act::Other((kind, _)) => Err(failure(
-            "unsupported",
-            format!("this host knows no act `{kind}`"),
-        )),
+        Act::Other((kind, argument)) => {
+            let argument = json(&argument).unwrap_or_default();
+            executor.other(on, &kind, argument).await
+        }
     }
 }
 

@@ -73,6 +73,9 @@ pub struct SubjectRecord {
     /// Addresses that the clusters of a chain in several assigned, by endpoint port name: `host:port`.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub observed: BTreeMap<String, String>,
+    /// The stack's description of the subject, if the stack needs it back in the next run.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub extra: Option<Value>,
 }
 
 impl SubjectRecord {

@@ -1,7 +1,11 @@
-//! What `backup` and `restore` note in a head while they work, so that a later command sees what a killed one has left.
-//! It stands with the state of operations, under keys that no plugin can have.
+//! What `backup`, `restore` and `repair` record in a chain's state for later commands. The entries are stored with the state of
+//! operations, under keys that no plugin can have.
 
-use serde_json::Value;
+use std::collections::BTreeSet;
+
+use serde::de::DeserializeOwned;
+use serde::{Deserialize, Serialize};
+use serde_json::{Value, json};
 
 use super::head::Head;
 
@@ -9,8 +13,24 @@ use super::head::Head;
 const BACKUP: &str = "chain.dev/backup";
 /// Of the chain: the id of the backup that is being restored.
 const RESTORE: &str = "chain.dev/restore";
+/// Of the chain: the id of the restored backup whose nodes are being started in stages.
+const RESTORE_START: &str = "chain.dev/restore-start";
+/// Of the chain: its [`OtherCopies`].
+const COPIES: &str = "chain.dev/copies";
+/// Of a node: the names of its volumes that were replaced by empty ones.
+const LOST_VOLUMES: &str = "chain.dev/lost-volumes";
 /// The id of the chain as a subject.
 const CHAIN: &str = "chain";
+
+/// The places of other copies of a chain, which have the same keys.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub struct OtherCopies<Place: Ord> {
+    /// Copies that this one replaced.
+    pub restored_from: BTreeSet<Place>,
+    /// Copies that replaced this one.
+    pub restored_to: BTreeSet<Place>,
+}
 
 impl Head {
     /// Ids of the subjects that a backup has stopped and not started again.
@@ -22,30 +42,78 @@ impl Head {
 
     /// Notes that a backup stops a subject, or has started it again.
     pub fn mark_for_backup(&mut self, subject: &str, is_stopped: bool) {
-        if let Some(record) = self.subjects.get_mut(subject) {
-            if is_stopped {
-                record.state.insert(BACKUP.to_owned(), Value::Bool(true));
-            } else {
-                record.state.remove(BACKUP);
-            }
-        }
+        self.set_mark(subject, BACKUP, is_stopped.then_some(Value::Bool(true)));
     }
 
     /// The id of the backup from which the chain is being restored. Until it has all of its data, no node may start.
     pub fn restored_backup(&self) -> Option<&str> {
-        let chain = self.subjects.get(CHAIN)?;
-        chain.state.get(RESTORE)?.as_str()
+        self.mark(CHAIN, RESTORE)?.as_str()
     }
 
     /// Notes from which backup the chain is being restored, or that this is done.
     pub fn mark_restored(&mut self, backup: Option<&str>) {
-        let Some(chain) = self.subjects.get_mut(CHAIN) else {
-            return;
-        };
-        match backup {
-            Some(id) => chain.state.insert(RESTORE.to_owned(), id.into()),
-            None => chain.state.remove(RESTORE),
-        };
+        self.set_mark(CHAIN, RESTORE, backup.map(Value::from));
+    }
+
+    /// The id of the backup whose data is restored, while `restore` has not started all nodes.
+    pub fn starting_backup(&self) -> Option<&str> {
+        self.mark(CHAIN, RESTORE_START)?.as_str()
+    }
+
+    /// Records that `restore` is starting the nodes of a backup, or has finished.
+    pub fn mark_starting(&mut self, backup: Option<&str>) {
+        self.set_mark(CHAIN, RESTORE_START, backup.map(Value::from));
+    }
+
+    /// The recorded copies of the chain.
+    pub fn other_copies<Place: Ord + DeserializeOwned>(&self) -> OtherCopies<Place> {
+        self.parsed_mark(CHAIN, COPIES).unwrap_or(OtherCopies {
+            restored_from: BTreeSet::new(),
+            restored_to: BTreeSet::new(),
+        })
+    }
+
+    /// Records the copies of the chain.
+    pub fn set_other_copies<Place: Ord + Serialize>(&mut self, copies: &OtherCopies<Place>) {
+        self.set_mark(CHAIN, COPIES, Some(json!(copies)));
+    }
+
+    /// Removes the record of all copies.
+    pub fn forget_other_copies(&mut self) {
+        self.set_mark(CHAIN, COPIES, None);
+    }
+
+    /// The volumes of a node that were replaced by empty ones since its last `repair`.
+    pub fn lost_volumes(&self, node: &str) -> BTreeSet<String> {
+        self.parsed_mark(node, LOST_VOLUMES).unwrap_or_default()
+    }
+
+    /// Adds to the lost volumes of a node.
+    pub fn mark_lost_volumes(&mut self, node: &str, mut volumes: BTreeSet<String>) {
+        volumes.extend(self.lost_volumes(node));
+        self.set_mark(node, LOST_VOLUMES, Some(json!(volumes)));
+    }
+
+    /// Records that a node was repaired.
+    pub fn mark_repaired(&mut self, node: &str) {
+        self.set_mark(node, LOST_VOLUMES, None);
+    }
+
+    fn mark(&self, subject: &str, key: &str) -> Option<&Value> {
+        self.subjects.get(subject)?.state.get(key)
+    }
+
+    fn parsed_mark<T: DeserializeOwned>(&self, subject: &str, key: &str) -> Option<T> {
+        T::deserialize(self.mark(subject, key)?).ok()
+    }
+
+    fn set_mark(&mut self, subject: &str, key: &str, value: Option<Value>) {
+        if let Some(record) = self.subjects.get_mut(subject) {
+            match value {
+                Some(value) => record.state.insert(key.to_owned(), value),
+                None => record.state.remove(key),
+            };
+        }
     }
 }
 

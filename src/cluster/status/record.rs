@@ -6,7 +6,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use serde::Deserialize as _;
 
 use super::namespace_objects::{NamespaceObjects, Presence};
-use super::{ChainStatus, Fault, NodeStatus};
+use super::{ChainStatus, Fault, NodeStatus, repair_command};
 use crate::cluster::error::one_line;
 use crate::cluster::live::is_terminating;
 use crate::cluster::object_api::show_object;
@@ -82,6 +82,7 @@ impl RecordedChain<'_> {
                 chain.fault(vault.to_string(), Some(RESTORE.to_owned()));
             }
         }
+        chain.faults.extend(Fault::of_lost_volumes(head, self.home));
         let is_scaled = self.nodes(chain, revision, now, &at);
         // The fault of an interrupted run has a command already.
         let apply_command = (now == ChangeState::Idle).then(|| self.apply_command(is_scaled));
@@ -91,7 +92,7 @@ impl RecordedChain<'_> {
             }
         }
         if let (Some(revision), true) = (revision, now != ChangeState::UnderWay) {
-            objects(chain, revision, apply_command.as_ref(), &at);
+            objects(chain, revision, self.home, apply_command.as_ref(), &at);
         }
     }
 
@@ -192,6 +193,7 @@ impl RecordedChain<'_> {
 fn objects<'a>(
     chain: &mut ChainStatus,
     revision: &Revision,
+    home: &str,
     apply_command: Option<&String>,
     at: &impl Fn(&str, &str) -> Option<&'a NamespaceObjects>,
 ) {
@@ -207,10 +209,25 @@ fn objects<'a>(
     let has_data = |id: &&ObjectId| id.kind == "PersistentVolumeClaim";
     let (volumes, others): (Vec<_>, Vec<_>) = missing.iter().copied().partition(has_data);
     chain.fault_for_objects("not there", &others, apply_command.cloned());
-    let hint = apply_command.map(|apply_command| {
-        format!("restore the volume from a backup first, or let its node begin with an empty one: {apply_command}")
-    });
-    chain.fault_for_objects("not there, and with it the data of a node", &volumes, hint);
+    let mut by_node: BTreeMap<Option<String>, Vec<&ObjectId>> = BTreeMap::new();
+    for claim in volumes {
+        // A PVC is named WORKLOAD-VOLUME.
+        let owners = chain.nodes.iter().filter(|node| {
+            let rest = claim.name.strip_prefix(&node.workload);
+            rest.is_some_and(|rest| rest.starts_with('-'))
+        });
+        let owner = owners.max_by_key(|node| node.workload.len());
+        let claims = by_node.entry(owner.map(|node| node.name.clone()));
+        claims.or_default().push(claim);
+    }
+    for (node, claims) in by_node {
+        let hint = apply_command.map(|apply_command| {
+            let repair = node.map(|node| repair_command(&node, &chain.name, home));
+            let command = repair.as_ref().unwrap_or(apply_command);
+            format!("restore the volume from a backup first, or rebuild the node on an empty one: {command}")
+        });
+        chain.fault_for_objects("not there, and with it the data of a node", &claims, hint);
+    }
     let (volumes, others): (Vec<_>, Vec<_>) = leaving.into_iter().partition(has_data);
     chain.fault_for_objects("being deleted", &others, apply_command.cloned());
     let deleted = "being deleted, with the data of a node, once its pod ends";
@@ -274,6 +291,6 @@ impl ChainStatus {
 }
 
 /// The name in an id such as `peer/peer0.org1`.
-fn short_name(id: &str) -> &str {
+pub(super) fn short_name(id: &str) -> &str {
     id.rsplit('/').next().unwrap_or(id)
 }

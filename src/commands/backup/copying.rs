@@ -4,6 +4,7 @@ use std::io::Write;
 
 use super::Backup;
 use super::nodes::{Node, Way};
+use super::order::CopyOrder;
 use crate::backup::ArchiveWriter;
 use crate::cluster::exec::ExecRequest;
 use crate::cluster::volume_pod::{self, VolumePod};
@@ -14,15 +15,21 @@ use crate::commands::shared::volume_copy::{explain, size};
 use crate::ui::Printer;
 
 /// Copies nodes into an archive.
-pub(super) struct Copier<'a, W> {
+pub(super) struct Copier<'a, 'c, W> {
     pub backup: &'a Backup,
     pub uid: &'a str,
     pub printer: &'a Printer,
     pub interrupt: &'a Interrupt,
     pub archive: &'a mut ArchiveWriter<W>,
+    pub order: &'a mut CopyOrder<'c>,
 }
 
-impl<W: Write> Copier<'_, W> {
+impl<W: Write> Copier<'_, '_, W> {
+    /// Waits until it is safe to copy a node, and records its heights. The node must not have been stopped for the copy yet.
+    pub(super) async fn prepare(&mut self, node: &Node) -> anyhow::Result<()> {
+        self.interrupt.during(self.order.before_copy(node)).await
+    }
+
     /// Copies the volumes of a node that is stopped, or of which snapshots are made. What was made for that goes again,
     /// whatever happens.
     pub(super) async fn copy(&mut self, node: &Node) -> anyhow::Result<()> {

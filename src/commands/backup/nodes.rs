@@ -7,7 +7,6 @@ use crate::backup::SavedVolume;
 use crate::cluster::{Connection, snapshots};
 use crate::commands::shared::chain_context::ChainContext;
 use crate::commands::shared::node_volumes::{self, NodeVolumes};
-use crate::pipeline::stopped::stopped;
 use crate::ui::Printer;
 
 /// How the volumes of a node are copied.
@@ -36,8 +35,7 @@ pub(super) async fn find(
     if backup.volumes == Volumes::None {
         return Ok(Vec::new());
     }
-    let current = chain.resolved.spec.stopped.clone().unwrap_or_default();
-    let off = stopped(&current, &chain.topology.subjects)?;
+    let off = chain.stopped()?;
     let mut nodes = Vec::new();
     for own in node_volumes::find(chain, printer).await? {
         let way = if off.contains(&own.id) {

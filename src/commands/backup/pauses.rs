@@ -16,7 +16,6 @@ use crate::commands::shared::chain_context::ChainContext;
 use crate::commands::shared::change::{Change, Goal, Turns, run_stored};
 use crate::commands::shared::stored_spec::file_of;
 use crate::commands::shared::volume_copy::remove_left_pods;
-use crate::pipeline::stopped::stopped;
 use crate::spec::{ChainFile, Stopped};
 use crate::state::store::update_head;
 use crate::state::{Head, Store as _, StoreError};
@@ -26,23 +25,15 @@ pub(super) struct Pauses<'a> {
     backup: &'a Backup,
     context: &'a Context,
     chain: &'a ChainContext,
-    /// Who is stopped when no backup is made.
-    usual: Stopped,
 }
 
 impl<'a> Pauses<'a> {
-    pub(super) async fn new(
-        backup: &'a Backup,
-        context: &'a Context,
-        chain: &'a ChainContext,
-    ) -> anyhow::Result<Self> {
-        let usual = chain.file().await?.spec.stopped.unwrap_or_default();
-        Ok(Self {
+    pub(super) fn new(backup: &'a Backup, context: &'a Context, chain: &'a ChainContext) -> Self {
+        Self {
             backup,
             context,
             chain,
-            usual,
-        })
+        }
     }
 
     /// Starts what a backup has stopped that was killed. Returns whether there was anything.
@@ -55,7 +46,7 @@ impl<'a> Pauses<'a> {
         if left.is_empty() {
             return Ok(false);
         }
-        let pauses = Self::new(backup, context, chain).await?;
+        let pauses = Self::new(backup, context, chain);
         context.printer.note(&format!(
             "a backup that was interrupted has left {} stopped: starting again",
             left.join(", ")
@@ -72,7 +63,7 @@ impl<'a> Pauses<'a> {
     pub(super) async fn copy_each<W: Write>(
         &self,
         nodes: &[&Node],
-        copier: &mut Copier<'_, W>,
+        copier: &mut Copier<'_, '_, W>,
     ) -> anyhow::Result<()> {
         let mut turns = Turns {
             waiting: nodes.iter().map(|it| it.own.id.clone()).collect(),
@@ -83,6 +74,7 @@ impl<'a> Pauses<'a> {
             let Some(node) = nodes.iter().find(|it| Some(&it.own.id) == next.as_ref()) else {
                 break;
             };
+            copier.prepare(node).await?;
             copier.interrupt.check()?;
             self.copy_stopped(node, copier).await?;
             turns.waiting.remove(&node.own.id);
@@ -99,12 +91,7 @@ impl<'a> Pauses<'a> {
 
     /// Refuses to stop the only node that runs: `stop` does that, since its user wants the chain to stand still.
     pub(super) fn check_last(&self, nodes: &[&Node]) -> anyhow::Result<()> {
-        let subjects = &self.chain.topology.subjects;
-        let off = stopped(&self.usual, subjects)?;
-        let pods = subjects
-            .iter()
-            .filter(|it| !it.foreign && it.workload.is_some());
-        let running = pods.filter(|it| !off.contains(&it.id)).count();
+        let running = self.chain.running()?.len();
         if let ([node, ..], 1, false) = (nodes, running, self.backup.allow_quorum_loss) {
             bail!(
                 "chain `{}` stands still while the data of {} is copied: no other node runs\nhint: --allow-quorum-loss does it all the same, and starts the node again",
@@ -129,7 +116,7 @@ impl<'a> Pauses<'a> {
     async fn copy_stopped<W: Write>(
         &self,
         node: &Node,
-        copier: &mut Copier<'_, W>,
+        copier: &mut Copier<'_, '_, W>,
     ) -> anyhow::Result<()> {
         if self.is_stopped(&node.own.id).await? {
             // Somebody has stopped it since the backup began, and it stays so.
@@ -186,7 +173,7 @@ impl<'a> Pauses<'a> {
         file_of(self.chain.clusters.of("")?, &stored.head, &revision).await
     }
 
-    /// Applies the chain with these nodes stopped, or started again. Starting waits until the chain works.
+    /// Applies the chain with these nodes stopped, or started again. Starting waits until the nodes are ready.
     async fn set(&self, nodes: &[String], stops: bool) -> anyhow::Result<()> {
         let mut file = self.file().await?;
         let current = file.spec.stopped.take().unwrap_or_default();
@@ -194,6 +181,8 @@ impl<'a> Pauses<'a> {
         let change = Change {
             stops,
             wait: !stops,
+            // An unhealthy network needs its backup most.
+            skips_health_check: true,
             ..self.change()
         };
         Box::pin(run_stored(self.context, file, &change)).await?;

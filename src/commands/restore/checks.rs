@@ -11,21 +11,41 @@ use crate::state::{
     ClusterNamespace, Head, HeadVersion, Phase, Store as _, StoreError, SubjectRecord,
 };
 
-/// Checks that a namespace has no chain of this name. Returns whether an earlier run began to restore the same backup:
-/// then this one goes on.
-pub(super) async fn name(store: &ClusterStore, head: &Head, home: &str) -> anyhow::Result<bool> {
+/// How far an earlier run got with the same backup.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Progress {
+    /// There was no earlier run.
+    NotBegun,
+    /// The volumes may lack data.
+    Filling,
+    /// The volumes have their data, and some nodes may run.
+    Starting,
+}
+
+/// Checks that a namespace has no chain of this name, except for an interrupted restore of the same backup.
+pub(super) async fn name(
+    store: &ClusterStore,
+    head: &Head,
+    home: &str,
+) -> anyhow::Result<Progress> {
     HeadVersion::of("", head).check()?;
     let chain = &head.chain;
     let Some(there) = store.load_head().await?.map(|it| it.head) else {
-        return Ok(false);
+        return Ok(Progress::NotBegun);
     };
     let is_same = there.uid == head.uid;
     match there.restored_backup() {
-        Some(id) if is_same && Some(id) == head.restored_backup() => return Ok(true),
+        Some(id) if is_same && Some(id) == head.restored_backup() => return Ok(Progress::Filling),
         Some(_) => bail!(
             "chain `{chain}` is being restored in namespace `{home}` from another backup\nhint: go on with that one, or remove what there is of it: kubectl chain delete {chain} --purge -n {home}"
         ),
         None => {}
+    }
+    if is_same
+        && there.phase != Phase::Tombstone
+        && there.starting_backup() == head.restored_backup()
+    {
+        return Ok(Progress::Starting);
     }
     if is_same && there.phase == Phase::Tombstone {
         bail!(

@@ -30,6 +30,8 @@ pub(super) fn head(saved: &Head, origin: &Origin, home: &str, id: &str) -> Head 
     for subject in head.stopped_for_backup() {
         head.mark_for_backup(&subject, false);
     }
+    head.forget_other_copies();
+    head.mark_starting(None);
     head.mark_restored(Some(id));
     head
 }

@@ -1,13 +1,15 @@
 //! Opens a backup and reads it to its end, so that a damaged one is told before anything is written.
 
+use std::collections::BTreeMap;
 use std::path::Path;
 
 use anyhow::{Context as _, anyhow, bail};
 
 use super::Restore;
 use crate::backup::age::Identity;
-use crate::backup::contents::FORMAT;
+use crate::backup::contents::{FORMAT, HEIGHTS};
 use crate::backup::{AgeError, ArchiveReader, Contents, Records, Unlock};
+use crate::commands::shared::network_hooks::Heights;
 use crate::commands::shared::passphrase;
 use crate::ui::Printer;
 
@@ -15,6 +17,10 @@ use crate::ui::Printer;
 pub(super) struct Saved {
     pub contents: Contents,
     pub records: Records,
+    /// Ids of the nodes with data, in the order in which they were copied.
+    pub copied: Vec<String>,
+    /// The heights of the copies, by node. Backups without them were not copied in a consistent order.
+    pub heights: Option<BTreeMap<String, Heights>>,
 }
 
 /// With what the file is opened: the keys that are named, or a passphrase. Nobody is asked for one that the file has not.
@@ -47,8 +53,13 @@ pub(super) async fn read(path: &Path, unlock: &Unlock) -> anyhow::Result<Saved> 
     let mut archive = ArchiveReader::open(path, unlock).map_err(named)?;
     let mut contents: Option<Contents> = None;
     let mut records = Records::default();
+    let (mut folders, mut heights) = (Vec::new(), None);
     while let Some((name, length)) = archive.next_file().await.map_err(named)? {
         if name.starts_with("volumes/") {
+            let folder = name.rsplit_once('/').map_or("", |(folder, _)| folder);
+            if folders.last().map(String::as_str) != Some(folder) {
+                folders.push(folder.to_owned());
+            }
             continue;
         }
         let content = archive.content(length).map_err(named)?;
@@ -63,13 +74,32 @@ pub(super) async fn read(path: &Path, unlock: &Unlock) -> anyhow::Result<Saved> 
                 );
             }
             contents = Some(found);
+        } else if name == HEIGHTS {
+            let parsed = serde_json::from_slice(&content);
+            heights = Some(parsed.with_context(|| format!("{HEIGHTS} in the backup is invalid"))?);
         } else {
             records.take(&name, &content)?;
         }
     }
     archive.finish().map_err(named)?;
     let contents = contents.ok_or_else(|| named(AgeError::NoArchive))?;
-    Ok(Saved { contents, records })
+    let mut copied: Vec<String> = folders
+        .iter()
+        .filter_map(|folder| {
+            contents
+                .volumes
+                .iter()
+                .find(|volume| volume.folder == *folder)
+        })
+        .map(|volume| volume.subject.clone())
+        .collect();
+    copied.dedup();
+    Ok(Saved {
+        contents,
+        records,
+        copied,
+        heights,
+    })
 }
 
 /// An error of opening a file, with its name and what to do.

@@ -18,7 +18,7 @@ pub fn arguments(schema: &Value, words: &[String]) -> anyhow::Result<Value> {
     let mut all = Map::new();
     for word in words {
         let is_known = |name: &str| properties.is_some_and(|all| all.contains_key(name));
-        let (name, text) = match (split_name(word, is_known), sole_required(schema)) {
+        let (name, text) = match (split_name(word, is_known), positional(schema)) {
             (Some(named), _) => named,
             (None, Some(name)) if !all.contains_key(name) => (name, word.as_str()),
             (None, Some(name)) => {
@@ -66,8 +66,11 @@ fn split_name(word: &str, is_known: impl Fn(&str) -> bool) -> Option<(&str, &str
     (is_word || is_known(name)).then_some((name, text))
 }
 
-/// The required argument of an operation, if there is exactly one.
-pub fn sole_required(schema: &Value) -> Option<&str> {
+/// The argument of an operation that needs no name: the one that `x-chain-positional` names, or the only required one.
+pub fn positional(schema: &Value) -> Option<&str> {
+    if let Some(name) = schema.get("x-chain-positional") {
+        return name.as_str();
+    }
     match schema.get("required")?.as_array()?.as_slice() {
         [one] => one.as_str(),
         _ => None,
@@ -87,10 +90,11 @@ fn arguments_hint(schema: &Value) -> String {
     for (name, property) in properties {
         let about = property.get("description").and_then(Value::as_str);
         let about = sanitize::one_line(about.unwrap_or_default());
-        let must = match (is_required(name), sole_required(schema)) {
-            (true, Some(_)) => " (required; its name may be left out)",
-            (true, None) => " (required)",
-            _ => "",
+        let must = match (is_required(name), positional(schema) == Some(name.as_str())) {
+            (true, true) => " (required; its name may be left out)",
+            (true, false) => " (required)",
+            (false, true) => " (its name may be left out)",
+            (false, false) => "",
         };
         let name = sanitize::one_line(name);
         let line = format!(

@@ -1,5 +1,7 @@
 //! A stored chain, ready for operations: its spec is resolved again from its current revision.
 
+use std::collections::BTreeSet;
+
 use anyhow::{Context as _, bail};
 
 use super::{home_connection, node_arguments, stored_spec};
@@ -7,11 +9,13 @@ use crate::cluster::{ClusterStore, Clusters, Connection, records};
 use crate::commands::Context;
 use crate::pipeline::expand::{expand, topology};
 use crate::pipeline::resolve::outside::check_record;
+use crate::pipeline::stopped::stopped;
 use crate::pipeline::{Inputs, Resolved, ResolvedService, parties, resolve_pinned};
-use crate::plugin::Runtime;
 use crate::plugin::contract::{Subject, Topology};
+use crate::plugin::{Catalog, Runtime};
 use crate::spec::{ChainFile, LoadedSpec, Metadata};
 use crate::state::{Head, PublicData, Revision, Store as _};
+use crate::ui::Printer;
 
 /// One chain, with what operations need of it.
 pub struct ChainContext {
@@ -79,6 +83,33 @@ impl ChainContext {
         connection: &Connection,
         head: Head,
     ) -> anyhow::Result<Self> {
+        let mut catalog = context.catalog.clone();
+        let chain = Self::load(context, &mut catalog, &context.printer, connection, head).await;
+        context.catalog = catalog;
+        chain
+    }
+
+    /// Reads the current state of a chain that this command has used before. Prints no warnings about its plugins.
+    pub async fn current(context: &Context, home: &Connection, name: &str) -> anyhow::Result<Self> {
+        let store = ClusterStore::new(home, name, "", &home.namespace);
+        let stored = store.load_head().await?;
+        let stored = stored.with_context(|| format!("chain `{name}` was deleted meanwhile"))?;
+        let (mut catalog, silent) = (context.catalog.clone(), Printer::silent());
+        Self::load(context, &mut catalog, &silent, home, stored.head).await
+    }
+
+    /// Reads this chain again, after it was changed.
+    pub async fn reload(&self, context: &Context) -> anyhow::Result<Self> {
+        Self::current(context, self.clusters.of("")?, &self.head.chain).await
+    }
+
+    async fn load(
+        context: &Context,
+        catalog: &mut Catalog,
+        printer: &Printer,
+        connection: &Connection,
+        head: Head,
+    ) -> anyhow::Result<Self> {
         if head.revision == 0 {
             bail!(
                 "chain `{}` was not created completely\nhint: run kubectl chain create again",
@@ -105,7 +136,7 @@ impl ChainContext {
         let is_listed = |name: &str| listed.iter().any(|it| it.name == name);
         let pins = revision.lock.iter();
         for (role, pin) in pins.filter(|(_, pin)| !is_listed(&pin.plugin)) {
-            let plugin = context.catalog.known(&pin.plugin).with_context(|| {
+            let plugin = catalog.known(&pin.plugin).with_context(|| {
                 let role = if role.is_empty() { "its stack" } else { role };
                 format!(
                     "chain `{}` needs the plugin `{}` for {role}\nhint: kubectl chain plugin install FILE.wasm",
@@ -113,7 +144,7 @@ impl ChainContext {
                 )
             })?;
             if plugin.digest != pin.digest {
-                context.printer.warning(&format!(
+                printer.warning(&format!(
                     "plugin {} is not the build that chain {} was made with: {} instead of {}",
                     pin.plugin, head.chain, plugin.digest, pin.digest
                 ));
@@ -123,7 +154,7 @@ impl ChainContext {
             file,
             ..LoadedSpec::default()
         };
-        let resolved = resolve_pinned(Inputs { loaded, namespace }, &mut context.catalog)?;
+        let resolved = resolve_pinned(Inputs { loaded, namespace }, catalog)?;
         check_record(&resolved, &revision)?;
         let runtime = context.engine()?;
         let foreign = parties::subjects(&public.parties);
@@ -157,6 +188,31 @@ impl ChainContext {
     /// it.
     pub fn subject(&self, kind: &str, name: &str) -> Option<&Subject> {
         named(&self.topology.subjects, kind, name)
+    }
+
+    /// Ids of the subjects that are stopped on purpose.
+    ///
+    /// # Errors
+    /// The stored spec names a subject that does not exist.
+    pub fn stopped(&self) -> anyhow::Result<BTreeSet<String>> {
+        let named = self.resolved.spec.stopped.clone().unwrap_or_default();
+        Ok(stopped(&named, &self.topology.subjects)?)
+    }
+
+    /// This party's subjects that have a workload.
+    pub fn nodes(&self) -> impl Iterator<Item = &Subject> {
+        let subjects = self.topology.subjects.iter();
+        subjects.filter(|subject| !subject.foreign && subject.workload.is_some())
+    }
+
+    /// Ids of the nodes that are not stopped.
+    ///
+    /// # Errors
+    /// See [`stopped`](Self::stopped).
+    pub fn running(&self) -> anyhow::Result<BTreeSet<String>> {
+        let stopped = self.stopped()?;
+        let ids = self.nodes().map(|node| node.id.clone());
+        Ok(ids.filter(|id| !stopped.contains(id)).collect())
     }
 
     /// Subjects of a kind that are this party's own.

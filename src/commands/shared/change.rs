@@ -22,6 +22,7 @@ use anyhow::{Context as _, bail};
 use clap::{ArgMatches, Args, ValueEnum};
 use serde_json::Value;
 
+pub use self::cluster::ready_nodes;
 use self::free_values::TakenValues;
 pub use self::goal::{Examined, Goal, Turns};
 use super::chain_context::ChainContext;
@@ -93,7 +94,7 @@ pub struct Change {
     /// Keep secrets out of the folder, in its sibling DIR.secrets
     #[arg(help_heading = "Options", long, requires = "output_dir")]
     pub no_secrets: bool,
-    /// Wait until all nodes are ready
+    /// Wait until all nodes are ready and the network can commit transactions
     #[arg(help_heading = "Options", long)]
     pub wait: bool,
     /// How long each wait may take, e.g. 90s or 10m
@@ -127,6 +128,9 @@ pub struct Change {
     /// The change only stops pods, which is allowed even when keys of the chain are lost
     #[arg(skip)]
     pub stops: bool,
+    /// `wait` ends when the nodes are ready, even if the network is not healthy
+    #[arg(skip)]
+    pub skips_health_check: bool,
     /// What is done with the chain that was computed
     #[arg(skip)]
     pub goal: Goal,
@@ -177,6 +181,9 @@ pub async fn amend(
                 .context("the chain's spec is not valid after this change")?;
         }
         Amendment::Renew(renewal) => renew.clone_from(renewal),
+        Amendment::Node { subject, .. } => {
+            bail!("only kubectl chain repair may stop {subject} or discard its data")
+        }
     }
     let change = Change {
         stops: matches!(amendment, Amendment::Stop(_)),
@@ -275,6 +282,7 @@ impl Change {
             locked: false,
             changes_only: true,
             stops: false,
+            skips_health_check: false,
             goal: Goal::Apply,
             command: String::new(),
         }

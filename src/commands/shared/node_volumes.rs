@@ -3,7 +3,7 @@
 
 use std::collections::BTreeSet;
 
-use anyhow::bail;
+use anyhow::{Context as _, bail};
 use serde_json::Value;
 
 use super::chain_context::ChainContext;
@@ -27,6 +27,32 @@ pub struct NodeVolumes {
     pub workload: Value,
     /// Its volumes, as a backup names them.
     pub volumes: Vec<SavedVolume>,
+}
+
+impl NodeVolumes {
+    /// The node's own PVC for a volume of its pod.
+    pub fn claim(&self, volume: &str) -> Option<&str> {
+        let workload = self.workload.pointer("/metadata/name")?.as_str()?;
+        let name = format!("{workload}-{volume}");
+        let mut claims = self.volumes.iter().map(|saved| saved.claim.as_str());
+        claims.find(|claim| *claim == name)
+    }
+}
+
+/// The connection to a node's namespace, and its workload as the server has it.
+///
+/// # Errors
+/// The workload is missing, or the server does not answer.
+pub async fn workload(chain: &ChainContext, node: &Subject) -> anyhow::Result<(Connection, Value)> {
+    let connection = chain
+        .clusters
+        .of(&node.cluster)?
+        .in_namespace(&node.namespace);
+    let missing = || format!("{} has no workload", node.name);
+    let id = workload_id(node).with_context(missing)?;
+    let kind = connection.kind_of_id(&id).await?;
+    let workload = connection.get(&kind, &id.namespace, &id.name).await?;
+    Ok((connection, workload.with_context(missing)?))
 }
 
 /// All nodes that have volumes of their own.

@@ -1,4 +1,4 @@
-//! `status --probe`: what nodes say about themselves, through the status hooks of their plugins.
+//! `status --probe` and `doctor`: what the nodes report through the hooks `status` and `health` of their plugins.
 //!
 //! All nodes are asked at once. A node that does not answer, or for which its plugin reports an error, is a fault,
 //! whatever its pod looks like; everything else that a plugin notes is a warning.
@@ -7,23 +7,23 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
-use futures::future::join_all;
+use futures::future::{join, join_all};
 use futures::stream::{self, StreamExt as _};
 use serde_json::Value;
 
+use super::network;
 use crate::cluster::forward::TlsSettings;
 use crate::cluster::reasons::{Reason, group_by_reason};
 use crate::cluster::status::{ChainStatus, ExtraColumns, Fault};
 use crate::commands::shared::chain_context::ChainContext;
-use crate::commands::shared::grants::{permissions, read};
-use crate::pipeline::cluster_executor::ClusterExecutor;
+use crate::commands::shared::network_hooks::NetworkHooks;
 use crate::pipeline::operate::{
-    OperateError, OperationCall, OperationScope, STATUS, StepExecutor, about, hooks, run_operation,
+    OperateError, OperationCall, STATUS, StepExecutor, about, hooks, run_operation,
 };
-use crate::pipeline::secrets::{Consents, Secrets};
+use crate::pipeline::secrets::Secrets;
 use crate::plugin::contract::operate::{Failure, Http, Report, Response};
 use crate::plugin::contract::{Severity, Subject};
-use crate::ui::{Level, Message, Printer, Progress};
+use crate::ui::{Printer, Progress};
 
 /// Nodes that are asked at once.
 const AT_ONCE: usize = 64;
@@ -37,26 +37,42 @@ struct NodeReply {
     report: Result<Report, OperateError>,
     /// Whether anything in its pod answered, if anything was asked.
     answers: bool,
+    /// Whether each request failed before it reached a program: the port is closed, or port forwarding is not permitted.
+    is_unreachable: bool,
 }
 
-/// Asks the nodes of a chain that have a pod. Returns the columns of the plugins, and adds faults of nodes to the
-/// status.
-pub(super) async fn probe(
+/// What the nodes of a chain report.
+#[derive(Default)]
+pub struct Probe {
+    /// The columns that plugins add to the table.
+    pub columns: ExtraColumns,
+    /// Problems of single nodes.
+    pub node_faults: Vec<Fault>,
+    /// Problems of the network as a whole.
+    pub network_faults: Vec<Fault>,
+    /// What may become a problem.
+    pub warnings: Vec<Fault>,
+    /// Whether no request reached any node, so that `node_faults` says nothing about the nodes themselves.
+    pub is_unreachable: bool,
+}
+
+/// Asks the nodes of a chain that have a pod.
+///
+/// # Errors
+/// The user's grants or the stored spec cannot be read.
+pub async fn probe(
     stored: &ChainContext,
-    chain: &mut ChainStatus,
+    chain: &ChainStatus,
     printer: &Printer,
-) -> ExtraColumns {
+) -> anyhow::Result<Probe> {
+    let network = NetworkHooks::new(stored)?;
     let running = chain.nodes.iter().filter(|node| node.pod.is_some());
     let running: BTreeSet<String> = running.map(|node| node.name.clone()).collect();
     let progress = printer
         .err_is_terminal()
         .then(|| Progress::new(printer, &running));
-    let granted = permissions(
-        &stored.resolved,
-        &read(&stored.resolved, &[]).unwrap_or_default(),
-    );
     let all = hooks(&stored.services, STATUS).map(|(service, operation)| {
-        let (running, progress, granted) = (&running, progress.as_ref(), &granted);
+        let (running, progress, network) = (&running, progress.as_ref(), &network);
         async move {
             let subjects: Vec<&Subject> = stored.of_kind(about(operation)).collect();
             let asked = subjects.iter().filter(|it| running.contains(&it.name));
@@ -72,7 +88,7 @@ pub(super) async fn probe(
                     // Showing a status needs no key.
                     secrets: Secrets::default(),
                 };
-                let reply = ask(stored, start, subject, granted, printer).await;
+                let reply = ask(stored, network, start, subject, printer).await;
                 if let Some(progress) = progress {
                     progress.done(&subject.name);
                     progress.show();
@@ -88,48 +104,50 @@ pub(super) async fn probe(
             )
         }
     });
-    let all = join_all(all).await;
+    let (all, checked) = join(join_all(all), network::check(stored, &network, chain)).await;
     drop(progress);
     let mut columns = ExtraColumns::new();
     for (headers, names, replies) in &all {
         fill(&mut columns, headers, names, replies);
     }
-    let replies = all.into_iter().flat_map(|(_, _, replies)| replies);
-    report_faults(replies, chain, printer);
-    columns
+    let replies: Vec<NodeReply> = all
+        .into_iter()
+        .flat_map(|(_, _, replies)| replies)
+        .collect();
+    let is_unreachable = !replies.is_empty() && replies.iter().all(|reply| reply.is_unreachable);
+    let (node_faults, mut warnings) = classify(replies);
+    let (network_faults, network_warnings) = checked?;
+    warnings.extend(network_warnings.into_iter().filter(|_| !is_unreachable));
+    Ok(Probe {
+        columns,
+        node_faults,
+        network_faults,
+        warnings,
+        is_unreachable,
+    })
 }
 
 async fn ask(
     chain: &ChainContext,
+    network: &NetworkHooks<'_>,
     start: OperationCall<'_>,
     subject: &Subject,
-    granted: &BTreeMap<String, BTreeSet<String>>,
     printer: &Printer,
 ) -> NodeReply {
-    let scope = OperationScope {
-        topology: &chain.topology,
-        public: &chain.public,
-        head: Some(&chain.head),
-        granted,
-        consents: &Consents::new(),
-    };
-    let executor = ClusterExecutor {
-        clusters: &chain.clusters,
-        store: &chain.store,
-        printer,
-        amend: None,
-    };
     let probe = ProbeExecutor {
-        executor: &executor,
+        executor: &network.executor(printer, None),
         node: &subject.id,
         is_asked: AtomicBool::new(false),
         answers: AtomicBool::new(false),
+        is_reached: AtomicBool::new(false),
     };
-    let report = run_operation(start, &scope, &chain.runtime, &probe).await;
+    let report = run_operation(start, &network.scope(), &chain.runtime, &probe).await;
+    let is_asked = probe.is_asked.into_inner();
     NodeReply {
         name: subject.name.clone(),
         report,
-        answers: probe.answers.into_inner() || !probe.is_asked.into_inner(),
+        answers: probe.answers.into_inner() || !is_asked,
+        is_unreachable: is_asked && !probe.is_reached.into_inner(),
     }
 }
 
@@ -163,17 +181,14 @@ fn fill(columns: &mut ExtraColumns, headers: &[String], names: &[String], replie
     }
 }
 
-/// Adds faults to the status, and prints everything else as warnings, each once for all nodes with it.
-fn report_faults(
-    replies: impl IntoIterator<Item = NodeReply>,
-    chain: &mut ChainStatus,
-    printer: &Printer,
-) {
+/// Splits the notes about nodes into faults and warnings, each once for all nodes with it.
+fn classify(replies: impl IntoIterator<Item = NodeReply>) -> (Vec<Fault>, Vec<Fault>) {
     let (mut faults, mut warnings) = (ProbeNotes::default(), ProbeNotes::default());
     for NodeReply {
         name,
         report,
         answers,
+        ..
     } in replies
     {
         let mut explained = false;
@@ -196,10 +211,10 @@ fn report_faults(
             faults.add(&name, "it does not answer", None);
         }
     }
-    chain.faults.extend(faults.into_faults());
-    for Fault { message, hint } in warnings.into_faults() {
-        printer.message(&Message::new(Level::Warning, message).hint(hint));
-    }
+    (
+        faults.into_faults().collect(),
+        warnings.into_faults().collect(),
+    )
 }
 
 /// Notes about nodes, grouped by their hint.
@@ -233,6 +248,7 @@ struct ProbeExecutor<'a, A> {
     node: &'a str,
     is_asked: AtomicBool,
     answers: AtomicBool,
+    is_reached: AtomicBool,
 }
 
 impl<A> ProbeExecutor<'_, A> {
@@ -240,6 +256,10 @@ impl<A> ProbeExecutor<'_, A> {
         if on.id == self.node {
             self.is_asked.store(true, Ordering::Relaxed);
             self.answers.fetch_or(answer.is_ok(), Ordering::Relaxed);
+            let kind = answer.as_ref().err().map(|failure| failure.kind.as_str());
+            let is_reached =
+                !matches!(kind, Some("refused" | "forbidden" | "not-found" | "broken"));
+            self.is_reached.fetch_or(is_reached, Ordering::Relaxed);
         }
         answer
     }
@@ -336,13 +356,12 @@ mod tests {
                 notes: (!message.is_empty()).then_some(note).into_iter().collect(),
             }),
             answers,
+            is_unreachable: false,
         }
     }
 
     #[test]
     fn a_node_that_is_silent_or_stands_still_is_a_fault_and_all_else_a_warning() {
-        let (printer, seen) = Printer::capture(false);
-        let mut chain = ChainStatus::default();
         let stands = "height 7 does not grow";
         let all = [
             reply("node0", Severity::Error, stands, true),
@@ -352,8 +371,8 @@ mod tests {
             reply("node4", Severity::Warning, "", false),
             reply("node5", Severity::Warning, "", true),
         ];
-        report_faults(all, &mut chain, &printer);
-        let faults: Vec<&str> = chain.faults.iter().map(|it| it.message.as_str()).collect();
+        let (faults, warnings) = classify(all);
+        let faults: Vec<&str> = faults.iter().map(|it| it.message.as_str()).collect();
         assert_eq!(
             faults,
             [
@@ -362,11 +381,11 @@ mod tests {
                 "node4: it does not answer"
             ]
         );
-        assert!(!chain.is_ready());
-        assert_eq!(
-            seen.err(),
-            "warning: node2: it expires soon\nhint: see its log\n"
-        );
+        let warning = Fault {
+            message: "node2: it expires soon".to_owned(),
+            hint: Some("see its log".to_owned()),
+        };
+        assert_eq!(warnings, [warning]);
     }
 
     #[test]

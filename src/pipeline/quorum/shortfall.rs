@@ -42,14 +42,8 @@ pub fn shortfall<'a>(
     let away: BTreeSet<&str> = quorum.away.iter().map(String::as_str).collect();
     let gone: BTreeSet<&str> = changes.removed.iter().map(|it| it.id.as_str()).collect();
     let own = |id: &str| running.own.contains(id);
-    // About nodes of other parties only the plugin knows.
-    let runs = |id: &str| {
-        if own(id) {
-            running.up.contains(id)
-        } else {
-            !away.contains(id)
-        }
-    };
+    // Only the plugin knows about nodes of other parties, and about own nodes that run but take no part.
+    let runs = |id: &str| !away.contains(id) && (!own(id) || running.up.contains(id));
     let exists = |id: &str| own(id) || !away.contains(id);
     let stays = |id: &str| !gone.contains(id);
     // Hooks remove our own nodes from the voters; nodes of a party that leaves stay voters until the others vote them out.
@@ -78,9 +72,7 @@ pub fn shortfall<'a>(
     Some(Shortfall {
         voters: after.len(),
         needed,
-        down: of(&after, &|id| {
-            own(id) && stays(id) && !running.up.contains(id)
-        }),
+        down: of(&after, &|id| own(id) && stays(id) && !runs(id)),
         removed: of(&after, &|id| !stays(id)),
         left,
     })
@@ -99,7 +91,7 @@ pub fn max_new_nodes(
     let away: BTreeSet<&str> = quorum.away.iter().map(String::as_str).collect();
     let runs = |id: &&&str| {
         let own = running.own.contains(**id);
-        (own && running.up.contains(**id)) || (!own && !away.contains(**id))
+        !away.contains(**id) && (!own || running.up.contains(**id))
     };
     let up = voters.iter().filter(runs).count();
     let is_alive = |new: usize| quorum.needed.of(voters.len().saturating_add(new)) <= up;

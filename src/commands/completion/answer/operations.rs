@@ -7,7 +7,7 @@ use super::candidates::Candidates;
 use super::chains::Chains;
 use super::command_line::CommandLine;
 use super::plugins::{Plugins, schema_values};
-use crate::commands::shared::arguments::sole_required;
+use crate::commands::shared::arguments::positional;
 use crate::pipeline::operate::about;
 use crate::pipeline::options::properties;
 
@@ -94,7 +94,7 @@ fn of_operation(
         let about = schema.get("description").and_then(Value::as_str);
         candidates.add(format!("{name}="), about.unwrap_or_default());
         // The only argument that is needed may stand without its name.
-        if sole_required(&operation.args) == Some(name.as_str()) && given.is_empty() {
+        if positional(&operation.args) == Some(name.as_str()) && given.is_empty() {
             candidates.append(values(name, schema));
         }
     }

@@ -83,7 +83,7 @@ fn named(
         ("create" | "apply" | "backup" | "delete" | "diff" | "rollback", "name") | (_, "chain") => {
             flags().map(live::chain_names).unwrap_or_default()
         }
-        ("logs" | "start" | "stop" | "restart" | "events" | "take-over", "nodes") => {
+        ("logs" | "start" | "stop" | "restart" | "repair" | "events" | "take-over", "nodes") => {
             let chains = chains();
             let mut nodes = chains.nodes();
             if line.arguments.is_empty() {

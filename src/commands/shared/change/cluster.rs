@@ -2,10 +2,12 @@
 
 mod diff;
 mod disruption;
+mod draining;
 mod examine;
 mod hosts;
 mod initial_state;
 mod lost_record;
+mod lost_volumes;
 mod option_change;
 mod outcome_lines;
 mod predecessors;
@@ -39,8 +41,10 @@ use crate::cluster::apply::{self, ApplyOptions, DisruptionGroup};
 use crate::cluster::prune::{PrunePlan, prune};
 use crate::cluster::stop_order::StopOrder;
 use crate::cluster::{ClusterStore, Clusters, Connection};
+use crate::commands::shared::chain_context::ChainContext;
 use crate::commands::shared::hooks::HookRun;
-use crate::commands::shared::key_check;
+use crate::commands::shared::other_copies::{CopySearch, is_down};
+use crate::commands::shared::{health, key_check};
 use crate::commands::{Context, DistinctNotes};
 use crate::pipeline::chain_update::{self, Prepared, Verb};
 use crate::pipeline::options::name_taken;
@@ -49,6 +53,7 @@ use crate::state::{ClusterRecord, StoreError, StoredHead, lock};
 use crate::ui::Printer;
 
 pub(super) use self::lost_record::FormedAgain;
+pub use self::quorum::ready_nodes;
 
 impl Change {
     /// One attempt to create or change a chain. If another chain has a value that is free to choose, the error has the
@@ -69,6 +74,8 @@ impl Change {
         if self.dry_run == DryRun::Client {
             return run.preview().await;
         }
+        run.check_other_copies(context).await?;
+        run.record_lost_volumes().await?;
         let without_record = run.vaults_without_record();
         let checks = join(run.check_clusters(home), without_record);
         let (checked, vaults) = Box::pin(checks).await;
@@ -98,9 +105,11 @@ impl Change {
         run.exchange_addresses().await?;
         run.write_state().await?;
         run.call_hooks_before_apply().await?;
-        run.apply_and_prune().await?;
+        run.apply_and_prune(run.reporter()).await?;
+        run.recheck_draining();
         run.wait_until_ready().await?;
-        run.finish().await
+        run.remove_drained().await?;
+        run.finish(context).await
     }
 }
 
@@ -237,6 +246,23 @@ impl<'a> ClusterRun<'a> {
         }
     }
 
+    /// Refuses to start a stopped or deleted chain while a restored copy of it runs.
+    async fn check_other_copies(&self, context: &Context) -> anyhow::Result<()> {
+        let Some(stored) = &self.prepared.stored else {
+            return Ok(());
+        };
+        if !is_down(stored.head.phase) || is_down(self.prepared.phase) {
+            return Ok(());
+        }
+        let search = CopySearch {
+            flags: &context.connect,
+            here: &self.connection,
+            chain: &stored.head.chain,
+            uid: &self.uid,
+        };
+        Box::pin(search.check_start(&stored.head, self.printer)).await
+    }
+
     /// Refuses a change that leaves fewer voters than the chain needs.
     async fn check_quorum(&self) -> anyhow::Result<()> {
         quorum::check(&self.hooks(), self.change).await
@@ -328,6 +354,11 @@ impl<'a> ClusterRun<'a> {
         if called.await? == 0 {
             return Ok(());
         }
+        self.recompute().await
+    }
+
+    /// Computes the objects again from the state that hooks have changed, and writes the result.
+    async fn recompute(&mut self) -> anyhow::Result<()> {
         let prepare_options = PrepareOptions {
             keep_files: false,
             renew: &Renewal::new(),
@@ -352,12 +383,14 @@ impl<'a> ClusterRun<'a> {
     }
 
     /// Applies the objects, and prunes those that are no longer wanted.
-    async fn apply_and_prune(&self) -> anyhow::Result<()> {
+    async fn apply_and_prune(
+        &self,
+        reporter: ApplyReporter<'_, ClusterStore>,
+    ) -> anyhow::Result<()> {
         let options = ApplyOptions {
             checked: self.sampled && self.missing.is_empty(),
             ..self.options.clone()
         };
-        let reporter = self.reporter();
         let result = Box::pin(self.apply_parts(&options, &reporter)).await;
         // A closed pipe must not keep the chain locked.
         let _ = reporter.lines.finish();
@@ -446,13 +479,12 @@ impl<'a> ClusterRun<'a> {
             }
             return Err(not_ready);
         }
-        self.printer
-            .note(&format!("chain {} is ready", resolved.chain));
         Ok(())
     }
 
-    /// Records in the head that everything was applied, and releases the lock.
-    async fn finish(self) -> anyhow::Result<bool> {
+    /// Records in the head that everything was applied, and releases the lock. With `--wait`, then waits until the network is
+    /// healthy.
+    async fn finish(self, context: &Context) -> anyhow::Result<bool> {
         let revision = &self.prepared.revision;
         chain_update::finish(
             &self.store,
@@ -461,6 +493,12 @@ impl<'a> ClusterRun<'a> {
             self.written,
         )
         .await?;
+        if self.change.wait && !self.change.skips_health_check {
+            let name = &self.request.resolved.chain;
+            let chain = Box::pin(ChainContext::current(context, &self.connection, name)).await?;
+            Box::pin(health::wait(&chain, self.change.timeout, self.printer)).await?;
+            self.printer.note(&format!("chain {name} is ready"));
+        }
         if let Some(format) = self.change.output {
             print_objects(format, &self.prepared.objects, self.printer)?;
         }

@@ -17,6 +17,8 @@ const MAX_NAMED: usize = 100;
 pub(super) struct OutcomeLines<'a> {
     printer: &'a Printer,
     change: &'a Change,
+    /// Whether unchanged objects get no line.
+    pub(super) changes_only: bool,
     is_large: bool,
     unchanged: AtomicUsize,
 }
@@ -27,6 +29,7 @@ impl<'a> OutcomeLines<'a> {
         Self {
             printer,
             change,
+            changes_only: change.changes_only,
             is_large: objects > MAX_NAMED,
             unchanged: AtomicUsize::new(0),
         }
@@ -35,9 +38,7 @@ impl<'a> OutcomeLines<'a> {
     /// Prints or counts one object.
     pub(super) fn object(&self, id: &ObjectId, outcome: Outcome) -> io::Result<()> {
         match outcome {
-            Outcome::Unchanged
-                if self.change.changes_only && self.change.dry_run == DryRun::None =>
-            {
+            Outcome::Unchanged if self.changes_only && self.change.dry_run == DryRun::None => {
                 Ok(())
             }
             Outcome::Unchanged if self.is_large => {

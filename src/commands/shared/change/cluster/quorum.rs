@@ -11,12 +11,12 @@ use chain_plugin_sdk::quorum::Quorum;
 use tokio::time::Instant;
 
 use super::disruption::workload;
-use crate::cluster::ClusterError;
 use crate::cluster::apply::DownLimit;
 use crate::cluster::labels::{KIND, NODE};
 use crate::cluster::live::LiveObjects;
 use crate::cluster::object_api::ApiKind;
 use crate::cluster::readiness::readiness;
+use crate::cluster::{ClusterError, Clusters};
 use crate::commands::shared::change::Change;
 use crate::commands::shared::hooks::HookRun;
 use crate::commands::shared::notes;
@@ -105,6 +105,27 @@ pub(super) async fn check<S: Store>(hooks: &HookRun<'_, S>, change: &Change) -> 
         tokio::time::sleep(POLL_INTERVAL).await;
         up = ready(hooks, &here).await?;
     }
+    for quorum in answer.quorums.iter().filter(|quorum| !quorum.follows) {
+        let removed = changes.removed.iter();
+        let Some(voter) = removed
+            .rev()
+            .find(|it| !it.foreign && quorum.voters.contains(&it.id))
+        else {
+            continue;
+        };
+        let problem = format!(
+            "chain `{}`: {} is one of {}; without its node it counts as down for good",
+            messages.chain,
+            voter.name,
+            counted(quorum.voters.len(), &quorum.called)
+        );
+        // Without a hint, the consensus has no way to remove a vote.
+        if !quorum.hint.is_empty() {
+            let advice = quorum.hint.replace("{name}", &voter.name);
+            bail!("{problem}\nhint: {advice}; {FLAG} removes the node anyway");
+        }
+        hooks.printer.warning(&problem);
+    }
     Ok(())
 }
 
@@ -138,7 +159,7 @@ pub(super) async fn limits<S: Store>(
     }
     let up =
         |(id, place): &(&&str, &ObjectId)| !changes.stopped.contains(**id) && !down.contains(place);
-    let up = places
+    let up: BTreeSet<String> = places
         .iter()
         .filter(up)
         .map(|(id, _)| (*id).to_owned())
@@ -151,15 +172,25 @@ pub(super) async fn limits<S: Store>(
     };
     let limit = |quorum: &Quorum| {
         let has_node = |id: &str| places.contains_key(id);
-        let most = match AllowedDown::of(quorum, has_node, &changes.stopped) {
+        // A voter whose pod is ready but which takes no part, as after a lost volume, is as good as stopped.
+        let idle: Vec<&str> = (quorum.away.iter().map(String::as_str))
+            .filter(|id| up.contains(*id))
+            .collect();
+        let mut out = changes.stopped.clone();
+        out.extend(idle.iter().map(|id| (*id).to_owned()));
+        let most = match AllowedDown::of(quorum, has_node, &out) {
             AllowedDown::KeepsQuorum(0) if !allow_quorum_loss => 0,
             AllowedDown::KeepsQuorum(room) => room.max(1),
             AllowedDown::LosesQuorum => 1,
         };
+        let mut members = voters(quorum);
+        for place in idle.iter().filter_map(|id| places.get(id)) {
+            members.remove(place);
+        }
         DownLimit {
-            members: voters(quorum),
+            members,
             most,
-            why: messages.no_restart(quorum),
+            why: messages.no_restart(quorum, &idle),
         }
     };
     let limits = answer.quorums.iter().map(limit);
@@ -215,34 +246,45 @@ async fn ask_plugins<S: Store>(
     .await
 }
 
-/// Ids of those of `subjects` whose pods are ready. One list request for each namespace and kind.
+/// Ids of those of `subjects` whose pods are ready.
 pub(super) async fn ready<S: Store>(
     hooks: &HookRun<'_, S>,
     subjects: &[Subject],
 ) -> Result<BTreeSet<String>, ClusterError> {
-    let is_deployment = |it: &Subject| {
-        let workload = it.workload.as_deref();
-        workload.is_some_and(|it| it.starts_with("deployment/"))
-    };
+    ready_nodes(hooks.clusters, &hooks.prepared.head.chain, subjects).await
+}
+
+/// Ids of those of `subjects` whose pods are ready and are not about to stop. Sends one list request for each namespace and kind.
+///
+/// # Errors
+/// Workloads or pods cannot be listed.
+pub async fn ready_nodes(
+    clusters: &Clusters,
+    chain: &str,
+    subjects: &[Subject],
+) -> Result<BTreeSet<String>, ClusterError> {
     let mut places: BTreeMap<&str, BTreeSet<(ApiKind, String)>> = BTreeMap::new();
     for subject in subjects {
-        let kind = if is_deployment(subject) {
+        let is_deployment = workload(subject).is_some_and(|id| id.kind == "Deployment");
+        let kind = if is_deployment {
             "Deployment"
         } else {
             "StatefulSet"
         };
-        if let Some(kind) = ApiKind::known("apps", kind) {
-            let of_cluster = places.entry(&subject.cluster).or_default();
-            of_cluster.insert((kind, subject.namespace.clone()));
-        }
+        let kinds = [ApiKind::known("apps", kind), ApiKind::known("", "Pod")];
+        let kinds = kinds.into_iter().flatten();
+        let of_cluster = places.entry(&subject.cluster).or_default();
+        of_cluster.extend(kinds.map(|kind| (kind, subject.namespace.clone())));
     }
     let mut ready = BTreeSet::new();
     for (cluster, wanted) in places {
-        let connection = hooks.clusters.of(cluster)?;
-        let chain = &hooks.prepared.head.chain;
-        let live = LiveObjects::list(connection, cluster, chain, &wanted).await;
+        let live = LiveObjects::list(clusters.of(cluster)?, cluster, chain, &wanted).await;
         let live = live.map_err(|fault| fault.of_cluster(cluster))?;
-        for (_, object) in live.iter().filter(|(_, it)| readiness(it).available > 0) {
+        for (id, object) in live.iter() {
+            let state = readiness(object);
+            if state.available == 0 || state.wanted == 0 || live.has_terminating_pod(id) {
+                continue;
+            }
             let labels = object.pointer("/spec/template/metadata/labels");
             let label = |name: &str| labels.and_then(|it| it.get(name)?.as_str());
             let found = subjects.iter().find(|it| {
@@ -325,14 +367,15 @@ impl QuorumMessages<'_> {
     }
 
     /// Why no voter may be restarted: no more than those that are stopped may be down.
-    fn no_restart(&self, quorum: &Quorum) -> String {
+    fn no_restart(&self, quorum: &Quorum, idle: &[&str]) -> String {
         let voters = quorum.voters.iter().map(String::as_str);
         let off: Vec<&str> = voters
-            .filter(|id| self.changes.stopped.contains(*id))
+            .filter(|id| self.changes.stopped.contains(*id) || idle.contains(id))
             .collect();
+        let state = if idle.is_empty() { "stopped" } else { "down" };
         let advice = off.first().map_or_else(String::new, |id| self.recovery(id));
         format!(
-            "{}, {} must run, and {} is stopped: {advice}, or restart others anyway with {FLAG}",
+            "{}, {} must run, and {} is {state}: {advice}, or restart others anyway with {FLAG}",
             counted(quorum.voters.len(), &quorum.called),
             quorum.needed.of(quorum.voters.len()),
             self.names(&off),
@@ -345,7 +388,7 @@ impl QuorumMessages<'_> {
         if self.changes.stopped.contains(id) || self.changes.starting.contains(id) {
             format!("first kubectl chain start {name} --chain {chain}")
         } else {
-            format!("first see why {name} is down: kubectl chain status {chain}")
+            format!("first see why {name} is down: kubectl chain status {chain} --probe")
         }
     }
 }

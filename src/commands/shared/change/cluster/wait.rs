@@ -5,9 +5,11 @@ use std::time::Duration;
 
 use futures::future::try_join_all;
 
+use super::disruption::workload;
 use crate::cluster::{Clusters, watch};
 use crate::commands::shared::hooks::subject_of;
 use crate::pipeline::chain_update::Prepared;
+use crate::pipeline::chain_update::draining::is_draining;
 use crate::pipeline::{Resolved, ResolvedService};
 use crate::plugin::contract::Subject;
 use crate::plugin::flags::image_flag;
@@ -25,7 +27,19 @@ pub(super) async fn wait(
     timeout: Duration,
     printer: &Printer,
 ) -> anyhow::Result<()> {
-    let is_workload = |id: &&ObjectId| id.group == "apps";
+    // A draining workload that cannot start must not block the hook that removes it.
+    let subjects = prepared.outcome.subjects.iter();
+    let draining: BTreeSet<ObjectId> = subjects
+        .filter(|subject| {
+            prepared
+                .head
+                .subjects
+                .get(&subject.id)
+                .is_some_and(is_draining)
+        })
+        .filter_map(workload)
+        .collect();
+    let is_workload = |id: &&ObjectId| id.group == "apps" && !draining.contains(*id);
     let expected: Vec<ObjectId> = prepared
         .revision
         .inventory

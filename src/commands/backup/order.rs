@@ -1,0 +1,118 @@
+//! The order in which nodes are copied, and the block heights of the copies.
+//!
+//! Nodes are copied at different times while blocks are added. A restore is consistent if the last voter has every block that
+//! any other copy has. So nodes without a vote come first, and a voter is copied only when it has the blocks of all earlier copies.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+
+use anyhow::bail;
+use tokio::time::Instant;
+
+use super::nodes::{Node, Way};
+use crate::commands::shared::chain_context::ChainContext;
+use crate::commands::shared::network_hooks::{Heights, NetworkHooks, lag, raise};
+
+/// Pause between two requests for a node's height.
+const POLL_INTERVAL: Duration = Duration::from_millis(500);
+
+/// Decides when each node is copied.
+pub(super) struct CopyOrder<'a> {
+    chain: &'a ChainContext,
+    hooks: NetworkHooks<'a>,
+    timeout: Duration,
+    /// Kinds of nodes in the order that the plugins declare.
+    kinds: Vec<String>,
+    voters: BTreeSet<String>,
+    /// Upper bounds of the heights in the copies so far, and at least the heights when the backup began.
+    floor: Heights,
+    /// The running node that was copied last.
+    previous: Option<String>,
+    /// The heights of each node just before it was copied.
+    pub heights: BTreeMap<String, Heights>,
+}
+
+impl<'a> CopyOrder<'a> {
+    /// Asks the plugins for their rules, and the running nodes for their votes and heights.
+    ///
+    /// # Errors
+    /// The plugins require a stopped chain, and one of `nodes` runs.
+    pub(super) async fn new(
+        chain: &'a ChainContext,
+        nodes: &[Node],
+        timeout: Duration,
+    ) -> anyhow::Result<Self> {
+        let hooks = NetworkHooks::new(chain)?;
+        let rules = hooks.backup_rules().await?;
+        let running = nodes.iter().filter(|node| node.way != Way::Stopped);
+        let running: Vec<String> = running.map(|node| node.own.id.clone()).collect();
+        if !running.is_empty() && !rules.requires_stop.is_empty() {
+            let (name, home) = (&chain.head.chain, &chain.resolved.namespace);
+            bail!(
+                "chain `{name}` cannot be backed up while it runs: {}\nhint: stop it for the backup: kubectl chain stop {name} --all -n {home}",
+                rules.requires_stop
+            );
+        }
+        let quorums = hooks.quorums(&running).await?.into_iter();
+        let mut floor = Heights::new();
+        for heights in hooks.heights(running).await?.values() {
+            raise(&mut floor, heights);
+        }
+        Ok(Self {
+            chain,
+            hooks,
+            timeout,
+            kinds: rules.order,
+            voters: quorums.flat_map(|quorum| quorum.voters).collect(),
+            floor,
+            previous: None,
+            heights: BTreeMap::new(),
+        })
+    }
+
+    /// The nodes in groups that are copied one after the other.
+    pub(super) fn groups<'n>(&self, nodes: &'n [Node]) -> Vec<Vec<&'n Node>> {
+        let mut groups: BTreeMap<_, Vec<&Node>> = BTreeMap::new();
+        for node in nodes {
+            let id = &node.own.id;
+            let kind = self.chain.head.subjects.get(id).map(|record| &record.kind);
+            let position = self.kinds.iter().position(|listed| Some(listed) == kind);
+            let key = (node.way != Way::Stopped, position, self.voters.contains(id));
+            groups.entry(key).or_default().push(node);
+        }
+        groups.into_values().collect()
+    }
+
+    /// Records the heights of a node that is copied next. For a voter, first waits until it has the blocks of all earlier copies.
+    ///
+    /// # Errors
+    /// The voter does not get those blocks in time.
+    pub(super) async fn before_copy(&mut self, node: &Node) -> anyhow::Result<()> {
+        if node.way == Way::Stopped {
+            return Ok(());
+        }
+        let id = &node.own.id;
+        if let Some(previous) = self.previous.replace(id.clone()) {
+            // That node runs again, so it has at least the blocks of its copy.
+            for heights in self.hooks.heights(vec![previous]).await?.values() {
+                raise(&mut self.floor, heights);
+            }
+        }
+        let deadline = Instant::now() + self.timeout;
+        while let Some(heights) = self.hooks.heights(vec![id.clone()]).await?.remove(id) {
+            let Some(lag) = lag(&heights, &self.floor).filter(|_| self.voters.contains(id)) else {
+                self.heights.insert(id.clone(), heights);
+                break;
+            };
+            if Instant::now() >= deadline {
+                let (name, home) = (&self.chain.head.chain, &self.chain.resolved.namespace);
+                bail!(
+                    "{} does not catch up with the other nodes ({lag}), so the backup would be inconsistent and was not written\nhint: kubectl chain doctor {name} -n {home}",
+                    node.own.name
+                );
+            }
+            tokio::time::sleep(POLL_INTERVAL).await;
+        }
+        Ok(())
+    }
+}

@@ -1,0 +1,368 @@
+//! `kubectl chain repair`: brings back nodes that lost their data or whose data no longer matches the network.
+
+mod node_steps;
+
+use std::collections::BTreeSet;
+use std::path::PathBuf;
+use std::time::Duration;
+
+use anyhow::{Context as _, bail};
+use chain_plugin_sdk::repair::{Arguments, Plan};
+use clap::Args;
+use serde_json::json;
+use tokio::time::Instant;
+
+use self::node_steps::NodeSteps;
+use super::Context;
+use super::shared::chain_context::ChainContext;
+use super::shared::change::{Change, ready_nodes, run_stored};
+use super::shared::network_hooks::{NetworkHooks, ServiceOperation};
+use super::shared::{health, lost_volumes, node_arguments, question};
+use crate::cluster::Connection;
+use crate::cluster::status::repair_command;
+use crate::cluster::wait::{WaitCondition, WaitTarget, wait};
+use crate::pipeline::cluster_executor::blocking_amend;
+use crate::pipeline::operate::{GATE, REPAIR, about, hooks};
+use crate::pipeline::secrets::Secrets;
+use crate::plugin::contract::Subject;
+use crate::plugin::contract::operate::Report;
+use crate::state::store::update_head;
+use crate::state::{Head, StoreError};
+use crate::ui::{Printer, sanitize};
+
+/// How long a node gets to start on a new volume before plugins examine it. Some nodes cannot start until they are repaired.
+const FIRST_START: Duration = Duration::from_secs(20);
+/// How long the network gets to become healthy once the repaired nodes have caught up.
+const SETTLE: Duration = Duration::from_mins(1);
+
+/// Repair a node that lost its volume or whose data is unusable
+///
+/// Creates a missing PVC, and then does what the consensus requires: for example,
+/// the node rejoins its channels or gets a new Raft id. The command first prints
+/// its plan, and asks before it continues if anything cannot be recovered.
+///
+/// Unusable data is moved to the folder .discarded on its volume. The command is
+/// idempotent: if it is interrupted, run it again. It exits with 1 if the network
+/// is still not healthy afterwards.
+#[derive(Debug, Clone, Args)]
+#[command(after_help = "Examples:
+  # See what a repair would do
+  kubectl chain repair node2 --dry-run
+
+  # Repair two nodes, one after the other, without a question
+  kubectl chain repair node2 node3 --chain test-chain -y")]
+pub struct Repair {
+    /// The nodes; the name of their chain may come first
+    #[arg(value_name = "NODE", required = true)]
+    pub nodes: Vec<String>,
+    /// The chain, when the namespace has several
+    #[arg(long, value_name = "NAME")]
+    pub chain: Option<String>,
+    /// Print the plan and change nothing
+    #[arg(long)]
+    pub dry_run: bool,
+    /// Accept the data loss that the plan lists
+    #[arg(short, long)]
+    pub yes: bool,
+    /// How long a node may take to stop or to become ready, e.g. 90s or 10m
+    #[arg(long, value_name = "DURATION", default_value = "5m", value_parser = super::logs::parse_duration)]
+    pub timeout: Duration,
+    /// Stop the node for the repair even if the network then loses its quorum
+    #[arg(long)]
+    pub allow_quorum_loss: bool,
+    /// An image with sh to move data with (default: the node's image)
+    #[arg(long, value_name = "IMAGE")]
+    pub image: Option<String>,
+    /// A plugin that is not built in
+    #[arg(long = "plugin", value_name = "FILE.wasm")]
+    pub plugins: Vec<PathBuf>,
+}
+
+impl Repair {
+    /// Repairs the nodes one after the other, and then checks the network.
+    pub async fn run(self, context: &mut Context) -> anyhow::Result<bool> {
+        for path in &self.plugins {
+            context.catalog.add_file(path)?;
+        }
+        let connection = Connection::open(&context.connect).await?;
+        let name = self.chain.as_deref();
+        let chain =
+            ChainContext::read_for_arguments(context, &connection, name, &self.nodes).await?;
+        for node in self.selected_nodes(&chain)? {
+            let mut repair = NodeRepair {
+                command: &self,
+                context,
+                node,
+                chain: chain.reload(context).await?,
+                printed: BTreeSet::new(),
+            };
+            Box::pin(repair.run()).await?;
+        }
+        if !self.dry_run {
+            let chain = chain.reload(context).await?;
+            health::wait(&chain, self.timeout.min(SETTLE), &context.printer).await?;
+        }
+        Ok(true)
+    }
+
+    fn selected_nodes<'a>(&self, chain: &'a ChainContext) -> anyhow::Result<Vec<&'a Subject>> {
+        let (name, home) = (&chain.head.chain, &chain.resolved.namespace);
+        let hint = format!("kubectl chain status {name} -n {home} lists the nodes");
+        let words = node_arguments::without_chain(&self.nodes, &chain.head);
+        if words.is_empty() {
+            bail!("`{name}` is a chain; name the node to repair\nhint: {hint}");
+        }
+        let find = |word: &String| {
+            let id = crate::pipeline::stopped::find(word, &chain.topology.subjects)?;
+            let node = chain.nodes().find(|node| node.id == id);
+            node.with_context(|| format!("`{word}` is not a node\nhint: {hint}"))
+        };
+        words.iter().map(find).collect()
+    }
+}
+
+/// The repair of one node.
+struct NodeRepair<'a> {
+    command: &'a Repair,
+    context: &'a Context,
+    node: &'a Subject,
+    /// Read again after each change.
+    chain: ChainContext,
+    /// The lines of the plan that the user has seen.
+    printed: BTreeSet<String>,
+}
+
+impl NodeRepair<'_> {
+    async fn run(&mut self) -> anyhow::Result<()> {
+        let (node, printer) = (self.node, &self.context.printer);
+        let missing = lost_volumes::of_node(&self.chain, &node.id).await?;
+        if !missing.is_empty() {
+            // The user sees the losses before the node starts on an empty volume.
+            self.review(&missing).await?;
+            if self.command.dry_run {
+                return Ok(());
+            }
+            self.create_volumes().await?;
+        }
+        let needed = self.review(&BTreeSet::new()).await?;
+        if self.command.dry_run {
+            if self.printed.is_empty() {
+                printer.line(&format!("{} needs no repair", node.name))?;
+            }
+            return Ok(());
+        }
+        for index in needed {
+            let report = self.call(index, false, &BTreeSet::new()).await?;
+            let table = String::new();
+            let is_unfinished = !report.files.is_empty();
+            super::run::show(&Report { table, ..report }, printer)?;
+            if is_unfinished {
+                bail!(
+                    "the repair of {} needs other parties to act on that file\nhint: afterwards, run it again: {}",
+                    node.name,
+                    self.command_line()
+                );
+            }
+            self.chain = self.chain.reload(self.context).await?;
+        }
+        self.steps().start(&self.chain).await?;
+        self.chain = self.chain.reload(self.context).await?;
+        self.wait_until_ready(self.command.timeout).await?;
+        self.wait_until_caught_up().await?;
+        if !self.chain.head.lost_volumes(&node.id).is_empty() {
+            let marking = update_head(&self.chain.store, |head: &mut Head| {
+                head.mark_repaired(&node.id);
+                Ok::<(), StoreError>(())
+            });
+            marking.await?;
+        }
+        let outcome = if self.printed.is_empty() {
+            "needs no repair"
+        } else {
+            "repaired"
+        };
+        Ok(printer.line(&format!("{} {outcome}", node.name))?)
+    }
+
+    /// The hooks of one name for this node.
+    fn hooks<'b>(&'b self, hook: &'b str) -> impl Iterator<Item = ServiceOperation<'b>> {
+        let all = hooks(&self.chain.services, hook);
+        all.filter(|(_, operation)| about(operation) == self.node.kind)
+    }
+
+    fn steps(&self) -> NodeSteps<'_> {
+        NodeSteps {
+            command: self.command,
+            context: self.context,
+            node: self.node,
+        }
+    }
+
+    /// Prints the plan, and asks the user to accept its losses. Returns the positions of the `repair` hooks that have actions.
+    async fn review(&mut self, missing: &BTreeSet<String>) -> anyhow::Result<Vec<usize>> {
+        let volumes = missing.iter();
+        let mut whole = Plan {
+            actions: volumes
+                .map(|name| format!("create an empty PVC for volume {name}"))
+                .collect(),
+            losses: Vec::new(),
+        };
+        let mut needed = Vec::new();
+        for index in 0..self.hooks(REPAIR).count() {
+            let report = self.call(index, true, missing).await?;
+            let plan: Plan = serde_json::from_str(&report.table)
+                .context("a plugin returned an invalid repair plan")?;
+            if !plan.actions.is_empty() {
+                needed.push(index);
+            }
+            whole.actions.extend(plan.actions);
+            whole.losses.extend(plan.losses);
+        }
+        if self.chain.stopped()?.contains(&self.node.id) {
+            whole.actions.push("start the node".to_owned());
+        }
+        let has_new_losses = self.print_new("cannot be recovered", &whole.losses)?;
+        self.print_new("plan", &whole.actions)?;
+        if has_new_losses && !self.command.yes && !self.command.dry_run {
+            self.confirm()?;
+        }
+        Ok(needed)
+    }
+
+    /// Prints the lines that the user has not seen. Returns whether there were any.
+    fn print_new(&mut self, label: &str, lines: &[String]) -> anyhow::Result<bool> {
+        let before = self.printed.len();
+        for line in lines {
+            let line = format!("{}: {label}: {}", self.node.name, sanitize::one_line(line));
+            if self.printed.insert(line.clone()) {
+                self.context.printer.line(&line)?;
+            }
+        }
+        self.context.printer.flush()?;
+        Ok(self.printed.len() > before)
+    }
+
+    fn command_line(&self) -> String {
+        let chain = &self.chain;
+        repair_command(
+            &self.node.name,
+            &chain.head.chain,
+            &chain.resolved.namespace,
+        )
+    }
+
+    fn confirm(&self) -> anyhow::Result<()> {
+        let (name, command) = (&self.node.name, self.command_line());
+        let refusal = format!("{name} was not repaired\nhint: to accept the loss: {command} -y");
+        let question = format!("Repair {name} and accept this loss? [y/N]");
+        let answer = question::ask(&self.context.printer, &question, &refusal)?;
+        if !["y", "yes"].contains(&answer.to_lowercase().as_str()) {
+            bail!(refusal);
+        }
+        Ok(())
+    }
+
+    /// Applies the stored spec, which creates the missing PVCs and records the loss.
+    async fn create_volumes(&mut self) -> anyhow::Result<()> {
+        let change = Change {
+            timeout: self.command.timeout,
+            command: self.steps().revision_name(),
+            ..Change::plain()
+        };
+        Box::pin(run_stored(self.context, self.chain.file().await?, &change)).await?;
+        self.chain = self.chain.reload(self.context).await?;
+        // The plugins examine a node that does not start, too.
+        let _ = self.wait_until_ready(FIRST_START).await;
+        Ok(())
+    }
+
+    /// Calls the `repair` hook at `index`. Only a call without `plan` may change the chain.
+    async fn call(
+        &self,
+        index: usize,
+        plan: bool,
+        missing: &BTreeSet<String>,
+    ) -> anyhow::Result<Report> {
+        let (chain, id) = (&self.chain, &self.node.id);
+        let hook = self.hooks(REPAIR).nth(index);
+        let hook = hook.context("the chain's plugins changed during the repair")?;
+        let nodes: Vec<Subject> = chain.nodes().cloned().collect();
+        let ready = ready_nodes(&chain.clusters, &chain.head.chain, &nodes).await?;
+        let args = Arguments {
+            plan,
+            ready: ready.into_iter().collect(),
+            lost_volumes: chain
+                .head
+                .lost_volumes(id)
+                .union(missing)
+                .cloned()
+                .collect(),
+        };
+        let network = NetworkHooks::new(chain)?;
+        let secrets = network.secrets(hook, id).await?;
+        let (steps, silent) = (self.steps(), Printer::silent());
+        let executor = if plan {
+            network.executor(&silent, None)
+        } else {
+            let amend = blocking_amend(|amendment| steps.carry_out(chain, amendment));
+            network.executor(&self.context.printer, Some(amend))
+        };
+        network
+            .call(hook, id, json!(args), secrets, &executor)
+            .await
+    }
+
+    async fn wait_until_ready(&self, timeout: Duration) -> anyhow::Result<()> {
+        let node = self.node;
+        let workload = node.workload.as_deref().unwrap_or_default();
+        let Some(name) = workload.strip_prefix("statefulset/") else {
+            return Ok(());
+        };
+        let connection = self.chain.clusters.of(&node.cluster)?;
+        let target = WaitTarget::StatefulSet(name.to_owned());
+        let ready = wait(
+            connection,
+            &node.namespace,
+            &target,
+            WaitCondition::Ready,
+            timeout,
+        );
+        ready.await.map_err(|error| {
+            anyhow::anyhow!(
+                "{error}\nhint: kubectl chain logs {} --chain {} -n {} --tail 20",
+                node.name,
+                self.chain.head.chain,
+                self.chain.resolved.namespace
+            )
+        })
+    }
+
+    /// Runs the health checks that follow a restart. They wait until the node has the blocks of the others.
+    async fn wait_until_caught_up(&self) -> anyhow::Result<()> {
+        let network = NetworkHooks::new(&self.chain)?;
+        let executor = network.executor(&self.context.printer, None);
+        // Syncing a whole ledger can take long, so the plugin's own limit applies unless the user typed one.
+        let deadline = self
+            .context
+            .typed_timeout()
+            .map(|limit| Instant::now() + limit);
+        for hook in self.hooks(GATE) {
+            let call = network.call(
+                hook,
+                &self.node.id,
+                json!({}),
+                Secrets::default(),
+                &executor,
+            );
+            match deadline {
+                None => call.await?,
+                Some(deadline) => tokio::time::timeout_at(deadline, call)
+                    .await
+                    .with_context(|| {
+                        format!("{} has not caught up with the other nodes", self.node.name)
+                    })??,
+            };
+        }
+        Ok(())
+    }
+}

@@ -1,0 +1,86 @@
+//! Finds nodes whose PVC was deleted. `apply` replaces such a PVC with an empty one, and the node then looks ready although it
+//! has lost its data.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use super::chain_context::ChainContext;
+use crate::cluster::live::{LiveObjects, is_terminating};
+use crate::cluster::object_api::ApiKind;
+use crate::cluster::{ClusterError, Clusters};
+use crate::pipeline::ResolvedService;
+use crate::pipeline::operate::{REPAIR, about, hooks};
+use crate::plugin::contract::Subject;
+use crate::state::ObjectId;
+
+const CLAIM: &str = "PersistentVolumeClaim";
+
+/// Names of volumes by the id of their node.
+pub type LostVolumes = BTreeMap<String, BTreeSet<String>>;
+
+/// Whether nodes of this kind need `repair` after they lose a volume.
+pub fn needs_repair(services: &[ResolvedService], kind: &str) -> bool {
+    hooks(services, REPAIR).any(|(_, operation)| {
+        about(operation) == kind && operation.args.pointer("/properties/lostVolumes").is_some()
+    })
+}
+
+/// Finds the PVCs among the `applied` objects that are missing or being deleted. `subjects` are all subjects of the chain, and
+/// `is_checked` selects the nodes to check. Sends one request per namespace.
+///
+/// # Errors
+/// PVCs cannot be listed.
+pub async fn find<'a>(
+    clusters: &Clusters,
+    chain: &str,
+    subjects: &[Subject],
+    is_checked: impl Fn(&Subject) -> bool,
+    applied: impl Iterator<Item = &'a ObjectId>,
+) -> Result<LostVolumes, ClusterError> {
+    let workloads: BTreeMap<(&str, &str, &str), &Subject> = subjects
+        .iter()
+        .filter(|subject| !subject.foreign)
+        .filter_map(|subject| {
+            let (_, name) = subject.workload.as_deref()?.split_once('/')?;
+            let place = (subject.cluster.as_str(), subject.namespace.as_str(), name);
+            Some((place, subject))
+        })
+        .collect();
+    // A PVC is named WORKLOAD-VOLUME, and both parts may contain dashes: the longest workload name wins.
+    let claims = applied.filter(|id| id.kind == CLAIM).filter_map(|id| {
+        id.name.rmatch_indices('-').find_map(|(index, _)| {
+            let (workload, volume) = (id.name.get(..index)?, id.name.get(index + 1..)?);
+            let node = workloads.get(&(id.cluster.as_str(), id.namespace.as_str(), workload))?;
+            Some((id, *node, volume))
+        })
+    });
+    let claims: Vec<_> = claims.filter(|(_, node, _)| is_checked(node)).collect();
+    let mut lost = LostVolumes::new();
+    for (cluster, connection) in clusters.all() {
+        let here = || claims.iter().filter(|(id, ..)| id.cluster == cluster);
+        let wanted = here()
+            .filter_map(|(id, ..)| Some((ApiKind::known("", CLAIM)?, id.namespace.clone())))
+            .collect();
+        let live = LiveObjects::list(connection, cluster, chain, &wanted).await;
+        let live = live.map_err(|error| error.of_cluster(cluster))?;
+        for (_, node, volume) in here().filter(|(id, ..)| live.get(id).is_none_or(is_terminating)) {
+            let volumes = lost.entry(node.id.clone()).or_default();
+            volumes.insert((*volume).to_owned());
+        }
+    }
+    Ok(lost)
+}
+
+/// The volumes of one node of a stored chain whose PVCs are missing or being deleted.
+///
+/// # Errors
+/// PVCs cannot be listed.
+pub async fn of_node(chain: &ChainContext, node: &str) -> Result<BTreeSet<String>, ClusterError> {
+    let lost = find(
+        &chain.clusters,
+        &chain.head.chain,
+        &chain.topology.subjects,
+        |subject| subject.id == node,
+        chain.revision.inventory.iter(),
+    );
+    Ok(lost.await?.remove(node).unwrap_or_default())
+}

@@ -1,0 +1,258 @@
+//! Calls the hooks that describe a stored chain as a whole: its health, its voters, its block heights and its backup rules.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use chain_plugin_sdk::quorum::Quorum;
+use chain_plugin_sdk::{backup, health, observe};
+use serde_json::{Value, json};
+
+use super::chain_context::ChainContext;
+use super::grants::{Grants, consents, permissions, read};
+use super::run_inputs::draw;
+use crate::cluster::ClusterStore;
+use crate::pipeline::cluster_executor::{Amend, ClusterExecutor};
+use crate::pipeline::operate::{
+    BACKUP, HEALTH, OperateError, OperationCall, OperationScope, about, hooks, run_operation,
+};
+use crate::pipeline::secrets::{Consents, Secrets, SecretsUser};
+use crate::pipeline::{self, ResolvedService};
+use crate::plugin::contract::operate::Report;
+use crate::plugin::contract::{Diagnostic, Severity};
+use crate::state::StoreError;
+use crate::ui::Printer;
+
+/// Block heights by ledger. The only ledger of a chain has the name "".
+pub type Heights = BTreeMap<String, u64>;
+
+/// An operation of a plugin, with the service that the plugin provides.
+pub type ServiceOperation<'a> = (
+    &'a ResolvedService,
+    &'a chain_plugin_sdk::descriptor::Operation,
+);
+
+/// Runs operations of the plugins of a stored chain.
+pub struct NetworkHooks<'a> {
+    chain: &'a ChainContext,
+    granted: Grants,
+    consents: Consents,
+    silent: Printer,
+}
+
+impl<'a> NetworkHooks<'a> {
+    /// Reads the user's grants for the chain's plugins.
+    ///
+    /// # Errors
+    /// The file with the grants cannot be read.
+    pub fn new(chain: &'a ChainContext) -> anyhow::Result<Self> {
+        let grants = read(&chain.resolved, &[])?;
+        Ok(Self {
+            chain,
+            granted: permissions(&chain.resolved, &grants),
+            consents: consents(&chain.resolved, &grants),
+            silent: Printer::silent(),
+        })
+    }
+
+    /// What operations may know of the chain.
+    pub fn scope(&self) -> OperationScope<'_> {
+        OperationScope {
+            topology: &self.chain.topology,
+            public: &self.chain.public,
+            head: Some(&self.chain.head),
+            granted: &self.granted,
+            consents: &self.consents,
+        }
+    }
+
+    /// An executor that prints its steps. Without `amend`, the operation cannot change the chain.
+    pub fn executor<'b>(
+        &'b self,
+        printer: &'b Printer,
+        amend: Option<Amend<'b>>,
+    ) -> ClusterExecutor<'b, ClusterStore> {
+        ClusterExecutor {
+            clusters: &self.chain.clusters,
+            store: &self.chain.store,
+            printer,
+            amend,
+        }
+    }
+
+    /// Reads the secrets that an operation names.
+    ///
+    /// # Errors
+    /// A key Secret is missing or may not be read.
+    pub async fn secrets(
+        &self,
+        (service, operation): ServiceOperation<'_>,
+        subject: &str,
+    ) -> Result<Secrets, StoreError> {
+        let chain = self.chain;
+        let user = SecretsUser {
+            service,
+            operation,
+            subject,
+            consents: &self.consents,
+        };
+        let subjects = &chain.topology.subjects;
+        Secrets::of_operation(&chain.store, &chain.head, &chain.public, subjects, &user).await
+    }
+
+    /// Runs one operation about a subject.
+    ///
+    /// # Errors
+    /// The operation fails.
+    pub async fn call(
+        &self,
+        (service, operation): ServiceOperation<'_>,
+        subject: &str,
+        args: Value,
+        secrets: Secrets,
+        executor: &ClusterExecutor<'_, ClusterStore>,
+    ) -> anyhow::Result<Report> {
+        let call = OperationCall {
+            service,
+            services: &self.chain.services,
+            operation,
+            subject,
+            args,
+            files: Vec::new(),
+            seed: draw()?.seed,
+            secrets,
+        };
+        Ok(run_operation(call, &self.scope(), &self.chain.runtime, executor).await?)
+    }
+
+    /// The errors and warnings of all `health` hooks. A hook that fails counts as an error, since the health is then unknown.
+    pub async fn health(&self, running: &BTreeSet<String>) -> Vec<Diagnostic> {
+        let args = json!(health::Arguments {
+            running: Some(running.iter().cloned().collect()),
+        });
+        let executor = self.executor(&self.silent, None);
+        let mut notes = Vec::new();
+        for hook in hooks(&self.chain.services, HEALTH) {
+            for subject in self.chain.of_kind(about(hook.1)) {
+                // A user who may not read Secrets still gets the checks that need no key.
+                let secrets = self.secrets(hook, &subject.id).await.unwrap_or_default();
+                let call = self.call(hook, &subject.id, args.clone(), secrets, &executor);
+                match call.await {
+                    Ok(report) => notes.extend(report.notes),
+                    Err(error) => notes.push(Diagnostic {
+                        severity: Severity::Error,
+                        code: HEALTH.to_owned(),
+                        path: String::new(),
+                        message: format!("cannot check the health of the network: {error:#}"),
+                        hint: None,
+                    }),
+                }
+            }
+        }
+        notes.retain(|note| note.severity != Severity::Info);
+        notes
+    }
+
+    /// The voters of each consensus. Plugins may ask the `ready` nodes; without any, they answer from the stored state.
+    ///
+    /// # Errors
+    /// A plugin fails.
+    pub async fn quorums(&self, ready: &[String]) -> Result<Vec<Quorum>, OperateError> {
+        let (chain, scope) = (self.chain, self.scope());
+        let executor = self.executor(&self.silent, None);
+        let answer =
+            pipeline::quorum::ask(&chain.services, &scope, ready, &chain.runtime, &executor);
+        Ok(answer.await?.quorums)
+    }
+
+    /// The heights of those of `nodes` that answer, by id.
+    ///
+    /// # Errors
+    /// A plugin fails.
+    pub async fn heights(
+        &self,
+        nodes: Vec<String>,
+    ) -> Result<BTreeMap<String, Heights>, OperateError> {
+        let (chain, scope) = (self.chain, self.scope());
+        let executor = self.executor(&self.silent, None);
+        let args = observe::Arguments {
+            ready: Some(nodes),
+            peers: false,
+        };
+        let answer =
+            pipeline::observe::observe(&chain.services, &scope, &args, &chain.runtime, &executor);
+        let nodes = answer.await?.nodes.into_iter();
+        let answered = nodes.filter(|(_, node)| node.fault.is_empty());
+        Ok(answered
+            .map(|(id, node)| {
+                let ledgers = node.ledgers.into_iter();
+                let heights = ledgers.map(|(name, ledger)| (name, ledger.height));
+                (id, heights.collect())
+            })
+            .collect())
+    }
+
+    /// The merged answers of all `backup` hooks.
+    ///
+    /// # Errors
+    /// A plugin fails.
+    pub async fn backup_rules(&self) -> Result<backup::Answer, OperateError> {
+        let (chain, scope, args) = (self.chain, self.scope(), json!({}));
+        let executor = self.executor(&self.silent, None);
+        let answers = pipeline::chain_hook::call::<backup::Answer, _>(
+            BACKUP,
+            &args,
+            &chain.services,
+            &scope,
+            &chain.runtime,
+            &executor,
+        );
+        let mut rules = backup::Answer::default();
+        for answer in answers.await? {
+            rules.order.extend(answer.table.order);
+            if rules.requires_stop.is_empty() {
+                rules.requires_stop = answer.table.requires_stop;
+            }
+        }
+        Ok(rules)
+    }
+}
+
+/// Describes the first ledger in which a node has fewer blocks than `wanted`: `block 120 of 187`. Ledgers that the node does not
+/// have are ignored.
+pub fn lag(heights: &Heights, wanted: &Heights) -> Option<String> {
+    heights.iter().find_map(|(ledger, height)| {
+        let wanted = wanted.get(ledger).filter(|wanted| height < *wanted)?;
+        Some(match ledger.as_str() {
+            "" => format!("block {height} of {wanted}"),
+            name => format!("block {height} of {wanted} in {name}"),
+        })
+    })
+}
+
+/// Raises each height in `greatest` to the one in `heights`.
+pub fn raise(greatest: &mut Heights, heights: &Heights) {
+    for (ledger, height) in heights {
+        let known = greatest.entry(ledger.clone()).or_default();
+        *known = (*known).max(*height);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn heights(pairs: &[(&str, u64)]) -> Heights {
+        let pairs = pairs.iter();
+        pairs.map(|(name, n)| ((*name).to_owned(), *n)).collect()
+    }
+
+    #[test]
+    fn a_node_lags_only_in_ledgers_that_it_has() {
+        let mut wanted = heights(&[("trade", 9), ("audit", 4)]);
+        raise(&mut wanted, &heights(&[("trade", 7), ("audit", 5)]));
+        assert_eq!(lag(&heights(&[("trade", 9)]), &wanted), None);
+        assert_eq!(
+            lag(&heights(&[("trade", 10), ("audit", 4)]), &wanted).unwrap(),
+            "block 4 of 5 in audit"
+        );
+    }
+}

@@ -1,0 +1,188 @@
+//! Finds out whether a chain runs in another place. After a restore, two copies have the same keys. If both run, their nodes
+//! sign conflicting blocks.
+
+use std::time::Duration;
+
+use anyhow::bail;
+
+use crate::backup::Origin;
+use crate::cluster::preflight::{NamespaceState, cluster_uid, namespace_state};
+use crate::cluster::{ClusterError, ClusterStore, ConnectFlags, Connection, heads};
+use crate::state::{Head, Phase, Store as _, StoreError};
+use crate::ui::Printer;
+
+/// How long another cluster may take to answer. It may be gone, which is a common reason for a restore.
+const TIMEOUT: Duration = Duration::from_secs(15);
+
+/// A copy of a chain in another namespace or cluster.
+pub struct OtherCopy {
+    /// The connection to its primary namespace.
+    pub connection: Connection,
+    /// Its state.
+    pub head: Box<Head>,
+    /// The flags that select it: `--context west -n blocks`.
+    pub flags: String,
+}
+
+impl OtherCopy {
+    /// Whether any of its nodes may run.
+    pub fn is_running(&self) -> bool {
+        !is_down(self.head.phase)
+    }
+}
+
+/// What is known about a chain in one place.
+pub enum Lookup {
+    /// The chain is not there.
+    Missing,
+    /// The chain is there.
+    Found(OtherCopy),
+    /// The place cannot be checked, for this reason.
+    Unknown(String),
+}
+
+/// Whether a chain in this phase has no pods.
+pub fn is_down(phase: Phase) -> bool {
+    matches!(phase, Phase::Stopped | Phase::Tombstone)
+}
+
+/// Describes the connection's namespace so that a later command can find it again.
+///
+/// # Errors
+/// The server does not answer.
+pub async fn place_of(home: &Connection) -> Result<Origin, ClusterError> {
+    let namespace_uid = match namespace_state(home, &home.namespace).await? {
+        NamespaceState::Exists { uid, .. } => uid,
+        _ => String::new(),
+    };
+    Ok(Origin {
+        context: home.context_name.clone(),
+        server: home.server.clone(),
+        namespace: home.namespace.clone(),
+        namespace_uid,
+        cluster_uid: cluster_uid(home).await?,
+    })
+}
+
+/// Looks for copies of one chain.
+pub struct CopySearch<'a> {
+    /// The connection flags that the user gave.
+    pub flags: &'a ConnectFlags,
+    /// The namespace of the copy that is about to run.
+    pub here: &'a Connection,
+    /// The chain's name.
+    pub chain: &'a str,
+    /// The chain's UID.
+    pub uid: &'a str,
+}
+
+impl CopySearch<'_> {
+    /// The copies in other namespaces of this cluster. Empty if the user may not list all namespaces.
+    ///
+    /// # Errors
+    /// The server does not answer.
+    pub async fn in_cluster(&self) -> Result<Vec<OtherCopy>, ClusterError> {
+        let found = match heads(self.here, None).await {
+            Err(error) if error.is_forbidden() => Vec::new(),
+            found => found?,
+        };
+        let others = found
+            .into_iter()
+            .filter(|(namespace, head)| head.uid == self.uid && *namespace != self.here.namespace);
+        let copies = others.map(|(namespace, head)| OtherCopy {
+            connection: self.here.in_namespace(&namespace),
+            head: Box::new(head),
+            flags: self.flags.selecting(&namespace),
+        });
+        Ok(copies.collect())
+    }
+
+    /// The copy in a recorded place.
+    pub async fn at(&self, place: &Origin) -> Lookup {
+        match tokio::time::timeout(TIMEOUT, self.connect_and_read(place)).await {
+            Ok(Ok(lookup)) => lookup,
+            Ok(Err(error)) => Lookup::Unknown(error.to_string()),
+            Err(_) => Lookup::Unknown("its cluster does not answer".to_owned()),
+        }
+    }
+
+    async fn connect_and_read(&self, place: &Origin) -> Result<Lookup, ClusterError> {
+        if is_cluster_of(self.here, place).await? {
+            if place.namespace == self.here.namespace {
+                return Ok(Lookup::Missing);
+            }
+            let there = self.here.in_namespace(&place.namespace);
+            return self.read(there, self.flags).await;
+        }
+        if place.context.is_empty() {
+            return Ok(Lookup::Unknown("it had no context".to_owned()));
+        }
+        let flags = self.flags.for_context(&place.context);
+        let there = Connection::open(&flags).await?;
+        let there = there.in_namespace(&place.namespace);
+        let is_same_namespace = matches!(
+            namespace_state(&there, &place.namespace).await?,
+            NamespaceState::Exists { uid, .. } if !uid.is_empty() && uid == place.namespace_uid
+        );
+        if !is_same_namespace && !is_cluster_of(&there, place).await? {
+            let reason = format!("context {:?} leads to another cluster", place.context);
+            return Ok(Lookup::Unknown(reason));
+        }
+        self.read(there, &flags).await
+    }
+
+    async fn read(&self, there: Connection, flags: &ConnectFlags) -> Result<Lookup, ClusterError> {
+        let store = ClusterStore::new(&there, self.chain, self.uid, &there.namespace);
+        match store.load_head().await {
+            Ok(Some(stored)) if stored.head.uid == self.uid => Ok(Lookup::Found(OtherCopy {
+                flags: flags.selecting(&there.namespace),
+                connection: there,
+                head: Box::new(stored.head),
+            })),
+            Ok(_) | Err(StoreError::HomeElsewhere { .. }) => Ok(Lookup::Missing),
+            Err(error) => Err(error.into()),
+        }
+    }
+
+    /// Refuses to start a stopped or deleted chain while another copy runs. `head` names the copies in other clusters, and
+    /// those in namespaces that the user cannot list.
+    ///
+    /// # Errors
+    /// Another copy runs, or the copy that replaced this one cannot be checked.
+    pub async fn check_start(&self, head: &Head, printer: &Printer) -> anyhow::Result<()> {
+        let chain = self.chain;
+        let mut copies = self.in_cluster().await?;
+        let recorded = head.other_copies::<Origin>();
+        let replacements = recorded.restored_to.iter().map(|place| (place, true));
+        let originals = recorded.restored_from.iter().map(|place| (place, false));
+        for (place, is_replacement) in replacements.chain(originals) {
+            let (namespace, server) = (&place.namespace, &place.server);
+            match self.at(place).await {
+                Lookup::Found(copy) => copies.push(copy),
+                Lookup::Missing => {}
+                Lookup::Unknown(reason) if is_replacement => bail!(
+                    "chain `{chain}` was restored in namespace `{namespace}` of {server}, and may run there with the same keys: {reason}\nhint: only if that copy will never run again: kubectl chain start {chain} --all --other-copy-is-gone {}",
+                    self.flags.selecting(&self.here.namespace)
+                ),
+                // The original's cluster is often shut down after a move.
+                Lookup::Unknown(reason) => printer.warning(&format!(
+                    "cannot check that the original of chain `{chain}` in namespace `{namespace}` of {server} is still stopped: {reason}"
+                )),
+            }
+        }
+        if let Some(copy) = copies.iter().find(|copy| copy.is_running()) {
+            bail!(
+                "a copy of chain `{chain}` runs in namespace `{}` of {}, and the same keys must not sign in two places\nhint: to see that copy: kubectl chain status {chain} {}",
+                copy.connection.namespace,
+                copy.connection.server,
+                copy.flags
+            );
+        }
+        Ok(())
+    }
+}
+
+async fn is_cluster_of(connection: &Connection, place: &Origin) -> Result<bool, ClusterError> {
+    let uid = cluster_uid(connection).await?;
+    Ok(place.is_in(&connection.server, &uid))
+}

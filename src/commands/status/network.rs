@@ -1,0 +1,95 @@
+//! Checks whether the network as a whole can commit transactions.
+
+use std::collections::BTreeSet;
+
+use crate::cluster::reasons::list;
+use crate::cluster::status::{ChainStatus, Fault};
+use crate::commands::shared::chain_context::ChainContext;
+use crate::commands::shared::network_graph::id_of;
+use crate::commands::shared::network_hooks::NetworkHooks;
+use crate::pipeline::operate::{REPAIR, about, hooks};
+use crate::plugin::contract::Severity;
+
+/// Returns the faults and the warnings about the network.
+pub(super) async fn check(
+    stored: &ChainContext,
+    network: &NetworkHooks<'_>,
+    status: &ChainStatus,
+) -> anyhow::Result<(Vec<Fault>, Vec<Fault>)> {
+    let (chain, home) = (&stored.head.chain, &stored.resolved.namespace);
+    let running = stored.running()?;
+    if running.is_empty() && stored.nodes().next().is_some() {
+        let fault = Fault {
+            message: "the chain is stopped, so it commits no transactions".to_owned(),
+            hint: Some(format!("kubectl chain start {chain} --all -n {home}")),
+        };
+        return Ok((vec![fault], Vec::new()));
+    }
+    let mut faults = stopped_quorums(stored, network, &running).await?;
+    let crashing = status
+        .nodes
+        .iter()
+        .filter(|node| !node.is_ready && !node.is_stopped && node.restarts > 0);
+    for node in crashing {
+        let mut repairs = hooks(&stored.services, REPAIR);
+        let is_reported = !stored.head.lost_volumes(&id_of(node)).is_empty();
+        if !is_reported && repairs.any(|(_, operation)| about(operation) == node.kind) {
+            let message = format!(
+                "{} keeps restarting; its data may be lost or unusable",
+                node.name
+            );
+            faults.push(Fault::needing_repair(message, &node.name, chain, home));
+        }
+    }
+    let with_pod = status.nodes.iter().filter(|node| node.pod.is_some());
+    let with_pod: BTreeSet<String> = with_pod
+        .map(id_of)
+        .filter(|id| running.contains(id))
+        .collect();
+    let mut warnings = Vec::new();
+    for note in network.health(&with_pod).await {
+        if note.severity == Severity::Error {
+            faults.push(note.into());
+        } else {
+            warnings.push(note.into());
+        }
+    }
+    Ok((faults, warnings))
+}
+
+/// One fault for each consensus that lacks a quorum because voters were stopped on purpose.
+async fn stopped_quorums(
+    stored: &ChainContext,
+    network: &NetworkHooks<'_>,
+    running: &BTreeSet<String>,
+) -> anyhow::Result<Vec<Fault>> {
+    let (chain, home) = (&stored.head.chain, &stored.resolved.namespace);
+    let stopped: Vec<_> = stored
+        .nodes()
+        .filter(|node| !running.contains(&node.id))
+        .collect();
+    if stopped.is_empty() {
+        return Ok(Vec::new());
+    }
+    let running: Vec<String> = running.iter().cloned().collect();
+    let quorums = network.quorums(&running).await?.into_iter();
+    let faults = quorums.filter_map(|quorum| {
+        let voters = stopped
+            .iter()
+            .filter(|node| quorum.voters.contains(&node.id));
+        let names: Vec<&str> = voters.map(|node| node.name.as_str()).collect();
+        let (count, needed) = (quorum.voters.len(), quorum.needed.of(quorum.voters.len()));
+        (!names.is_empty() && count.saturating_sub(names.len()) < needed).then(|| Fault {
+            message: format!(
+                "no quorum: {needed} of {count} {} must run; stopped: {}",
+                quorum.called,
+                list(&names)
+            ),
+            hint: Some(format!(
+                "kubectl chain start {} --chain {chain} -n {home}",
+                names.join(" ")
+            )),
+        })
+    });
+    Ok(faults.collect())
+}

@@ -1,0 +1,207 @@
+//! A backup of a running network restores without replacing blocks, and its keys never run in two places.
+
+use std::path::Path;
+
+use super::nodes::Node;
+use super::plane::wait_until_gone;
+use super::{Operator, plane, run, volumes, write_data, write_keys};
+
+/// The nodes in the order in which a backup reports their volumes.
+fn copy_order(stderr: &str) -> Vec<&str> {
+    let copies = stderr.lines().filter(|line| line.ends_with('B'));
+    let mut names: Vec<&str> = copies.filter_map(|line| line.split(": ").next()).collect();
+    names.dedup();
+    names
+}
+
+/// The StatefulSets that have a pod.
+async fn running(operator: &Operator) -> Vec<String> {
+    let sets = operator.of_chain("apps", "StatefulSet").await.into_iter();
+    let running = sets.filter(|(_, set)| set["spec"]["replicas"] == 1);
+    running.map(|(name, _)| name).collect()
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_restore_forms_no_quorum_without_the_newest_copy() {
+    let store = volumes(plane()).unwrap();
+    let home = Operator::new(plane(), "newest").await;
+    write_keys(&home);
+    home.run("create q --stack quorum --consensus qbft --nodes 4 --expose-type ClusterIP --wait");
+    write_data(&store, &home).await;
+    let pods = plane().pods_folder().unwrap().join(&home.admin.namespace);
+    let mut nodes = Vec::new();
+    for (index, height) in [5, 9, 9, 9].into_iter().enumerate() {
+        nodes.push(Node::serve(&pods.join(format!("q-node{index}-0")), height).await);
+    }
+    let stderr = home.fails("backup q -o q.age -R backup.pub --timeout 1s");
+    assert!(
+        stderr.contains("node0 does not catch up with the other nodes (block 5 of 9)"),
+        "{stderr}"
+    );
+    assert_eq!(running(&home).await.len(), 4);
+
+    nodes[0].set_height(9);
+    let (code, _, stderr) = home.output("backup q -o q.age -R backup.pub");
+    assert_eq!(code, Some(0), "{stderr}");
+    assert_eq!(copy_order(&stderr), ["node0", "node1", "node2", "node3"]);
+    home.run("delete q -y --purge");
+    for index in 0..4 {
+        wait_until_gone(&home.admin, &format!("q-node{index}-0")).await;
+    }
+
+    // The newest copy has fewer blocks than the backup recorded.
+    for node in &nodes {
+        node.set_height(7);
+        node.connect();
+    }
+    let restore = "restore q.age -i key.txt --timeout 4s";
+    let stderr = home.fails(restore);
+    assert!(
+        stderr.contains("node3 does not have the newest blocks of the backup (block 7 of 9)"),
+        "{stderr}"
+    );
+    assert_eq!(running(&home).await, ["q-node3"]);
+
+    // The oldest copy stays stopped until the quorum has caught up.
+    nodes[3].set_height(9);
+    let stderr = home.fails(restore);
+    assert!(
+        stderr.contains("node1 does not have the newest blocks"),
+        "{stderr}"
+    );
+    assert!(
+        copy_order(&stderr).is_empty(),
+        "the volumes are filled once: {stderr}"
+    );
+    assert_eq!(running(&home).await, ["q-node1", "q-node2", "q-node3"]);
+
+    nodes[1].set_height(9);
+    nodes[2].set_height(10);
+    home.run(restore);
+    assert_eq!(running(&home).await.len(), 4);
+    assert!(home.fails(restore).contains("there is a chain `q`"));
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn peers_are_copied_before_orderers() {
+    volumes(plane()).unwrap();
+    let home = Operator::new(plane(), "order").await;
+    write_keys(&home);
+    home.run("create net --stack fabric --orgs 1 --peers 1 --orderers 1");
+    let (code, _, stderr) = home.output("backup net -o net.age -R backup.pub --allow-quorum-loss");
+    assert_eq!(code, Some(0), "{stderr}");
+    let order = copy_order(&stderr);
+    let kinds: Vec<&str> = order
+        .iter()
+        .filter_map(|name| name.split('0').next())
+        .collect();
+    assert_eq!(kinds, ["peer", "orderer"], "{stderr}");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn private_state_is_backed_up_only_from_a_stopped_chain() {
+    volumes(plane()).unwrap();
+    let home = Operator::new(plane(), "private").await;
+    write_keys(&home);
+    home.run("create p --stack quorum --nodes 1 --privacy tessera --expose-type ClusterIP");
+    let stderr = home.fails("backup p -o p.age -R backup.pub");
+    let hint = format!("kubectl chain stop p --all -n {}", home.admin.namespace);
+    assert!(
+        stderr.contains("private") && stderr.contains(&hint),
+        "{stderr}"
+    );
+    home.run("backup p -o keys.age -R backup.pub --volumes none");
+    home.run("stop p --all");
+    home.run("backup p -o p.age -R backup.pub");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn only_one_copy_of_a_chain_runs() {
+    let home = Operator::new(plane(), "original").await;
+    let copy = Operator::new(plane(), "copy").await;
+    write_keys(&home);
+    home.run("create demo --nodes 1 --expose-type ClusterIP");
+    home.run("stop demo --all");
+    home.run("backup demo -o demo.age -R backup.pub --volumes none");
+    let line = format!("restore demo.age -i key.txt -n {}", copy.admin.namespace);
+    let words: Vec<String> = line.split(' ').map(ToOwned::to_owned).collect();
+    let (code, output) = run(&home, &words);
+    assert_eq!(code, Some(0), "{output}");
+    let hint = format!(
+        "kubectl chain start demo --all -n {}\n",
+        copy.admin.namespace
+    );
+    assert!(output.contains(&hint), "{output}");
+
+    copy.run("start demo --all");
+    let refused = |operator: &Operator, line: &str, other: &Operator| {
+        let stderr = operator.fails(line);
+        let reason = format!("runs in namespace `{}`", other.admin.namespace);
+        assert!(stderr.contains(&reason), "{line}: {stderr}");
+    };
+    for line in [
+        "start demo --all",
+        "start node0",
+        "start demo --all --other-copy-is-gone",
+    ] {
+        refused(&home, line, &copy);
+    }
+    home.run("delete demo -y");
+    refused(&home, "create demo", &copy);
+    assert!(running(&home).await.is_empty());
+
+    copy.run("stop demo --all");
+    home.run("create demo");
+    refused(&copy, "start demo --all", &home);
+}
+
+/// Makes `tar` in one pod run a script.
+fn replace_tar(pod: &Path, script: &str) {
+    let program = pod.join("bin/tar");
+    std::fs::create_dir_all(pod.join("bin")).unwrap();
+    std::fs::write(&program, format!("#!/bin/sh\n{script}\n")).unwrap();
+    let mode = std::os::unix::fs::PermissionsExt::from_mode(0o755);
+    std::fs::set_permissions(program, mode).unwrap();
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_failing_or_stalled_tar_ends_the_command() {
+    let store = volumes(plane()).unwrap();
+    let home = Operator::new(plane(), "full").await;
+    let namespace = &home.admin.namespace;
+    write_keys(&home);
+    home.run("create demo --nodes 1 --expose-type ClusterIP --wait");
+    let pods = plane().pods_folder().unwrap().join(namespace);
+    let full = "head -c 100000 >/dev/null; echo 'No space left on device' >&2; exit 2";
+    // More than all buffers between the command and the pod hold.
+    let large = vec![0; 48 << 20];
+    std::fs::write(home.home.path().join("large"), &large).unwrap();
+
+    replace_tar(&pods.join("demo-0-0"), full);
+    let stderr = home.fails("cp large node0:large");
+    assert!(
+        stderr.contains("exit code 2: No space left on device"),
+        "{stderr}"
+    );
+    replace_tar(&pods.join("demo-0-0"), "sleep 8");
+    for line in ["cp large node0:large", "cp node0:large back"] {
+        let stderr = home.fails(&format!("{line} --timeout 1s"));
+        assert!(
+            stderr.contains("transferred no data for 1 s"),
+            "{line}: {stderr}"
+        );
+    }
+
+    write_data(&store, &home).await;
+    std::fs::write(store.join(namespace).join("demo-0-data/large"), &large).unwrap();
+    home.run("stop demo --all");
+    home.run("backup demo -o demo.age -R backup.pub");
+    home.run("delete demo -y --purge");
+    replace_tar(&pods.join("demo-0-volumes"), full);
+    let stderr = home.fails("restore demo.age -i key.txt");
+    assert!(
+        stderr.contains("cannot fill demo-0-data of node0"),
+        "{stderr}"
+    );
+    assert!(stderr.contains("No space left on device"), "{stderr}");
+}

@@ -1,0 +1,74 @@
+//! Ethereum nodes that report the block heights which a test sets.
+
+use std::convert::Infallible;
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
+
+use bytes::Bytes;
+use http_body_util::{BodyExt as _, Full};
+use hyper::body::Incoming;
+use hyper::server::conn::http1;
+use hyper::service::service_fn;
+use hyper::{Request, Response};
+use hyper_util::rt::TokioIo;
+use serde_json::{Value, json};
+use tokio::net::TcpListener;
+
+/// The JSON-RPC server of one pod.
+pub struct Node {
+    height: Arc<AtomicU64>,
+    port: u16,
+    folder: PathBuf,
+}
+
+impl Node {
+    /// Starts the server for the pod with this folder on the control plane.
+    pub async fn serve(folder: &Path, height: u64) -> Self {
+        let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+        let node = Self {
+            height: Arc::new(AtomicU64::new(height)),
+            port: listener.local_addr().unwrap().port(),
+            folder: folder.to_owned(),
+        };
+        let height = Arc::clone(&node.height);
+        tokio::spawn(async move {
+            while let Ok((stream, _)) = listener.accept().await {
+                let height = Arc::clone(&height);
+                let service = service_fn(move |request| respond(request, Arc::clone(&height)));
+                tokio::spawn(http1::Builder::new().serve_connection(TokioIo::new(stream), service));
+            }
+        });
+        node.connect();
+        node
+    }
+
+    /// Routes the pod's RPC port to this server. The route ends when the pod is deleted.
+    pub fn connect(&self) {
+        let ports = self.folder.join("ports");
+        std::fs::create_dir_all(&ports).unwrap();
+        std::fs::write(ports.join("8545"), self.port.to_string()).unwrap();
+    }
+
+    pub fn set_height(&self, height: u64) {
+        self.height.store(height, Ordering::Relaxed);
+    }
+}
+
+async fn respond(
+    request: Request<Incoming>,
+    height: Arc<AtomicU64>,
+) -> Result<Response<Full<Bytes>>, Infallible> {
+    let body = request.into_body().collect().await.unwrap().to_bytes();
+    let answer = |call: &Value| match call["method"].as_str() {
+        Some("eth_getBlockByNumber") => json!({"id": call["id"], "result": {
+            "number": format!("{:#x}", height.load(Ordering::Relaxed)), "timestamp": "0x1", "hash": "0x1",
+        }}),
+        _ => json!({"id": call["id"], "error": {"code": -32601, "message": "no such method"}}),
+    };
+    let answers = match serde_json::from_slice(&body).unwrap() {
+        Value::Array(calls) => calls.iter().map(answer).collect(),
+        call => answer(&call),
+    };
+    Ok(Response::new(Full::new(Bytes::from(answers.to_string()))))
+}

@@ -1,0 +1,116 @@
+//! A node that lost its volume is reported as broken until `repair` has run, and no command counts a dying pod as a voter.
+
+use super::Operator;
+use super::plane::{plane, wait_until_gone};
+
+/// Deletes the PVCs and the pod of a node.
+async fn lose_volumes(operator: &Operator, workload: &str) {
+    let claims = operator.of_chain("", "PersistentVolumeClaim").await;
+    for claim in claims.keys().filter(|name| name.starts_with(workload)) {
+        operator.kubectl(&["delete", "pvc", "--wait=false"], claim);
+    }
+    operator.kubectl(&["delete", "pod"], &format!("{workload}-0"));
+    for claim in claims.keys().filter(|name| name.starts_with(workload)) {
+        operator.kubectl(&["delete", "pvc", "--ignore-not-found"], claim);
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn lost_private_state_is_reported_until_the_user_accepts_the_loss() {
+    let one = Operator::new(plane(), "lost").await;
+    one.run("create p --stack quorum --consensus qbft --nodes 2 --privacy tessera --wait");
+    lose_volumes(&one, "p-node1").await;
+    let repair = format!(
+        "kubectl chain repair node1 --chain p -n {}",
+        one.admin.namespace
+    );
+    let reports_repair = |line: &str| {
+        let (code, stdout, stderr) = one.output(line);
+        assert_eq!(code, Some(1), "{line}\n{stdout}{stderr}");
+        assert!(
+            format!("{stdout}{stderr}").contains(&repair),
+            "{line}\n{stdout}{stderr}"
+        );
+    };
+    reports_repair("status p");
+
+    // Nothing changes before the user has seen and accepted the loss.
+    let claims = one.of_chain("", "PersistentVolumeClaim").await.len();
+    let plan = one.run("repair node1 --dry-run");
+    assert!(
+        plan.starts_with("node1: cannot be recovered: ") && plan.contains("private"),
+        "{plan}"
+    );
+    assert!(one.fails("repair node1").contains(&format!("{repair} -y")));
+    assert_eq!(
+        one.of_chain("", "PersistentVolumeClaim").await.len(),
+        claims
+    );
+
+    // The pod becomes ready on an empty volume, which must not look healthy.
+    for line in ["apply p --wait", "status p", "doctor p"] {
+        reports_repair(line);
+    }
+    assert!(one.run("repair node1 -y").ends_with("node1 repaired\n"));
+    one.run("status p");
+    assert_eq!(one.run("repair p node1"), "node1 needs no repair\n");
+    assert!(
+        one.fails("repair node7")
+            .contains("the chain has no `node7`")
+    );
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_terminating_pod_is_no_running_voter() {
+    let one = Operator::new(plane(), "dying").await;
+    one.run("create t --stack quorum --consensus qbft --nodes 4 --wait");
+    let finalizers = |list: &str| {
+        let patch = format!(r#"{{"metadata": {{"finalizers": {list}}}}}"#);
+        one.kubectl(&["patch", "pod", "t-node3-0", "--type=merge", "-p"], &patch);
+    };
+    finalizers(r#"["chain.dev/test"]"#);
+    one.run("stop node3");
+    // A real kubelet reports the pod as ready until its containers have exited.
+    let ready =
+        r#"{"status": {"phase": "Running", "conditions": [{"type": "Ready", "status": "True"}]}}"#;
+    one.kubectl(
+        &[
+            "patch",
+            "pod",
+            "t-node3-0",
+            "--subresource=status",
+            "--type=merge",
+            "-p",
+        ],
+        ready,
+    );
+    let stderr = one.fails("stop node0");
+    assert!(stderr.contains("node3 is down already"), "{stderr}");
+    finalizers("null");
+    wait_until_gone(&one.admin, "t-node3-0").await;
+
+    // Without a quorum, the health checks fail although every pod that should run is ready.
+    one.run("stop node0 --allow-quorum-loss");
+    let (code, stdout, _) = one.output("doctor t");
+    assert_eq!(code, Some(1), "{stdout}");
+    assert!(
+        stdout.contains("no quorum: 3 of 4 validators must run; stopped: node0, node3"),
+        "{stdout}"
+    );
+    one.run("doctor t --no-probe");
+    one.run("stop t --all");
+    let (code, stdout, _) = one.output("status t --probe");
+    assert_eq!(code, Some(1), "{stdout}");
+    assert!(stdout.contains("the chain is stopped"), "{stdout}");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_node_that_votes_is_not_removed() {
+    let one = Operator::new(plane(), "voter").await;
+    one.run("create f --stack quorum --consensus qbft --nodes 5");
+    let stderr = one.fails("apply f --nodes 4");
+    assert!(stderr.contains("node4 is one of 5 validators"), "{stderr}");
+    assert!(stderr.contains("remove-validator"), "{stderr}");
+    assert_eq!(one.of_chain("apps", "StatefulSet").await.len(), 5);
+    one.run("apply f --nodes 4 --allow-quorum-loss");
+}
