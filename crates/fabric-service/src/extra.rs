@@ -95,6 +95,9 @@ pub struct Chaincode {
     /// They may hold passwords, so they stand under the key that `export` leaves out.
     #[serde(rename = "private", skip_serializing_if = "BTreeMap::is_empty")]
     pub env: BTreeMap<String, String>,
+    /// A hash of everything that must be approved. When it changes, the host calls the hook `after-ready`.
+    #[serde(skip_serializing_if = "String::is_empty")]
+    pub digest: String,
 }
 
 impl Chaincode {
@@ -214,6 +217,16 @@ pub struct Server {
     /// They may hold passwords, so they stand under the key that `export` leaves out.
     #[serde(rename = "private", skip_serializing_if = "BTreeMap::is_empty")]
     pub env: BTreeMap<String, String>,
+    /// A hash of the settings that decide its package id. The host records subjects that have a digest.
+    #[serde(skip_serializing_if = "String::is_empty")]
+    pub digest: String,
+    /// Whether it serves an earlier package, and only runs until the peers have switched to the new one.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub draining: bool,
+    /// Whether its pod keeps serving for some seconds after it was told to stop. Pods that an older version created do not,
+    /// until they must be replaced for another reason.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub delayed_stop: bool,
 }
 
 /// The `extra` of a subject.

@@ -113,6 +113,8 @@ pub struct Network {
     pub log: Log,
     /// Operations that ran: each has a seed of its own.
     pub runs: u64,
+    /// Whether operations get the secrets that they name. A user without permission to read Secrets gets none.
+    pub may_read_secrets: bool,
     spec: Spec,
     services: Arc<[Service]>,
     next: BTreeMap<String, u32>,
@@ -121,6 +123,8 @@ pub struct Network {
     configured: BTreeMap<ItemKey, Vec<u8>>,
     made: BTreeSet<(String, String)>,
     state: BTreeMap<String, Value>,
+    /// Items that the running pipeline renews, as `SUBJECT:ITEM`.
+    renewing: Vec<String>,
 }
 
 fn services(spec: &Spec) -> Vec<Service> {
@@ -184,6 +188,7 @@ impl Network {
             refused: RefCell::default(),
             log: Log::default(),
             runs: 0,
+            may_read_secrets: true,
             services: services(&spec).into(),
             spec,
             next: BTreeMap::new(),
@@ -192,6 +197,7 @@ impl Network {
             configured: BTreeMap::new(),
             made: BTreeSet::new(),
             state: BTreeMap::new(),
+            renewing: Vec::new(),
         };
         network.apply()?;
         Ok(network)
@@ -221,6 +227,17 @@ impl Network {
         self.change(&kinds)
     }
 
+    /// Renews items, each named as `SUBJECT:ITEM`, as the act `renew` does.
+    ///
+    /// # Errors
+    /// What a plugin refuses.
+    pub fn renew(&mut self, items: &[String]) -> Result<(), Diagnostics> {
+        self.renewing = items.to_vec();
+        let applied = self.apply();
+        self.renewing.clear();
+        applied
+    }
+
     fn apply(&mut self) -> Result<(), Diagnostics> {
         self.notes.clear();
         let stack = self.service(role::STACK)?;
@@ -238,7 +255,14 @@ impl Network {
                 .collect(),
             ..ExpandSpec::default()
         };
-        let born = self.topology.subjects.clone();
+        let mut born = self.topology.subjects.clone();
+        // As the host does, forget the subjects that an operation has drained.
+        for subject in &mut born {
+            if self.state.get(&subject.id) == Some(&json!({"drained": true})) {
+                self.state.remove(&subject.id);
+                "{}".clone_into(&mut subject.extra);
+            }
+        }
         let subjects = fabric::Fabric::expand(spec, born, self.next.clone(), self.now_ms)?;
         for subject in &subjects {
             let next = self.next.entry(subject.kind.clone()).or_default();
@@ -323,7 +347,10 @@ impl Network {
                 if *phase == Phase::Configure && self.made.contains(&(id.clone(), role.clone())) {
                     continue;
                 }
-                let call = service.call(id, self.now_ms);
+                let mut call = service.call(id, self.now_ms);
+                let renewed = self.renewing.iter().filter_map(|it| it.rsplit_once(':'));
+                let renewed = renewed.filter(|(subject, _)| subject == id);
+                call.renew = renewed.map(|(_, item)| item.to_owned()).collect();
                 let host_view = self.host_view(service, *phase, id);
                 let context = CallContext {
                     call: &call,

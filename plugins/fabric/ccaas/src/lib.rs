@@ -1,7 +1,7 @@
 //! The chaincode runtime `ccaas`, chaincode as a service: a server in a pod for each organisation, to which peers connect.
 //!
 //! The package names an address and no image, so its id is known before anything runs: pods start with it beside the
-//! peers, and a pod that dies comes back without a peer noticing more than one failed call.
+//! peers. A peer connects at the first call, and again at the first call after its connection broke.
 
 #![cfg_attr(
     test,
@@ -35,6 +35,8 @@ const SCRATCH: &str = "chaincode-tmp";
 /// Where certificate and key of a server that speaks TLS are mounted.
 const TLS_CERTIFICATE: &str = "/etc/hyperledger/tls/server.crt";
 const TLS_KEY: &str = "/etc/hyperledger/tls/server.key";
+/// How long a pod keeps serving after it was removed from its Service.
+const STOP_DELAY_SECONDS: u32 = 5;
 /// The longest value of a label in Kubernetes.
 const LABEL_VALUE_MAX: usize = 63;
 
@@ -178,6 +180,22 @@ impl Plugin for Ccaas {
                 let from = reference(role::MSP, &at.call.subject, name);
                 builder = builder.bind(CONTAINER, path, from, Delivery::Mounted, Change::Roll);
             }
+        }
+        if server.delayed_stop {
+            // A peer dials again as soon as its connection breaks. By then the Service must lead only to the new pod.
+            builder = builder.pod(&json!({"spec": {"containers": [{
+                "name": CONTAINER,
+                "lifecycle": {"preStop": {"sleep": {"seconds": STOP_DELAY_SECONDS}}},
+            }]}}));
+        }
+        let workload = self.network.subject(&at.call.subject)?.workload.as_deref();
+        if let Some(name) = workload.and_then(|workload| workload.strip_prefix("deployment/")) {
+            // An organization has one server, and cannot endorse without it: the new pod starts before the old one stops.
+            builder = builder.object(&json!({
+                "apiVersion": "apps/v1", "kind": "Deployment",
+                "metadata": {"name": name},
+                "spec": {"strategy": {"type": "RollingUpdate", "rollingUpdate": {"maxSurge": 1, "maxUnavailable": 0}}},
+            }));
         }
         // The volume is part of the pod and not bound: for a bound one the host runs an init container with a shell of the
         // first image, and chaincode images often have no shell.

@@ -18,6 +18,7 @@ fn network(change: impl Fn(&mut Server)) -> Topology {
         let mut server: Server = from_str(&subject.extra).unwrap();
         change(&mut server);
         subject.extra = serde_json::to_string(&server).unwrap();
+        subject.workload = Some("deployment/demo-basic".to_owned());
     }
     all
 }
@@ -36,8 +37,7 @@ fn render(all: Topology, options: &Value) -> Result<Rendered, Diagnostics> {
 }
 
 fn pod(rendered: &Rendered) -> Value {
-    assert_eq!(rendered.fragments.len(), 1);
-    from_str(&rendered.fragments[0].body).unwrap()
+    from_str(&rendered.fragments.last().unwrap().body).unwrap()
 }
 
 #[test]
@@ -265,4 +265,27 @@ fn variables_reach_the_server_and_leave_the_package_alone() {
     let environment = pod["spec"]["containers"][0]["env"].as_array().unwrap();
     let said = json!({"name": "LOG_LEVEL", "value": "debug"});
     assert_eq!(environment.last(), Some(&said));
+}
+
+#[test]
+fn a_new_pod_starts_before_the_old_one_stops() {
+    let fragments = |delayed_stop: bool| -> Vec<Value> {
+        let topology = network(|server| server.delayed_stop = delayed_stop);
+        let fragments = render(topology, &json!({})).unwrap().fragments;
+        fragments
+            .iter()
+            .map(|it| from_str(&it.body).unwrap())
+            .collect()
+    };
+    let find = |fragments: &[Value], pointer: &str| {
+        fragments.iter().find_map(|it| it.pointer(pointer).cloned())
+    };
+    let delay = "/spec/containers/0/lifecycle/preStop/sleep/seconds";
+    let (new, existing) = (fragments(true), fragments(false));
+    assert_eq!(find(&new, delay), Some(json!(5)));
+    assert_eq!(find(&existing, delay), None, "it would restart the pod");
+    assert_eq!(
+        find(&existing, "/spec/strategy/rollingUpdate"),
+        Some(json!({"maxSurge": 1, "maxUnavailable": 0}))
+    );
 }

@@ -7,6 +7,7 @@ mod check;
 mod new_subjects;
 mod orgs;
 mod server_settings;
+mod servers;
 mod shared;
 
 use std::collections::BTreeMap;

@@ -137,6 +137,10 @@ pub struct Chaincode {
     /// Version of its definition, `1.0` at first.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub version: Option<String>,
+    /// The version that is committed on the channel. When it equals `version`, the servers of earlier versions are removed
+    /// without asking the peers. For manifests that another tool applies.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub committed_version: Option<String>,
     /// Who must endorse, as a signature policy; as the channel says when absent.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub policy: Option<String>,

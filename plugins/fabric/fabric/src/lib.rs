@@ -151,12 +151,9 @@ impl Stack for Fabric {
 pub struct Work(AsyncOperation);
 
 impl Operate for Work {
-    fn start(all: Topology, mut what: Request, host: &dyn Host) -> Result<Self, Diagnostics> {
+    fn start(all: Topology, what: Request, host: &dyn Host) -> Result<Self, Diagnostics> {
         if let Some(hook) = hooks::start(&all, &what, host)? {
             return Ok(Self(hook));
-        }
-        if what.operation == hooks::AFTER_READY {
-            operations::BRING_UP.clone_into(&mut what.operation);
         }
         operations::start(all, what, host).map(Self)
     }

@@ -9,6 +9,8 @@ pub mod amend;
 pub mod bring_up;
 pub mod chaincode;
 pub mod channel;
+pub mod current_peers;
+pub mod consenter_remove;
 pub mod endorse;
 pub mod fetch;
 pub mod inherited;
@@ -16,6 +18,8 @@ pub mod invoke;
 pub mod legacy;
 pub mod members;
 pub mod migrate;
+pub mod old_servers;
+pub mod orderer_join;
 pub mod orderers;
 pub mod profile;
 pub mod register;
@@ -42,6 +46,7 @@ use serde_json::{Value, json};
 use crate::client::context::OperationContext;
 use crate::client::dial;
 use crate::config::roster::Roster;
+use crate::hooks::AFTER_READY;
 
 /// The operation that joins all channels and deploys all chaincodes of the spec.
 pub const BRING_UP: &str = "bring-up";
@@ -72,7 +77,7 @@ const OPERATIONS: &[Operation] = &[
         kind: "",
         args: no_args,
         secrets: ADMIN_KEYS,
-        start: |it| it.run(|it| async move { bring_up::bring_up(it.context, &it.roster).await }),
+        start: |it| it.run(Run::bring_up),
     },
     Operation {
         name: "channel-create",
@@ -308,6 +313,16 @@ const OPERATIONS: &[Operation] = &[
         },
     },
     Operation {
+        name: "consenter-remove",
+        summary: "remove a consenter whose orderer no longer exists from all channels (Raft, BFT)",
+        kind: "",
+        args: consenter_remove::args,
+        secrets: ADMIN_KEYS,
+        start: |it| {
+            it.run(|it| async move { consenter_remove::remove(&it.context, &it.args).await })
+        },
+    },
+    Operation {
         name: migrate::NAME,
         summary: "go from Raft to BFT, in all channels; in 1.4 from Kafka to Raft",
         kind: "",
@@ -361,15 +376,13 @@ const OPERATIONS: &[Operation] = &[
     },
     Operation {
         name: "cert-renew",
-        summary: "renew certificates of an organisation's orderers, peers and users over the same keys",
-        kind: kind::ORG,
+        summary: "renew the certificates of nodes and users for the same keys, also after they have expired",
+        kind: "",
         args: renew::args,
         secrets: NO_SECRETS,
         start: |it| {
-            let known = renew::certificates(&it.network, &it.what.subject, it.host)?;
-            it.run(|it| async move {
-                renew::renew(&it.context, &it.what.subject, &it.args, &known).await
-            })
+            let renewal = renew::Renewal::gather(&it.network, &it.what, it.host)?;
+            it.run(|it| async move { renewal.run(&it.context).await })
         },
     },
 ];
@@ -408,7 +421,11 @@ pub fn descriptions() -> impl Iterator<Item = Description> {
 
 /// Starts an operation.
 pub fn start(all: Topology, what: Request, host: &dyn Host) -> Result<AsyncOperation, Diagnostics> {
-    let Some(operation) = OPERATIONS.iter().find(|it| it.name == what.operation) else {
+    let name = match what.operation.as_str() {
+        AFTER_READY => BRING_UP,
+        name => name,
+    };
+    let Some(operation) = OPERATIONS.iter().find(|it| it.name == name) else {
         let message = format!("there is no operation {}", what.operation);
         return Err(refuse("operation", "", message));
     };
@@ -479,6 +496,15 @@ impl Run {
     /// Whether chaincodes have the life cycle of 1.4.
     fn is_legacy(&self) -> bool {
         self.context.network.release.system_channel()
+    }
+
+    async fn bring_up(self) -> Result<Report, Diagnostics> {
+        let caller = if self.what.operation == AFTER_READY {
+            bring_up::Caller::Hook
+        } else {
+            bring_up::Caller::User
+        };
+        bring_up::bring_up(self.context, &self.roster, caller).await
     }
 
     async fn deploy(self) -> Result<Report, Diagnostics> {

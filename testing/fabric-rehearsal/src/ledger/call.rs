@@ -7,8 +7,8 @@ use fabric_proto::peer::{ChaincodeData, ChaincodeInput};
 use fabric_service::Release;
 
 use super::chain::{Chain, LSCC, Simulation};
-use super::lifecycle;
 use super::peer::{Outcome, Peer, fault};
+use super::{lifecycle, servers};
 
 /// The key under which the version is stored for which a chaincode was initialised.
 const INITIALIZED: &str = "\0initialized";
@@ -54,11 +54,12 @@ pub fn invoke(
         };
         let org = &peer.local.msp_id;
         let package = lifecycle::package_of(&mut aside, org, &definition)?;
-        if !package.is_some_and(|it| peer.installed.contains_key(&it)) {
+        let Some(package) = package.filter(|it| peer.installed.contains_key(it)) else {
             return fault(format!(
                 "chaincode definition for '{name}' exists, but chaincode is not installed"
             ));
-        }
+        };
+        servers::connect(peer, &package)?;
         if definition.init_required {
             let done = simulation.get(name, INITIALIZED);
             let done = done.is_some_and(|it| it == definition.version.as_bytes());

@@ -1,7 +1,7 @@
 //! What an operation works with: organisations with their administrators, peers and orderers; channels and chaincodes;
 //! and what makes messages unique.
 
-use std::cell::Cell;
+use std::cell::{Cell, RefCell};
 use std::collections::BTreeMap;
 
 use chain_plugin_sdk::async_operation::StepRunner;
@@ -17,6 +17,8 @@ use serde::de::DeserializeOwned;
 use sha2::{Digest as _, Sha256};
 
 use crate::client::journal::Journal;
+use crate::config::revoked::remembered;
+use crate::config::votes::Votes;
 use crate::first_block::CREATION;
 
 /// An organisation.
@@ -105,6 +107,8 @@ pub struct OperationContext {
     pub ordering: Ordering,
     /// `host:port` of each broker, where orderers have some.
     pub brokers: Vec<String>,
+    /// The recorded votes of each channel, by its id.
+    pub votes: RefCell<BTreeMap<String, Votes>>,
     runner: Option<StepRunner>,
     journals: BTreeMap<String, Journal>,
     seed: Vec<u8>,
@@ -183,6 +187,7 @@ impl OperationContext {
             for server in network.of_kind(kind::SERVER).filter(|it| !it.foreign) {
                 let about: extra::Server = extra::of(server)?;
                 if about.chaincode == chaincode.id
+                    && !about.draining
                     && let Some(org) = &server.parent
                 {
                     packages.push((
@@ -207,7 +212,10 @@ impl OperationContext {
             .iter()
             .map(|it| (it.id.clone(), Journal::of(host, &it.id)))
             .collect();
+        let votes = channels.iter();
+        let votes = votes.map(|channel| (channel.id.clone(), remembered(host, &channel.id)));
         Ok(Self {
+            votes: RefCell::new(votes.collect()),
             ordering: required_fact(host, CHAIN, role::ORDERER)?,
             brokers: fact::<Brokers>(host, CHAIN, role::KAFKA)?
                 .unwrap_or_default()

@@ -229,7 +229,7 @@ impl OperationContext {
     }
 
     /// The height of a peer's ledger.
-    async fn height(
+    pub async fn height(
         &self,
         channel: &Channel,
         peer: &Node,

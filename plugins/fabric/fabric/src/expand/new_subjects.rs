@@ -7,6 +7,7 @@ use chain_plugin_sdk::spec::{ExpandSpec, ServiceSpec};
 use chain_plugin_sdk::{Endpoint, Subject};
 use fabric_service::{CHAIN, kind, port, role};
 use serde::Serialize;
+use serde::de::DeserializeOwned;
 
 use crate::exposure::Outside;
 
@@ -40,6 +41,11 @@ impl<'a> NewSubjects<'a> {
     /// not checked again.
     pub fn is_new(&self, id: &str) -> bool {
         !self.existing.contains_key(id)
+    }
+
+    /// The `extra` that the host has recorded for an existing subject. It has default values if the host recorded none.
+    pub fn recorded<T: DeserializeOwned>(&self, id: &str) -> Option<T> {
+        serde_json::from_str(&self.existing.get(id)?.extra).ok()
     }
 
     /// A subject without a pod.

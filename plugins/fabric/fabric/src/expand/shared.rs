@@ -6,10 +6,12 @@ use chain_plugin_sdk::{Diagnostics, Subject};
 use fabric_channel::policy;
 use fabric_service::fault::{refuse, refuse_with};
 use fabric_service::{CHAIN, Release, extra, kind, port, role};
+use serde_json::json;
 
 use super::new_subjects::{NewSubjects, with_extra};
 use super::orgs::{Org, ordering_elsewhere};
 use super::server_settings;
+use super::servers::{Servers, digest};
 use crate::input::{self, key};
 use crate::{data, docker, names};
 
@@ -112,7 +114,11 @@ pub fn chaincodes(
     let mut all = Vec::new();
     for (index, entry) in entries.into_iter().enumerate() {
         let path = format!("/{}/{index}", key::CHAINCODES);
-        let about = about(&entry, channels, &path)?;
+        let mut about = about(&entry, channels, &path)?;
+        // In 1.4 an upgrade needs the code as a file, so no hook can do it.
+        if !release.is_some_and(Release::system_channel) {
+            about.digest = approval_digest(&about, serves.is_some());
+        }
         data::check(&about, release, &path)?;
         server_settings::check(&about, serves.is_some(), &path)?;
         let id = format!("{}/{}", kind::CHAINCODE, entry.name);
@@ -154,12 +160,33 @@ pub fn chaincodes(
         );
         let id = subject.id.clone();
         all.push(with_extra(subject, &about));
-        let Some(number) = serves else { continue };
+        let Some(port) = serves else { continue };
+        let servers = Servers {
+            chaincode_id: &id,
+            chaincode: &about,
+            port,
+            keeps_earlier: entry.committed_version.as_ref() != Some(&about.version),
+            path: &path,
+        };
         for org in orgs.iter().filter(|org| members.contains(&org.id())) {
-            all.push(server(new_subjects, org, &id, &about, number, &path)?);
+            all.extend(servers.of_org(new_subjects, org)?);
         }
     }
     Ok(all)
+}
+
+/// A hash of what organizations approve: the definition and the package. The package of a server does not name its image.
+fn approval_digest(chaincode: &extra::Chaincode, has_servers: bool) -> String {
+    digest(&json!([
+        chaincode.channel,
+        chaincode.version,
+        chaincode.policy,
+        chaincode.init_required,
+        chaincode.collections,
+        chaincode.indexes,
+        chaincode.tls,
+        (!has_servers).then_some(&chaincode.image),
+    ]))
 }
 
 fn about(
@@ -229,6 +256,7 @@ fn about(
         indexes: entry.indexes.clone(),
         tls: entry.tls,
         env: entry.env.clone(),
+        digest: String::new(),
     })
 }
 
@@ -253,50 +281,6 @@ fn not_a_policy(text: &str) -> Option<String> {
             (!met).then(|| format!("policy `{text}` asks for more signatures than the organisations that it names can give"))
         }
     }
-}
-
-fn server(
-    new_subjects: &mut NewSubjects<'_>,
-    org: &Org,
-    chaincode: &str,
-    about: &extra::Chaincode,
-    number: u16,
-    path: &str,
-) -> Result<Subject, Diagnostics> {
-    let chain = new_subjects.spec.chain.clone();
-    let label = about.name.to_ascii_lowercase().replace('_', "-");
-    let service = org.service(&chain, &label);
-    let workload = org.workload(&chain, &label);
-    let at = format!("{path}/name");
-    crate::names::check_workload(&workload, ("chaincode", &about.name), &at)?;
-    if let Some(why) = names::dns_label_error(&service) {
-        let message = format!(
-            "chaincode {}: its Service would be {service:?}: {why}",
-            about.name
-        );
-        let hint = "another name, one that begins with a letter; or `--namespaces one`, where the chain's name stands before it";
-        return Err(refuse_with("chaincode", &at, message, hint));
-    }
-    let subject = new_subjects.subject(
-        kind::SERVER,
-        &format!("{label}.{}", org.entry.name),
-        Some(&org.id()),
-        &org.namespace,
-    );
-    let about = extra::Server {
-        chaincode: chaincode.to_owned(),
-        image: about.image.clone(),
-        label: format!("{}_{}", about.name, about.version),
-        // Without a namespace each peer finds the server of its own one, so all organisations have the same package.
-        address: format!("{service}:{number}"),
-        indexes: about.packaged_indexes(),
-        tls: about.tls,
-        env: about.env.clone(),
-    };
-    Ok(with_extra(
-        new_subjects.pod(subject, &workload, &service, None),
-        &about,
-    ))
 }
 
 /// How many brokers there are when the user says nothing, and members of their ensemble.

@@ -13,11 +13,21 @@ use crate::operations::chaincode::{self, Deployed};
 use crate::operations::channel;
 use crate::operations::legacy;
 use crate::operations::members::{self, LateOrganizations};
+use crate::operations::old_servers;
 use crate::operations::orderers;
 use crate::report::report;
 
 /// What a peer answers to an organisation that is no member of a channel.
 const ACCESS_DENIED: &str = "access denied";
+
+/// Who runs the operation.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Caller {
+    /// A user, by name.
+    User,
+    /// The host, as the hook `after-ready`. A hook cannot amend the chain.
+    Hook,
+}
 
 /// Joins all channels at the same time, then deploys all chaincodes at the same time.
 ///
@@ -25,8 +35,9 @@ const ACCESS_DENIED: &str = "access denied";
 pub async fn bring_up(
     mut context: OperationContext,
     roster: &Roster,
+    caller: Caller,
 ) -> Result<Report, Diagnostics> {
-    let mut done = Box::pin(join_and_deploy(&mut context, roster)).await;
+    let mut done = Box::pin(join_and_deploy(&mut context, roster, caller)).await;
     // Nodes that do not reach an orderer are only silent. Not tried before: a balancer and its name may come late.
     if let Err(faults) = &mut done {
         preflight::explain(&context, faults).await;
@@ -37,6 +48,7 @@ pub async fn bring_up(
 async fn join_and_deploy(
     context: &mut OperationContext,
     roster: &Roster,
+    caller: Caller,
 ) -> Result<Report, Diagnostics> {
     let mut notes = Vec::new();
     let mut lines = Vec::new();
@@ -100,7 +112,7 @@ async fn join_and_deploy(
         lines.extend(brokers::name_later_nodes(context, &mut notes).await?);
         legacy_chaincodes(context, &mut lines, &mut notes).await?;
     } else {
-        chaincodes(context, &mut lines, &mut notes).await?;
+        chaincodes(context, caller, &mut lines, &mut notes).await?;
     }
     if lines.is_empty() {
         lines.push("there is no channel in the spec: `--channel mychannel` makes one".to_owned());
@@ -158,6 +170,7 @@ async fn install_packages(context: &OperationContext) -> Result<(), Diagnostics>
 
 async fn chaincodes(
     context: &OperationContext,
+    caller: Caller,
     lines: &mut Vec<String>,
     notes: &mut Diagnostics,
 ) -> Result<(), Diagnostics> {
@@ -173,9 +186,15 @@ async fn chaincodes(
     }
     let deployed = all.iter().map(|it| chaincode::deploy(context, it));
     let deployed = join_all(deployed.collect::<Vec<_>>()).await;
+    let mut has_drained = false;
     for (chaincode, deployed) in all.into_iter().zip(deployed) {
-        let name = &chaincode.about.name;
-        match deployed? {
+        let (name, deployed) = (&chaincode.about.name, deployed?);
+        if matches!(deployed, Deployed::Committed(_)) {
+            has_drained |= old_servers::mark_drained(context, chaincode).await?;
+        } else {
+            notes.extend(old_servers::still_running(context, chaincode));
+        }
+        match deployed {
             Deployed::Committed(sequence) => {
                 lines.push(format!(
                     "chaincode {name}: committed with sequence {sequence}"
@@ -189,6 +208,9 @@ async fn chaincodes(
                 notes.push(warning("chaincode", "", message));
             }
         }
+    }
+    if has_drained && caller == Caller::User {
+        old_servers::prune(context).await?;
     }
     Ok(())
 }

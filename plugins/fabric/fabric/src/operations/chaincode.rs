@@ -30,6 +30,8 @@ use crate::config::policy_check;
 use crate::files::missing_endorsements::{self, Rule};
 use crate::files::pending::{self, Pending, Wanted};
 use crate::names::comma_separated;
+use crate::operations::current_peers::CurrentPeers;
+use crate::operations::old_servers;
 use crate::report::report;
 use crate::{data, docker};
 
@@ -104,6 +106,9 @@ pub async fn deploy_one(context: &OperationContext, id: &str) -> Result<Report, 
     let chaincode = context.chaincode(id)?;
     docker::check(&context.network, &chaincode.about.name)?;
     let deployed = deploy(context, chaincode).await?;
+    if matches!(deployed, Deployed::Committed(_)) {
+        old_servers::remove(context, chaincode).await?;
+    }
     let name = &chaincode.about.name;
     Ok(match deployed {
         Deployed::Committed(sequence) => report(
@@ -115,9 +120,10 @@ pub async fn deploy_one(context: &OperationContext, id: &str) -> Result<Report, 
             &json!({"chaincode": name, "sequence": sequence, "committed": true}),
         ),
         Deployed::Waiting(waiting) => {
-            let note = missing_approvals(name, &waiting);
+            let mut notes = vec![missing_approvals(name, &waiting)];
+            notes.extend(old_servers::still_running(context, chaincode));
             Report {
-                notes: vec![note],
+                notes,
                 ..report(
                     format!("chaincode {name} is approved here, and not committed yet"),
                     &json!({"chaincode": name, "committed": false, "missing": waiting.missing}),
@@ -147,9 +153,10 @@ pub async fn deploy(
 ) -> Result<Deployed, Diagnostics> {
     let channel = context.channel(&chaincode.about.channel)?;
     let spec_definition = spec_definition(chaincode)?;
+    let peers = CurrentPeers::find(context, channel).await?;
     let mut retry = Retry::new(context);
     loop {
-        let state = match state(context, channel, chaincode, &spec_definition).await {
+        let state = match state(context, channel, &peers, chaincode, &spec_definition).await {
             Ok(state) => state,
             Err(StateError::Node(mut err)) => {
                 // Another run committed between two queries: query again.
@@ -167,7 +174,7 @@ pub async fn deploy(
                 definition,
                 organisations,
             } => {
-                let open = approve(context, channel, &definition, &organisations).await?;
+                let open = approve(context, channel, &peers, &definition, &organisations).await?;
                 if let Some(pending) = open {
                     return Ok(Deployed::Pending(pending));
                 }
@@ -178,7 +185,7 @@ pub async fn deploy(
                 other_approvers,
             } => {
                 let whose = (endorsers.as_slice(), other_approvers.as_slice());
-                let open = commit(context, channel, &definition, whose).await?;
+                let open = commit(context, channel, &peers, &definition, whose).await?;
                 if let Some(pending) = open {
                     return Ok(Deployed::Pending(pending));
                 }
@@ -217,6 +224,7 @@ impl From<Diagnostics> for StateError {
 pub async fn state(
     context: &OperationContext,
     channel: &Channel,
+    peers: &CurrentPeers<'_>,
     chaincode: &Chaincode,
     spec_definition: &Definition,
 ) -> Result<State, StateError> {
@@ -228,7 +236,7 @@ pub async fn state(
         );
         return Err(StateError::Final(refuse("channel", "", message)));
     };
-    let Some(peer) = first.peers.first() else {
+    let Some(peer) = peers.of(first) else {
         let message = format!("{} has no peer", first.id);
         return Err(StateError::Final(refuse("peer", "", message)));
     };
@@ -246,7 +254,7 @@ pub async fn state(
     let goal = target(spec_definition, committed.as_ref()).map_err(fault_at("chaincode", ""))?;
     let approved = members
         .iter()
-        .map(|(org, admin)| approved(context, channel, org, admin, &goal));
+        .map(|(org, admin)| approved(context, channel, peers.of(org), admin, &goal));
     let is_committed = committed.as_ref().map(|it| it.sequence) == Some(goal.sequence);
     let readiness = async {
         if is_committed {
@@ -342,11 +350,11 @@ async fn installed(
 async fn approved(
     context: &OperationContext,
     channel: &Channel,
-    org: &Org,
+    peer: Option<&Node>,
     admin: &Identity,
     goal: &Definition,
 ) -> Result<Option<Approved>, NodeError> {
-    let Some(peer) = org.peers.first() else {
+    let Some(peer) = peer else {
         return Ok(None);
     };
     let call = lifecycle::approved(&channel.name, &goal.name, goal.sequence);
@@ -443,6 +451,7 @@ pub async fn install_before_joining(
 pub async fn approve(
     context: &OperationContext,
     channel: &Channel,
+    peers: &CurrentPeers<'_>,
     definition: &Definition,
     organisations: &[(String, Option<String>)],
 ) -> Result<Option<Pending>, Diagnostics> {
@@ -450,7 +459,7 @@ pub async fn approve(
     let mut work = Vec::new();
     for (msp_id, package_id) in organisations {
         let (org, admin) = own_org(context, msp_id)?;
-        let Some(peer) = org.peers.first() else {
+        let Some(peer) = peers.of(org) else {
             continue;
         };
         let call = lifecycle::approve(
@@ -475,6 +484,7 @@ pub async fn approve(
 pub async fn commit(
     context: &OperationContext,
     channel: &Channel,
+    current_peers: &CurrentPeers<'_>,
     definition: &Definition,
     (endorsers, other_approvers): (&[String], &[String]),
 ) -> Result<Option<Pending>, Diagnostics> {
@@ -482,7 +492,7 @@ pub async fn commit(
     let mut signer = None;
     for msp_id in endorsers {
         let (org, admin) = own_org(context, msp_id)?;
-        peers.extend(org.peers.first());
+        peers.extend(current_peers.of(org));
         signer = signer.or(Some(admin));
     }
     let Some(signer) = signer else {

@@ -9,7 +9,7 @@ use fabric_proto::peer::QueryChaincodeDefinitionResult;
 use fabric_service::fault::{at as fault_at, refuse_with};
 use fabric_transaction::definition::Definition;
 use fabric_transaction::failure::Verdict;
-use fabric_transaction::proposal::{Call, arguments, lifecycle, system};
+use fabric_transaction::proposal::{Call, arguments, lifecycle};
 use serde_json::{Value, json};
 
 use crate::client::blocks;
@@ -19,6 +19,7 @@ use crate::client::error::NodeError;
 use crate::client::submit::Retry;
 use crate::files::missing_endorsements::Rule;
 use crate::files::pending::{self, Wanted};
+use crate::operations::current_peers::highest_peer;
 use crate::operations::inherited::has_only_instantiation;
 use crate::operations::undefined::wait_until_defined;
 use crate::report::report;
@@ -71,19 +72,14 @@ fn parse_call(channel: &Channel, chaincode: &Chaincode, args: &Value) -> Result<
     Ok(call)
 }
 
-/// A peer of an organisation: the first that answers, else the first.
+/// The peer of an organization with the greatest height, or the first peer if none answers.
 pub async fn responsive_peer<'a>(
     context: &OperationContext,
     channel: &Channel,
     (org, admin): (&'a Org, &Identity),
 ) -> Option<&'a Node> {
-    let call = &system::chain_info(&channel.name);
-    for peer in &org.peers {
-        if context.call_peer(peer, call, admin, "").await.is_ok() {
-            return Some(peer);
-        }
-    }
-    org.peers.first()
+    let highest = highest_peer(context, channel, (org, admin)).await;
+    highest.map_or(org.peers.first(), |(peer, _)| Some(peer))
 }
 
 /// Organisations of this party in the channel, each with its administrator: those that `orgs` names, in that order, else

@@ -158,6 +158,7 @@ pub fn chaincodes(network: &Network) -> Result<Vec<Chaincode>, Diagnostics> {
             channel: Some(network.subject(&about.channel)?.name.clone()),
             image: some(&about.image),
             version: some(&about.version),
+            committed_version: None,
             policy: some(&about.policy),
             init_required: about.init_required,
             init_args: about.init_args,

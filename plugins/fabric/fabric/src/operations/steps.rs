@@ -8,12 +8,16 @@ use fabric_transaction::definition::{Definition, State, Step, next, target};
 use serde_json::{Value, json};
 
 use crate::client::context::{Chaincode, Channel, OperationContext};
+use crate::client::hint;
 use crate::client::submit::Retry;
 use crate::names;
 use crate::operations::amend::{IN_FILE, amend};
 use crate::operations::chaincode::{self, StateError, missing_approvals, spec_definition, state};
-use crate::operations::legacy;
+use crate::operations::current_peers::CurrentPeers;
+use crate::operations::endorse::peer_query;
+use crate::operations::invoke::committed_definition;
 use crate::operations::spec;
+use crate::operations::{legacy, old_servers};
 use crate::report::report;
 
 /// The package of each organisation, as files, and its id. Organisations with the same package share a file.
@@ -60,17 +64,18 @@ pub fn package(context: &OperationContext, id: &str) -> Result<Report, Diagnosti
 async fn next_step<'a>(
     context: &'a OperationContext,
     chaincode: &Chaincode,
-) -> Result<(&'a Channel, Definition, State, Step), Diagnostics> {
+) -> Result<(&'a Channel, CurrentPeers<'a>, Definition, State, Step), Diagnostics> {
     let channel = context.channel(&chaincode.about.channel)?;
     let spec_definition = spec_definition(chaincode)?;
+    let peers = CurrentPeers::find(context, channel).await?;
     let mut retry = Retry::new(context);
     loop {
-        match state(context, channel, chaincode, &spec_definition).await {
+        match state(context, channel, &peers, chaincode, &spec_definition).await {
             Ok(state) => {
                 let goal = target(&spec_definition, state.committed.as_ref())
                     .map_err(fault_at("chaincode", ""))?;
                 let step = next(&spec_definition, &state).map_err(fault_at("chaincode", ""))?;
-                return Ok((channel, goal, state, step));
+                return Ok((channel, peers, goal, state, step));
             }
             Err(StateError::Node(err)) => retry.wait_or_fail(context, &channel.id, err).await?,
             Err(StateError::Final(diagnostics)) => return Err(diagnostics),
@@ -81,7 +86,7 @@ async fn next_step<'a>(
 /// Installs the packages that peers of this party lack.
 pub async fn install(context: &OperationContext, id: &str) -> Result<Report, Diagnostics> {
     let chaincode = context.chaincode(id)?;
-    let (_, _, state, step) = next_step(context, chaincode).await?;
+    let (.., state, step) = next_step(context, chaincode).await?;
     let mut fresh = Vec::new();
     if let Step::Install(all) = step {
         chaincode::install(context, chaincode, &all).await?;
@@ -118,7 +123,7 @@ fn missing_step(what: &str, name: &str) -> Diagnostics {
 /// Approves the definition for the organisations of this party.
 pub async fn approve(context: &OperationContext, id: &str) -> Result<Report, Diagnostics> {
     let chaincode = context.chaincode(id)?;
-    let (channel, goal, _, step) = next_step(context, chaincode).await?;
+    let (channel, peers, goal, _, step) = next_step(context, chaincode).await?;
     let name = &chaincode.about.name;
     let mut by = Vec::new();
     match step {
@@ -127,7 +132,8 @@ pub async fn approve(context: &OperationContext, id: &str) -> Result<Report, Dia
             definition,
             organisations,
         } => {
-            let open = chaincode::approve(context, channel, &definition, &organisations).await?;
+            let open =
+                chaincode::approve(context, channel, &peers, &definition, &organisations).await?;
             if let Some(pending) = open {
                 return Ok(pending.report());
             }
@@ -150,7 +156,7 @@ pub async fn approve(context: &OperationContext, id: &str) -> Result<Report, Dia
 /// Commits the definition, when enough organisations have approved it.
 pub async fn commit(context: &OperationContext, id: &str) -> Result<Report, Diagnostics> {
     let chaincode = context.chaincode(id)?;
-    let (channel, goal, _, step) = next_step(context, chaincode).await?;
+    let (channel, peers, goal, _, step) = next_step(context, chaincode).await?;
     let name = &chaincode.about.name;
     let mut now = false;
     match step {
@@ -163,7 +169,7 @@ pub async fn commit(context: &OperationContext, id: &str) -> Result<Report, Diag
             other_approvers,
         } => {
             let whose = (endorsers.as_slice(), other_approvers.as_slice());
-            let open = chaincode::commit(context, channel, &definition, whose).await?;
+            let open = chaincode::commit(context, channel, &peers, &definition, whose).await?;
             if let Some(pending) = open {
                 return Ok(pending.report());
             }
@@ -171,6 +177,7 @@ pub async fn commit(context: &OperationContext, id: &str) -> Result<Report, Diag
         }
         Step::Done => {}
     }
+    old_servers::remove(context, chaincode).await?;
     let (sequence, version) = (goal.sequence, &goal.version);
     let word = if now {
         "is committed"
@@ -223,9 +230,7 @@ pub fn upgrade_args() -> Value {
 
 /// Writes another version into the spec; or deploys it, if the spec has it already.
 ///
-/// An amendment restarts the pods of the chaincode, and the new package is known only after that; no subject is new, so
-/// no hook deploys. So the first run ends with the amendment, and the second (or `chaincode-deploy`) approves and
-/// commits.
+/// The amendment starts the new servers and calls the hook `after-ready`, which installs, approves and commits.
 pub async fn upgrade(
     context: &OperationContext,
     id: &str,
@@ -280,12 +285,48 @@ pub async fn upgrade(
     }
     let says = format!("amending chaincode {name}");
     amend(context, &says, &spec::chaincodes_patch(&chaincodes)).await?;
-    let version = said("version").unwrap_or(&about.version);
-    let text = format!(
-        "chaincode {name} is {version} in the spec, and its pods restart; when they are ready, approve and commit it:\n  kubectl chain run chaincode-deploy {name}{IN_FILE}"
-    );
+    let mut upgraded = chaincode.clone();
+    let about = &mut upgraded.about;
+    for (key, field) in [
+        ("version", &mut about.version),
+        ("policy", &mut about.policy),
+    ] {
+        if let Some(value) = said(key) {
+            value.clone_into(field);
+        }
+    }
+    upgrade_report(context, &upgraded).await
+}
+
+/// Reports whether the definition of an upgraded chaincode is committed.
+async fn upgrade_report(
+    context: &OperationContext,
+    chaincode: &Chaincode,
+) -> Result<Report, Diagnostics> {
+    let (name, version) = (&chaincode.about.name, &chaincode.about.version);
+    let channel = context.channel(&chaincode.about.channel)?;
+    let mut retry = Retry::new(context);
+    let committed = loop {
+        let Some(peer) = peer_query(context, channel).await else {
+            break None;
+        };
+        match committed_definition(context, channel, name, peer).await {
+            Ok(committed) => break committed,
+            Err(err) => retry.wait_or_fail(context, &channel.id, err).await?,
+        }
+    };
+    let wanted = spec_definition(chaincode)?;
+    let is_committed = committed.is_some_and(|(definition, _)| {
+        target(&wanted, Some(&definition)).is_ok_and(|goal| goal.sequence == definition.sequence)
+    });
+    let outcome = if is_committed {
+        format!("is committed on {}", channel.name)
+    } else {
+        let command = hint::command(&context.network, &format!("run chaincode-deploy {name}"));
+        format!("is not committed yet; to continue: {command}")
+    };
     Ok(report(
-        text,
-        &json!({"chaincode": name, "version": version, "committed": false}),
+        format!("chaincode {name} {version} {outcome}{IN_FILE}"),
+        &json!({"chaincode": name, "version": version, "committed": is_committed}),
     ))
 }

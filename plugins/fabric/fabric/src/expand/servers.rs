@@ -1,0 +1,142 @@
+//! The chaincode servers of an organization: one for the package in the spec, and one for each earlier package that peers may
+//! still call.
+//!
+//! A server answers only for its own package id. If a peer dials the address of its committed package and reaches a server of
+//! another package, the call hangs for five minutes and blocks all commits of that peer. A new package therefore gets a Service
+//! that no running server uses: `basic`, then `basic--b`, `basic--c`. A name is reused after its server was removed.
+
+use chain_plugin_sdk::{Diagnostics, Subject};
+use fabric_service::fault::refuse_with;
+use fabric_service::{extra, kind};
+use serde_json::{Value, json};
+use sha2::{Digest as _, Sha256};
+
+use super::new_subjects::{NewSubjects, with_extra};
+use super::orgs::Org;
+use crate::names;
+
+/// The servers that a chaincode needs.
+pub struct Servers<'a> {
+    /// Id of the chaincode.
+    pub chaincode_id: &'a str,
+    /// The chaincode as the spec describes it.
+    pub chaincode: &'a extra::Chaincode,
+    /// The port on which a server listens.
+    pub port: u16,
+    /// Whether servers of earlier packages stay until an operation has drained them.
+    pub keeps_earlier: bool,
+    /// The chaincode's place in the user's file.
+    pub path: &'a str,
+}
+
+/// A short hash of settings, for `digest` in a subject's `extra`.
+pub fn digest(settings: &Value) -> String {
+    let hash = Sha256::digest(settings.to_string());
+    let digits = hash.iter().take(8).map(|byte| format!("{byte:02x}"));
+    digits.collect::<Vec<_>>().concat()
+}
+
+fn subject_name(label: &str, org: &Org) -> String {
+    format!("{label}.{}", org.entry.name)
+}
+
+impl Servers<'_> {
+    /// The server of the current package in an organization, followed by those that are draining.
+    pub fn of_org(
+        &self,
+        new_subjects: &mut NewSubjects<'_>,
+        org: &Org,
+    ) -> Result<Vec<Subject>, Diagnostics> {
+        let chaincode = self.chaincode;
+        let label = format!("{}_{}", chaincode.name, chaincode.version);
+        let indexes = chaincode.packaged_indexes();
+        let digest = digest(&json!([label, indexes, chaincode.tls]));
+        let id_of = |slot: &str| format!("{}/{}", kind::SERVER, subject_name(slot, org));
+        let (mut current, mut earlier, mut free) = (None, Vec::new(), None);
+        for slot in self.slots(&new_subjects.spec.chain, org) {
+            let recorded = new_subjects.recorded::<extra::Server>(&id_of(&slot));
+            match recorded.filter(|server| !server.digest.is_empty()) {
+                Some(server) if server.chaincode != self.chaincode_id => {}
+                Some(server) if server.digest == digest => current = Some((slot, Some(server))),
+                Some(server) => earlier.push((slot, server)),
+                None => free = free.or(Some((slot, None))),
+            }
+        }
+        let Some((slot, recorded)) = current.or(free) else {
+            let message = format!(
+                "chaincode {} has {} servers of versions that were never completely deployed",
+                chaincode.name,
+                earlier.len()
+            );
+            let hint = "deploy one of these versions first, or set `committedVersion`";
+            return Err(refuse_with("chaincode", self.path, message, hint));
+        };
+        let delayed_stop = match recorded {
+            Some(before) => {
+                before.delayed_stop
+                    || before.image != chaincode.image
+                    || before.env != chaincode.env
+            }
+            None => !earlier.is_empty() || new_subjects.is_new(&id_of(&slot)),
+        };
+        let service = org.service(&new_subjects.spec.chain, &slot);
+        let server = extra::Server {
+            chaincode: self.chaincode_id.to_owned(),
+            image: chaincode.image.clone(),
+            label,
+            // The address has no namespace, so each peer finds the server of its own organization.
+            address: format!("{service}:{}", self.port),
+            indexes,
+            tls: chaincode.tls,
+            env: chaincode.env.clone(),
+            digest,
+            draining: false,
+            delayed_stop,
+        };
+        let mut subjects = vec![self.subject(new_subjects, org, &slot, &server)?];
+        for (slot, mut server) in earlier.into_iter().filter(|_| self.keeps_earlier) {
+            server.draining = true;
+            subjects.push(self.subject(new_subjects, org, &slot, &server)?);
+        }
+        Ok(subjects)
+    }
+
+    /// The names that servers of the chaincode may have. Fabric allows no `--` in the name of a chaincode.
+    fn slots(&self, chain: &str, org: &Org) -> Vec<String> {
+        let first = self.chaincode.name.to_ascii_lowercase().replace('_', "-");
+        let workload = org.workload(chain, &format!("{first}--b"));
+        let excess = workload.len().saturating_sub(names::MAX_STATEFULSET_NAME);
+        let stem: String = first
+            .chars()
+            .take(first.len().saturating_sub(excess))
+            .collect();
+        let later = ('b'..='z').map(|letter| format!("{stem}--{letter}"));
+        std::iter::once(first).chain(later).collect()
+    }
+
+    fn subject(
+        &self,
+        new_subjects: &mut NewSubjects<'_>,
+        org: &Org,
+        slot: &str,
+        server: &extra::Server,
+    ) -> Result<Subject, Diagnostics> {
+        let (chain, name) = (&new_subjects.spec.chain, &self.chaincode.name);
+        let (service, workload) = (org.service(chain, slot), org.workload(chain, slot));
+        let path = format!("{}/name", self.path);
+        names::check_workload(&workload, ("chaincode", name), &path)?;
+        if let Some(why) = names::dns_label_error(&service) {
+            let message = format!("chaincode {name}: its Service would be {service:?}: {why}");
+            let hint = "another name, one that begins with a letter; or `--namespaces one`, where the chain's name stands before it";
+            return Err(refuse_with("chaincode", &path, message, hint));
+        }
+        let subject = new_subjects.subject(
+            kind::SERVER,
+            &subject_name(slot, org),
+            Some(&org.id()),
+            &org.namespace,
+        );
+        let subject = new_subjects.pod(subject, &workload, &service, None);
+        Ok(with_extra(subject, server))
+    }
+}

@@ -1,0 +1,149 @@
+//! Finds peers whose ledger is current. A peer that is catching up answers queries from an old state: it reports a chaincode
+//! definition that was replaced long ago, or none at all.
+
+use std::collections::BTreeMap;
+
+use chain_plugin_sdk::Diagnostics;
+use chain_plugin_sdk::async_operation::join_all;
+use fabric_identity::identity::Identity;
+use fabric_transaction::failure::Verdict;
+
+use crate::client::context::{Channel, Node, OperationContext, Org};
+use crate::client::error::NodeError;
+use crate::client::submit::Retry;
+
+/// How often the time limit starts again while a peer is making progress, in milliseconds.
+const PROGRESS_INTERVAL_MS: u64 = 30_000;
+
+/// For each organization of this party in a channel, a peer that has reached the channel's height.
+#[derive(Debug)]
+pub struct CurrentPeers<'a> {
+    by_msp_id: BTreeMap<&'a str, &'a Node>,
+}
+
+impl<'a> CurrentPeers<'a> {
+    /// Waits until each organization has such a peer.
+    ///
+    /// The channel's height is the greatest that an orderer of this party reports. A party without orderers can only compare
+    /// its peers with each other.
+    pub async fn find(
+        context: &'a OperationContext,
+        channel: &'a Channel,
+    ) -> Result<Self, Diagnostics> {
+        let mut retry = Retry::new(context);
+        let height = loop {
+            match channel_height(context, channel).await {
+                Ok(height) => break height,
+                Err(err) => retry.wait_or_fail(context, &channel.id, err).await?,
+            }
+        };
+        let searches = context.members(channel).map(|(org, admin)| async move {
+            let peer = wait_for_one(context, channel, (org, admin), height).await?;
+            Ok::<_, Diagnostics>((org.msp_id.as_str(), peer))
+        });
+        let found = join_all(searches.collect::<Vec<_>>()).await;
+        Ok(Self {
+            by_msp_id: found.into_iter().collect::<Result<_, _>>()?,
+        })
+    }
+
+    /// The peer of an organization.
+    pub fn of(&self, org: &Org) -> Option<&'a Node> {
+        self.by_msp_id.get(org.msp_id.as_str()).copied()
+    }
+}
+
+/// The heights of an organization's peers, in the order of the peers.
+pub async fn peer_heights(
+    context: &OperationContext,
+    channel: &Channel,
+    (org, admin): (&Org, &Identity),
+) -> Vec<Result<u64, NodeError>> {
+    let queries = org.peers.iter();
+    let queries = queries.map(|peer| context.height(channel, peer, admin));
+    join_all(queries.collect::<Vec<_>>()).await
+}
+
+/// The first peer of an organization with the greatest height. Fails with the first peer's error if no peer answers.
+pub async fn highest_peer<'a>(
+    context: &OperationContext,
+    channel: &Channel,
+    (org, admin): (&'a Org, &Identity),
+) -> Result<(&'a Node, u64), NodeError> {
+    let heights = peer_heights(context, channel, (org, admin)).await;
+    let answers = org.peers.iter().zip(heights);
+    let answers = answers.map(|(peer, height)| height.map(|height| (peer, height)));
+    let highest = answers.reduce(|best, next| match (&best, &next) {
+        (Ok((_, height)), Ok((_, other))) if other > height => next,
+        (Err(_), Ok(_)) => next,
+        _ => best,
+    });
+    highest.unwrap_or_else(|| {
+        Err(NodeError::new(
+            org.name(),
+            "it has no peer",
+            Verdict::GiveUp,
+        ))
+    })
+}
+
+/// The greatest height among the orderers of this party, or among its peers if it has no orderer.
+pub async fn channel_height(
+    context: &OperationContext,
+    channel: &Channel,
+) -> Result<u64, NodeError> {
+    let orderers = context.orderers(channel).map(|(_, orderer)| async move {
+        let joined = context.orderer_channel(orderer, &channel.name).await?;
+        let message = format!("it is not in channel {}", channel.name);
+        let missing = NodeError::new(&orderer.name, message, Verdict::GiveUp);
+        let hint = "join the channel first: kubectl chain run bring-up";
+        let joined = joined.ok_or_else(|| missing.with_hint(Some(hint)))?;
+        Ok(joined.height)
+    });
+    let mut heights: Vec<Result<u64, NodeError>> = join_all(orderers.collect::<Vec<_>>()).await;
+    if heights.is_empty() {
+        let peers = context.members(channel);
+        let peers = peers.map(|member| peer_heights(context, channel, member));
+        heights = join_all(peers.collect::<Vec<_>>()).await.concat();
+    }
+    match heights.iter().flatten().max() {
+        Some(height) => Ok(*height),
+        None => heights.into_iter().next().unwrap_or(Ok(0)),
+    }
+}
+
+/// Waits until a peer of an organization has reached a height, for as long as its peers make progress.
+async fn wait_for_one<'a>(
+    context: &OperationContext,
+    channel: &Channel,
+    (org, admin): (&'a Org, &Identity),
+    target: u64,
+) -> Result<&'a Node, Diagnostics> {
+    let mut retry = Retry::new(context);
+    let (mut last_height, mut last_ms) = (None, context.now_ms());
+    loop {
+        let err = match highest_peer(context, channel, (org, admin)).await {
+            Ok((peer, height)) if height >= target => return Ok(peer),
+            Ok((peer, height)) => {
+                let now_ms = context.now_ms();
+                let has_grown = height > *last_height.get_or_insert(height);
+                if has_grown && now_ms.saturating_sub(last_ms) >= PROGRESS_INTERVAL_MS {
+                    (retry, last_height, last_ms) = (Retry::new(context), Some(height), now_ms);
+                }
+                catching_up(channel, peer, height, target)
+            }
+            Err(err) => err,
+        };
+        retry.wait_or_fail(context, &channel.id, err).await?;
+    }
+}
+
+/// The error for a peer that lacks blocks.
+pub fn catching_up(channel: &Channel, peer: &Node, height: u64, target: u64) -> NodeError {
+    let message = format!(
+        "still catching up on channel {} (height {height} of {target})",
+        channel.name
+    );
+    let hint = "run the same command again when the peer has caught up";
+    NodeError::new(&peer.name, message, Verdict::TryAgain).with_hint(Some(hint))
+}

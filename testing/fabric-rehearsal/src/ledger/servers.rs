@@ -1,0 +1,61 @@
+//! Chaincode servers, as peers see them. A peer dials the address in the package that its organization approved, and the server
+//! there registers with its own package id.
+
+use std::collections::BTreeMap;
+
+use chain_plugin_sdk::Diagnostics;
+use fabric_service::kind;
+use fabric_transaction::package::{self, Code, Limits};
+
+use super::Ledger;
+use super::peer::{Peer, fault};
+use crate::network::Network;
+use crate::pod;
+
+impl Ledger {
+    /// Replaces the chaincode servers with those that a network renders. Until the first call of this function, every installed
+    /// package has a working server.
+    ///
+    /// # Errors
+    /// What a plugin refuses.
+    pub fn start_servers(&mut self, network: &Network) -> Result<(), Diagnostics> {
+        for (id, peer) in &mut self.peers {
+            let org = &network.subject(id)?.parent;
+            let mut servers = BTreeMap::new();
+            for server in network.of_kind(kind::SERVER).filter(|it| it.parent == *org) {
+                let containers = pod::containers(network, &server.id)?;
+                let package_ids = containers
+                    .values()
+                    .filter_map(|it| it.env.get("CHAINCODE_ID"));
+                for (endpoint, package_id) in server.endpoints.iter().zip(package_ids) {
+                    let address = format!("{}:{}", endpoint.service, endpoint.number);
+                    servers.insert(address, package_id.clone());
+                }
+            }
+            peer.servers = Some(servers);
+        }
+        Ok(())
+    }
+}
+
+/// Connects a peer to the server of an installed package.
+pub(super) fn connect(peer: &Peer, package_id: &str) -> Result<(), (i32, String)> {
+    let (Some(servers), Some(bytes)) = (&peer.servers, peer.installed.get(package_id)) else {
+        return Ok(());
+    };
+    let contents = package::read(bytes, &Limits::default()).map_err(|it| (500, it.to_string()))?;
+    let Code::Service(connection) = contents.code else {
+        return Ok(());
+    };
+    match servers.get(&connection.address) {
+        Some(served) if served == package_id => Ok(()),
+        // A real peer gives this answer after five minutes, and commits no block in the meantime.
+        Some(_) => fault(format!(
+            "could not launch chaincode {package_id}: timeout expired while starting chaincode {package_id} for transaction"
+        )),
+        None => fault(format!(
+            "could not launch chaincode {package_id}: error creating grpc connection to {}",
+            connection.address
+        )),
+    }
+}
