@@ -46,7 +46,7 @@ async fn a_renewed_certificate_is_another_over_the_same_key() {
     let one = Operator::new(plane(), "fabricrenew").await;
     one.run("create renew --stack fabric --orgs nsr --orderer-org nso --peers 1 --namespaces one --wait");
     let before = certificate(&one, TLS).await;
-    one.run("run cert-renew nso --chain renew");
+    one.run("run cert-renew --chain renew");
     let history = one.run("history renew");
     let renewals = history.lines().filter(|it| it.contains("run cert-renew"));
     assert_eq!(renewals.count(), 1, "one command, one revision:\n{history}");

@@ -11,7 +11,7 @@
 use chain_plugin_sdk::{Diagnostics, Report};
 use fabric_rehearsal::driver::{FAULTS, Faults, run};
 use fabric_rehearsal::ledger::Ledger;
-use fabric_rehearsal::ledger::restart::{CAUGHT_UP_AFTER_MS, HAS_LEADER_AFTER_MS};
+use fabric_rehearsal::ledger::restart::{GOSSIPS_AFTER_MS, HAS_LEADER_AFTER_MS};
 use fabric_rehearsal::network::{Network, Orderers, Spec, kinds};
 use fabric_service::Release;
 use serde_json::{Value, json};
@@ -67,7 +67,7 @@ fn a_gate_stands_every_fault_and_opens_no_sooner_than_the_node_is_back() {
                 orderer,
                 if solo { 0 } else { HAS_LEADER_AFTER_MS },
             ),
-            ("peer-gate", PEER, CAUGHT_UP_AFTER_MS),
+            ("peer-gate", PEER, GOSSIPS_AFTER_MS),
         ] {
             let before = (start.summary(), start.blocks());
             let mut passes = |faults: &Faults, told: &str| {
@@ -146,54 +146,4 @@ fn one_orderer_leads_and_goes_last() {
     let id = "orderer/orderer0.orderer";
     let report = run_operation(&mut network, &mut ledger, "orderer-turn", id);
     assert_eq!(report.table, "{}");
-}
-
-/// With faults at every request, all requested certificates are renewed, that of the leader last.
-#[test]
-fn renewal_stands_every_fault_and_takes_the_leader_last() {
-    let (mut network, ledger) = brought_up(Release::V2_5, Orderers::Raft, 3);
-    let what = ("cert-renew", "org/orderer");
-    let mut renews = |faults: &Faults, told: &str| {
-        let mut ledger = ledger.clone();
-        network.now_ms = ledger.clock_ms();
-        let before = (ledger.summary(), ledger.blocks());
-        let ended = run_with_faults(&mut network, &mut ledger, what, &json!({}), faults);
-        let report = ended.unwrap_or_else(|why| panic!("{told}: {why:?}"));
-        assert_eq!((ledger.summary(), ledger.blocks()), before, "{told}");
-        let renewed: Vec<String> = network
-            .log
-            .renewed
-            .iter()
-            .map(|(id, items)| {
-                assert_eq!(items, &["cert", "tls-cert"]);
-                id.clone()
-            })
-            .collect();
-        (renewed, network.log.requests.len(), report)
-    };
-    let (whole, requests, report) = renews(&Faults::none(), "whole");
-    assert_eq!(
-        whole,
-        [
-            "user/Admin@orderer",
-            ORDERER,
-            "orderer/orderer2.orderer",
-            "orderer/orderer0.orderer",
-        ],
-        "{}",
-        report.text
-    );
-    assert!(requests > 0);
-    for fault in FAULTS {
-        for at in 0..requests {
-            let told = format!("{fault:?} at {at}");
-            let (renewed, ..) = renews(&Faults::one(at, fault), &told);
-            // A run that was killed begins anew; one whose look was lost takes one for a follower at most.
-            let mut last: Vec<&String> = renewed.iter().rev().take(whole.len()).collect();
-            last.sort();
-            let mut all: Vec<&String> = whole.iter().collect();
-            all.sort();
-            assert_eq!(last, all, "{told}: {renewed:?}");
-        }
-    }
 }

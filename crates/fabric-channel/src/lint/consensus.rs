@@ -313,12 +313,13 @@ impl Linter<'_> {
             .now
             .is_some_and(|now| read.validity().at(now) == ValidityState::Expired)
         {
+            // Orderers compare only the key, so the consenter works if it serves a renewed certificate.
             self.add(
-                Severity::Broken,
+                Severity::Warning,
                 "consenter-expired",
                 path,
-                format!("has {what} that has expired: the others refuse its connections"),
-                "renew it over the same key (`kubectl chain run cert-renew`)",
+                format!("has {what} that has expired: the orderer must serve a renewed one"),
+                "if it does not, renew it for the same key: kubectl chain run cert-renew",
             );
         }
         Some(read)

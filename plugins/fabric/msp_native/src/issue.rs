@@ -69,6 +69,22 @@ pub struct ValidityDays {
     pub authority: i64,
     /// Days of what it issues.
     pub identity: i64,
+    /// Seconds from the moment of issue. They take the place of `identity`.
+    pub identity_seconds: Option<i64>,
+}
+
+impl ValidityDays {
+    /// The validity of a node's or user's certificate that is issued at a time.
+    fn of_identity(self, at_ms: u64) -> Result<Validity, Diagnostics> {
+        let Some(seconds) = self.identity_seconds else {
+            return validity_from(at_ms, self.identity);
+        };
+        let issued = i64::try_from(at_ms / 1000).unwrap_or(i64::MAX);
+        Ok(Validity {
+            not_before: not_before(at_ms),
+            not_after: issued.saturating_add(seconds),
+        })
+    }
 }
 
 /// The first second of a certificate that is made at a time: a few minutes earlier, as `cryptogen` does, since clocks differ.
@@ -230,10 +246,7 @@ pub fn new_identity(
     let authority = authorities.of(at, &org.id, usage.authority())?;
     let issuer = Issuer::new(&authority.certificate, &authority.key).map_err(fault_at("ca", ""))?;
     let key = key(at)?;
-    let (validity, serial) = (
-        validity_from(subject.born_ms, validity_days.identity)?,
-        serial(at)?,
-    );
+    let (validity, serial) = (validity_days.of_identity(subject.born_ms)?, serial(at)?);
     let made = match usage {
         CertificateUse::Signing => {
             let profile = IdentityProfile {
@@ -289,7 +302,7 @@ pub fn renew_certificate(
     let old = Certificate::parse_pem(old).map_err(fault_at("certificate", ""))?;
     let authority = authorities.of(at, &org.id, usage.authority())?;
     let issuer = Issuer::new(&authority.certificate, &authority.key).map_err(fault_at("ca", ""))?;
-    let validity = validity_from(at.call.now_ms, validity_days.identity)?;
+    let validity = validity_days.of_identity(at.call.now_ms)?;
     let names = certificate_names(subject, &extra::of(org)?)?.sans;
     let made = if usage == CertificateUse::Tls && !names.is_empty() {
         issuer.renew_for(&old, &names, validity, &serial(at)?)

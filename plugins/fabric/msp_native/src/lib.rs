@@ -45,6 +45,7 @@ pub struct Msp {
 struct Options {
     days: i64,
     authority_days: i64,
+    validity: Option<String>,
 }
 
 /// Ten years without leap days, as cryptogen gives.
@@ -55,6 +56,7 @@ impl Default for Options {
         Self {
             days: DAYS,
             authority_days: DAYS,
+            validity: None,
         }
     }
 }
@@ -63,11 +65,25 @@ impl Options {
     fn of(at: &CallContext<'_>) -> Result<ValidityDays, Diagnostics> {
         let options: Self =
             serde_json::from_str(&at.call.options).map_err(fault_at("options", ""))?;
+        let identity_seconds = options.validity.map(|text| {
+            let message = format!("validity {text:?}: expected a duration such as 90s, 30m or 12h");
+            seconds(&text).ok_or_else(|| refuse("options", "/validity", message))
+        });
         Ok(ValidityDays {
             authority: options.authority_days,
             identity: options.days,
+            identity_seconds: identity_seconds.transpose()?,
         })
     }
+}
+
+/// The seconds in a duration such as `12h`.
+fn seconds(text: &str) -> Option<i64> {
+    let (unit, factor) = [('s', 1), ('m', 60), ('h', 3600)]
+        .into_iter()
+        .find(|(unit, _)| text.ends_with(*unit))?;
+    let number: u32 = text.strip_suffix(unit)?.parse().ok()?;
+    Some(i64::from(number) * factor)
 }
 
 /// Kinds that need a TLS certificate and no signing identity. Of servers of chaincode those that speak TLS.
@@ -104,6 +120,10 @@ impl Plugin for Msp {
                 "properties": {
                     "days": days(1, "certificates of orderers, peers and users"),
                     "authorityDays": days(1, "certificates of authorities"),
+                    "validity": {
+                        "type": "string", "pattern": "^[1-9][0-9]{0,5}[smh]$",
+                        "description": "lifetime of new certificates of nodes and users, such as 90s or 12h; overrides days",
+                    },
                 },
             }),
             on: [

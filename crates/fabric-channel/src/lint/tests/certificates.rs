@@ -375,7 +375,7 @@ fn certificates_have_their_time() {
         });
     }
     let tls = authority("tlsca", 2, valid());
-    only("consenter-expired", Severity::Broken, |channel| {
+    only("consenter-expired", Severity::Warning, |channel| {
         serves(channel, 1, &server(&tls, 2, 12, "orderer1", over));
     });
 }

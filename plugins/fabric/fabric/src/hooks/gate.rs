@@ -4,22 +4,23 @@
 //! They read metrics, and check that the node answers gRPC calls. No key is read. Channels that the spec does not name
 //! are ignored.
 
+mod listener;
+
 use std::collections::{BTreeMap, BTreeSet};
 
 use chain_plugin_sdk::async_operation::{StepRunner, join, join_all};
-use chain_plugin_sdk::{
-    Act, Diagnostics, Host, Http, Report, Request, Step, Subject, Tls, Topology, reference, warning,
-};
+use chain_plugin_sdk::{Diagnostics, Host, Report, Request, Subject, Topology, reference, warning};
 use fabric_channel::tree::bft_quorum;
-use fabric_service::facts::{NodeIdentity, OrgIdentity};
+use fabric_service::facts::NodeIdentity;
 use fabric_service::fault::refuse_with;
 use fabric_service::{CHAIN, Network, Release, extra, item, kind, port, role};
-use fabric_transaction::grpc;
 use fabric_transaction::metrics::{Channel, Metrics};
 use fabric_transaction::participation::{Relation, State};
 use serde_json::json;
 
+use self::listener::Listener;
 use crate::client::context::fact;
+use crate::client::hint;
 use crate::client::metrics::{fetch_metrics, height, led_channel};
 use crate::config::consenters::is_consenter_in_block;
 use crate::hooks::status::expires_at;
@@ -38,18 +39,20 @@ const GIVE_UP_AFTER_MS: u64 = 1_800_000;
 const REPORT_AFTER_MS: u64 = 10_000;
 /// The first pause between two queries, and the longest, in milliseconds.
 const PAUSES_MS: (u32, u32) = (200, 1_000);
-/// Timeout of the check that a node answers, in milliseconds.
-const TIMEOUT_MS: u32 = 5_000;
-/// A call that every gRPC server answers, if only with the error that it has no such service.
-const HEALTH_CHECK: &str = "/grpc.health.v1.Health/Check";
+/// How often the certificates of the other nodes are checked during a wait, in milliseconds.
+const EXPIRY_CHECK_EVERY_MS: u64 = 5_000;
+/// How long a peer that has all blocks waits for gossip, in milliseconds. Peers retry a lost connection every 25 seconds, and
+/// update the metric every 5 seconds.
+const GOSSIP_WAIT_MS: u64 = 35_000;
 
 /// Another node of this party, with which the restarted one is compared.
 #[derive(Debug)]
 struct OtherNode {
     id: String,
     is_orderer: bool,
-    /// The second at which the first of its certificates ends.
-    expires_at: Option<i64>,
+    /// Whether a stored certificate of the node has expired.
+    is_expired: bool,
+    listener: Listener,
 }
 
 /// A channel of the spec in which the node takes part.
@@ -64,12 +67,11 @@ struct NodeChannel {
 #[derive(Debug)]
 pub struct Gate {
     subject: Subject,
-    server_name: String,
-    roots: Vec<u8>,
+    listener: Listener,
     channels: Vec<NodeChannel>,
     others: Vec<OtherNode>,
-    /// Now, in seconds since 1970.
-    now: i64,
+    /// The command that shows the node's log.
+    logs_command: String,
     /// How long it may make no progress, in milliseconds.
     patience_ms: u64,
 }
@@ -79,6 +81,8 @@ pub struct Gate {
 struct Snapshot {
     mine: Metrics,
     others: BTreeMap<String, Metrics>,
+    /// Ids of the other nodes whose certificates have expired.
+    expired: BTreeSet<String>,
 }
 
 /// Why a restarted node does not take part yet.
@@ -110,6 +114,14 @@ impl Gate {
             .map(|it| it.0.clone())
             .collect();
         let own: Option<NodeIdentity> = fact(host, &subject.id, role::MSP)?;
+        let now = i64::try_from(what.now_ms / 1000).unwrap_or(i64::MAX);
+        let is_expired =
+            |identity: &NodeIdentity| expires_at(identity).is_some_and(|end| end < now);
+        if own.as_ref().is_some_and(is_expired) {
+            let message = format!("a certificate of {} has expired", subject.name);
+            let hint = hint::command(&network, "run cert-renew");
+            return Err(refuse_with("gate", "", message, hint));
+        }
         let tls_certificate = own.map(|it| it.tls_certificate).unwrap_or_default();
         let mut channels = Vec::new();
         for channel in network.of_kind(kind::CHANNEL).filter(|it| !it.foreign) {
@@ -145,10 +157,10 @@ impl Gate {
             others.push(OtherNode {
                 id: other.id.clone(),
                 is_orderer: of_orderers,
-                expires_at: identity.and_then(|it| expires_at(&it)),
+                is_expired: identity.as_ref().is_some_and(is_expired),
+                listener: Listener::of(&network, other, host)?,
             });
         }
-        let identity: OrgIdentity = fact(host, &org.id, role::MSP)?.unwrap_or_default();
         // A peer that comes from 1.4 makes its databases again before it answers, and tells nothing of that here.
         let genesis = reference(role::STACK, CHAIN, item::GENESIS);
         let is_renewed = network.release == Release::V2_5 && host.kept(&genesis).is_some();
@@ -158,11 +170,10 @@ impl Gate {
             } else {
                 NO_PROGRESS_MS
             },
-            server_name: address.map(|it| it.0).unwrap_or_default(),
-            roots: identity.tls_ca_certificate.into_bytes(),
+            listener: Listener::of(&network, &subject, host)?,
             channels,
             others,
-            now: i64::try_from(what.now_ms / 1000).unwrap_or(i64::MAX),
+            logs_command: hint::command(&network, &format!("logs {}", subject.name)),
             subject,
         })
     }
@@ -182,16 +193,36 @@ impl Gate {
         let mut silent = Some(String::new());
         let mut targets = TargetHeights::default();
         let mut before = String::new();
+        let (mut gossip_until, mut has_asked_again) = (None, false);
+        let (mut expired, mut next_expiry_check) = (BTreeSet::new(), started);
         loop {
-            let snapshot = self.take_snapshot(&runner, &mut silent).await;
+            let mut snapshot = self.take_snapshot(&runner, &mut silent).await;
             targets.record(snapshot.as_ref());
-            let missing = match &snapshot {
-                Some(snapshot) => self.missing(snapshot, &targets),
+            let missing = match &mut snapshot {
+                Some(snapshot) => {
+                    let must_wait = self.missing(snapshot, &targets).is_some()
+                        || self.missing_gossip(snapshot).is_some();
+                    if must_wait && runner.now_ms() >= next_expiry_check {
+                        expired = self.find_expired(&runner).await;
+                        next_expiry_check = runner.now_ms().saturating_add(EXPIRY_CHECK_EVERY_MS);
+                    }
+                    snapshot.expired.clone_from(&expired);
+                    self.missing(snapshot, &targets).or_else(|| {
+                        let now = runner.now_ms();
+                        let until = *gossip_until.get_or_insert(now.saturating_add(GOSSIP_WAIT_MS));
+                        self.missing_gossip(snapshot).filter(|_| now < until)
+                    })
+                }
                 None => Some(NotReady {
                     why: "it answers no calls".to_owned(),
                     channel_without_quorum: None,
                 }),
             };
+            // A node that did not answer may be down, or only the request was lost: ask once more.
+            let is_partial = snapshot.is_some_and(|it| it.others.len() < self.others.len());
+            if missing.is_none() && is_partial && !std::mem::replace(&mut has_asked_again, true) {
+                continue;
+            }
             let Some(NotReady {
                 why,
                 channel_without_quorum,
@@ -202,7 +233,7 @@ impl Gate {
             };
             if let Some(channel) = channel_without_quorum {
                 let message = format!(
-                    "{name}: {why}; the certificates of so many orderers have expired that channel {channel} orders nothing until more of them are renewed, so the next one is renewed without waiting"
+                    "not waiting for {name} ({why}): channel {channel} has no quorum until more orderers run with renewed certificates"
                 );
                 return Ok(Report {
                     notes: vec![warning("gate", "", message)],
@@ -220,7 +251,7 @@ impl Gate {
                     "{name} is ready again, but after {} s {why}{because}",
                     now.saturating_sub(started) / 1000
                 );
-                let hint = format!("see why: kubectl chain logs {name}");
+                let hint = format!("see why: {}", self.logs_command);
                 return Err(refuse_with("gate", "", message, &hint));
             }
             let says = if now.saturating_sub(reported) >= REPORT_AFTER_MS {
@@ -242,7 +273,7 @@ impl Gate {
         silent: &mut Option<String>,
     ) -> Option<Snapshot> {
         if silent.is_some() {
-            *silent = self.check_answers_calls(runner).await.err();
+            *silent = self.listener.check(runner).await.err().map(|it| it.message);
             if silent.is_some() {
                 return None;
             }
@@ -269,39 +300,54 @@ impl Gate {
         Some(Snapshot {
             mine: mine.ok()?,
             others: others.into_iter().flatten().collect(),
+            expired: BTreeSet::new(),
         })
     }
 
-    async fn check_answers_calls(&self, runner: &StepRunner) -> Result<(), String> {
-        let port = if self.subject.kind == kind::ORDERER {
-            port::ORDERER
-        } else {
-            port::PEER
-        };
-        let http = Http {
-            port: port.to_owned(),
-            h2: true,
-            tls: Some(Tls {
-                server_name: self.server_name.clone(),
-                roots: self.roots.clone(),
-                identity: None,
-            }),
-            method: grpc::HTTP_METHOD.to_owned(),
-            path: HEALTH_CHECK.to_owned(),
-            headers: grpc::HEADERS
-                .map(|(name, value)| (name.to_owned(), value.to_owned()))
-                .to_vec(),
-            body: grpc::frame(&[]),
-        };
-        let step = Step {
-            on: self.subject.id.clone(),
-            says: String::new(),
-            sensitive: false,
-            timeout_ms: TIMEOUT_MS,
-            act: Act::Http(http),
-        };
-        let answer = runner.act(step).await.answer;
-        answer.map(drop).map_err(|failure| failure.message)
+    /// The other nodes whose certificates have expired. No node can connect to them.
+    async fn find_expired(&self, runner: &StepRunner) -> BTreeSet<String> {
+        let checks = self.others.iter().map(|other| async move {
+            let is_expired =
+                other.is_expired || other.listener.serves_expired_certificate(runner).await;
+            is_expired.then(|| other.id.clone())
+        });
+        let expired = join_all(checks.collect::<Vec<_>>()).await;
+        expired.into_iter().flatten().collect()
+    }
+
+    /// The metrics of a channel on the other orderers, or on the other peers, that are up and can be connected to.
+    fn reachable<'a>(
+        &self,
+        snapshot: &'a Snapshot,
+        channel: &str,
+        orderers: bool,
+    ) -> Vec<&'a Channel> {
+        let others = self.others.iter();
+        others
+            .filter(|other| other.is_orderer == orderers && !snapshot.expired.contains(&other.id))
+            .filter_map(|other| snapshot.others.get(&other.id)?.channels.get(channel))
+            .collect()
+    }
+
+    /// Why gossip has not connected a restarted peer with the other peers yet. Until then a Gateway does not use the peer for
+    /// endorsements, and the next peer of the organization must not stop.
+    fn missing_gossip(&self, snapshot: &Snapshot) -> Option<NotReady> {
+        if self.subject.kind != kind::PEER {
+            return None;
+        }
+        self.channels.iter().find_map(|NodeChannel { name, .. }| {
+            let mine = snapshot.mine.channels.get(name)?;
+            let peers = self.reachable(snapshot, name, false);
+            // Peers that could not find each other before the restart will not do so now.
+            let best = peers.iter().filter_map(|peer| peer.peers_known).max()?;
+            let expected = best.min(u64::try_from(peers.len()).ok()?);
+            let known = peers.iter().chain([&mine]);
+            let known = known.map(|peer| peer.peers_known.unwrap_or(0)).min()?;
+            (known < expected).then(|| NotReady {
+                why: format!("a peer of channel {name} knows {known} of {expected} other peers"),
+                channel_without_quorum: None,
+            })
+        })
     }
 
     /// Why the node does not take part yet. None if it does.
@@ -311,52 +357,43 @@ impl Gate {
             let Some(mine) = snapshot.mine.channels.get(&channel.name) else {
                 continue;
             };
-            let beside = |other: &&OtherNode| other.is_orderer;
-            let orderers: Vec<&Channel> = self
-                .others
-                .iter()
-                .filter(beside)
-                .filter_map(|it| snapshot.others.get(&it.id)?.channels.get(&channel.name))
-                .collect();
+            let orderers = self.reachable(snapshot, &channel.name, true);
             // From Raft to BFT nobody leads before a quorum has started with BFT, so the next one must start.
             let is_raft = |it: &&Channel| it.raft_active_nodes.is_some();
             if mine.bft_leader.is_some() && orderers.iter().any(is_raft) {
                 continue;
             }
-            if let Some(what) = missing_participation(channel, mine, &orderers) {
-                let channel_without_quorum =
-                    self.has_lost_quorum(mine).then(|| channel.name.clone());
-                return Some(NotReady {
-                    why: what,
-                    channel_without_quorum,
-                });
-            }
-            let target = targets.of.get(&channel.name).copied().unwrap_or(0);
+            let target = targets.of(&channel.name, &snapshot.expired);
             let own = height(mine).unwrap_or(0);
-            if own < target {
+            let why = missing_participation(channel, mine, &orderers).or_else(|| {
+                let name = &channel.name;
+                (own < target).then(|| format!("it has {own} of {target} blocks of channel {name}"))
+            });
+            if let Some(why) = why {
+                // Without a quorum, orderers neither elect a leader nor deliver blocks.
+                let others = snapshot.others.values();
+                let views = others.filter_map(|metrics| metrics.channels.get(&channel.name));
+                let is_lost = views
+                    .chain([mine])
+                    .any(|view| self.has_lost_quorum(snapshot, view));
                 return Some(NotReady {
-                    why: format!(
-                        "it has {own} of {target} blocks of channel {}",
-                        channel.name
-                    ),
-                    channel_without_quorum: None,
+                    why,
+                    channel_without_quorum: is_lost.then(|| channel.name.clone()),
                 });
             }
         }
         None
     }
 
-    /// Whether the certificates of so many other orderers have expired that the channel has no quorum.
-    fn has_lost_quorum(&self, mine: &Channel) -> bool {
-        let Some(size) = mine.cluster_size.and_then(|it| usize::try_from(it).ok()) else {
+    /// Whether the certificates of so many other orderers have expired that the channel has no quorum. `orderer` is the channel
+    /// on any orderer.
+    fn has_lost_quorum(&self, snapshot: &Snapshot, orderer: &Channel) -> bool {
+        let Some(size) = orderer.cluster_size.and_then(|it| usize::try_from(it).ok()) else {
             return false;
         };
         let expired = self.others.iter().filter(|it| it.is_orderer);
-        let expired = expired.filter(|it| {
-            it.expires_at
-                .is_some_and(|expires_at| expires_at < self.now)
-        });
-        let quorum = if mine.bft_leader.is_some() {
+        let expired = expired.filter(|it| snapshot.expired.contains(&it.id));
+        let quorum = if orderer.bft_leader.is_some() {
             bft_quorum(size)
         } else {
             size / 2 + 1
@@ -365,24 +402,26 @@ impl Gate {
     }
 }
 
-/// The heights that other nodes had when they first answered.
+/// The heights that other nodes had when they first answered, by node and channel.
 #[derive(Debug, Default)]
-struct TargetHeights {
-    seen: BTreeSet<String>,
-    of: BTreeMap<String, u64>,
-}
+struct TargetHeights(BTreeMap<String, BTreeMap<String, u64>>);
 
 impl TargetHeights {
     fn record(&mut self, snapshot: Option<&Snapshot>) {
         for (id, metrics) in snapshot.iter().flat_map(|it| &it.others) {
-            if !self.seen.insert(id.clone()) {
-                continue;
-            }
-            for (name, channel) in &metrics.channels {
-                let target = self.of.entry(name.clone()).or_default();
-                *target = (*target).max(height(channel).unwrap_or(0));
-            }
+            let heights = metrics.channels.iter();
+            let heights = heights.map(|(name, it)| (name.clone(), height(it).unwrap_or(0)));
+            self.0
+                .entry(id.clone())
+                .or_insert_with(|| heights.collect());
         }
+    }
+
+    /// The greatest height of a channel on the nodes that can deliver their blocks.
+    fn of(&self, channel: &str, expired: &BTreeSet<String>) -> u64 {
+        let reachable = self.0.iter().filter(|(id, _)| !expired.contains(*id));
+        let heights = reachable.filter_map(|(_, heights)| heights.get(channel));
+        heights.copied().max().unwrap_or(0)
     }
 }
 
@@ -464,150 +503,4 @@ impl Leading {
 }
 
 #[cfg(test)]
-mod tests {
-    use fabric_transaction::metrics::read;
-
-    use super::*;
-
-    fn gate(is_founding_consenter: bool) -> Gate {
-        let subject = fabric_service::fixture::subjects(fabric_service::fixture::Size::default())
-            .into_iter()
-            .find(|it| it.kind == kind::ORDERER)
-            .unwrap();
-        let other = |n: u32, expires_at: i64| OtherNode {
-            id: format!("orderer/orderer{n}.orderer"),
-            is_orderer: true,
-            expires_at: Some(expires_at),
-        };
-        Gate {
-            subject,
-            server_name: String::new(),
-            roots: Vec::new(),
-            channels: vec![NodeChannel {
-                name: "a".to_owned(),
-                is_founding_consenter,
-            }],
-            others: vec![other(1, 2_000), other(2, 2_000)],
-            now: 1_000,
-            patience_ms: NO_PROGRESS_MS,
-        }
-    }
-
-    fn raft(relation: u32, active: u32, height: u64) -> Metrics {
-        read(&format!(
-            "ledger_blockchain_height{{channel=\"a\"}} {height}\nparticipation_consensus_relation{{channel=\"a\"}} {relation}\nparticipation_status{{channel=\"a\"}} 1\nconsensus_etcdraft_active_nodes{{channel=\"a\"}} {active}\nconsensus_etcdraft_cluster_size{{channel=\"a\"}} 3\n"
-        ))
-        .unwrap()
-    }
-
-    fn snapshot(mine: Metrics, others: &[Metrics]) -> Snapshot {
-        let others = others.iter().enumerate().map(|(at, it)| {
-            let id = format!("orderer/orderer{}.orderer", at + 1);
-            (id, it.clone())
-        });
-        Snapshot {
-            mine,
-            others: others.collect(),
-        }
-    }
-
-    fn why(gate: &Gate, snapshot: Snapshot) -> Option<String> {
-        let mut targets = TargetHeights::default();
-        targets.record(Some(&snapshot));
-        gate.missing(&snapshot, &targets).map(|it| {
-            assert_eq!(it.channel_without_quorum, None);
-            it.why
-        })
-    }
-
-    #[test]
-    fn an_orderer_is_back_when_it_takes_part_again_and_has_all_blocks() {
-        let gate = gate(true);
-        let both = [raft(1, 3, 9), raft(1, 3, 8)];
-        assert_eq!(why(&gate, snapshot(raft(1, 3, 9), &both)), None);
-        for (mine, word) in [
-            (raft(1, 0, 9), "knows no leader"),
-            (
-                raft(1, 2, 9),
-                "2 orderers of channel a work together, and 3",
-            ),
-            (raft(1, 3, 8), "8 of 9 blocks"),
-            (raft(2, 3, 9), "its TLS key is another"),
-        ] {
-            let said = why(&gate, snapshot(mine, &both)).unwrap();
-            assert!(said.contains(word), "{word}: {said}");
-        }
-        // One that was stopped for a reason is not waited for.
-        assert_eq!(why(&gate, snapshot(raft(1, 2, 9), &both[..1])), None);
-        // Nor is one back that is silent about a channel which it never joined.
-        assert_eq!(why(&gate, snapshot(Metrics::default(), &both)), None);
-    }
-
-    #[test]
-    fn one_that_comes_from_1_4_is_back_under_a_leader_that_counts_nobody() {
-        let old = |leads: u32| {
-            read(&format!(
-                "ledger_blockchain_height{{channel=\"a\"}} 9\nconsensus_etcdraft_is_leader{{channel=\"a\"}} {leads}\n"
-            ))
-            .unwrap()
-        };
-        let gate = gate(false);
-        let under = |leads: u32| why(&gate, snapshot(raft(1, 0, 9), &[old(leads), old(0)]));
-        assert_eq!(under(1), None);
-        assert!(under(0).unwrap().contains("knows no leader"));
-        let behind = snapshot(raft(1, 0, 8), &[old(1), old(0)]);
-        assert!(why(&gate, behind).unwrap().contains("8 of 9 blocks"));
-    }
-
-    #[test]
-    fn one_that_follows_by_right_needs_blocks_only() {
-        let gate = gate(false);
-        assert_eq!(why(&gate, snapshot(raft(2, 0, 9), &[raft(1, 3, 9)])), None);
-        let said = why(&gate, snapshot(raft(2, 0, 3), &[raft(1, 3, 9)])).unwrap();
-        assert!(said.contains("3 of 9 blocks"), "{said}");
-    }
-
-    #[test]
-    fn with_bft_it_must_know_a_leader() {
-        let bft = |leader: u32| {
-            read(&format!(
-                "ledger_blockchain_height{{channel=\"a\"}} 5\nparticipation_consensus_relation{{channel=\"a\"}} 1\nparticipation_status{{channel=\"a\"}} 1\nconsensus_BFT_leader_id{{channel=\"a\"}} {leader}\nconsensus_BFT_cluster_size{{channel=\"a\"}} 4\n"
-            ))
-            .unwrap()
-        };
-        let gate = gate(true);
-        assert_eq!(why(&gate, snapshot(bft(2), &[bft(2), bft(2)])), None);
-        let said = why(&gate, snapshot(bft(0), &[bft(2), bft(2)])).unwrap();
-        assert!(said.contains("knows no leader"), "{said}");
-    }
-
-    #[test]
-    fn while_others_still_run_raft_nobody_waits_for_a_leader_of_bft() {
-        let bft = read(
-            "participation_consensus_relation{channel=\"a\"} 1\nparticipation_status{channel=\"a\"} 1\nconsensus_BFT_leader_id{channel=\"a\"} 0\n",
-        )
-        .unwrap();
-        let gate = gate(true);
-        let mixed = [bft.clone(), raft(1, 0, 9)];
-        assert_eq!(why(&gate, snapshot(bft.clone(), &mixed)), None);
-        let changed = [bft.clone(), bft.clone()];
-        assert!(why(&gate, snapshot(bft, &changed)).is_some());
-    }
-
-    /// When expired certificates are renewed one by one, the renewal must go on to the second orderer, though the first
-    /// has no quorum until then.
-    #[test]
-    fn expired_certificates_of_others_keep_nobody_waiting() {
-        let mut gate = gate(true);
-        for other in &mut gate.others {
-            other.expires_at = Some(999);
-        }
-        let snapshot = snapshot(raft(1, 0, 9), &[raft(1, 0, 9), raft(1, 0, 9)]);
-        let missing = gate.missing(&snapshot, &TargetHeights::default()).unwrap();
-        assert_eq!(missing.channel_without_quorum.as_deref(), Some("a"));
-        // With the second one renewed there is a quorum, and it has to come about.
-        gate.others.first_mut().unwrap().expires_at = Some(2_000);
-        let missing = gate.missing(&snapshot, &TargetHeights::default()).unwrap();
-        assert_eq!(missing.channel_without_quorum, None);
-    }
-}
+mod tests;

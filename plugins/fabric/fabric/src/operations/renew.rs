@@ -1,188 +1,290 @@
 //! The operation `cert-renew`: new certificates for the same keys.
+//!
+//! One step renews all certificates, so the host restarts the nodes in one rollout: first those that are down, then the others
+//! one at a time. The operation needs no working node and signs nothing, so it also recovers a network whose certificates have
+//! expired. Channels need no update, because Fabric identifies a consenter by its public key.
 
 use std::collections::BTreeMap;
 
 use chain_plugin_sdk::async_operation::join_all;
-use chain_plugin_sdk::{Act, Diagnostics, Host, Report, Step, warning};
+use chain_plugin_sdk::{Act, Diagnostics, Host, Report, Request, Step, Subject, warning};
 use fabric_identity::certificate::Certificate;
-use fabric_service::facts::NodeIdentity;
+use fabric_service::facts::{NodeIdentity, OrgIdentity};
 use fabric_service::fault::{refuse, refuse_with};
-use fabric_service::{Network, extra, item, kind, role};
+use fabric_service::{CHAIN, Network, extra, item, kind, port, role};
+use serde::Deserialize;
 use serde_json::{Value, json};
 
-use crate::client::context::{OperationContext, fact};
-use crate::client::metrics;
+use crate::client::context::{OperationContext, fact, required_fact};
+use crate::client::hint;
+use crate::client::version::fetch_version;
 use crate::config::revoked::{ReplacedCertificates, remember, remembered, serial_text};
+use crate::operations::spec;
 use crate::report::report;
 
-/// Timeout of one renewal, in milliseconds: the pod restarts with it.
-const RENEW_TIMEOUT_MS: u32 = 1_800_000;
+/// The first version whose BFT orderers accept a renewed certificate without a channel update.
+const BFT_RENEWS_SINCE: [u32; 3] = [3, 1, 2];
 
 /// Arguments of `cert-renew`.
 pub fn args() -> Value {
     json!({
         "type": "object",
         "additionalProperties": false,
+        "x-chain-positional": "org",
         "properties": {
+            "org": {
+                "type": "string", "minLength": 1,
+                "description": "the organization; all organizations of this party when absent",
+            },
             "only": {
                 "type": "array", "items": {"type": "string", "minLength": 1},
-                "description": "names of orderers, peers and users, with commas; all of the organisation when absent",
+                "description": "comma-separated names of nodes and users; all when absent",
             },
         },
     })
 }
 
-/// Serial numbers of the certificates of each user and node of an organisation: the present one, and those before.
-pub type Certificates = BTreeMap<String, ReplacedCertificates>;
-
-/// Reads them. Whoever is revoked later is revoked by all of them, since a certificate that was replaced holds until it
-/// expires.
-pub fn certificates(
-    network: &Network,
-    org: &str,
-    host: &dyn Host,
-) -> Result<Certificates, Diagnostics> {
-    let mut all = Certificates::new();
-    for of_kind in [kind::USER, kind::PEER, kind::ORDERER] {
-        for subject in network.children(org, of_kind).filter(|it| !it.foreign) {
-            let Some(facts) = fact::<NodeIdentity>(host, &subject.id, role::MSP)? else {
-                continue;
-            };
-            let mut known: ReplacedCertificates = remembered(host, &subject.id);
-            if let Ok(present) = Certificate::parse_pem(&facts.certificate) {
-                known.replaced.insert(serial_text(present.serial()));
-            }
-            all.insert(subject.id.clone(), known);
-        }
-    }
-    Ok(all)
+#[derive(Debug, Default, Deserialize)]
+#[serde(default)]
+struct Arguments {
+    org: Option<String>,
+    only: Option<Vec<String>>,
 }
 
-/// Renews the certificates of orderers, peers and users of an organisation, one after the other.
-pub async fn renew(
-    context: &OperationContext,
-    id: &str,
-    args: &Value,
-    certificates: &Certificates,
-) -> Result<Report, Diagnostics> {
-    let only = args.get("only").and_then(Value::as_array);
-    let only: Option<Vec<&str>> = only.map(|all| all.iter().filter_map(Value::as_str).collect());
-    let (chosen, skipped) = choose(context, id, only.as_deref())?;
-    let mut left = chosen.clone();
-    while !left.is_empty() {
-        let subject = &left.remove(next(context, &left).await?);
-        if let Some(replaced) = certificates.get(subject) {
-            remember(context.runner()?, subject, replaced).await?;
+/// The certificates to renew.
+#[derive(Debug, Default)]
+pub struct Renewal {
+    subjects: Vec<Subject>,
+    /// Ids of subjects whose certificates cannot be renewed, each with the reason.
+    skipped: Vec<(String, String)>,
+    /// The serial numbers of each identity's present and earlier certificates. A replaced certificate is valid until it
+    /// expires, so `identity-revoke` must revoke all of them.
+    serials: BTreeMap<String, ReplacedCertificates>,
+}
+
+impl Renewal {
+    /// Selects the subjects that the request names.
+    ///
+    /// # Errors
+    /// An organization or a name does not exist, or a CA has expired.
+    pub fn gather(
+        network: &Network,
+        request: &Request,
+        host: &dyn Host,
+    ) -> Result<Self, Diagnostics> {
+        let arguments: Arguments = serde_json::from_str(&request.args).unwrap_or_default();
+        let mut renewal = Self::default();
+        let mut unmatched = arguments.only.clone().unwrap_or_default();
+        let mut known = Vec::new();
+        for org in organizations(network, arguments.org.as_deref())? {
+            let identity: OrgIdentity = required_fact(host, &org.id, role::MSP)?;
+            for subject in certificate_holders(network, org) {
+                let short = short_name(subject, org);
+                known.push(short);
+                let is_named =
+                    |name: &String| [short, &subject.name, &subject.id].contains(&&**name);
+                unmatched.retain(|name| !is_named(name));
+                if arguments
+                    .only
+                    .as_ref()
+                    .is_none_or(|only| only.iter().any(is_named))
+                {
+                    check_authorities(org, &identity, request.now_ms)?;
+                    renewal.add(subject, &identity, host)?;
+                }
+            }
         }
-        let step = Step {
-            on: subject.clone(),
-            says: format!("renewing certificates of {subject}"),
-            sensitive: false,
-            timeout_ms: RENEW_TIMEOUT_MS,
-            act: Act::Renew(vec![item::CERT.to_owned(), item::TLS_CERT.to_owned()]),
-        };
-        context
-            .runner()?
-            .act(step)
-            .await
-            .answer
-            .map_err(|failure| {
-                let message = format!("{subject}: {}", failure.message);
-                let hint =
-                    "certificates that were renewed stay renewed; `only=NAME` renews those of one";
-                refuse_with("renew", "", message, hint)
+        if !unmatched.is_empty() || arguments.only.is_some_and(|only| only.is_empty()) {
+            let message = format!("no node or user is named `{}`", unmatched.join("`, `"));
+            let hint = format!("known names: {}", known.join(", "));
+            return Err(refuse_with("only", "/only", message, hint));
+        }
+        Ok(renewal)
+    }
+
+    fn add(
+        &mut self,
+        subject: &Subject,
+        org: &OrgIdentity,
+        host: &dyn Host,
+    ) -> Result<(), Diagnostics> {
+        if !org.node_ous
+            && subject.kind == kind::USER
+            && extra::of::<extra::User>(subject)?.role == "admin"
+        {
+            let why =
+                "without node OUs, channels identify an administrator by the certificate itself";
+            self.skipped.push((subject.id.clone(), why.to_owned()));
+            return Ok(());
+        }
+        if has_signing_identity(subject)
+            && let Some(identity) = fact::<NodeIdentity>(host, &subject.id, role::MSP)?
+            && let Ok(present) = Certificate::parse_pem(&identity.certificate)
+        {
+            let mut serials: ReplacedCertificates = remembered(host, &subject.id);
+            serials.replaced.insert(serial_text(present.serial()));
+            self.serials.insert(subject.id.clone(), serials);
+        }
+        self.subjects.push(subject.clone());
+        Ok(())
+    }
+
+    /// Renews the certificates, and waits until the nodes have restarted with them.
+    pub async fn run(mut self, context: &OperationContext) -> Result<Report, Diagnostics> {
+        self.skip_old_bft_orderers(context).await?;
+        let runner = context.runner()?;
+        let mut items = Vec::new();
+        for subject in &self.subjects {
+            if let Some(serials) = self.serials.get(&subject.id) {
+                remember(runner, &subject.id, serials).await?;
+            }
+            if has_signing_identity(subject) {
+                items.push(format!("{}:{}", subject.id, item::CERT));
+            }
+            items.push(format!("{}:{}", subject.id, item::TLS_CERT));
+        }
+        let renewed: Vec<&str> = self.subjects.iter().map(|it| it.id.as_str()).collect();
+        let text = if renewed.is_empty() {
+            "there is no certificate to renew".to_owned()
+        } else {
+            let step = Step {
+                on: CHAIN.to_owned(),
+                says: "renewing certificates".to_owned(),
+                sensitive: false,
+                // The rollout has a time limit for each node.
+                timeout_ms: u32::MAX,
+                act: Act::Renew(items),
+            };
+            runner.act(step).await.answer.map_err(|failure| {
+                let command = hint::command(&context.network, "run cert-renew");
+                let hint = format!("to renew all certificates and finish the restarts: {command}");
+                refuse_with("renew", "", failure.message, hint)
             })?;
+            format!("renewed for the same keys: {}", renewed.join(", "))
+        };
+        let skipped = self.skipped.iter();
+        let notes =
+            skipped.map(|(id, why)| warning("renew", "", format!("{id} was skipped: {why}")));
+        Ok(Report {
+            notes: notes.collect(),
+            ..report(text, &json!({"renewed": renewed}))
+        })
     }
-    let mut text = if chosen.is_empty() {
-        "there is no certificate to renew".to_owned()
-    } else {
-        format!("renewed, over the same keys: {}", chosen.join(", "))
+
+    /// Leaves out the BFT orderers if one of them would not accept a renewed certificate.
+    async fn skip_old_bft_orderers(
+        &mut self,
+        context: &OperationContext,
+    ) -> Result<(), Diagnostics> {
+        let is_orderer = |subject: &Subject| subject.kind == kind::ORDERER;
+        if context.ordering.kind != "BFT" || !self.subjects.iter().any(is_orderer) {
+            return Ok(());
+        }
+        let runner = context.runner()?;
+        let orderers = context.orgs.iter().flat_map(|org| &org.orderers);
+        let queries = orderers.map(|orderer| fetch_version(runner, &orderer.id, port::ORDERER_OPS));
+        let versions = join_all(queries.collect::<Vec<_>>()).await;
+        let Some(old) = versions.iter().flatten().find(|it| !bft_can_renew(it)) else {
+            return Ok(());
+        };
+        let why = format!("BFT needs Fabric 3.1.2 or later for this, and an orderer runs {old}");
+        let orderers = self.subjects.extract_if(.., |subject| is_orderer(subject));
+        self.skipped
+            .extend(orderers.map(|orderer| (orderer.id, why.clone())));
+        Ok(())
+    }
+}
+
+/// A version that is not a number, such as that of a custom build, counts as new.
+fn bft_can_renew(version: &str) -> bool {
+    let numbers: Result<Vec<u32>, _> = version.split(['.', '-']).take(3).map(str::parse).collect();
+    !numbers.is_ok_and(|numbers| numbers.as_slice() < BFT_RENEWS_SINCE.as_slice())
+}
+
+/// The organization with this name or id, or all organizations of this party.
+fn organizations<'a>(
+    network: &'a Network,
+    name: Option<&str>,
+) -> Result<Vec<&'a Subject>, Diagnostics> {
+    let own = || network.of_kind(kind::ORG).filter(|org| !org.foreign);
+    let Some(name) = name else {
+        return Ok(own().collect());
     };
-    if chosen.iter().any(|it| !it.starts_with(kind::USER)) {
-        text.push_str("\npods of orderers and peers restart one at a time, and then serve the new certificates; channels need no change");
-    }
-    let notes = skipped
-        .iter()
-        .map(|(subject, why)| warning("renew", "", format!("{subject} is left out: {why}")))
-        .collect();
-    Ok(Report {
-        notes,
-        ..report(text, &json!({"renewed": chosen}))
+    let found = own().find(|org| org.name == name || org.id == name);
+    found.map(|org| vec![org]).ok_or_else(|| {
+        let known: Vec<String> = own().map(|org| org.name.clone()).collect();
+        spec::unknown("org", "organization", name, &known)
     })
 }
 
-/// The index of the one that is renewed next: orderers come last, and of them the leader of a channel.
-async fn next(context: &OperationContext, left: &[String]) -> Result<usize, Diagnostics> {
-    let is_orderer = |id: &String| id.starts_with(kind::ORDERER);
-    if left.len() < 2 || context.channels.is_empty() || !left.iter().all(is_orderer) {
-        return Ok(0);
-    }
-    let runner = context.runner()?;
-    let asked = left.iter().map(|id| metrics::led_channel(runner, id));
-    let leads = join_all(asked.collect::<Vec<_>>()).await;
-    Ok(leads.iter().position(Option::is_none).unwrap_or(0))
+/// The subjects of an organization that have a certificate.
+fn certificate_holders<'a>(
+    network: &'a Network,
+    org: &'a Subject,
+) -> impl Iterator<Item = &'a Subject> {
+    let has_certificate = |subject: &&Subject| {
+        subject.kind != kind::SERVER || extra::of::<extra::Server>(subject).is_ok_and(|it| it.tls)
+    };
+    [
+        kind::USER,
+        kind::PEER,
+        kind::ORDERER,
+        kind::SERVER,
+        kind::CA,
+    ]
+    .into_iter()
+    .flat_map(move |of_kind| network.children(&org.id, of_kind))
+    .filter(has_certificate)
 }
 
-type Skipped = Vec<(String, &'static str)>;
+/// Chaincode servers and CA servers have only a TLS certificate.
+fn has_signing_identity(subject: &Subject) -> bool {
+    ![kind::SERVER, kind::CA].contains(&subject.kind.as_str())
+}
 
-/// What is renewed, and what is left out for a reason.
-fn choose(
-    context: &OperationContext,
-    id: &str,
-    only: Option<&[&str]>,
-) -> Result<(Vec<String>, Skipped), Diagnostics> {
-    let org = context.network.subject(id)?;
-    if org.foreign {
-        let message = format!("{} is of another party", org.name);
-        return Err(refuse("org", "", message));
-    }
-    let about: extra::Org = extra::of(org)?;
-    let (mut chosen, mut skipped) = (Vec::new(), Vec::new());
-    let mut known = Vec::new();
-    for of_kind in [kind::USER, kind::PEER, kind::ORDERER] {
-        for subject in context.network.children(id, of_kind) {
-            let mut short = subject.name.as_str();
-            for end in [format!(".{}", org.name), format!("@{}", org.name)] {
-                short = short.strip_suffix(end.as_str()).unwrap_or(short);
-            }
-            known.push(short.to_owned());
-            let is_meant = only.is_none_or(|all| {
-                all.iter()
-                    .any(|it| *it == short || *it == subject.name || *it == subject.id)
-            });
-            if !is_meant {
-                continue;
-            }
-            let why = match of_kind {
-                kind::USER
-                    if !about.node_ous && extra::of::<extra::User>(subject)?.role == "admin" =>
-                {
-                    Some(
-                        "without node OUs channels know an administrator by the certificate itself",
-                    )
-                }
-                kind::ORDERER if context.ordering.kind == "BFT" => {
-                    Some("with BFT the certificate itself is part of every channel's configuration")
-                }
-                _ => None,
-            };
-            match why {
-                Some(why) => skipped.push((subject.id.clone(), why)),
-                None => chosen.push(subject.id.clone()),
-            }
-        }
-    }
-    if let Some(all) = only {
-        let found = chosen.len().saturating_add(skipped.len());
-        if found < all.len() || all.is_empty() {
+/// `peer0` for `peer0.org1`, and `Admin` for `Admin@org1`.
+fn short_name<'a>(subject: &'a Subject, org: &Subject) -> &'a str {
+    let short = subject.name.strip_suffix(org.name.as_str());
+    let short = short.and_then(|name| name.strip_suffix(['.', '@']));
+    short.unwrap_or(&subject.name)
+}
+
+/// Fails if a CA of the organization has expired: nodes would reject every certificate that it issues.
+fn check_authorities(
+    org: &Subject,
+    identity: &OrgIdentity,
+    now_ms: u64,
+) -> Result<(), Diagnostics> {
+    let now = i64::try_from(now_ms / 1000).unwrap_or(i64::MAX);
+    for (what, pem) in [
+        ("CA", &identity.ca_certificate),
+        ("TLS CA", &identity.tls_ca_certificate),
+    ] {
+        if Certificate::parse_pem(pem).is_ok_and(|it| it.validity().not_after < now) {
             let message = format!(
-                "not all of {} are in organisation {}",
-                all.join(", "),
+                "the {what} of organization {} has expired, and cert-renew cannot renew a CA; nothing was changed",
                 org.name
             );
-            let hint = format!("there is: {}", known.join(", "));
-            return Err(refuse_with("only", "/only", message, hint));
+            return Err(refuse("ca", "", message));
         }
     }
-    Ok((chosen, skipped))
+    Ok(())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::bft_can_renew;
+
+    #[test]
+    fn bft_orderers_accept_renewed_certificates_since_3_1_2() {
+        for (version, expected) in [
+            ("3.0.0", false),
+            ("3.1.1", false),
+            ("3.1.2", true),
+            ("3.1.10-custom", true),
+            ("latest", true),
+        ] {
+            assert_eq!(bft_can_renew(version), expected, "{version}");
+        }
+    }
 }
