@@ -33,7 +33,9 @@ mod parties;
 mod plane;
 mod refused;
 mod renewed;
+mod repaired;
 mod stopped;
+mod upgraded;
 mod watched;
 
 use operator::Operator;

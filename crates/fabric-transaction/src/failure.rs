@@ -155,6 +155,11 @@ const KNOWN_ERRORS: &[(&[&str], Verdict, &str)] = &[
         "the orderers of the channel have no leader at the moment; an election takes up to 10 s",
     ),
     (
+        &["configuration will result in quorum loss"],
+        Verdict::TryAgain,
+        "too few consenters are active for this change; a new leader needs a few seconds to count them",
+    ),
+    (
         &["waiting on forwarding to"],
         Verdict::TryAgain,
         "the orderer cannot reach the leader of the channel at the moment",

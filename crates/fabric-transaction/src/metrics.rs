@@ -47,6 +47,8 @@ pub struct Channel {
     pub committed_block: Option<u64>,
     /// Number of the consenter that leads, with BFT.
     pub bft_leader: Option<u64>,
+    /// Number of the leader of the current BFT view. Unlike `bft_leader`, it also changes while no block is made.
+    pub bft_view_leader: Option<u64>,
     /// Number of blocks (`ledger_blockchain_height`).
     pub height: Option<u64>,
     /// Other peers that a peer knows of in the channel.
@@ -139,6 +141,7 @@ impl Metrics {
             "consensus_etcdraft_committed_block_number"
             | "consensus_BFT_committed_block_number" => to.committed_block = number,
             "consensus_BFT_leader_id" => to.bft_leader = number,
+            "consensus_smartbft_view_leader_id" => to.bft_view_leader = number,
             "consensus_smartbft_pool_count_of_elements" => to.pool = number,
             "ledger_blockchain_height" => to.height = number,
             "gossip_membership_total_peers_known" => to.peers_known = number,

@@ -118,6 +118,9 @@ impl Host for HostView<'_> {
         if !item.secret {
             return Some(item.bytes.clone());
         }
+        if !self.network.may_read_secrets {
+            return None;
+        }
         if !self.may_see(from) {
             self.refuse(&format!(
                 "asked for the secret {} of {} about {} while at work about {}, and may not see it",

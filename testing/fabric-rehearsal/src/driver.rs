@@ -54,6 +54,21 @@ pub trait Responder {
         None
     }
 
+    /// The end of a node's log; none if it cannot be read.
+    fn log(&mut self, node: &str) -> Option<String> {
+        let _ = node;
+        None
+    }
+
+    /// Carries out a step of a kind that the host lists among its features, such as `stop-node`.
+    ///
+    /// # Errors
+    /// The kind is not supported, or its argument is invalid.
+    fn other(&mut self, node: &str, kind: &str, argument: &str) -> Result<(), Failure> {
+        let _ = (node, argument);
+        Err(failure("unsupported", format!("no act `{kind}`")))
+    }
+
     /// Waits, or lets the time of a model pass.
     fn sleep(&mut self, ms: u32) {
         let _ = ms;
@@ -409,7 +424,10 @@ impl Run<'_> {
             serde_json::from_str(text).map_err(|fault| failure("invalid", fault.to_string()))
         };
         let on = step.on.clone();
-        if matches!(step.act, Act::Remember(_) | Act::Amend(_) | Act::Renew(_)) {
+        if matches!(
+            step.act,
+            Act::Remember(_) | Act::Amend(_) | Act::Renew(_) | Act::Other(_)
+        ) {
             self.network.log.acted.insert(self.sent);
         }
         match &step.act {
@@ -434,11 +452,20 @@ impl Run<'_> {
                 Some(code) => Ok(Response { code, ..done() }),
                 None => Err(failure("unsupported", "these pods run no programs")),
             },
-            Act::Logs(_) | Act::Http(_) => Err(failure(
+            Act::Logs(_) => match self.responder.log(&on) {
+                Some(log) => Ok(Response {
+                    body: log.into_bytes(),
+                    ..done()
+                }),
+                None => Err(failure("refused", "the pod has no log")),
+            },
+            Act::Http(_) => Err(failure(
                 "unsupported",
                 "this test driver does not support it",
             )),
-            Act::Other((kind, _)) => Err(failure("unsupported", format!("no act `{kind}`"))),
+            Act::Other((kind, argument)) => {
+                self.responder.other(&on, kind, argument).map(|()| done())
+            }
         }
     }
 }

@@ -18,3 +18,4 @@ pub mod revocation;
 pub mod revoked;
 pub mod roster;
 pub mod system_channel;
+pub mod votes;

@@ -1,11 +1,14 @@
 //! Hooks, which the host runs by itself around a change of the chain: they bring up what is new, wait for restarted
 //! nodes, show their status, tell heights and leaders to whoever looks, and which orderers must run.
 
+pub mod backup;
 pub mod gate;
+pub mod health;
 pub mod identities;
 pub mod metrics;
 pub mod observe;
 pub mod quorum;
+pub mod repair;
 pub mod status;
 
 use chain_plugin_sdk::async_operation::AsyncOperation;
@@ -94,8 +97,37 @@ pub fn descriptions() -> impl Iterator<Item = Operation> {
     );
     let metrics =
         plugin_pods::descriptor::metrics("heights, leaders and transactions of each channel");
-    [hook, voters, observe, metrics]
+    let backup = plugin_pods::descriptor::backup(
+        backup::NAME,
+        "the order in which a backup copies the nodes",
+    );
+    // They sign requests as the administrators, and read the logs of nodes that crash.
+    let recovery_hooks = [
+        plugin_pods::descriptor::health(
+            "check that each channel can commit, and that the nodes agree on its blocks",
+        ),
+        plugin_pods::descriptor::repair(
+            repair::OF_ORDERERS,
+            "rejoin an orderer that lost its data",
+            kind::ORDERER,
+            true,
+        ),
+        plugin_pods::descriptor::repair(
+            repair::OF_PEERS,
+            "rebuild a peer that lost its data or differs from the orderers",
+            kind::PEER,
+            true,
+        ),
+    ];
+    let recovery_hooks = recovery_hooks.map(|operation| Operation {
+        secrets: owned(ADMIN_KEYS),
+        secrets_of: secrets_of(ADMIN_KEYS),
+        exec: owned(&[kind::ORDERER, kind::PEER]),
+        ..operation
+    });
+    [hook, voters, observe, metrics, backup]
         .into_iter()
+        .chain(recovery_hooks)
         .chain(status_hooks)
         .chain(restart_hooks)
 }
@@ -119,6 +151,13 @@ pub fn start(
         AsyncOperation::new(now, move |runner| turn.run(runner))
     } else if name == metrics::NAME {
         let report = metrics::metrics(all, host)?;
+        AsyncOperation::new(now, |_| async { Ok(report) })
+    } else if name == health::NAME {
+        health::start(all.clone(), what, host)?
+    } else if [repair::OF_ORDERERS, repair::OF_PEERS].contains(&name) {
+        repair::start(all.clone(), what, host)?
+    } else if name == backup::NAME {
+        let report = backup::rules(all);
         AsyncOperation::new(now, |_| async { Ok(report) })
     } else if name == observe::NAME {
         let observe = Observe::gather(all.clone(), what)?;

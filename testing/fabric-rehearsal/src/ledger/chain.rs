@@ -70,6 +70,8 @@ pub struct Chain {
     pub members: Vec<OrgMsp>,
     /// Its consenters.
     pub ordering: Ordering,
+    /// The number of consenters in block 0, or when the consensus type last changed.
+    pub founders: usize,
     root: ConfigGroup,
     seen: BTreeMap<String, Vec<u8>>,
 }
@@ -171,9 +173,11 @@ impl Chain {
     pub fn new(block: Block, release: Release) -> Result<Self, String> {
         let decoded = open_config_block(block.clone()).map_err(|it| it.to_string())?;
         let name = decoded.channel_id().to_owned();
+        let ordering = Ordering::of(&name, &decoded.group)?;
         Ok(Self {
             members: OrgMsp::of_channel(&decoded.group)?,
-            ordering: Ordering::of(&name, &decoded.group)?,
+            founders: ordering.consenters.as_ref().map_or(0, Vec::len),
+            ordering,
             entries: vec![vec![BlockTransaction {
                 id: decoded.envelope.channel_header.tx_id.clone(),
                 kind: HeaderType::Config as i32,
@@ -315,7 +319,11 @@ impl Chain {
         };
         self.root = config.channel_group.clone().ok_or("no group")?;
         self.members = OrgMsp::of_channel(&self.root)?;
-        self.ordering = Ordering::of(&self.name, &self.root)?;
+        let ordering = Ordering::of(&self.name, &self.root)?;
+        if ordering.bft != self.ordering.bft {
+            self.founders = ordering.consenters.as_ref().map_or(0, Vec::len);
+        }
+        self.ordering = ordering;
         self.config = config;
         self.append_block(&envelope, entry, orderer);
         Ok(())

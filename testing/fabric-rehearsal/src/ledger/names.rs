@@ -58,7 +58,7 @@ impl Ledger {
         if self.reaches_orderers(peer, &chain) {
             return self.add_chain(chain);
         }
-        let key = format!("{}{ALONE}{peer}", chain.name);
+        let key = own_copy(&chain.name, peer);
         self.chains.insert(key.clone(), chain);
         key
     }
@@ -80,6 +80,11 @@ impl Ledger {
             self.names.resolves(peer, host) && orderers.any(|it| it.tls.covers(host))
         })
     }
+}
+
+/// The key of the copy of a channel that one node has for itself.
+pub(super) fn own_copy(channel: &str, node: &str) -> String {
+    format!("{channel}{ALONE}{node}")
 }
 
 /// Whether a channel is the one that a peer has for itself.

@@ -13,7 +13,7 @@ use fabric_proto::common::{Block, Envelope, HeaderType};
 use fabric_proto::configuration::Config;
 use fabric_proto::peer::{
     BroadcastResponse, OrdererDeliverResponse, OrdererDeliverResponseKind as Kind, SeekBehavior,
-    SeekInfo, SeekPosition, SeekPositionKind,
+    SeekErrorResponse, SeekInfo, SeekPosition, SeekPositionKind,
 };
 use fabric_service::Release;
 use fabric_transaction::grpc::Method;
@@ -57,6 +57,17 @@ pub fn check_config_block(bytes: &[u8], release: Release) -> Result<(), String> 
     let block = decode_config_block(bytes).map_err(|it| it.to_string())?;
     let target = lint::Target::new(lint_release(release));
     check_findings(&lint::lint_block(&block, target))
+}
+
+/// Unlike a peer, an orderer may join with any config block of a channel.
+fn check_join_block(bytes: &[u8], release: Release) -> Result<(), String> {
+    let block = decode_config_block(bytes).map_err(|error| error.to_string())?;
+    let header = block.block.header.as_ref();
+    if header.is_none_or(|header| header.number == 0) {
+        return check_config_block(bytes, release);
+    }
+    let target = lint::Target::new(lint_release(release));
+    check_findings(&lint::lint_config(block.channel_id(), &block.group, target))
 }
 
 fn check_findings(found: &[lint::Diagnostic]) -> Result<(), String> {
@@ -143,7 +154,7 @@ impl Ledger {
             Ok(bytes) => bytes,
             Err(why) => return bad(why),
         };
-        let made = check_config_block(&bytes, self.release).and_then(|()| {
+        let made = check_join_block(&bytes, self.release).and_then(|()| {
             let block = Block::decode(bytes.as_slice()).map_err(|it| it.to_string())?;
             Chain::new(block, self.release)
         });
@@ -162,7 +173,7 @@ impl Ledger {
                 &json!({"error": "cannot join: channel already exists"}),
             );
         }
-        let key = self.add_chain(chain);
+        let key = self.join_chain(id, chain);
         if let Some(orderer) = self.orderers.get_mut(id) {
             orderer.channels.insert(name.clone(), key);
         }
@@ -205,7 +216,7 @@ impl Ledger {
         self.orderers.iter().filter_map(move |(id, it)| {
             let chain = chain?;
             let joined = it.channels.get(&chain.name).is_some_and(|it| it == key);
-            let consents = joined && chain.ordering.has(&it.tls) && !self.down.contains(id);
+            let consents = joined && chain.ordering.has(&it.tls) && !self.is_down(id);
             consents.then_some(id.as_str())
         })
     }
@@ -280,7 +291,9 @@ impl Ledger {
                 update::check_block_validation_policy(&name, &group).map_err(|it| (400, it))?;
                 chain
                     .configure(config, envelope, &identity, now)
-                    .map_err(|it| (400, it))
+                    .map_err(|it| (400, it))?;
+                self.forget_removed_consenters();
+                Ok(())
             }
             _ => Err((
                 400,
@@ -366,7 +379,8 @@ impl Ledger {
             self.refuse(id, &why);
             return status(403);
         }
-        if !self.has_leader(&key) {
+        let seek = SeekInfo::decode(decoded.data.as_slice()).unwrap_or_default();
+        if !self.has_leader(&key) && seek.error_response != SeekErrorResponse::BestEffort as i32 {
             return status(503);
         }
         match blocks(&decoded.data, decoded.channel.r#type, height) {

@@ -128,7 +128,8 @@ async fn from_orderer(
     }
 }
 
-async fn from_peers(
+/// A block from the first of this party's peers that has it.
+pub async fn from_peers(
     context: &OperationContext,
     channel: &Channel,
     selector: BlockSelector,
@@ -146,7 +147,8 @@ async fn from_peers(
     Err(last)
 }
 
-async fn from_peer(
+/// A block from one peer.
+pub async fn from_peer(
     context: &OperationContext,
     channel: &Channel,
     selector: BlockSelector,
@@ -210,23 +212,38 @@ async fn newest_configuration(
 ) -> Result<Block, NodeError> {
     let mut last = NodeError::new(&channel.name, "it has no orderer here", Verdict::GiveUp);
     for (_, orderer) in context.orderers(channel) {
-        let block = async {
-            let newest = context
-                .fetch_block(orderer, &channel.name, Seek::Newest, signer)
-                .await?;
-            let number = last_config(&newest)
-                .map_err(|fault| NodeError::new(&orderer.name, fault, Verdict::GiveUp))?;
-            if newest.header.as_ref().map(|it| it.number) == Some(number) {
-                return Ok(newest);
-            }
-            context
-                .fetch_block(orderer, &channel.name, Seek::Number(number), signer)
-                .await
-        };
+        let fetch = |seek| context.fetch_block(orderer, &channel.name, seek, signer);
+        let block = last_configuration(orderer, fetch);
         match block.await {
             Ok(block) => return Ok(block),
             Err(err) => last = err,
         }
     }
     Err(last)
+}
+
+/// The newest configuration block in one orderer's ledger, even if the channel has no leader.
+pub async fn stored_configuration(
+    context: &OperationContext,
+    channel: &Channel,
+    orderer: &Node,
+) -> Result<Block, NodeError> {
+    let signer = reader_identity(context, channel)
+        .map_err(|_| NodeError::new(&channel.name, "no administrator key", Verdict::GiveUp))?;
+    let fetch = |seek| context.fetch_stored_block(orderer, &channel.name, seek, signer);
+    last_configuration(orderer, fetch).await
+}
+
+/// Fetches an orderer's newest block, then the configuration block that it names.
+async fn last_configuration<F: Future<Output = Result<Block, NodeError>>>(
+    orderer: &Node,
+    fetch: impl Fn(Seek) -> F,
+) -> Result<Block, NodeError> {
+    let newest = fetch(Seek::Newest).await?;
+    let number = last_config(&newest)
+        .map_err(|fault| NodeError::new(&orderer.name, fault, Verdict::GiveUp))?;
+    if number_of(&newest) == number {
+        return Ok(newest);
+    }
+    fetch(Seek::Number(number)).await
 }

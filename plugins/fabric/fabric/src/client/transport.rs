@@ -4,7 +4,7 @@ use chain_plugin_sdk::{Act, Http, Outcome, Response, Step, Tls};
 use fabric_identity::identity::Identity;
 use fabric_proto::Message as _;
 use fabric_proto::common::{Block, Envelope};
-use fabric_proto::peer::{ChaincodeInvocationSpec, FilteredBlock, ProposalResponse};
+use fabric_proto::peer::{ChaincodeInvocationSpec, FilteredBlock, ProposalResponse, SeekInfo};
 use fabric_service::port;
 use fabric_transaction::broadcast;
 use fabric_transaction::definition::is_system;
@@ -203,12 +203,12 @@ impl OperationContext {
         })
     }
 
-    fn seek(&self, channel: &str, seek: Seek, signer: &Identity) -> Vec<u8> {
-        let envelope = deliver::envelope(channel, &seek.info(false), signer, &self.stamp());
+    fn seek(&self, channel: &str, seek: &SeekInfo, signer: &Identity) -> Vec<u8> {
+        let envelope = deliver::envelope(channel, seek, signer, &self.stamp());
         grpc::frame(&envelope.encode_to_vec())
     }
 
-    /// Fetches one block of a channel from an orderer.
+    /// Fetches one block of a channel from an orderer. An orderer without a leader refuses, since it may lack blocks.
     pub async fn fetch_block(
         &self,
         orderer: &Node,
@@ -216,7 +216,23 @@ impl OperationContext {
         seek: Seek,
         signer: &Identity,
     ) -> Result<Block, NodeError> {
-        let body = self.seek(channel, seek, signer);
+        let body = self.seek(channel, &seek.info(false), signer);
+        self.deliver_block(orderer, body).await
+    }
+
+    /// Fetches one block from an orderer's ledger, even if the channel has no leader.
+    pub async fn fetch_stored_block(
+        &self,
+        orderer: &Node,
+        channel: &str,
+        seek: Seek,
+        signer: &Identity,
+    ) -> Result<Block, NodeError> {
+        let body = self.seek(channel, &seek.info(true), signer);
+        self.deliver_block(orderer, body).await
+    }
+
+    async fn deliver_block(&self, orderer: &Node, body: Vec<u8>) -> Result<Block, NodeError> {
         let body = self
             .grpc(orderer, Method::OrdererDeliver, "", ANSWER_TIMEOUT_MS, body)
             .await?;
@@ -249,7 +265,7 @@ impl OperationContext {
         number: u64,
         signer: &Identity,
     ) -> Result<FilteredBlock, NodeError> {
-        let body = self.seek(channel, Seek::Number(number), signer);
+        let body = self.seek(channel, &Seek::Number(number).info(false), signer);
         let body = self
             .grpc(peer, Method::DeliverFiltered, "", BLOCK_TIMEOUT_MS, body)
             .await?;

@@ -1,7 +1,5 @@
 //! The consenters of a channel's configuration: the orderers that take part in its consensus.
 
-use std::collections::BTreeSet;
-
 use chain_plugin_sdk::Diagnostics;
 use fabric_channel::block::decode_config_block;
 use fabric_channel::edit::{self, Endpoint};
@@ -9,7 +7,7 @@ use fabric_channel::tree::ORDERER;
 use fabric_identity::certificate::Certificate;
 use fabric_proto::Message as _;
 use fabric_proto::configuration::{
-    ConfigGroup, ConsensusType, OrdererAddresses, Orderers, etcdraft,
+    ConfigGroup, ConsensusState, ConsensusType, OrdererAddresses, Orderers, etcdraft,
 };
 use fabric_service::fault::{at as fault_at, refuse_with};
 
@@ -64,13 +62,44 @@ impl Listed {
     pub fn address(&self) -> String {
         format!("{}:{}", self.host, self.port)
     }
+
+    /// Whether this consenter belongs to one of `organizations`: they list its address, or no other organization orders.
+    pub fn belongs_to<'a>(
+        &self,
+        group: &ConfigGroup,
+        organizations: impl Iterator<Item = &'a str>,
+    ) -> bool {
+        let organizations: Vec<&str> = organizations.collect();
+        let (own, others): (Vec<String>, Vec<String>) = ordering_organizations(group)
+            .into_iter()
+            .partition(|name| organizations.contains(&name.as_str()));
+        let address = self.address();
+        others.is_empty() || own.iter().any(|name| has_endpoint(group, name, &address))
+    }
+}
+
+fn ordering_organizations(group: &ConfigGroup) -> Vec<String> {
+    let orderer = group.groups.get(ORDERER).into_iter();
+    orderer
+        .flat_map(|orderer| orderer.groups.keys().cloned())
+        .collect()
+}
+
+fn consensus_type(group: &ConfigGroup) -> Option<ConsensusType> {
+    let value = group.groups.get(ORDERER)?.values.get("ConsensusType")?;
+    ConsensusType::decode(value.value.as_slice()).ok()
+}
+
+/// Whether a channel is in maintenance mode.
+pub fn is_in_maintenance(group: &ConfigGroup) -> bool {
+    consensus_type(group)
+        .is_some_and(|consensus| consensus.state == ConsensusState::Maintenance as i32)
 }
 
 /// The consenters of a channel, in their order. None if the consensus type has no consenters in the configuration.
 pub fn listed(group: &ConfigGroup) -> Option<Vec<Listed>> {
     let orderer = group.groups.get(ORDERER)?;
-    let value = orderer.values.get("ConsensusType")?;
-    let consensus = ConsensusType::decode(value.value.as_slice()).ok()?;
+    let consensus = consensus_type(group)?;
     match consensus.r#type.as_str() {
         RAFT => {
             let metadata = etcdraft::ConfigMetadata::decode(consensus.metadata.as_slice()).ok()?;
@@ -161,30 +190,40 @@ pub fn remove_consenter(
     group: &mut ConfigGroup,
     consenter: &Consenter,
 ) -> Result<(), Diagnostics> {
-    let fault = fault_at("orderer", "");
-    let mut addresses = BTreeSet::from([consenter.address.clone()]);
-    if let Some(there) = listed_as(group, consenter) {
-        addresses.insert(there.address());
-        let host = &there.host;
-        let port = u16::try_from(there.port).unwrap_or_default();
-        let removed = if kind == BFT {
-            let left = consenters(group).map_or(0, |all| all.len().saturating_sub(1));
-            if left < MIN_BFT_CONSENTERS {
-                return Err(too_few(left));
-            }
-            edit::remove_bft_consenter(group, host, port, None)
-        } else {
-            edit::remove_raft_consenter(group, host, port, None)
-        };
-        removed.map_err(&fault)?;
+    if let Some(entry) = listed_as(group, consenter) {
+        remove_listed(kind, group, &entry)?;
     }
-    for address in &addresses {
-        if has_endpoint(group, &consenter.organization, address) {
+    remove_address(group, &consenter.address)
+}
+
+/// Removes an entry from the consenters, and its address from the orderer endpoints.
+pub fn remove_listed(
+    kind: &str,
+    group: &mut ConfigGroup,
+    entry: &Listed,
+) -> Result<(), Diagnostics> {
+    let port = u16::try_from(entry.port).unwrap_or_default();
+    let removed = if kind == BFT {
+        let left = consenters(group).map_or(0, |all| all.len().saturating_sub(1));
+        if left < MIN_BFT_CONSENTERS {
+            return Err(too_few(left));
+        }
+        edit::remove_bft_consenter(group, &entry.host, port, None)
+    } else {
+        edit::remove_raft_consenter(group, &entry.host, port, None)
+    };
+    removed.map_err(fault_at("orderer", ""))?;
+    remove_address(group, &entry.address())
+}
+
+fn remove_address(group: &mut ConfigGroup, address: &str) -> Result<(), Diagnostics> {
+    for organization in &ordering_organizations(group) {
+        if has_endpoint(group, organization, address) {
             let endpoint = Endpoint {
-                organization: &consenter.organization,
+                organization,
                 address,
             };
-            edit::remove_endpoint(group, endpoint).map_err(&fault)?;
+            edit::remove_endpoint(group, endpoint).map_err(fault_at("orderer", ""))?;
         }
     }
     Ok(())

@@ -1,7 +1,7 @@
 //! The hook `quorum`: which orderers are consenters of which channels, and how many of them must run.
 //!
 //! It reads the metrics of the running orderers. Without any, each orderer counts as a consenter of the channels that
-//! its organisation orders, since it becomes one here. No key is read.
+//! its organization orders, unless an operation has recorded otherwise. No key is read.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -12,12 +12,15 @@ use fabric_service::facts::Ordering;
 use fabric_service::fault::at as fault_at;
 use fabric_service::{CHAIN, Network, extra, kind, port, role};
 use fabric_transaction::metrics::{Channel, Metrics};
-use fabric_transaction::participation::Relation;
+use fabric_transaction::participation::{Relation, State};
 use serde_json::json;
 
 use crate::client::context::fact;
+use crate::client::hint;
 use crate::client::metrics::{fetch_metrics, height};
 use crate::config::quorum::quorum_rule;
+use crate::config::revoked::remembered;
+use crate::config::votes::Votes;
 use crate::report::report;
 
 /// The name of the hook.
@@ -49,7 +52,9 @@ pub struct Consenters {
     orderers: Vec<Orderer>,
     /// Names of the channels of the spec.
     channels: Vec<String>,
-    hint: &'static str,
+    /// The recorded votes, by the name of the channel.
+    votes: BTreeMap<String, Votes>,
+    hint: String,
 }
 
 impl Consenters {
@@ -61,9 +66,11 @@ impl Consenters {
         let ordering: Option<Ordering> = fact(host, CHAIN, role::ORDERER)?;
         let mut of_org: BTreeMap<String, BTreeSet<String>> = BTreeMap::new();
         let mut channels = Vec::new();
+        let mut votes = BTreeMap::new();
         for channel in network.of_kind(kind::CHANNEL).filter(|it| !it.foreign) {
             let about: extra::Channel = extra::of(channel)?;
             channels.push(channel.name.clone());
+            votes.insert(channel.name.clone(), remembered(host, &channel.id));
             for org in about.ordering {
                 of_org.entry(org).or_default().insert(channel.name.clone());
             }
@@ -93,10 +100,14 @@ impl Consenters {
             needed: ordering.and_then(|it| quorum_rule(&it.kind)),
             orderers: orderers.into_iter().map(|(_, it)| it).collect(),
             channels,
+            votes,
             hint: if old {
-                "keep {name}: in 1.4 consenters are listed in the system channel, and no operation changes them there"
+                "keep {name}: in 1.4 consenters are listed in the system channel, and no operation changes them there".to_owned()
             } else {
-                "first take it out of its channels, which stops it too: kubectl chain run orderer-remove {name}"
+                let command = hint::command(&network, "run orderer-remove {name}");
+                format!(
+                    "first remove {{name}} from its channels, which also removes the node: {command}"
+                )
             },
         })
     }
@@ -131,7 +142,7 @@ impl Consenters {
             away,
             needed,
             follows: false,
-            hint: self.hint.to_owned(),
+            hint: self.hint.clone(),
         };
         let quorums: Vec<Quorum> = found.into_iter().map(quorum).collect();
         let lines = quorums.iter().map(|it| {
@@ -143,8 +154,8 @@ impl Consenters {
         Ok(report(text, &json!(Answer { quorums })))
     }
 
-    /// For each channel its consenters, and those of them that no known orderer stands for; and whether an orderer that
-    /// is being removed is counted.
+    /// For each channel its consenters, and those of them that cannot vote although the host sees no stopped node; and
+    /// whether an orderer that is being removed is counted.
     fn consenters(
         &self,
         seen: &BTreeMap<&str, Metrics>,
@@ -171,21 +182,38 @@ impl Consenters {
             // The orderer with the newest block has the newest configuration.
             let newest = metrics_by_orderer.values().max_by_key(|it| height(it));
             let silent = of_channel().filter(|it| !metrics_by_orderer.contains_key(it.id.as_str()));
-            let size = newest.and_then(|it| it.cluster_size);
+            // BFT orderers do not update their cluster size while they run.
+            let is_bft = self.needed == Some(Needed::TwoThirds);
+            let size = newest.and_then(|it| it.cluster_size).filter(|_| !is_bft);
             let size = size.and_then(|it| usize::try_from(it).ok());
-            let rest = match size {
-                Some(size) => size.saturating_sub(voters.len()),
-                None if metrics_by_orderer.is_empty() => usize::MAX,
-                None => 0,
-            };
-            let others: Vec<&Orderer> = silent.take(rest).collect();
-            counts_removed |= others.iter().any(|it| it.removed);
+            let non_voters = self.votes.get(name).map(|votes| &votes.non_voters);
+            let (mut others, unlikely): (Vec<&Orderer>, Vec<&Orderer>) =
+                silent.partition(|it| non_voters.is_none_or(|ids| !ids.contains(&it.id)));
+            match size {
+                // The record misses changes that were submitted as files.
+                Some(size) => {
+                    others.extend(unlikely);
+                    others.truncate(size.saturating_sub(voters.len()));
+                }
+                None if is_bft || metrics_by_orderer.is_empty() => {}
+                None => others.clear(),
+            }
+            counts_removed |= size.is_some() && others.iter().any(|it| it.removed);
             voters.extend(others.iter().map(|it| it.id.clone()));
-            let nameless = size.unwrap_or(0).saturating_sub(voters.len());
-            let away: Vec<String> = (1..=nameless)
-                .map(|number| format!("consenter {number} without an orderer here"))
-                .collect();
-            voters.extend(away.iter().cloned());
+            let has_blocks = newest.is_some_and(|it| height(it) > Some(1));
+            let is_idle = |id: &&String| match metrics_by_orderer.get(id.as_str()) {
+                Some(channel) => {
+                    channel.status.is_some_and(|state| state != State::Active)
+                        || (has_blocks && height(channel) <= Some(1))
+                }
+                None => newest.is_some() && seen.contains_key(id.as_str()),
+            };
+            let mut away: Vec<String> = voters.iter().filter(is_idle).cloned().collect();
+            for number in 1..=size.unwrap_or(0).saturating_sub(voters.len()) {
+                let nameless = format!("consenter {number} without an orderer here");
+                voters.push(nameless.clone());
+                away.push(nameless);
+            }
             if !voters.is_empty() {
                 all.push((name.clone(), voters, away));
             }
@@ -233,7 +261,8 @@ mod tests {
                 orderer("beta", false),
             ],
             channels: vec!["a".to_owned()],
-            hint: "",
+            votes: BTreeMap::new(),
+            hint: String::new(),
         }
     }
 

@@ -5,7 +5,7 @@
 
 use std::collections::BTreeMap;
 
-use chain_plugin_sdk::async_operation::{StepRunner, join, join_all};
+use chain_plugin_sdk::async_operation::{StepRunner, join_all};
 use chain_plugin_sdk::{
     Diagnostic, Diagnostics, Host, Report, Request, Subject, Topology, error, warning,
 };
@@ -84,13 +84,11 @@ impl Status {
         } else {
             port::ORDERER_OPS
         };
-        let others = self.orderers.iter().filter(|it| **it != self.subject.id);
+        let others = self.orderers.iter().filter(|_| is_peer);
         let others = others.map(|it| fetch_metrics(&runner, it, port::ORDERER_OPS));
-        let (mine, others) = join(
-            fetch_metrics(&runner, &self.subject.id, own),
-            join_all(others.collect::<Vec<_>>()),
-        )
-        .await;
+        // In this order, a healthy peer never seems to be ahead of the orderers.
+        let mine = fetch_metrics(&runner, &self.subject.id, own).await;
+        let others = join_all(others).await;
         let mut notes = Diagnostics::new();
         let mut mine = mine.unwrap_or_else(|why| {
             notes.push(error("status", "", why));
@@ -102,7 +100,7 @@ impl Status {
         let others: Vec<Metrics> = others.into_iter().filter_map(Result::ok).collect();
         if !is_peer {
             let faults = mine.channels.iter();
-            let faults = faults.flat_map(|(name, channel)| ordering_faults(name, channel, &others));
+            let faults = faults.filter_map(|(name, channel)| ordering_fault(name, channel));
             notes.extend(faults.map(|why| error("status", "", why)));
         }
         let (expires, note) = self.expires();
@@ -197,36 +195,24 @@ fn row(metrics: &Metrics, of: impl Fn(&str, &Channel) -> Option<String>) -> Stri
     }
 }
 
+/// How many blocks a peer is behind the orderers; negative if it is ahead of them.
 fn lag(name: &str, peer: &Channel, orderers: &[Metrics]) -> String {
     let highest = orderers
         .iter()
         .filter_map(|it| height(it.channels.get(name)?))
         .max();
     match (highest, height(peer)) {
-        (Some(highest), Some(height)) => highest.saturating_sub(height).to_string(),
+        (Some(highest), Some(height)) => (i128::from(highest) - i128::from(height)).to_string(),
         _ => "?".to_owned(),
     }
 }
 
-/// Why an orderer, or the whole channel, orders nothing.
-fn ordering_faults(name: &str, own: &Channel, others: &[Metrics]) -> Vec<String> {
-    let mut faults = Vec::new();
-    if own.relation == Some(Relation::Consenter)
-        && let Some(state @ (State::Inactive | State::Failed)) = own.status
-    {
-        faults.push(format!("channel {name} is {}", word(state)));
-    }
-    let known = others.iter().filter_map(|it| it.channels.get(name));
-    let members = std::iter::once(own)
-        .chain(known)
-        .filter(|it| it.relation == Some(Relation::Consenter) && it.is_leader.is_some());
-    let (leaders, members): (Vec<_>, Vec<_>) = members.partition(|it| it.is_leader == Some(true));
-    // An orderer that does not answer, or belongs to another party, may be the leader.
-    let all_answer = own.cluster_size == u64::try_from(members.len()).ok();
-    if leaders.is_empty() && all_answer {
-        faults.push(format!("channel {name} has no leader: nothing is ordered"));
-    }
-    faults
+/// Why an orderer does not run a channel of which it is a consenter. The hook `health` checks the channel as a whole.
+fn ordering_fault(name: &str, channel: &Channel) -> Option<String> {
+    let state = channel.status?;
+    let is_down = matches!(state, State::Inactive | State::Failed);
+    (channel.relation == Some(Relation::Consenter) && is_down)
+        .then(|| format!("channel {name} is {}", word(state)))
 }
 
 fn word(state: State) -> &'static str {
@@ -293,10 +279,7 @@ mod tests {
         let host = TestHost::new().fact(subject, role::MSP, &facts);
         let all = topology(Release::V2_5, Size::default(), &ROLES);
         let mut work = Work::start(all, request(operation, subject, end - left), &host).unwrap();
-        let Turn::Steps(steps) = work.next(Vec::new(), &host) else {
-            panic!("no steps")
-        };
-        let outcomes = steps.iter().map(|step| {
+        let outcome = |step: &chain_plugin_sdk::Step| {
             let found = metrics.iter().find(|(id, _)| *id == step.on);
             let answer = found
                 .map(|(_, text)| Response {
@@ -309,9 +292,14 @@ mod tests {
                     message: "nobody listens".to_owned(),
                 });
             Outcome { at_ms: 0, answer }
-        });
-        let Turn::Done(report) = work.next(outcomes.collect(), &host) else {
-            panic!("not done")
+        };
+        let mut outcomes = Vec::new();
+        let report = loop {
+            match work.next(outcomes, &host) {
+                Turn::Steps(steps) => outcomes = steps.iter().map(outcome).collect(),
+                Turn::Done(report) => break report,
+                Turn::Failed(errors) => panic!("{errors:?}"),
+            }
         };
         let notes = report.notes.into_iter().map(|it| it.message).collect();
         (serde_json::from_str(&report.table).unwrap(), notes)
@@ -365,30 +353,24 @@ mod tests {
     }
 
     #[test]
-    fn a_channel_that_nobody_leads_or_that_failed_is_an_error() {
-        let orderer = |leads: u8, state: u8, size: u8| {
-            format!(
-                "ledger_blockchain_height{{channel=\"a\"}} 13\nparticipation_consensus_relation{{channel=\"a\"}} 1\n\
-                 participation_status{{channel=\"a\"}} {state}\nconsensus_etcdraft_is_leader{{channel=\"a\"}} {leads}\n\
-                 consensus_etcdraft_cluster_size{{channel=\"a\"}} {size}\n"
-            )
-        };
-        let (leads, follows) = (orderer(1, 1, 2), orderer(0, 1, 2));
-        let said = |own: &str, other: Option<&str>| {
-            let other = other.map(|text| ("orderer/orderer1.orderer", text));
-            let all: Vec<_> = std::iter::once(("orderer/orderer0.orderer", own))
-                .chain(other)
-                .collect();
-            let end = 40 * DAY;
-            table("orderer-status", "orderer/orderer0.orderer", end, &all).1
-        };
-        let leaderless = "channel a has no leader: nothing is ordered";
-        assert_eq!(said(&follows, Some(&follows)), [leaderless]);
-        assert_eq!(said(&follows, Some(&leads)), [""; 0]);
-        assert_eq!(said(&leads, Some(&follows)), [""; 0]);
-        assert_eq!(said(&follows, None), [""; 0], "the silent one may lead");
-        let failed = orderer(0, 3, 1);
-        assert_eq!(said(&failed, None), ["channel a is failed", leaderless]);
+    fn a_channel_that_failed_is_an_error() {
+        let failed = "participation_consensus_relation{channel=\"a\"} 1\nparticipation_status{channel=\"a\"} 3\n";
+        let orderer = "orderer/orderer0.orderer";
+        let (_, notes) = table("orderer-status", orderer, 40 * DAY, &[(orderer, failed)]);
+        assert_eq!(notes, ["channel a is failed"]);
+    }
+
+    #[test]
+    fn a_peer_that_is_ahead_has_a_negative_lag() {
+        let metrics = [
+            (
+                "peer/peer0.org1",
+                "ledger_blockchain_height{channel=\"a\"} 20\n",
+            ),
+            ("orderer/orderer0.orderer", LEADER),
+        ];
+        let (cells, _) = table("peer-status", "peer/peer0.org1", 40 * DAY, &metrics);
+        assert_eq!(cells["LAG"], "a=-7");
     }
 
     #[test]

@@ -1,10 +1,8 @@
 //! Channels: creating and joining them, and which nodes have joined which.
 
-use base64::Engine as _;
-use base64::engine::general_purpose::STANDARD as BASE64;
 use chain_plugin_sdk::async_operation::{self, join_all};
 use chain_plugin_sdk::{Diagnostics, Report};
-use fabric_channel::block::{block_header_hash, decode_block, decode_update_file};
+use fabric_channel::block::decode_update_file;
 use fabric_channel::edit;
 use fabric_channel::update::{sign_update, submission_envelope};
 use fabric_identity::identity::Identity;
@@ -14,7 +12,6 @@ use fabric_proto::peer::{BlockchainInfo, ChannelQueryResponse};
 use fabric_service::fault::at as fault_at;
 use fabric_transaction::deliver::Seek;
 use fabric_transaction::failure::Verdict;
-use fabric_transaction::participation::{ParticipationError, Relation};
 use fabric_transaction::proposal::{Call, system};
 use serde_json::{Value, json};
 
@@ -22,9 +19,9 @@ use crate::client::context::{Channel, Node, OperationContext, Org};
 use crate::client::error::NodeError;
 use crate::client::submit::Retry;
 use crate::config::change;
-use crate::config::consenters::is_founding_consenter;
 use crate::config::genesis_check;
 use crate::operations::inherited;
+use crate::operations::orderer_join::join_orderers;
 use crate::report::report;
 
 /// Joins all orderers and peers of this party to a channel.
@@ -76,105 +73,6 @@ pub async fn create_and_join(
         orderers: orderers?,
         peers: peers?,
     })
-}
-
-async fn join_orderers(
-    context: &OperationContext,
-    channel: &Channel,
-) -> Result<Vec<String>, Diagnostics> {
-    let work = context.orderers(channel).map(|(org, orderer)| async move {
-        let mut retry = Retry::new(context);
-        loop {
-            match join_orderer(context, channel, org, orderer, &retry).await {
-                Ok(()) => return Ok(orderer.name.clone()),
-                Err(err) => retry.wait_or_fail(context, &orderer.id, err).await?,
-            }
-        }
-    });
-    join_all(work.collect::<Vec<_>>())
-        .await
-        .into_iter()
-        .collect()
-}
-
-async fn join_orderer(
-    context: &OperationContext,
-    channel: &Channel,
-    org: &Org,
-    orderer: &Node,
-    retry: &Retry,
-) -> Result<(), NodeError> {
-    // An orderer that is in it already does not get the block again, and causes no message.
-    if let Some(there) = context.orderer_channel(orderer, &channel.name).await? {
-        // A later orderer that is no consenter yet delivers no block that could be compared.
-        if there.relation == Relation::Follower && !is_founding_consenter(channel, orderer) {
-            return Ok(());
-        }
-        return check_same_channel(context, channel, org, orderer).await;
-    }
-    let says = format!("joining channel {}", channel.name);
-    match context
-        .join_orderer(orderer, retry.says(&says), &channel.first)
-        .await?
-    {
-        Ok(joined)
-            if context.ordering.consenters
-                && joined.relation == Relation::Follower
-                && is_founding_consenter(channel, orderer) =>
-        {
-            let message = format!(
-                "it joined channel {} as a follower: no consenter of the channel has its TLS key",
-                channel.name
-            );
-            Err(NodeError::new(&orderer.name, message, Verdict::GiveUp))
-        }
-        Ok(_) => Ok(()),
-        Err(ParticipationError::Exists(_)) => {
-            check_same_channel(context, channel, org, orderer).await
-        }
-        Err(fault) => Err(NodeError::new(&orderer.name, &fault, fault.verdict())),
-    }
-}
-
-async fn check_same_channel(
-    context: &OperationContext,
-    channel: &Channel,
-    org: &Org,
-    orderer: &Node,
-) -> Result<(), NodeError> {
-    match &org.admin {
-        Some(admin) => check_same_first_block(context, channel, orderer, admin).await,
-        None => Ok(()),
-    }
-}
-
-/// An orderer may be in another channel of the same name: its first block shows which one it is.
-async fn check_same_first_block(
-    context: &OperationContext,
-    channel: &Channel,
-    orderer: &Node,
-    signer: &Identity,
-) -> Result<(), NodeError> {
-    let theirs = context
-        .fetch_block(orderer, &channel.name, Seek::Oldest, signer)
-        .await?;
-    let ours = decode_block(&channel.first)
-        .map_err(|fault| NodeError::new(&channel.name, fault, Verdict::GiveUp))?;
-    if hash(&theirs) == hash(&ours) {
-        return Ok(());
-    }
-    let message = format!(
-        "it is in another channel called {}: block 0 there is {}, here {}",
-        channel.name,
-        hash(&theirs),
-        hash(&ours)
-    );
-    Err(NodeError::new(&orderer.name, message, Verdict::GiveUp))
-}
-
-fn hash(block: &Block) -> String {
-    let hash = block.header.as_ref().map(block_header_hash);
-    hash.map(|it| BASE64.encode(it)).unwrap_or_default()
 }
 
 /// Joins the peers of this party to the channel that begins with a block.

@@ -2,13 +2,11 @@
 //! other channels is known from the beginning; and they may have chaincodes that were instantiated.
 
 use chain_plugin_sdk::Diagnostics;
-use chain_plugin_sdk::async_operation::join_all;
 use fabric_channel::block::{decode_config_block, decode_update_file};
 use fabric_identity::identity::Identity;
 use fabric_proto::Message as _;
 use fabric_proto::peer::{ChaincodeData, ChaincodeQueryResponse};
 use fabric_transaction::failure::Verdict;
-use fabric_transaction::participation::ParticipationError;
 use fabric_transaction::proposal::legacy;
 
 use crate::client::blocks::{self, BlockSelector};
@@ -17,6 +15,7 @@ use crate::client::error::NodeError;
 use crate::client::submit::Retry;
 use crate::operations::channel::{Joined, join_peers};
 use crate::operations::invoke::committed_definition;
+use crate::operations::orderer_join::join_orderers;
 
 /// Whether a channel was made by a transaction.
 pub fn is_inherited(channel: &Channel) -> bool {
@@ -30,15 +29,8 @@ pub fn is_inherited(channel: &Channel) -> bool {
 pub async fn join(context: &OperationContext, channel: &Channel) -> Result<Joined, Diagnostics> {
     let first = blocks::fetch(context, channel, BlockSelector::Oldest).await?;
     let peers = join_peers(context, channel, &first.encode_to_vec()).await?;
-    let newest = blocks::fetch(context, channel, BlockSelector::Config).await?;
-    let newest = &newest.encode_to_vec();
-    let orderers = context.orderers(channel);
-    let orderers = orderers.map(|(_, orderer)| join_orderer(context, channel, orderer, newest));
-    let orderers = join_all(orderers.collect::<Vec<_>>()).await;
-    Ok(Joined {
-        orderers: orderers.into_iter().collect::<Result<_, _>>()?,
-        peers,
-    })
+    let orderers = join_orderers(context, channel).await?;
+    Ok(Joined { orderers, peers })
 }
 
 /// Whether a chaincode has a definition. Below capability `V2_0` the channel has none, and peers refuse the question.
@@ -110,42 +102,6 @@ async fn query_without_definition(
         }
     }
     Ok(names)
-}
-
-async fn join_orderer(
-    context: &OperationContext,
-    channel: &Channel,
-    orderer: &Node,
-    block: &[u8],
-) -> Result<String, Diagnostics> {
-    let mut retry = Retry::new(context);
-    loop {
-        match try_join(context, channel, orderer, block, &retry).await {
-            Ok(()) => return Ok(orderer.name.clone()),
-            Err(err) => retry.wait_or_fail(context, &orderer.id, err).await?,
-        }
-    }
-}
-
-async fn try_join(
-    context: &OperationContext,
-    channel: &Channel,
-    orderer: &Node,
-    block: &[u8],
-    retry: &Retry,
-) -> Result<(), NodeError> {
-    let name = &channel.name;
-    if context.orderer_channel(orderer, name).await?.is_some() {
-        return Ok(());
-    }
-    let says = format!("joining channel {name}");
-    match context
-        .join_orderer(orderer, retry.says(&says), block)
-        .await?
-    {
-        Ok(_) | Err(ParticipationError::Exists(_)) => Ok(()),
-        Err(fault) => Err(NodeError::new(&orderer.name, &fault, fault.verdict())),
-    }
 }
 
 #[cfg(test)]

@@ -1,16 +1,17 @@
 //! The operations `orderer-add` and `orderer-remove`, for Raft and BFT.
 //!
-//! Adding: the spec gets the orderer, it starts, joins each channel with block 0 as a follower, a change of the channel
+//! Adding: the spec gets the orderer, it starts, joins each channel as a follower, a change of the channel
 //! makes it a consenter, and it takes part. Removing: a change of each channel first, then the orderer leaves the
 //! channels, and only then it is deleted from the spec. Each step is skipped if it is done already. Only one orderer is
 //! added or removed at a time: two at once can cost the quorum.
 
+use chain_plugin_sdk::async_operation::join_all;
 use chain_plugin_sdk::{Diagnostic, Diagnostics, Report, warning};
 use fabric_proto::configuration::ConfigGroup;
 use fabric_service::fault::{at as fault_at, refuse, refuse_with};
 use fabric_service::{extra, kind};
 use fabric_transaction::failure::Verdict;
-use fabric_transaction::participation::{ParticipationError, channel_path, read_removal};
+use fabric_transaction::participation::{ParticipationError, Relation, channel_path, read_removal};
 use serde_json::{Value, json};
 
 use crate::client::context::{Channel, Node, OperationContext};
@@ -18,14 +19,14 @@ use crate::client::error::NodeError;
 use crate::client::submit::Retry;
 use crate::config::change::{self, ChangeOutcome, change_report, indented};
 use crate::config::consenters::{
-    BFT, RAFT, add_consenter, is_founding_consenter, remove_consenter,
+    BFT, RAFT, add_consenter, is_founding_consenter, listed_as, remove_consenter, remove_listed,
 };
-use crate::config::quorum;
 use crate::config::roster::Roster;
+use crate::config::{quorum, votes};
 use crate::input::{self, Several};
 use crate::operations::amend::{IN_FILE, amend};
 use crate::operations::channel::create_and_join;
-use crate::operations::spec;
+use crate::operations::{orderer_join, spec};
 use crate::report::report;
 
 /// How often a removed orderer is asked to leave a channel.
@@ -84,14 +85,9 @@ pub async fn make_consenters(
         return Ok(outcome);
     }
     for (_, orderer) in context.orderers(channel) {
-        let consenter = roster.consenter(&orderer.id)?;
-        let edit = |group: &mut ConfigGroup| add_consenter(kind, group, consenter);
-        match change::apply(context, channel, edit).await? {
+        match make_consenter(context, roster, channel, orderer).await? {
             ChangeOutcome::Unchanged => {}
-            ChangeOutcome::Applied(_) => {
-                wait_until_active(context, channel, orderer).await?;
-                outcome.added.push(orderer.name.clone());
-            }
+            ChangeOutcome::Applied(_) => outcome.added.push(orderer.name.clone()),
             open @ ChangeOutcome::Pending(_) => {
                 outcome.pending = Some(change_report(channel, open));
                 break;
@@ -101,19 +97,52 @@ pub async fn make_consenters(
     Ok(outcome)
 }
 
-/// The same, but without a query if block 0 lists all of them.
+/// Makes an orderer that has joined a channel one of its consenters, and waits until it takes part.
+pub async fn make_consenter(
+    context: &OperationContext,
+    roster: &Roster,
+    channel: &Channel,
+    orderer: &Node,
+) -> Result<ChangeOutcome, Diagnostics> {
+    let (kind, consenter) = (&context.ordering.kind, roster.consenter(&orderer.id)?);
+    // An earlier orderer with the same address may still be listed. Its removal is an update of its own: Raft would otherwise
+    // give its id to this orderer, which does not have its log.
+    let edit = |group: &mut ConfigGroup| match listed_as(group, consenter) {
+        Some(entry) if !entry.has_key_of(&orderer.tls_certificate) => {
+            remove_listed(kind, group, &entry)
+        }
+        _ => add_consenter(kind, group, consenter),
+    };
+    let outcome = change::apply(context, channel, edit).await?;
+    let is_consenter = !matches!(outcome, ChangeOutcome::Pending(_));
+    votes::record(context, channel, &orderer.id, is_consenter).await?;
+    if matches!(outcome, ChangeOutcome::Applied(_)) {
+        wait_until_active(context, channel, orderer).await?;
+    }
+    Ok(outcome)
+}
+
+/// Like [`make_consenters`], but does not read the configuration if block 0 lists all orderers and they are still consenters.
+/// The channel may have no leader yet.
 pub async fn add_missing_consenters(
     context: &OperationContext,
     roster: &Roster,
     channel: &Channel,
 ) -> Result<ConsenterOutcome, Diagnostics> {
-    if context
-        .orderers(channel)
-        .all(|(_, it)| is_founding_consenter(channel, it))
-    {
+    if context.network.release.system_channel() {
         return Ok(ConsenterOutcome::default());
     }
-    make_consenters(context, roster, channel).await
+    let founders = context.orderers(channel).map(|(_, orderer)| async move {
+        let joined = orderer_join::state(context, channel, orderer).await?;
+        let is_follower = joined.is_none_or(|joined| joined.relation == Relation::Follower);
+        let is_recorded = votes::is_non_voter(context, channel, &orderer.id);
+        Ok(is_founding_consenter(channel, orderer) && !is_follower && !is_recorded)
+    });
+    let founders: Result<Vec<bool>, Diagnostics> = join_all(founders).await.into_iter().collect();
+    if founders?.contains(&false) {
+        return make_consenters(context, roster, channel).await;
+    }
+    Ok(ConsenterOutcome::default())
 }
 
 /// Waits until an orderer takes part in the consensus.
@@ -143,7 +172,7 @@ pub async fn wait_until_active(
 }
 
 /// Refuses types of orderers that cannot be added or removed while the network runs.
-fn check_consensus_type(context: &OperationContext) -> Result<(), Diagnostics> {
+pub fn check_consensus_type(context: &OperationContext) -> Result<(), Diagnostics> {
     let kind = context.ordering.kind.as_str();
     let why = match kind {
         RAFT if context.network.release.system_channel() => {
@@ -317,6 +346,7 @@ pub async fn remove(
             }
             ChangeOutcome::Unchanged => {}
         }
+        votes::record(context, channel, id, false).await?;
         notes.extend(leave_channel(context, channel, &leaving).await?);
     }
     let mut orgs = spec::orgs(&context.network)?;
@@ -339,7 +369,7 @@ pub async fn remove(
 /// others it reports to be a consenter for minutes.
 ///
 /// An orderer that does not answer causes only a warning: it may be lost for good, which is why it is removed.
-async fn leave_channel(
+pub async fn leave_channel(
     context: &OperationContext,
     channel: &Channel,
     orderer: &Node,
@@ -366,7 +396,7 @@ async fn leave_channel(
             .await;
     }
     let message = format!(
-        "{} did not leave channel {}: {why}; its PersistentVolumeClaim keeps the blocks: delete it before you add an orderer of this name again",
+        "{} did not leave channel {}, so its volume keeps the channel's blocks: {why}",
         orderer.name, channel.name
     );
     Ok(Some(warning("orderer", "", message)))

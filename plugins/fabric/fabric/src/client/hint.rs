@@ -1,0 +1,23 @@
+//! Commands for hints, complete enough to paste.
+
+use fabric_service::Network;
+
+/// `kubectl chain ARGUMENTS` with the chain's name and namespace.
+pub fn command(network: &Network, arguments: &str) -> String {
+    let chain = &network.topology.chain;
+    match network.chain() {
+        Ok(subject) => format!(
+            "kubectl chain {arguments} --chain {chain} -n {}",
+            subject.namespace
+        ),
+        Err(_) => format!("kubectl chain {arguments} --chain {chain}"),
+    }
+}
+
+/// The command that repairs a node.
+pub fn repair(network: &Network, node: &str) -> String {
+    command(network, &format!("repair {node}"))
+}
+
+/// The way back from a ledger that no orderer has anymore.
+pub const RESTORE: &str = "restore the chain from a backup: kubectl chain restore --help";

@@ -1,0 +1,50 @@
+//! Records which orderers of the spec are not consenters of a channel.
+//!
+//! The hook `quorum` has no key to read a channel's configuration, and BFT orderers report the number of consenters only as it
+//! was when they started. So operations that change the consenters record the result.
+
+use std::collections::BTreeSet;
+
+use chain_plugin_sdk::Diagnostics;
+use serde::{Deserialize, Serialize};
+
+use crate::client::context::{Channel, OperationContext};
+use crate::config::revoked::remember;
+
+/// The stored state of a channel.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase", default)]
+pub struct Votes {
+    /// Ids of the orderers that were removed from the consenters, or whose addition waits for signatures.
+    pub non_voters: BTreeSet<String>,
+}
+
+/// Whether an orderer is recorded as not being a consenter of a channel.
+pub fn is_non_voter(context: &OperationContext, channel: &Channel, orderer: &str) -> bool {
+    let by_channel = context.votes.borrow();
+    let votes = by_channel.get(&channel.id);
+    votes.is_some_and(|votes| votes.non_voters.contains(orderer))
+}
+
+/// Records whether an orderer is a consenter of a channel. Writes only if that changes the record.
+pub async fn record(
+    context: &OperationContext,
+    channel: &Channel,
+    orderer: &str,
+    is_consenter: bool,
+) -> Result<(), Diagnostics> {
+    let changed = {
+        let mut by_channel = context.votes.borrow_mut();
+        let votes = by_channel.entry(channel.id.clone()).or_default();
+        let has_changed = if is_consenter {
+            votes.non_voters.remove(orderer)
+        } else {
+            votes.non_voters.insert(orderer.to_owned())
+        };
+        has_changed.then(|| votes.clone())
+    };
+    match changed {
+        Some(votes) => remember(context.runner()?, &channel.id, &votes).await,
+        None => Ok(()),
+    }
+}

@@ -1,0 +1,143 @@
+//! Decides whether the orderers of a channel can order transactions.
+
+use chain_plugin_sdk::async_operation::join_all;
+use fabric_transaction::deliver::Seek;
+use fabric_transaction::metrics::Channel as Ledger;
+
+use super::survey::{ChannelState, Member, Problem, greatest_height};
+use crate::client::blocks::reader_identity;
+use crate::client::context::OperationContext;
+use crate::config::consenters::BFT;
+use crate::config::quorum::quorum_rule;
+
+/// Why a channel orders no transactions.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum Outage {
+    /// No node has joined the channel.
+    NotCreated,
+    /// Peers have blocks of the channel, but no orderer has its ledger.
+    LedgerLost,
+    /// The channel has no block yet, and needs consenters of other parties for a quorum.
+    AwaitsOtherParties,
+    /// Fewer orderers are available than the channel needs.
+    NoQuorum {
+        /// How many are available.
+        available: usize,
+        /// How many the channel needs.
+        needed: usize,
+    },
+    /// Enough consenters run, but none is the leader.
+    NoLeader,
+    /// The BFT leader, which has this name, is down and not replaced yet.
+    LeaderDown(String),
+    /// All BFT consenters hold requests, but make no block.
+    Stalled,
+    /// The orderers refuse requests, as when they cannot reach Kafka. Holds the error of one of them.
+    Refused(String),
+}
+
+/// How many orderers a channel needs to order transactions.
+pub fn needed(context: &OperationContext, state: &ChannelState<'_>) -> usize {
+    quorum_rule(&context.ordering.kind).map_or(1, |rule| rule.of(state.size))
+}
+
+/// This party's orderers that take part in ordering the channel.
+pub fn active<'a, 'b>(
+    context: &OperationContext,
+    state: &'b ChannelState<'a>,
+) -> Vec<&'b Member<'a>> {
+    let takes_part = |orderer: &&Member<'_>| {
+        if context.ordering.consenters {
+            orderer.is_voting() && orderer.problem != Some(Problem::NotConsenter)
+        } else {
+            orderer.ledger.is_some()
+        }
+    };
+    state.orderers.iter().filter(takes_part).collect()
+}
+
+/// Why a channel orders no transactions. None if it does, or if this party has no orderer that could tell.
+pub async fn outage(context: &OperationContext, state: &ChannelState<'_>) -> Option<Outage> {
+    let is_missing = |member: &Member<'_>| member.is_serving && member.ledger.is_none();
+    if state.orderers.iter().all(is_missing) {
+        let peers_height = greatest_height(&state.peers);
+        let is_alone = !state.orderers.is_empty() && state.foreign == 0;
+        if is_alone && peers_height > 1 {
+            return Some(Outage::LedgerLost);
+        }
+        let is_empty = |peer: &Member<'_>| peer.problem == Some(Problem::Missing);
+        if (is_alone || state.peers.iter().all(is_empty)) && state.members().any(is_missing) {
+            return Some(Outage::NotCreated);
+        }
+    }
+    if state.orderers.is_empty() {
+        return None;
+    }
+    let (active, needed) = (active(context, state), needed(context, state));
+    let available = active.len() + state.foreign;
+    if available < needed {
+        return Some(Outage::NoQuorum { available, needed });
+    }
+    let ledgers: Vec<&Ledger> = active.iter().flat_map(|own| &own.ledger).collect();
+    if ledgers.is_empty() {
+        return None;
+    }
+    if context.ordering.kind == BFT {
+        return bft_outage(context, state, &active);
+    }
+    if !context.ordering.consenters {
+        return refusal(context, state, &active).await.map(Outage::Refused);
+    }
+    // A Raft leader without a quorum steps down only after an election timeout. A count of 0 means that it has not counted yet.
+    let is_enough = |count: u64| usize::try_from(count).is_ok_and(|count| count >= needed);
+    let leader = ledgers.iter().find(|ledger| ledger.is_leader == Some(true));
+    let has_leader = match leader {
+        Some(leader) => leader
+            .raft_active_nodes
+            .is_none_or(|count| count == 0 || is_enough(count)),
+        None if state.foreign == 0 => false,
+        None => match ledgers.iter().filter_map(|own| own.raft_active_nodes).max() {
+            Some(count) => is_enough(count),
+            None => refusal(context, state, &active).await.is_none(),
+        },
+    };
+    if has_leader {
+        None
+    } else if active.len() < needed && state.target_height() <= 1 {
+        Some(Outage::AwaitsOtherParties)
+    } else {
+        Some(Outage::NoLeader)
+    }
+}
+
+/// BFT always names a leader, and replaces one that is down only after a timeout.
+fn bft_outage(
+    context: &OperationContext,
+    state: &ChannelState<'_>,
+    active: &[&Member<'_>],
+) -> Option<Outage> {
+    let newest = active.iter().max_by_key(|orderer| orderer.height())?;
+    let leader_id = newest.ledger.as_ref()?.bft_view_leader?;
+    let leader = state.orderers.iter().find(|orderer| {
+        let subject = context.network.subject(&orderer.node.id);
+        subject.is_ok_and(|subject| u64::from(subject.ordinal) + 1 == leader_id)
+    })?;
+    (!leader.is_voting()).then(|| Outage::LeaderDown(leader.node.name.clone()))
+}
+
+/// The error with which all orderers refuse to deliver blocks. They do so while their consensus is unavailable.
+async fn refusal(
+    context: &OperationContext,
+    state: &ChannelState<'_>,
+    orderers: &[&Member<'_>],
+) -> Option<String> {
+    let (channel, signer) = (
+        &state.channel.name,
+        reader_identity(context, state.channel).ok()?,
+    );
+    let requests = orderers.iter();
+    let requests = requests.map(|own| context.fetch_block(own.node, channel, Seek::Newest, signer));
+    let errors = join_all(requests).await.into_iter().map(Result::err);
+    let error = errors.collect::<Option<Vec<_>>>()?.pop()?;
+    error.is_retryable().then_some(error.message)
+}

@@ -1,0 +1,115 @@
+//! Finds nodes whose blocks differ from those of the orderers.
+//!
+//! A block's hash covers all blocks before it, so it is enough to compare the newest block of each node with the block of the
+//! same number on one reference node.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use chain_plugin_sdk::async_operation::join_all;
+use fabric_channel::block::block_header_hash;
+use fabric_proto::common::Block;
+use fabric_proto::peer::BlockchainInfo;
+use fabric_transaction::deliver::Seek;
+use fabric_transaction::failure::Verdict;
+use fabric_transaction::proposal::system;
+
+use super::consensus::active;
+use super::survey::{ChannelState, Member, Problem};
+use crate::client::blocks::{BlockSelector, from_peer, reader_identity};
+use crate::client::context::{Channel, OperationContext};
+use crate::client::error::NodeError;
+
+/// The number and the hash of a block.
+type BlockId = (u64, Vec<u8>);
+
+/// Records the nodes of a channel that have forked, and those that stopped answering. Needs the administrators' keys.
+pub async fn check(context: &OperationContext, state: &mut ChannelState<'_>) {
+    for (id, problem) in problems(context, state).await {
+        let mut members = state.peers.iter_mut().chain(&mut state.orderers);
+        if let Some(member) = members.find(|member| member.node.id == id) {
+            member.problem = Some(problem);
+        }
+    }
+}
+
+async fn problems(context: &OperationContext, state: &ChannelState<'_>) -> Vec<(String, Problem)> {
+    let channel = state.channel;
+    let peers = state.peers.iter();
+    let peers = peers.filter(|peer| peer.ledger.is_some() && peer.receives_blocks);
+    let mut problems = Vec::new();
+    let mut tips = Vec::new();
+    for members in [peers.collect(), active(context, state)] {
+        let requests = members.iter().map(|member| tip(context, channel, member));
+        for (member, answer) in members.iter().zip(join_all(requests).await) {
+            match answer {
+                Ok(tip) => tips.push((*member, tip)),
+                Err(error) if error.is_retryable() && member.problem.is_none() => {
+                    problems.push((member.node.id.clone(), Problem::Unavailable(error.message)));
+                }
+                Err(_) => {}
+            }
+        }
+    }
+    // The reference is an orderer if there is one: the one with the most blocks, and among those the leader.
+    let reference = tips.iter().max_by_key(|(member, (number, _))| {
+        let is_leader = member.ledger.as_ref().and_then(|ledger| ledger.is_leader);
+        (!member.node.is_peer(), *number, is_leader)
+    });
+    let Some((reference, newest)) = reference else {
+        return problems;
+    };
+    let numbers = tips.iter().map(|(_, (number, _))| *number);
+    let numbers: BTreeSet<u64> = numbers.filter(|number| *number < newest.0).collect();
+    let requests = numbers.into_iter();
+    let requests = requests.map(|number| block(context, channel, reference, Some(number)));
+    let older = join_all(requests).await.into_iter().flatten();
+    let hashes: BTreeMap<u64, Vec<u8>> = older.chain([newest.clone()]).collect();
+    for (member, (number, hash)) in &tips {
+        if hashes.get(number).is_some_and(|expected| expected != hash) {
+            let problem = Problem::Forked(*number, reference.node.name.clone());
+            problems.push((member.node.id.clone(), problem));
+        }
+    }
+    problems
+}
+
+fn no_key(member: &Member<'_>) -> NodeError {
+    NodeError::new(&member.node.name, "no administrator key", Verdict::GiveUp)
+}
+
+/// The newest block of a node.
+async fn tip(
+    context: &OperationContext,
+    channel: &Channel,
+    member: &Member<'_>,
+) -> Result<BlockId, NodeError> {
+    if !member.node.is_peer() {
+        return block(context, channel, member, None).await;
+    }
+    let admin = member.org.admin.as_ref().ok_or_else(|| no_key(member))?;
+    let call = system::chain_info(&channel.name);
+    let info: Option<BlockchainInfo> = context.find(member.node, &call, admin).await?;
+    let info = info.unwrap_or_default();
+    Ok((info.height.saturating_sub(1), info.current_block_hash))
+}
+
+/// A block of a node; the newest without a number.
+async fn block(
+    context: &OperationContext,
+    channel: &Channel,
+    member: &Member<'_>,
+    number: Option<u64>,
+) -> Result<BlockId, NodeError> {
+    let block: Block = if member.node.is_peer() {
+        let admin = member.org.admin.as_ref().ok_or_else(|| no_key(member))?;
+        let selector = number.map_or(BlockSelector::Newest, BlockSelector::Number);
+        from_peer(context, channel, selector, member.node, admin).await?
+    } else {
+        let signer = reader_identity(context, channel).map_err(|_| no_key(member))?;
+        let seek = number.map_or(Seek::Newest, Seek::Number);
+        let request = context.fetch_stored_block(member.node, &channel.name, seek, signer);
+        request.await?
+    };
+    let header = block.header.unwrap_or_default();
+    Ok((header.number, block_header_hash(&header).to_vec()))
+}

@@ -1,0 +1,157 @@
+//! Finds nodes that are behind or ahead of the others.
+//!
+//! Under traffic the heights of healthy nodes differ at any moment. So a node that has fewer blocks than another gets some time
+//! to reach the height that the other node had.
+
+use std::collections::BTreeMap;
+
+use chain_plugin_sdk::async_operation::join_all;
+use fabric_service::CHAIN;
+use fabric_transaction::metrics::Channel as Ledger;
+
+use super::consensus::{Outage, active, needed};
+use super::survey::{ChannelState, Member, Problem, greatest_height};
+use crate::client::context::{Node, OperationContext};
+use crate::client::metrics::height;
+
+/// How long a node may take to reach the height of the others, in milliseconds. A peer retries its orderers every 5 seconds.
+const GRACE_PERIOD_MS: u64 = 10_000;
+/// The first pause between two readings and the longest, in milliseconds.
+const PAUSES_MS: (u32, u32) = (100, 1_000);
+
+/// The heights that one node should reach, by channel.
+type Targets<'a> = BTreeMap<&'a str, u64>;
+
+/// Waits for the nodes that are behind, then records their problems and their newest metrics.
+pub async fn check<'a>(context: &OperationContext, channels: &mut [ChannelState<'a>]) {
+    let mut waits: BTreeMap<&str, (&Node, Targets<'a>)> = BTreeMap::new();
+    for state in channels.iter() {
+        for member in state.members() {
+            let target = target(state, member);
+            if is_compared(state, member) && member.height() < target {
+                let node = member.node;
+                let (_, targets) = waits.entry(&node.id).or_insert((node, Targets::new()));
+                targets.insert(&state.channel.name, target);
+            }
+        }
+    }
+    let waits = waits
+        .into_iter()
+        .map(|(id, (node, targets))| async move { (id, wait(context, node, &targets).await) });
+    let later: BTreeMap<_, _> = join_all(waits).await.into_iter().collect();
+    for state in channels {
+        let name = &state.channel.name;
+        let ledgers = later.iter();
+        let ledgers = ledgers.filter_map(|(id, ledgers)| Some((*id, ledgers.get(name)?)));
+        judge(context, state, &ledgers.collect());
+    }
+}
+
+/// Whether a node is expected to receive the channel's blocks now.
+fn is_compared(state: &ChannelState<'_>, member: &Member<'_>) -> bool {
+    state.outage.is_none()
+        && member.receives_blocks
+        && member.ledger.is_some()
+        && member.problem.is_none()
+        && !(member.node.is_peer() && state.is_in_maintenance())
+}
+
+/// The height that a node should reach. Orderers should have every block that a peer has, and should order waiting requests.
+fn target(state: &ChannelState<'_>, member: &Member<'_>) -> u64 {
+    if member.node.is_peer() {
+        return state.target_height();
+    }
+    let next = state.target_height() + u64::from(has_waiting_requests(state));
+    next.max(greatest_height(&state.peers))
+}
+
+/// Whether every BFT consenter here holds requests that are not in a block yet.
+fn has_waiting_requests(state: &ChannelState<'_>) -> bool {
+    let voters = state.orderers.iter().filter(|orderer| orderer.is_voting());
+    let pools = voters.map(|orderer| orderer.ledger.as_ref().and_then(|ledger| ledger.pool));
+    pools.min().flatten().is_some_and(|requests| requests > 0)
+}
+
+/// Reads the metrics of a node until it has reached its targets or the grace period ends. Returns the last ones that it read.
+async fn wait(
+    context: &OperationContext,
+    node: &Node,
+    targets: &Targets<'_>,
+) -> BTreeMap<String, Ledger> {
+    let mut ledgers = BTreeMap::new();
+    let Ok(runner) = context.runner() else {
+        return ledgers;
+    };
+    let deadline = runner.now_ms().saturating_add(GRACE_PERIOD_MS);
+    let mut pause = PAUSES_MS.0;
+    loop {
+        runner.sleep(CHAIN, "", pause).await;
+        pause = pause.saturating_mul(2).min(PAUSES_MS.1);
+        if let Some(metrics) = context.metrics(node).await {
+            ledgers = metrics.channels;
+        }
+        let mut targets = targets.iter();
+        let has_reached =
+            targets.all(|(name, target)| ledgers.get(*name).and_then(height) >= Some(*target));
+        if has_reached || runner.now_ms() >= deadline {
+            return ledgers;
+        }
+    }
+}
+
+/// Compares the first reading of each node with the `later` one, which exists for the nodes that were behind.
+fn judge(
+    context: &OperationContext,
+    state: &mut ChannelState<'_>,
+    later: &BTreeMap<&str, &Ledger>,
+) {
+    let height_now = |member: &Member<'_>| {
+        let ledger = later.get(member.node.id.as_str());
+        let height = ledger.and_then(|ledger| height(ledger));
+        height.unwrap_or(0).max(member.height())
+    };
+    let orderers_now = state.orderers.iter().map(height_now).max().unwrap_or(0);
+    // A quorum of consenters has every block. Orderers that use Kafka receive their blocks independently.
+    let required = if context.ordering.consenters {
+        needed(context, state)
+    } else {
+        state.size
+    };
+    let has_all_blocks = !state.orderers.is_empty() && active(context, state).len() >= required;
+    let problem = |member: &Member<'_>| {
+        let now = height_now(member);
+        let target = if member.node.is_peer() || has_all_blocks {
+            state.target_height()
+        } else {
+            state.target_height().max(greatest_height(&state.peers))
+        };
+        if !is_compared(state, member) {
+            member.problem.clone()
+        } else if member.node.is_peer() && has_all_blocks && member.height() > orderers_now {
+            Some(Problem::Ahead(orderers_now))
+        } else if now >= target {
+            None
+        } else if now > member.height() {
+            Some(Problem::CatchingUp(target))
+        } else {
+            Some(Problem::Stuck(target))
+        }
+    };
+    let problems: Vec<Option<Problem>> = state.members().map(problem).collect();
+    let was_idle = has_waiting_requests(state) && orderers_now == state.target_height();
+    for (member, problem) in state
+        .peers
+        .iter_mut()
+        .chain(&mut state.orderers)
+        .zip(problems)
+    {
+        member.problem = problem;
+        let ledger = later.get(member.node.id.as_str());
+        if let Some(ledger) = ledger.filter(|_| member.ledger.is_some()) {
+            member.ledger = Some((*ledger).clone());
+        }
+    }
+    if state.outage.is_none() && was_idle && has_waiting_requests(state) {
+        state.outage = Some(Outage::Stalled);
+    }
+}

@@ -1,0 +1,256 @@
+//! Turns a survey into errors and warnings, each with the command that fixes it.
+
+use chain_plugin_sdk::health::PERMANENT;
+use chain_plugin_sdk::{Diagnostic, Diagnostics, error, warning};
+use fabric_channel::policy;
+
+use super::consensus::{Outage, active};
+use super::survey::{ChannelState, Member, Problem, Survey, greatest_height};
+use super::{NAME, gossip};
+use crate::client::context::{Node, OperationContext};
+use crate::client::hint;
+use crate::client::probe::{Availability, Probe};
+use crate::files::missing_endorsements::Rule;
+use crate::operations::chaincode::spec_definition;
+
+/// The notes about all nodes and channels.
+pub fn of_survey(context: &OperationContext, survey: &Survey<'_>) -> Diagnostics {
+    let nodes = survey.nodes.values();
+    let mut notes: Diagnostics = nodes
+        .filter_map(|(node, probe)| of_node(context, node, probe))
+        .collect();
+    for state in &survey.channels {
+        notes.extend(of_outage(context, survey, state));
+        if matches!(state.outage, Some(Outage::NotCreated | Outage::LedgerLost)) {
+            continue;
+        }
+        let members = state.members();
+        notes.extend(members.filter_map(|member| of_member(context, survey, state, member)));
+        notes.extend(of_consenters(context, state));
+        notes.extend(of_endorsers(context, survey, state));
+        notes.extend(gossip::check(context, state));
+        if state.is_in_maintenance() {
+            let name = &state.channel.name;
+            let message =
+                format!("channel {name} is in maintenance mode and accepts no transactions");
+            let command = format!("run channel-update {name} maintenance=false");
+            notes.push(warning(NAME, "", message).hint(hint::command(&context.network, &command)));
+        }
+    }
+    let mut orgs = context.orgs.iter();
+    if orgs.any(|org| org.admin.is_none() && !(org.peers.is_empty() && org.orderers.is_empty())) {
+        let message = "block hashes and consenters were not compared: that needs permission to read the administrators' key Secrets";
+        notes.push(warning(NAME, "", message));
+    }
+    notes
+}
+
+fn logs(context: &OperationContext, node: &Node) -> String {
+    hint::command(&context.network, &format!("logs {}", node.name))
+}
+
+fn unavailable(context: &OperationContext, node: &Node, cause: &str) -> Diagnostic {
+    let message = format!("{} does not accept requests: {cause}", node.name);
+    error(NAME, "", message).hint(logs(context, node))
+}
+
+fn of_node(context: &OperationContext, node: &Node, probe: &Probe) -> Option<Diagnostic> {
+    let name = &node.name;
+    let message = match &probe.availability {
+        Availability::Silent | Availability::Serving => return None,
+        Availability::Starting(cause) => return Some(unavailable(context, node, cause)),
+        Availability::Crashing if node.is_peer() => format!(
+            "{name} crashes because its blocks differ from the orderers' blocks (unexpected Previous block hash)"
+        ),
+        Availability::Crashing => {
+            format!("{name} crashes because it lost its Raft log (tocommit is out of range)")
+        }
+    };
+    Some(error(PERMANENT, "", message).hint(hint::repair(&context.network, name)))
+}
+
+/// The command that brings back a node that does not serve a channel.
+fn recovery(context: &OperationContext, survey: &Survey<'_>, member: &Member<'_>) -> String {
+    let (network, node) = (&context.network, member.node);
+    match survey.nodes.get(node.id.as_str()) {
+        None => hint::command(network, &format!("start {}", node.name)),
+        Some((_, probe)) if member.is_serving || probe.availability == Availability::Crashing => {
+            hint::repair(network, &node.name)
+        }
+        Some(_) => logs(context, node),
+    }
+}
+
+fn of_outage(
+    context: &OperationContext,
+    survey: &Survey<'_>,
+    state: &ChannelState<'_>,
+) -> Option<Diagnostic> {
+    let (network, name) = (&context.network, &state.channel.name);
+    let voters = active(context, state);
+    let is_voter = |orderer: &&Member<'_>| voters.iter().any(|own| own.node.id == orderer.node.id);
+    let down: Vec<&Member<'_>> = state.orderers.iter().filter(|own| !is_voter(own)).collect();
+    let mut hint = match (down.iter().min_by_key(|own| own.is_serving), voters.first()) {
+        (Some(orderer), _) => recovery(context, survey, orderer),
+        (None, Some(orderer)) => logs(context, orderer.node),
+        (None, None) => String::new(),
+    };
+    let mut code = NAME;
+    let message = match state.outage.as_ref()? {
+        Outage::AwaitsOtherParties => {
+            let message =
+                format!("channel {name} has no leader until the orderers of other parties join it");
+            return Some(warning(NAME, "", message));
+        }
+        Outage::NotCreated => {
+            hint = hint::command(network, "run bring-up");
+            format!("channel {name} is not joined by this party's nodes")
+        }
+        Outage::LedgerLost => {
+            (code, hint) = (PERMANENT, hint::RESTORE.to_owned());
+            let height = greatest_height(&state.peers);
+            format!(
+                "no orderer has the ledger of channel {name}, of which the peers have {height} blocks"
+            )
+        }
+        Outage::NoQuorum { available, needed } => {
+            let names: Vec<&str> = down.iter().map(|own| own.node.name.as_str()).collect();
+            let orphans = state.orphans.iter().map(|orphan| orphan.host.as_str());
+            let names: Vec<&str> = names.into_iter().chain(orphans).collect();
+            format!(
+                "channel {name} has no quorum: it needs {needed} of {} orderers and has {available} (unavailable: {})",
+                state.size,
+                names.join(", ")
+            )
+        }
+        Outage::NoLeader => format!("channel {name} has no leader"),
+        Outage::LeaderDown(leader) => {
+            format!("channel {name} has no leader: {leader} is down and not replaced yet")
+        }
+        Outage::Stalled => {
+            let names: Vec<&str> = voters.iter().map(|own| own.node.name.as_str()).collect();
+            hint = hint::command(network, &format!("restart {}", names.join(" ")));
+            format!("channel {name} makes no blocks although transactions are waiting")
+        }
+        Outage::Refused(cause) => format!("channel {name} is unavailable: {cause}"),
+    };
+    Some(error(code, "", message).hint(hint))
+}
+
+fn of_member(
+    context: &OperationContext,
+    survey: &Survey<'_>,
+    state: &ChannelState<'_>,
+    member: &Member<'_>,
+) -> Option<Diagnostic> {
+    let (node, channel, height) = (&member.node.name, &state.channel.name, member.height());
+    let probe = survey.nodes.get(member.node.id.as_str());
+    let (is_certain, message) = match member.problem.as_ref()? {
+        Problem::Unavailable(cause) => return Some(unavailable(context, member.node, cause)),
+        Problem::CatchingUp(target) => {
+            let message =
+                format!("{node} is catching up in channel {channel} (block {height} of {target})");
+            return Some(warning(NAME, "", message));
+        }
+        Problem::NotConsenter if state.foreign > 0 => {
+            let message = format!("{node} is not a consenter of channel {channel} yet");
+            let hint = hint::command(&context.network, "run orderer-add");
+            return Some(warning(NAME, "", message).hint(hint));
+        }
+        Problem::NotConsenter => (
+            false,
+            format!("{node} is not a consenter of channel {channel}"),
+        ),
+        Problem::Missing => (
+            probe.is_some_and(|(_, probe)| probe.has_listed_channels),
+            format!("{node} is missing from channel {channel}"),
+        ),
+        Problem::Unloaded => (
+            true,
+            format!("{node} cannot open its ledger of channel {channel}"),
+        ),
+        Problem::Ahead(orderers) => (
+            active(context, state).len() >= state.size,
+            format!(
+                "{node} is ahead of the orderers in channel {channel}: it has {height} blocks, the orderers have {orderers}"
+            ),
+        ),
+        Problem::Forked(number, reference) => (
+            true,
+            format!(
+                "{node} and {reference} disagree on the hash of block {number} in channel {channel}"
+            ),
+        ),
+        Problem::Stuck(target) => (
+            false,
+            format!("{node} is stuck at block {height} of {target} in channel {channel}"),
+        ),
+    };
+    let code = if is_certain { PERMANENT } else { NAME };
+    Some(error(code, "", message).hint(hint::repair(&context.network, node)))
+}
+
+/// Errors about consenters that have no node.
+fn of_consenters(context: &OperationContext, state: &ChannelState<'_>) -> Diagnostics {
+    let (network, channel) = (&context.network, &state.channel.name);
+    let known = state.orderers.len() + state.foreign;
+    if state.config.is_none() && state.size > known {
+        // Without the configuration, these may be consenters of a party whose bundle this chain has not joined.
+        let message = format!(
+            "channel {channel} has {} consenters, but the chain has only {known} orderers for it",
+            state.size
+        );
+        return vec![warning(NAME, "", message)];
+    }
+    let notes = state.orphans.iter().map(|orphan| {
+        let address = orphan.address();
+        let message = format!("consenter {address} of channel {channel} has no orderer");
+        let command = format!("run consenter-remove address={address}");
+        error(PERMANENT, "", message).hint(hint::command(network, &command))
+    });
+    notes.collect()
+}
+
+/// Errors about chaincodes whose endorsement policy needs an organization of this party that has no working peer.
+fn of_endorsers(
+    context: &OperationContext,
+    survey: &Survey<'_>,
+    state: &ChannelState<'_>,
+) -> Diagnostics {
+    let has_peer = |msp_id: &String| {
+        let mut peers = state.peers.iter();
+        peers.any(|peer| peer.org.msp_id == *msp_id && peer.is_serving)
+    };
+    let down = state
+        .peers
+        .iter()
+        .filter(|peer| !has_peer(&peer.org.msp_id));
+    let down: Vec<&Member<'_>> = down.collect();
+    let Some(first_down) = down.first() else {
+        return Vec::new();
+    };
+    let Some(config) = state.config_or_first() else {
+        return Vec::new();
+    };
+    let members = policy::members(&config);
+    let mut available = members.clone();
+    available.retain(|msp_id| down.iter().all(|peer| peer.org.msp_id != *msp_id));
+    let chaincodes = context.chaincodes.iter();
+    let blocked = chaincodes.filter(|chaincode| {
+        chaincode.about.channel == state.channel.id
+            && spec_definition(chaincode).is_ok_and(|definition| {
+                let rule = Rule::of_call(&definition.endorsement);
+                rule.is_met(&config, &members) && !rule.is_met(&config, &available)
+            })
+    });
+    let names: Vec<&str> = down.iter().map(|peer| peer.node.name.as_str()).collect();
+    let notes = blocked.map(|chaincode| {
+        let message = format!(
+            "chaincode {} cannot get the endorsements that its policy needs (unavailable: {})",
+            chaincode.about.name,
+            names.join(", ")
+        );
+        error(NAME, "", message).hint(recovery(context, survey, first_down))
+    });
+    notes.collect()
+}

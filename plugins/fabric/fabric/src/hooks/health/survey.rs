@@ -1,0 +1,319 @@
+//! Reads the state of all channels on this party's nodes, and compares the nodes. The hooks `health` and `repair` share it.
+
+use std::collections::BTreeMap;
+
+use chain_plugin_sdk::async_operation::join_all;
+use fabric_channel::block::{decode_config_block, open_config_block};
+use fabric_channel::policy;
+use fabric_proto::configuration::ConfigGroup;
+use fabric_service::kind;
+use fabric_transaction::metrics::Channel as Ledger;
+use fabric_transaction::participation::Relation;
+
+use super::{consensus, forks, lag};
+use crate::client::blocks;
+use crate::client::context::{Channel, Node, OperationContext, Org};
+use crate::client::metrics::height;
+use crate::client::probe::{Availability, Probe};
+use crate::config::consenters::{Listed, RAFT, is_in_maintenance, listed};
+
+/// What is wrong with a node in one channel.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum Problem {
+    /// The node has not joined the channel.
+    Missing,
+    /// The peer has the channel's blocks, but failed to open the ledger.
+    Unloaded,
+    /// The orderer has the channel, but is not one of its consenters.
+    NotConsenter,
+    /// The peer has more blocks than the orderers, which have this many.
+    Ahead(u64),
+    /// The node has another block with this number than the named node.
+    Forked(u64, String),
+    /// The node has fewer blocks than this and receives none.
+    Stuck(u64),
+    /// The node has fewer blocks than this and is receiving them.
+    CatchingUp(u64),
+    /// The node stopped answering during the survey.
+    Unavailable(String),
+}
+
+/// A node of this party that the spec puts into a channel.
+#[derive(Debug)]
+pub struct Member<'a> {
+    /// The node's organization.
+    pub org: &'a Org,
+    /// The node.
+    pub node: &'a Node,
+    /// Whether the node accepts requests.
+    pub is_serving: bool,
+    /// The channel's metrics on the node. None if the node does not serve the channel.
+    pub ledger: Option<Ledger>,
+    /// False for a node that is not expected to receive blocks, such as a peer whose organization is not a member yet.
+    pub receives_blocks: bool,
+    /// What is wrong with the node.
+    pub problem: Option<Problem>,
+}
+
+impl Member<'_> {
+    /// The number of blocks on the node; 0 if it does not serve the channel.
+    pub fn height(&self) -> u64 {
+        self.ledger.as_ref().and_then(height).unwrap_or(0)
+    }
+
+    /// Whether the node is an orderer that runs the channel's consensus. Orderers of 1.4 report no relation.
+    pub fn is_voting(&self) -> bool {
+        self.ledger.as_ref().is_some_and(|ledger| {
+            ledger.takes_part() || (ledger.relation.is_none() && ledger.cluster_size.is_some())
+        })
+    }
+}
+
+/// One channel.
+#[derive(Debug)]
+pub struct ChannelState<'a> {
+    /// The channel.
+    pub channel: &'a Channel,
+    /// The newest configuration. None without a key, or if no node delivers it.
+    pub config: Option<ConfigGroup>,
+    /// This party's peers.
+    pub peers: Vec<Member<'a>>,
+    /// This party's orderers.
+    pub orderers: Vec<Member<'a>>,
+    /// The number of consenters, or of orderers if the consensus type has no consenters.
+    pub size: usize,
+    /// How many of them belong to other parties. They are assumed to run.
+    pub foreign: usize,
+    /// Consenters of this party's organizations that have no orderer.
+    pub orphans: Vec<Listed>,
+    /// Why the channel orders no transactions.
+    pub outage: Option<consensus::Outage>,
+}
+
+impl<'a> ChannelState<'a> {
+    /// The peers, then the orderers.
+    pub fn members(&self) -> impl Iterator<Item = &Member<'a>> {
+        self.peers.iter().chain(&self.orderers)
+    }
+
+    /// The height that all nodes should reach: the orderers' height, or the peers' height if no orderer here has the channel.
+    pub fn target_height(&self) -> u64 {
+        match greatest_height(&self.orderers) {
+            0 => greatest_height(&self.peers),
+            height => height,
+        }
+    }
+
+    /// The newest configuration, or the one in block 0 if the newest is not known.
+    pub fn config_or_first(&self) -> Option<ConfigGroup> {
+        let first = || Some(decode_config_block(&self.channel.first).ok()?.group);
+        self.config.clone().or_else(first)
+    }
+
+    /// Whether the channel is in maintenance mode, in which the orderers accept no transactions and serve no peers.
+    pub fn is_in_maintenance(&self) -> bool {
+        self.config.as_ref().is_some_and(is_in_maintenance)
+    }
+}
+
+/// The greatest height among some nodes.
+pub fn greatest_height(members: &[Member<'_>]) -> u64 {
+    members.iter().map(Member::height).max().unwrap_or(0)
+}
+
+/// The state of this party's nodes and channels.
+#[derive(Debug)]
+pub struct Survey<'a> {
+    /// The nodes that were asked, by id.
+    pub nodes: BTreeMap<&'a str, (&'a Node, Probe)>,
+    /// The channels of the spec. Empty if no node answers.
+    pub channels: Vec<ChannelState<'a>>,
+}
+
+impl Survey<'_> {
+    /// Whether the operations port of any node answers.
+    pub fn has_answers(&self) -> bool {
+        let mut probes = self.nodes.values();
+        probes.any(|(_, probe)| probe.availability != Availability::Silent)
+    }
+}
+
+/// Asks the nodes that `is_asked` selects by id. Takes several seconds only if a node is behind.
+pub async fn survey(context: &OperationContext, is_asked: impl Fn(&str) -> bool) -> Survey<'_> {
+    let mut survey = Survey {
+        nodes: BTreeMap::new(),
+        channels: Vec::new(),
+    };
+    // Peers come first: read in this order, a healthy peer never has more blocks than the orderers.
+    for of_peers in [true, false] {
+        let nodes = context.orgs.iter().flat_map(|org| {
+            let nodes = if of_peers { &org.peers } else { &org.orderers };
+            nodes.iter().map(move |node| (org, node))
+        });
+        let probes = nodes
+            .filter(|(_, node)| is_asked(&node.id))
+            .map(|(org, node)| async move {
+                (node.id.as_str(), (node, context.probe(org, node).await))
+            });
+        survey.nodes.extend(join_all(probes).await);
+    }
+    if !survey.has_answers() {
+        return survey;
+    }
+    join_all(survey.nodes.values_mut().map(|(node, probe)| async move {
+        if probe.availability != Availability::Serving && context.has_crashed(node).await {
+            probe.availability = Availability::Crashing;
+        }
+    }))
+    .await;
+    let channels = context.channels.iter();
+    let channels = channels.map(|channel| read_channel(context, channel, &survey));
+    let mut channels = join_all(channels).await;
+    lag::check(context, &mut channels).await;
+    join_all(
+        channels
+            .iter_mut()
+            .map(|state| forks::check(context, state)),
+    )
+    .await;
+    survey.channels = channels;
+    survey
+}
+
+async fn read_channel<'a>(
+    context: &'a OperationContext,
+    channel: &'a Channel,
+    survey: &Survey<'a>,
+) -> ChannelState<'a> {
+    let member = |(org, node): (&'a Org, &'a Node)| {
+        let probe = survey.nodes.get(node.id.as_str()).map(|(_, probe)| probe);
+        let probe = probe.filter(|probe| probe.availability == Availability::Serving);
+        let ledger = probe.and_then(|probe| probe.metrics.channels.get(&channel.name));
+        let problem = probe.filter(|_| ledger.is_none()).map(|probe| {
+            if probe.unloaded.contains(&channel.name) {
+                Problem::Unloaded
+            } else {
+                Problem::Missing
+            }
+        });
+        Member {
+            org,
+            node,
+            is_serving: probe.is_some(),
+            ledger: ledger.cloned(),
+            receives_blocks: true,
+            problem,
+        }
+    };
+    let orgs = context.orgs.iter();
+    let orgs = orgs.filter(|org| channel.about.orgs.contains(&org.id));
+    let peers = orgs.flat_map(|org| org.peers.iter().map(move |peer| (org, peer)));
+    let mut state = ChannelState {
+        channel,
+        config: None,
+        peers: peers.map(member).collect(),
+        orderers: context.orderers(channel).map(member).collect(),
+        size: 0,
+        foreign: 0,
+        orphans: Vec::new(),
+        outage: None,
+    };
+    state.config = newest_config(context, &state).await;
+    count_consenters(context, &mut state);
+    check_membership(context, &mut state);
+    state.outage = consensus::outage(context, &state).await;
+    state
+}
+
+/// The configuration on the orderer with the most blocks, or on the peer with the most blocks if no orderer here is as far.
+async fn newest_config(
+    context: &OperationContext,
+    state: &ChannelState<'_>,
+) -> Option<ConfigGroup> {
+    let orderers = state.orderers.iter().filter(|orderer| {
+        let ledger = orderer.ledger.as_ref();
+        ledger.is_some_and(|ledger| ledger.relation.is_none() || ledger.takes_part())
+    });
+    let block = if let Some(orderer) = orderers.max_by_key(|orderer| orderer.height()) {
+        blocks::stored_configuration(context, state.channel, orderer.node).await
+    } else {
+        let peers = state.peers.iter().filter(|peer| peer.ledger.is_some());
+        let peer = peers.max_by_key(|peer| peer.height())?;
+        let (selector, admin) = (blocks::BlockSelector::Config, peer.org.admin.as_ref()?);
+        blocks::from_peer(context, state.channel, selector, peer.node, admin).await
+    };
+    Some(open_config_block(block.ok()?).ok()?.group)
+}
+
+/// Counts the consenters by the configuration. Without it, counts the orderers of the spec, or asks Raft.
+fn count_consenters(context: &OperationContext, state: &mut ChannelState<'_>) {
+    let ordering = &state.channel.about.ordering;
+    let orders = |org: &Org| ordering.contains(&org.id);
+    let config = state.config.as_ref();
+    if let Some((config, consenters)) = config.and_then(|config| Some((config, listed(config)?))) {
+        state.size = consenters.len();
+        for consenter in consenters {
+            if state.orderers.iter().any(|own| consenter.is(own.node)) {
+                continue;
+            }
+            let own_orgs = context.orgs.iter().filter(|org| org.admin.is_some());
+            if consenter.belongs_to(config, own_orgs.map(|org| org.msp_id.as_str())) {
+                state.orphans.push(consenter);
+            } else {
+                state.foreign += 1;
+            }
+        }
+        return;
+    }
+    let orderers = context.orgs.iter().filter(|org| orders(org));
+    let orderers = orderers.flat_map(|org| context.network.children(&org.id, kind::ORDERER));
+    state.foreign = orderers.filter(|orderer| orderer.foreign).count();
+    state.size = state.orderers.len() + state.foreign;
+    let voters = state.orderers.iter().filter(|orderer| orderer.is_voting());
+    let newest = voters.max_by_key(|orderer| orderer.height());
+    let reported = newest.and_then(|orderer| orderer.ledger.as_ref()?.cluster_size);
+    if let Some(size) = reported.filter(|_| context.ordering.kind == RAFT) {
+        state.size = usize::try_from(size).unwrap_or(usize::MAX);
+    }
+}
+
+/// Compares the spec with the channel's configuration, which may still lack an organization or a consenter.
+fn check_membership(context: &OperationContext, state: &mut ChannelState<'_>) {
+    let members = state.config_or_first().as_ref().map(policy::members);
+    for peer in &mut state.peers {
+        let is_member = |members: &policy::MemberSet| members.contains(&peer.org.msp_id);
+        peer.receives_blocks = members.as_ref().is_none_or(is_member);
+        // A party with orderers joins its peers only after their organization became a member.
+        if !peer.receives_blocks && !state.orderers.is_empty() {
+            peer.problem = None;
+        }
+    }
+    if !context.ordering.consenters {
+        return;
+    }
+    let consenters = state.config.as_ref().and_then(listed);
+    for orderer in &mut state.orderers {
+        let Some(ledger) = &orderer.ledger else {
+            continue;
+        };
+        let is_consenter = match &consenters {
+            Some(consenters) => {
+                let certificate = &orderer.node.tls_certificate;
+                consenters.iter().any(|entry| entry.has_key_of(certificate))
+            }
+            None => orderer.is_voting() || ledger.relation == Some(Relation::Consenter),
+        };
+        if is_consenter {
+            continue;
+        }
+        // With a system channel, an orderer keeps a stub of the channels of which it is not a consenter.
+        if ledger
+            .relation
+            .is_none_or(|relation| relation == Relation::ConfigTracker)
+        {
+            orderer.receives_blocks = false;
+        } else {
+            orderer.problem = Some(Problem::NotConsenter);
+        }
+    }
+}

@@ -1,0 +1,149 @@
+//! The hook `repair` for orderers and peers.
+//!
+//! Each run starts with the survey of the hook `health`, so an interrupted repair continues from the state that it left.
+
+mod node;
+mod orderer;
+mod peer;
+
+use chain_plugin_sdk::async_operation::AsyncOperation;
+use chain_plugin_sdk::repair::{Arguments, Plan};
+use chain_plugin_sdk::{Diagnostics, Host, Report, Request, Topology};
+use fabric_service::Network;
+use fabric_service::fault::{at as fault_at, refuse, refuse_with};
+use serde_json::json;
+
+use self::orderer::OrdererRepair;
+use self::peer::PeerRepair;
+use crate::client::context::{Node, OperationContext};
+use crate::client::hint;
+use crate::client::probe::{Availability, Probe};
+use crate::config::roster::Roster;
+use crate::hooks::health::survey::survey;
+use crate::report::report;
+
+/// The name of the hook for orderers.
+pub const OF_ORDERERS: &str = "orderer-repair";
+/// The name of the hook for peers.
+pub const OF_PEERS: &str = "peer-repair";
+
+/// The volume that holds the blocks of an orderer or a peer.
+const LEDGER_VOLUME: &str = "ledger";
+
+/// What is known about the node under repair, apart from its channels.
+struct Target<'a> {
+    node: &'a Node,
+    probe: &'a Probe,
+    lost_volumes: &'a [String],
+}
+
+/// What a node needs.
+enum Repair {
+    /// The node does not answer, and nothing is known about its data.
+    Start,
+    Peer(PeerRepair),
+    Orderer(OrdererRepair),
+}
+
+impl Repair {
+    fn plan(&self, node: &Node) -> Plan {
+        match self {
+            Self::Start => Plan {
+                actions: vec![format!("start {} and check its channels", node.name)],
+                losses: Vec::new(),
+            },
+            Self::Peer(repair) => repair.plan.clone(),
+            Self::Orderer(repair) => repair.plan.clone(),
+        }
+    }
+
+    /// Whether the repair gives up blocks, which it may do only after the user has seen the plan.
+    fn needs_confirmation(&self) -> bool {
+        match self {
+            Self::Start => false,
+            Self::Peer(repair) => repair.discards_blocks(),
+            Self::Orderer(repair) => !repair.plan.losses.is_empty(),
+        }
+    }
+}
+
+/// Starts to plan or to carry out a repair.
+pub fn start(
+    topology: Topology,
+    request: &Request,
+    host: &dyn Host,
+) -> Result<AsyncOperation, Diagnostics> {
+    let arguments: Arguments = serde_json::from_str(&request.args).map_err(fault_at("args", ""))?;
+    let network = Network::new(topology)?;
+    let roster = Roster::gather(&network, request, host)?;
+    let context = OperationContext::gather(network, request, host, true)?;
+    let orgs = context.orgs.iter();
+    let mut nodes = orgs.flat_map(|org| org.peers.iter().chain(&org.orderers));
+    let node = nodes.find(|node| node.id == request.subject).cloned();
+    let node = node.ok_or_else(|| {
+        let message = format!("{} is not a node of this party", request.subject);
+        refuse("repair", "", message)
+    })?;
+    Ok(AsyncOperation::new(request.now_ms, move |runner| {
+        run(context.with_runner(runner), roster, node, arguments)
+    }))
+}
+
+async fn run(
+    context: OperationContext,
+    roster: Roster,
+    node: Node,
+    arguments: Arguments,
+) -> Result<Report, Diagnostics> {
+    let mut repair = diagnose(&context, &node, &arguments).await?;
+    if arguments.plan {
+        let plan = repair.plan(&node);
+        return Ok(report(plan.actions.join("\n"), &json!(plan)));
+    }
+    if matches!(repair, Repair::Start) {
+        node::start(&context, &node).await?;
+        repair = diagnose(&context, &node, &arguments).await?;
+        if repair.needs_confirmation() || matches!(repair, Repair::Start) {
+            let message = format!(
+                "{} was started and needs a further repair, whose plan you must confirm",
+                node.name
+            );
+            let hint = hint::repair(&context.network, &node.name);
+            return Err(refuse_with("repair", "", message, hint));
+        }
+    }
+    match repair {
+        Repair::Start => Ok(report("", &json!({}))),
+        Repair::Peer(repair) => Box::pin(repair.run(context, &node)).await,
+        Repair::Orderer(repair) => Box::pin(repair.run(context, &roster, &node)).await,
+    }
+}
+
+async fn diagnose(
+    context: &OperationContext,
+    node: &Node,
+    arguments: &Arguments,
+) -> Result<Repair, Diagnostics> {
+    let is_asked = |id: &str| id == node.id || arguments.ready.iter().any(|ready| ready == id);
+    let survey = survey(context, is_asked).await;
+    let Some((_, probe)) = survey.nodes.get(node.id.as_str()) else {
+        return Ok(Repair::Start);
+    };
+    let is_known = matches!(
+        probe.availability,
+        Availability::Serving | Availability::Crashing
+    );
+    if !survey.has_answers() || (!is_known && arguments.lost_volumes.is_empty()) {
+        return Ok(Repair::Start);
+    }
+    let target = Target {
+        node,
+        probe,
+        lost_volumes: &arguments.lost_volumes,
+    };
+    Ok(if node.is_peer() {
+        Repair::Peer(PeerRepair::new(context, &survey, &target))
+    } else {
+        Repair::Orderer(OrdererRepair::new(context, &survey, &target)?)
+    })
+}

@@ -1,0 +1,137 @@
+//! The steps of a repair that orderers and peers share: discard data, start the node, and wait until it has caught up.
+
+use std::collections::BTreeMap;
+
+use chain_plugin_sdk::repair::{DISCARD_DATA, DiscardData, start_node, stop_node};
+use chain_plugin_sdk::{Act, Diagnostics};
+use fabric_service::fault::refuse_with;
+use serde_json::json;
+
+use crate::client::context::{Node, OperationContext};
+use crate::client::hint;
+use crate::client::probe::Availability;
+
+/// Timeout of the steps that stop a node, move its data or start it, in milliseconds.
+const STEP_TIMEOUT_MS: u32 = 600_000;
+/// How long a node may take to answer after its start, in milliseconds.
+const START_TIMEOUT_MS: u64 = 300_000;
+/// How long a node may receive no block, in milliseconds. On an idle BFT channel, an orderer notices that it is behind only
+/// after the leader's heartbeat timeout of one minute.
+const NO_PROGRESS_TIMEOUT_MS: u64 = 180_000;
+/// Pause between two progress messages, in milliseconds.
+const REPORT_INTERVAL_MS: u64 = 15_000;
+/// The first pause between two readings and the longest, in milliseconds.
+const PAUSES_MS: (u32, u32) = (250, 3_000);
+
+/// Paths to discard, by volume.
+pub type Paths = BTreeMap<String, Vec<String>>;
+
+/// Stops the node, moves the paths out of use, and starts the node again.
+pub async fn restart_without(
+    context: &OperationContext,
+    node: &Node,
+    volumes: Paths,
+) -> Result<(), Diagnostics> {
+    let (says, act) = if volumes.is_empty() {
+        ("stopping", stop_node())
+    } else {
+        let argument = json!(DiscardData { volumes }).to_string();
+        let act = Act::Other((DISCARD_DATA.to_owned(), argument));
+        ("stopping and discarding unusable data", act)
+    };
+    context.act(node, says, STEP_TIMEOUT_MS, act).await?;
+    start(context, node).await
+}
+
+/// Starts the node if it is stopped, and waits until it accepts requests or crashes for a known reason.
+pub async fn start(context: &OperationContext, node: &Node) -> Result<(), Diagnostics> {
+    let start = context.act(node, "starting", STEP_TIMEOUT_MS, start_node());
+    start.await?;
+    let mut orgs = context.orgs.iter();
+    let parent = context.network.subject(&node.id)?.parent.as_deref();
+    let Some(org) = orgs.find(|org| Some(org.id.as_str()) == parent) else {
+        return Ok(());
+    };
+    let mut wait = Wait::new(context, node, START_TIMEOUT_MS);
+    loop {
+        match context.probe(org, node).await.availability {
+            Availability::Serving => return Ok(()),
+            _ if context.has_crashed(node).await => return Ok(()),
+            // A peer rebuilds its databases before it listens, which can take hours.
+            Availability::Starting(_) if node.is_peer() => wait.extend(),
+            _ => {}
+        }
+        wait.pause("does not accept requests yet").await?;
+    }
+}
+
+/// Waits until the node has `target` blocks of a channel. Fails if it stops receiving blocks.
+pub async fn catch_up(
+    context: &OperationContext,
+    node: &Node,
+    channel: &str,
+    target: u64,
+) -> Result<(), Diagnostics> {
+    let mut wait = Wait::new(context, node, NO_PROGRESS_TIMEOUT_MS);
+    let mut height = 0;
+    loop {
+        let newer = context.ledger_height(node, channel).await.unwrap_or(0);
+        if newer >= target {
+            return Ok(());
+        }
+        if newer > height {
+            height = newer;
+            wait.extend();
+        }
+        let state = format!("has {height} of {target} blocks of channel {channel}");
+        wait.pause(&state).await?;
+    }
+}
+
+/// Pauses between readings of a node, with progress messages and a timeout.
+struct Wait<'a> {
+    context: &'a OperationContext,
+    node: &'a Node,
+    timeout_ms: u64,
+    progress_ms: u64,
+    reported_ms: u64,
+    pause_ms: u32,
+}
+
+impl<'a> Wait<'a> {
+    fn new(context: &'a OperationContext, node: &'a Node, timeout_ms: u64) -> Self {
+        Self {
+            context,
+            node,
+            timeout_ms,
+            progress_ms: context.now_ms(),
+            reported_ms: context.now_ms(),
+            pause_ms: PAUSES_MS.0,
+        }
+    }
+
+    /// Restarts the timeout after the node has made progress.
+    fn extend(&mut self) {
+        self.progress_ms = self.context.now_ms();
+    }
+
+    /// Sleeps, or fails with the node's `state` after the timeout.
+    async fn pause(&mut self, state: &str) -> Result<(), Diagnostics> {
+        let (now, name) = (self.context.now_ms(), &self.node.name);
+        if now.saturating_sub(self.progress_ms) >= self.timeout_ms {
+            let seconds = self.timeout_ms / 1000;
+            let message = format!("{name} {state}, and made no progress for {seconds} s");
+            let hint = hint::command(&self.context.network, &format!("logs {name}"));
+            return Err(refuse_with("repair", "", message, hint));
+        }
+        let is_due = now.saturating_sub(self.reported_ms) >= REPORT_INTERVAL_MS;
+        if is_due {
+            self.reported_ms = now;
+        }
+        let says = if is_due { state } else { "" };
+        let runner = self.context.runner()?;
+        runner.sleep(&self.node.id, says, self.pause_ms).await;
+        self.pause_ms = (self.pause_ms / 2 * 3).min(PAUSES_MS.1);
+        Ok(())
+    }
+}

@@ -1,0 +1,266 @@
+//! Repairs a peer: discards the data that it cannot use, joins it to its channels, and waits until it has their blocks.
+
+use chain_plugin_sdk::repair::Plan;
+use chain_plugin_sdk::{Diagnostics, Report, warning};
+use fabric_channel::block::decode_config_block;
+use fabric_proto::Message as _;
+use fabric_service::{port, role};
+use serde_json::json;
+
+use super::node::{Paths, catch_up, restart_without, start};
+use super::{LEDGER_VOLUME, Target};
+use crate::client::blocks::{self, BlockSelector};
+use crate::client::context::{Node, OperationContext};
+use crate::client::hint;
+use crate::client::probe::Availability;
+use crate::config::genesis_check;
+use crate::hooks::health::survey::{ChannelState, Member, Problem, Survey};
+use crate::operations::chaincode::install_before_joining;
+use crate::operations::channel::join_peers;
+use crate::report::report;
+
+/// The volume of `CouchDB`.
+const COUCHDB_VOLUME: &str = "couchdb";
+
+/// The ledgers of all channels, and private data that waits for its block. Installed chaincode packages are elsewhere.
+const LEDGERS: [&str; 2] = ["ledgersData", "transientstore"];
+
+/// The databases that a peer rebuilds from its blocks: what `peer node rebuild-dbs` drops, and the redo log of `CouchDB`. The
+/// peer's container cannot run that command while the peer is stopped.
+const DATABASES: [&str; 6] = [
+    "ledgersData/stateLeveldb",
+    "ledgersData/configHistory",
+    "ledgersData/bookkeeper",
+    "ledgersData/historyLeveldb",
+    "ledgersData/chains/index",
+    "ledgersData/couchdbRedoLogs",
+];
+
+/// What happens to the peer before it joins its channels.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum Reset {
+    /// Nothing: the peer only lacks channels.
+    None,
+    /// The peer restarts, which reconnects it to the orderers.
+    Restart,
+    /// The peer rebuilds its databases from its own blocks.
+    Databases,
+    /// The peer has no blocks, so the state in `CouchDB` is ahead of them.
+    LeftoverState,
+    /// The peer's blocks differ from the orderers', or it may have committed blocks over leftover state.
+    Ledgers,
+}
+
+/// The repair of a peer.
+#[derive(Debug)]
+pub struct PeerRepair {
+    /// What the repair does, for the user.
+    pub plan: Plan,
+    reset: Reset,
+    has_couchdb: bool,
+    /// Ids of the peer's channels, each with the height to reach.
+    channels: Vec<(String, u64)>,
+}
+
+impl PeerRepair {
+    /// Decides what the peer needs. The plan is empty if it is healthy.
+    pub(super) fn new(
+        context: &OperationContext,
+        survey: &Survey<'_>,
+        target: &Target<'_>,
+    ) -> Self {
+        let channels = survey.channels.iter().filter_map(|state| {
+            let peer = state
+                .peers
+                .iter()
+                .find(|peer| peer.node.id == target.node.id)?;
+            (peer.receives_blocks || state.orderers.is_empty()).then_some((state, peer))
+        });
+        let channels: Vec<(&ChannelState<'_>, &Member<'_>)> = channels.collect();
+        let mut ports = context.network.ports(role::STATE_DB).iter();
+        let has_couchdb = ports.any(|port| port.name == port::COUCHDB);
+        let is_lost = |volume: &str| target.lost_volumes.iter().any(|lost| lost == volume);
+        let has_problem = |is_wanted: fn(&Problem) -> bool| {
+            let mut problems = channels.iter().flat_map(|(_, peer)| &peer.problem);
+            problems.any(is_wanted)
+        };
+        let divergences = channels.iter();
+        let mut losses: Vec<String> = divergences
+            .filter_map(|(state, peer)| divergence(state, peer))
+            .collect();
+        if target.probe.availability == Availability::Crashing {
+            losses.push(
+                "the transactions in this peer's blocks that the orderers do not have".to_owned(),
+            );
+        }
+        let is_missing = has_problem(|problem| *problem == Problem::Missing);
+        let ledgers = &target.probe.metrics.channels;
+        let is_empty = is_missing && ledgers.is_empty() && target.probe.unloaded.is_empty();
+        let reset = if !losses.is_empty() || (has_couchdb && is_lost(LEDGER_VOLUME) && !is_empty) {
+            Reset::Ledgers
+        } else if has_couchdb && is_empty {
+            Reset::LeftoverState
+        } else if !is_lost(LEDGER_VOLUME)
+            && (is_lost(COUCHDB_VOLUME) || has_problem(|problem| *problem == Problem::Unloaded))
+        {
+            Reset::Databases
+        } else if has_problem(|problem| {
+            matches!(problem, Problem::Stuck(_) | Problem::Unavailable(_))
+        }) {
+            Reset::Restart
+        } else {
+            Reset::None
+        };
+        let has_no_data = reset == Reset::Ledgers || is_empty || is_lost(LEDGER_VOLUME);
+        if has_no_data {
+            losses.push("private data that no other peer has; the peer fetches the rest from the other members of each collection".to_owned());
+        }
+        if reset == Reset::Ledgers {
+            let is_in_spec = |name: &&String| context.channels.iter().any(|own| own.name == **name);
+            let others = ledgers.keys().filter(|name| !is_in_spec(name));
+            losses.extend(others.map(|name| {
+                format!("the peer's ledger of channel {name}, which is not in the spec")
+            }));
+        }
+        let mut actions = Vec::from_iter(reset.description().map(str::to_owned));
+        if has_no_data || is_missing {
+            if !context.chaincodes.is_empty() && !context.network.release.system_channel() {
+                actions.push("install the chaincode packages that the peer lacks".to_owned());
+            }
+            let joined = channels
+                .iter()
+                .filter(|(_, peer)| has_no_data || peer.ledger.is_none());
+            actions.extend(joined.map(|(state, _)| {
+                format!("join channel {} and fetch its blocks", state.channel.name)
+            }));
+        }
+        let channels = channels.iter().map(|(state, peer)| {
+            // Without a leader, or before its organization is a member, the peer receives no blocks.
+            let receives_blocks = peer.receives_blocks && state.outage.is_none();
+            let target = if receives_blocks {
+                state.target_height()
+            } else {
+                0
+            };
+            (state.channel.id.clone(), target)
+        });
+        Self {
+            plan: Plan { actions, losses },
+            reset,
+            has_couchdb,
+            channels: channels.collect(),
+        }
+    }
+
+    /// Whether the repair discards blocks of the peer.
+    pub fn discards_blocks(&self) -> bool {
+        self.reset == Reset::Ledgers
+    }
+
+    /// Carries out the repair.
+    pub async fn run(
+        self,
+        mut context: OperationContext,
+        peer: &Node,
+    ) -> Result<Report, Diagnostics> {
+        let mut first_blocks = Vec::new();
+        for (id, _) in &self.channels {
+            let channel = context.channel(id)?;
+            first_blocks.push(if decode_config_block(&channel.first).is_ok() {
+                genesis_check::check(&context, channel)?;
+                channel.first.clone()
+            } else {
+                let block = blocks::fetch(&context, channel, BlockSelector::Oldest).await?;
+                block.encode_to_vec()
+            });
+        }
+        if self.reset == Reset::None {
+            start(&context, peer).await?;
+        } else {
+            restart_without(&context, peer, self.discarded_paths()).await?;
+        }
+        // The other peers may be broken or stopped.
+        for org in &mut context.orgs {
+            org.peers.retain(|other| other.id == peer.id);
+        }
+        let mut notes = Vec::new();
+        let is_on_peer = |channel: &String| self.channels.iter().any(|(id, _)| id == channel);
+        for chaincode in context
+            .chaincodes
+            .iter()
+            .filter(|own| is_on_peer(&own.about.channel))
+        {
+            if context.network.release.system_channel() {
+                let name = &chaincode.about.name;
+                let message = format!(
+                    "if {} lost the code of chaincode {name}, install it again from your file",
+                    peer.name
+                );
+                let command = format!("run chaincode-install {name} --file FILE");
+                notes.push(
+                    warning("chaincode", "", message)
+                        .hint(hint::command(&context.network, &command)),
+                );
+            } else {
+                install_before_joining(&context, chaincode).await?;
+            }
+        }
+        for ((id, _), block) in self.channels.iter().zip(&first_blocks) {
+            join_peers(&context, context.channel(id)?, block).await?;
+        }
+        for (id, target) in &self.channels {
+            catch_up(&context, peer, &context.channel(id)?.name, *target).await?;
+        }
+        let text = format!("{} is in its channels", peer.name);
+        Ok(Report {
+            notes,
+            ..report(text, &json!({"repaired": peer.name}))
+        })
+    }
+
+    fn discarded_paths(&self) -> Paths {
+        let on_ledger: &[&str] = match self.reset {
+            Reset::None | Reset::Restart => return Paths::new(),
+            Reset::LeftoverState => &[],
+            Reset::Databases => &DATABASES,
+            Reset::Ledgers => &LEDGERS,
+        };
+        let on_couchdb: &[&str] = if self.has_couchdb { &["."] } else { &[] };
+        [(LEDGER_VOLUME, on_ledger), (COUCHDB_VOLUME, on_couchdb)]
+            .into_iter()
+            .filter(|(_, paths)| !paths.is_empty())
+            .map(|(volume, paths)| {
+                let paths = paths.iter().map(|path| (*path).to_owned());
+                (volume.to_owned(), paths.collect())
+            })
+            .collect()
+    }
+}
+
+impl Reset {
+    fn description(self) -> Option<&'static str> {
+        Some(match self {
+            Self::None => return None,
+            Self::Restart => "restart the peer, so that it reconnects to the orderers",
+            Self::Databases => "rebuild the state database from the peer's blocks",
+            Self::LeftoverState => "discard the state in CouchDB, for which the peer has no blocks",
+            Self::Ledgers => "discard the peer's ledgers and state database",
+        })
+    }
+}
+
+/// The blocks that a peer has and the orderers do not. A disagreement between two peers does not show which one is wrong.
+fn divergence(state: &ChannelState<'_>, peer: &Member<'_>) -> Option<String> {
+    let channel = &state.channel.name;
+    let is_orderer = |name: &String| state.orderers.iter().any(|own| own.node.name == *name);
+    match peer.problem.as_ref()? {
+        Problem::Ahead(orderers) => Some(format!(
+            "the transactions in blocks {orderers} to {} of channel {channel}, which the orderers do not have",
+            peer.height().saturating_sub(1)
+        )),
+        Problem::Forked(number, reference) if is_orderer(reference) => Some(format!(
+            "the transactions in the peer's blocks of channel {channel} that differ from the orderers' blocks (up to block {number})"
+        )),
+        _ => None,
+    }
+}

@@ -1,0 +1,206 @@
+//! Lost volumes, inconsistent restores, and the steps of `kubectl chain repair`.
+//!
+//! As in Fabric, a Raft consenter that rejoins with an empty log crashes while the leader remembers its progress, and a peer
+//! crashes when the orderers send it a block that does not continue its own blocks.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use chain_plugin_sdk::Failure;
+use chain_plugin_sdk::repair::{DISCARD_DATA, DiscardData, START_NODE, STOP_NODE};
+use fabric_proto::common::Block;
+
+use super::Ledger;
+use super::chain::Chain;
+use super::names::{is_alone, own_copy};
+use super::seal::hash;
+use super::wire::failure;
+
+const RAFT_PANIC: &str = "panic: tocommit(9) is out of range [lastIndex(3)]. Was the raft log corrupted, truncated, or lost?";
+const PEER_PANIC: &str =
+    "panic: Cannot commit block to the ledger due to unexpected Previous block hash.";
+
+/// What the nodes have lost.
+#[derive(Debug, Clone, Default)]
+pub(super) struct Damage {
+    /// Consenters that lost a Raft log whose length the leader remembers: the orderer's id and the channel's key.
+    lost_logs: BTreeSet<(String, String)>,
+    /// Orderers that crash on the leader's heartbeat.
+    crashing: BTreeSet<String>,
+    /// The ledgers that a peer cannot open, by peer: the key of each channel by its name.
+    pub unloaded: BTreeMap<String, BTreeMap<String, String>>,
+}
+
+impl Ledger {
+    /// Empties the volumes of a node.
+    pub fn lose_volume(&mut self, node: &str) {
+        if let Some(peer) = self.peers.get_mut(node) {
+            peer.channels.clear();
+            peer.installed.clear();
+            peer.legacy.clear();
+        }
+        self.forget_channels(node, |_| true);
+    }
+
+    /// Deletes the state database of a peer and keeps its blocks.
+    pub fn lose_state_database(&mut self, node: &str) {
+        if let Some(peer) = self.peers.get_mut(node) {
+            let channels = std::mem::take(&mut peer.channels);
+            self.damage.unloaded.insert(node.to_owned(), channels);
+        }
+    }
+
+    /// Joins an orderer to a channel with block 0, as `osnadmin channel join` with the channel's first block does.
+    pub fn join_with_first_block(&mut self, node: &str, channel: &str) {
+        let first = self.chain(channel).and_then(|chain| chain.blocks.first());
+        if let Some(Ok(chain)) = first.map(|block| Chain::new(block.clone(), self.release)) {
+            let key = self.join_chain(node, chain);
+            if let Some(orderer) = self.orderers.get_mut(node) {
+                orderer.channels.insert(channel.to_owned(), key);
+            }
+        }
+    }
+
+    /// Cuts a node off from new blocks.
+    pub fn isolate(&mut self, node: &str) {
+        let of_peer = self.peers.get_mut(node).map(|peer| &mut peer.channels);
+        let of_orderer = self
+            .orderers
+            .get_mut(node)
+            .map(|orderer| &mut orderer.channels);
+        for (name, key) in of_peer.or(of_orderer).into_iter().flatten() {
+            if let Some(chain) = self.chains.get(key).cloned() {
+                *key = own_copy(name, node);
+                self.chains.insert(key.clone(), chain);
+            }
+        }
+    }
+
+    /// Gives the orderers the blocks that they had `earlier`. The `newer` peers keep the blocks that they have now.
+    pub fn restore(&mut self, earlier: &Self, newer: &[&str]) {
+        for peer in newer {
+            self.isolate(peer);
+        }
+        self.chains.extend(earlier.chains.clone());
+    }
+
+    /// The panic at the end of the log of a node that crashes.
+    pub(super) fn crash(&self, node: &str) -> Option<&'static str> {
+        if self.damage.crashing.contains(node) {
+            return Some(RAFT_PANIC);
+        }
+        let copies = self.peers.get(node)?.channels.values();
+        let mut copies = copies
+            .filter(|key| is_alone(key))
+            .filter_map(|key| self.chains.get(key));
+        let has_forked = |copy: &Chain| {
+            let next = self
+                .chain(&copy.name)
+                .and_then(|chain| chain.blocks.get(copy.blocks.len()));
+            let next = next.and_then(|block| block.header.as_ref());
+            next.is_some_and(|header| header.previous_hash != copy.hashes().0)
+        };
+        copies.any(has_forked).then_some(PEER_PANIC)
+    }
+
+    /// The key of the channel that an orderer gets when it joins with the first block of `joined`.
+    pub(super) fn join_chain(&mut self, node: &str, joined: Chain) -> String {
+        let block = joined.blocks.first();
+        let header = block.and_then(|block| block.header.as_ref());
+        let number = header.map_or(0, |header| header.number);
+        let has_block = |chain: &Chain| {
+            let own: Option<&Block> = usize::try_from(number)
+                .ok()
+                .and_then(|at| chain.blocks.get(at));
+            own.is_some() && hash(own) == hash(block)
+        };
+        let mut chains = self.chains.iter();
+        let known = chains.find(|(key, chain)| !is_alone(key) && has_block(chain));
+        let (Some((key, chain)), Some(orderer)) = (known, self.orderers.get(node)) else {
+            return self.add_chain(joined);
+        };
+        let key = key.clone();
+        // It takes the Raft id that the old block gives it, which no other consenter knows anymore.
+        if joined.ordering.has(&orderer.tls) && !chain.ordering.has(&orderer.tls) {
+            let key = own_copy(&joined.name, node);
+            self.chains.insert(key.clone(), joined);
+            return key;
+        }
+        let log = (node.to_owned(), key.clone());
+        if self.damage.lost_logs.contains(&log) && self.has_leader(&key) {
+            self.damage.crashing.insert(node.to_owned());
+        } else {
+            self.damage.lost_logs.remove(&log);
+        }
+        key
+    }
+
+    /// Lets the leaders forget the progress of orderers that are no longer consenters.
+    pub(super) fn forget_removed_consenters(&mut self) {
+        let (orderers, chains) = (&self.orderers, &self.chains);
+        self.damage.lost_logs.retain(|(node, key)| {
+            let both = orderers.get(node).zip(chains.get(key));
+            both.is_some_and(|(orderer, chain)| chain.ordering.has(&orderer.tls))
+        });
+    }
+
+    fn forget_channels(&mut self, node: &str, is_lost: impl Fn(&str) -> bool) {
+        let Some(orderer) = self.orderers.get_mut(node) else {
+            return;
+        };
+        for (_, key) in orderer.channels.extract_if(.., |name, _| is_lost(name)) {
+            if self
+                .chains
+                .get(&key)
+                .is_some_and(|chain| !chain.ordering.bft)
+            {
+                self.damage.lost_logs.insert((node.to_owned(), key));
+            }
+            self.damage.crashing.remove(node);
+        }
+        self.forget_removed_consenters();
+    }
+
+    /// Carries out a step of the hook `repair`.
+    pub(super) fn repair(&mut self, node: &str, kind: &str, argument: &str) -> Result<(), Failure> {
+        match kind {
+            STOP_NODE => self.stop(node),
+            START_NODE => {
+                if self.down.remove(node).is_some() {
+                    self.restart(node);
+                }
+            }
+            DISCARD_DATA => {
+                let discarded: DiscardData = serde_json::from_str(argument)
+                    .map_err(|error| failure("invalid", error.to_string()))?;
+                self.stop(node);
+                self.discard(
+                    node,
+                    discarded.volumes.get("ledger").map_or(&[], Vec::as_slice),
+                );
+            }
+            _ => return Err(failure("unsupported", format!("no act `{kind}`"))),
+        }
+        Ok(())
+    }
+
+    fn discard(&mut self, node: &str, paths: &[String]) {
+        let has = |path: &str| paths.iter().any(|discarded| discarded == path);
+        self.forget_channels(node, |name| has(&format!("orderer/chains/{name}")));
+        let Some(peer) = self.peers.get_mut(node) else {
+            return;
+        };
+        if has("ledgersData/stateLeveldb") && has("ledgersData/configHistory") {
+            peer.channels
+                .extend(self.damage.unloaded.remove(node).unwrap_or_default());
+        }
+        if has("ledgersData") {
+            self.damage.unloaded.remove(node);
+            for key in std::mem::take(&mut peer.channels)
+                .values()
+                .filter(|key| is_alone(key))
+            {
+                self.chains.remove(key);
+            }
+        }
+    }
+}

@@ -1,0 +1,79 @@
+//! The hook `quorum` follows the consenters, and does not count an orderer that lost its ledger.
+
+use chain_plugin_sdk::quorum::{Answer, Quorum};
+
+use super::health::{ORDERER1, running, small};
+use super::*;
+
+fn quorum(network: &mut Network, ledger: &mut Ledger, ready: &[String]) -> Quorum {
+    let args = json!({"ready": ready});
+    let table = run_operation(network, ledger, "orderer-quorum", "chain", &args).table;
+    serde_json::from_str::<Answer>(&table)
+        .unwrap()
+        .quorums
+        .remove(0)
+}
+
+#[test]
+fn an_orderer_in_no_channel_is_a_voter_that_is_away() {
+    for (spec, voters) in [(small(), 3), (bft(), 4)] {
+        let (mut network, mut ledger) = brought_up(spec);
+        let ready = running(&ledger, &[]);
+        assert_eq!(quorum(&mut network, &mut ledger, &ready).away, [""; 0]);
+        ledger.lose_volume(ORDERER1);
+        let answer = quorum(&mut network, &mut ledger, &ready);
+        assert_eq!(
+            (answer.voters.len(), answer.away),
+            (voters, vec![ORDERER1.to_owned()])
+        );
+    }
+}
+
+#[test]
+fn an_added_orderer_votes_until_orderer_remove_has_run() {
+    for (spec, founders) in [(small(), 3), (bft(), 4)] {
+        let (mut network, mut ledger) = brought_up(spec);
+        run_operation(
+            &mut network,
+            &mut ledger,
+            "orderer-add",
+            "chain",
+            &json!({}),
+        );
+        amended(&mut network, &mut ledger);
+        let added = format!("orderer/orderer{founders}.orderer");
+        // The host asks about a node that a rollback or an amendment removes as a subject without a workload.
+        let answers = |network: &Network, ledger: &mut Ledger| {
+            let mut removing = network.clone();
+            let mut subjects = removing.topology.subjects.iter_mut();
+            subjects
+                .find(|subject| subject.id == added)
+                .unwrap()
+                .workload = None;
+            let ready = running(ledger, &[&added]);
+            [
+                quorum(&mut removing, ledger, &ready),
+                quorum(&mut network.clone(), ledger, &[]),
+            ]
+        };
+        for answer in answers(&network, &mut ledger) {
+            assert!(answer.voters.contains(&added), "{answer:?}");
+            let command = "kubectl chain run orderer-remove {name} --chain demo -n home";
+            assert!(
+                answer.hint.ends_with(command) && !answer.follows,
+                "{answer:?}"
+            );
+        }
+        run_operation(
+            &mut network,
+            &mut ledger,
+            "orderer-remove",
+            &added,
+            &json!({}),
+        );
+        for answer in answers(&network, &mut ledger) {
+            assert_eq!(answer.voters.len(), founders, "{answer:?}");
+            assert!(!answer.voters.contains(&added), "{answer:?}");
+        }
+    }
+}

@@ -1,0 +1,34 @@
+//! Nodes that lost their data: the commands report them, protect the quorum, and repair them.
+
+use super::Operator;
+use super::front::Front;
+use super::plane::plane;
+
+#[tokio::test(flavor = "multi_thread")]
+async fn lost_data_fails_the_probe_until_the_node_is_repaired() {
+    let Some(front) = Front::of(plane(), "lost") else {
+        return;
+    };
+    let operator = Operator::new(plane(), "fabriclost").await;
+    operator.run(
+        "create lost --stack fabric --namespaces one --orgs 1 --peers 1 --orderers 3 --channel mychannel \
+         --chaincode kv=example/kv:1 --wait",
+    );
+
+    front.ledger().lose_volume("peer/peer0.org1");
+    let error = operator.fails("status lost --probe");
+    let hint = "kubectl chain repair peer0.org1 --chain lost -n ";
+    assert!(error.contains(hint), "{error}");
+    operator.run("repair peer0.org1 --chain lost -y");
+    operator.run("status lost --probe");
+    operator.run(r#"run chaincode-invoke kv --chain lost call=["add","n","1"]"#);
+
+    operator.run("run orderer-add --chain lost");
+    let error = operator.fails("rollback lost");
+    assert!(error.contains("orderer-remove orderer3.orderer"), "{error}");
+
+    // Three of the four consenters must run, and one of them has no ledger.
+    front.ledger().lose_volume("orderer/orderer1.orderer");
+    let error = operator.fails("stop orderer2.orderer --chain lost");
+    assert!(error.contains("3 must run"), "{error}");
+}
