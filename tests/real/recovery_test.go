@@ -34,15 +34,15 @@ func loseVolume(node, suffix string, how recovery) func(*run) {
 		r.must("apply", chainName, timeoutFlag())
 		r.awaitNewPod(old)
 		var last outcome
-		settled := client.Eventually(interrupted, timeout, 3*time.Second, func() error {
+		r.check(client.Eventually(interrupted, timeout, 3*time.Second, func() error {
 			if last = r.status(); last.err != nil && !strings.Contains(last.output, hint) {
-				return fmt.Errorf("%s neither recovers nor is `repair` named: %s", node, last)
+				return fmt.Errorf("%s does not recover, and `status` does not name `repair`: %s", node, last)
 			}
 			return nil
-		})
-		r.check(settled)
+		}))
 		if how == needsRepair || last.err != nil {
-			r.expectUnhealthy(node+" has lost its data", hint)
+			r.expectFailure(last, node+" has lost its data", hint)
+			r.expectFailure(r.doctor(), node+" has lost its data", hint)
 			r.must("repair", node, "-y", "--chain", chainName, timeoutFlag())
 		}
 		r.check(r.traffic.Verify(r.nodes(), timeout))

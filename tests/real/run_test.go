@@ -130,7 +130,14 @@ func timeoutFlag() string { return fmt.Sprintf("--timeout=%.0fs", timeout.Second
 
 // file writes chain.yaml and returns its path.
 func (r *run) file(s settings) string {
-	text, err := json.Marshal(object{"metadata": object{"name": chainName}, "spec": r.spec(s)})
+	spec := r.spec(s)
+	// Small CPU requests let every network fit on a small cluster.
+	for _, service := range spec["services"].(object) {
+		if service := service.(object); service["image"] != nil {
+			service["resources"] = object{"requests": object{"cpu": "10m"}}
+		}
+	}
+	text, err := json.Marshal(object{"metadata": object{"name": chainName}, "spec": spec})
 	r.check(err)
 	path := filepath.Join(r.t.TempDir(), "chain.yaml")
 	r.check(os.WriteFile(path, text, 0o600))
@@ -196,12 +203,16 @@ func (r *run) doctor() outcome { return r.try("doctor", chainName) }
 // expectUnhealthy checks that `status --probe` and `doctor` fail now, and that their output contains the hint.
 func (r *run) expectUnhealthy(situation, hint string) {
 	r.t.Helper()
-	for _, o := range []outcome{r.status(), r.doctor()} {
-		if !o.refused() {
-			r.errorf("`%s`: %s although %s", o.command, o.status(), situation)
-		} else if !strings.Contains(o.output, hint) {
-			r.errorf("`%s` does not name `%s` although %s", o.command, hint, situation)
-		}
+	r.expectFailure(r.status(), situation, hint)
+	r.expectFailure(r.doctor(), situation, hint)
+}
+
+func (r *run) expectFailure(o outcome, situation, hint string) {
+	r.t.Helper()
+	if !o.refused() {
+		r.errorf("`%s`: %s although %s", o.command, o.status(), situation)
+	} else if !strings.Contains(o.output, hint) {
+		r.errorf("`%s` does not name `%s` although %s", o.command, hint, situation)
 	}
 }
 

@@ -21,6 +21,7 @@ type Pod struct {
 	Name, UID            string
 	Node, Kind, Workload string
 	Images, Claims       []string
+	restarts             int
 	// Started means that every container has run at least once.
 	Started bool
 	// Ready means that a Service would route to the pod: it is ready and not terminating.
@@ -42,6 +43,8 @@ type forward struct {
 	listening chan struct{}
 	address   string // empty if kubectl failed
 	stop      context.CancelFunc
+	// failingSince is the time of the first error after the last successful request.
+	failingSince time.Time
 }
 
 // Watch follows the pods of a chain until ctx ends.
@@ -103,8 +106,9 @@ type podEvent struct {
 			Volumes    []struct{ PersistentVolumeClaim *struct{ ClaimName string } }
 		}
 		Status struct {
-			Phase      string
-			Conditions []struct{ Type, Status string }
+			Phase             string
+			Conditions        []struct{ Type, Status string }
+			ContainerStatuses []struct{ RestartCount int }
 		}
 	}
 }
@@ -151,14 +155,34 @@ func (c *Cluster) record(event podEvent) {
 			pod.Ready = condition.Status == "True" && metadata.DeletionTimestamp == ""
 		}
 	}
+	for _, container := range status.ContainerStatuses {
+		pod.restarts += container.RestartCount
+	}
 	c.mutex.Lock()
 	defer c.mutex.Unlock()
-	c.pods[pod.UID] = pod
-	if event.Type == "DELETED" {
+	deleted := event.Type == "DELETED"
+	// After a container restart, kubectl may keep running and reset every connection.
+	if f := c.forwards[pod.UID]; f != nil && (deleted || pod.restarts != c.pods[pod.UID].restarts) {
+		f.stop()
+	}
+	if c.pods[pod.UID] = pod; deleted {
 		delete(c.pods, pod.UID)
-		if forward := c.forwards[pod.UID]; forward != nil {
-			forward.stop()
-		}
+	}
+}
+
+// report takes the outcome of a request to a pod. It replaces a port-forward through which all requests have failed for
+// ten seconds, so that a broken kubectl is not mistaken for a broken node.
+func (c *Cluster) report(pod Pod, err error) {
+	c.mutex.Lock()
+	defer c.mutex.Unlock()
+	switch f := c.forwards[pod.UID]; {
+	case f == nil:
+	case err == nil:
+		f.failingSince = time.Time{}
+	case f.failingSince.IsZero():
+		f.failingSince = time.Now()
+	case time.Since(f.failingSince) > 10*time.Second:
+		f.stop()
 	}
 }
 

@@ -81,7 +81,11 @@ func (t *Traffic) attempt(number int, label, except string) (node, id string, er
 	pod := pods[number%len(pods)]
 	ctx, cancel := context.WithTimeout(t.Cluster.ctx, attemptTimeout)
 	defer cancel()
-	if id, err = t.Ledger.Submit(ctx, pod, label); err != nil {
+	id, err = t.Ledger.Submit(ctx, pod, label)
+	if ctx.Err() == nil {
+		t.Cluster.report(pod, err)
+	}
+	if err != nil {
 		err = fmt.Errorf("%s: %w", pod.Node, err)
 	}
 	return pod.Node, id, err
