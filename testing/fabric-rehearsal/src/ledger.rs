@@ -19,7 +19,9 @@ mod known;
 mod legacy;
 mod lifecycle;
 mod names;
+mod recovery;
 mod seal;
+mod servers;
 mod system_channel;
 mod validate;
 mod watch;
@@ -27,7 +29,7 @@ pub(crate) mod wire;
 
 pub use boot::{NodeConfig, TlsMaterial};
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD as BASE64;
@@ -70,8 +72,9 @@ pub struct Ledger {
     /// When nodes were started again, by id.
     restarted: BTreeMap<String, u64>,
     clock_ms: u64,
-    /// Nodes whose programs do not run.
-    down: BTreeSet<String>,
+    /// Nodes whose programs do not run, with the time at which they stopped.
+    down: BTreeMap<String, u64>,
+    damage: recovery::Damage,
     names: names::Names,
     watch: Option<watch::Watch>,
 }
@@ -113,7 +116,8 @@ impl Ledger {
             release,
             restarted: BTreeMap::new(),
             clock_ms: now_ms,
-            down: BTreeSet::new(),
+            down: BTreeMap::new(),
+            damage: recovery::Damage::default(),
             names: names::Names::default(),
             watch: None,
         }
@@ -189,6 +193,7 @@ impl Ledger {
                 channels,
                 installed,
                 legacy,
+                servers: None,
             };
             self.peers.insert(id.to_owned(), peer);
             return Ok(());
@@ -218,7 +223,12 @@ impl Ledger {
 
     /// Stops a node; its volume stays. Its channels go on if enough consenters are left.
     pub fn stop(&mut self, id: &str) {
-        self.down.insert(id.to_owned());
+        self.down.entry(id.to_owned()).or_insert(self.clock_ms);
+    }
+
+    /// Whether a node is stopped or crashes.
+    fn is_down(&self, id: &str) -> bool {
+        self.down.contains_key(id) || self.crash(id).is_some()
     }
 
     /// The channel with this name; none when there is no such channel, or more than one.
@@ -316,7 +326,7 @@ impl Ledger {
     }
 
     fn answer(&mut self, node: &str, of: &str, http: &Http) -> Result<Response, Failure> {
-        if self.down.contains(node) {
+        if self.is_down(node) {
             return Err(wire::failure("refused", format!("{node} does not run")));
         }
         if [port::ORDERER_OPS, port::PEER_OPS].contains(&of) {
@@ -336,6 +346,9 @@ impl Ledger {
             return Err(wire::failure("refused", text));
         };
         Self::handshake(http, tls)?;
+        if self.has_expired(tls) {
+            return Err(wire::failure("tls", "certificate expired"));
+        }
         let (method, message) = match wire::call(http) {
             Ok(call) => call,
             Err(refusal) => return Ok(refusal),
@@ -395,6 +408,15 @@ impl Responder for Ledger {
             .collect();
         self.sleep(longest);
         answers
+    }
+
+    fn log(&mut self, node: &str) -> Option<String> {
+        let crash = self.crash(node).unwrap_or_default();
+        (!self.down.contains_key(node)).then(|| crash.to_owned())
+    }
+
+    fn other(&mut self, node: &str, kind: &str, argument: &str) -> Result<(), Failure> {
+        self.repair(node, kind, argument)
     }
 
     fn sleep(&mut self, ms: u32) {

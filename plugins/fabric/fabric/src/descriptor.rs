@@ -62,7 +62,10 @@ pub fn descriptor() -> Descriptor {
         operations: operations::descriptions()
             .chain(hooks::descriptions())
             .collect(),
-        permissions: vec![format!("exec:{}", dial::CONTAINER)],
+        // `health` and `repair` read the logs of orderers and peers that crash.
+        permissions: [dial::CONTAINER, kind::PEER]
+            .map(|container| format!("exec:{container}"))
+            .to_vec(),
         formats: convert::formats(),
         releases: Release::ALL
             .into_iter()

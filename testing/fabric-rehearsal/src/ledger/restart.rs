@@ -4,10 +4,12 @@
 use std::fmt::Write as _;
 
 use chain_plugin_sdk::{Failure, Http, Response};
+use fabric_identity::certificate::Certificate;
 use serde_json::json;
 
 use super::Ledger;
 use super::chain::Chain;
+use super::names::is_alone;
 use super::wire::{failure, plain, text};
 
 /// Time after a restart until a node serves calls and has its channels, in milliseconds.
@@ -16,6 +18,10 @@ pub const SERVES_AFTER_MS: u64 = 400;
 pub const CAUGHT_UP_AFTER_MS: u64 = 1_500;
 /// Time after a restart until an orderer knows the leader, in milliseconds.
 pub const HAS_LEADER_AFTER_MS: u64 = 3_000;
+/// Time after a restart until a peer and the other peers know each other through gossip, in milliseconds.
+pub const GOSSIPS_AFTER_MS: u64 = 2_500;
+/// Time after a BFT leader stops until the other consenters replace it, in milliseconds.
+pub const VIEW_CHANGE_AFTER_MS: u64 = 60_000;
 /// Number of blocks that a node lacks until then.
 const MISSING_BLOCKS: u64 = 2;
 
@@ -33,6 +39,23 @@ impl Ledger {
 
     pub(super) fn serves(&self, node: &str) -> bool {
         self.uptime_ms(node) >= SERVES_AFTER_MS
+    }
+
+    /// Whether a TLS certificate has expired. Its node keeps running, but no other node can connect to it.
+    pub(super) fn has_expired(&self, tls: &Certificate) -> bool {
+        u64::try_from(tls.validity().not_after).is_ok_and(|end| end < self.clock_ms / 1000)
+    }
+
+    /// The number of other peers in a channel that a peer knows through gossip.
+    fn peers_known(&self, node: &str, channel: &str) -> u64 {
+        let gossiping = self.peers.iter().filter(|(id, peer)| {
+            peer.channels.contains_key(channel)
+                && !self.is_down(id)
+                && !self.has_expired(&peer.tls)
+                && self.uptime_ms(id) >= GOSSIPS_AFTER_MS
+        });
+        let (own, others): (Vec<_>, Vec<_>) = gossiping.partition(|(id, _)| *id == node);
+        u64::try_from(own.len() * others.len()).unwrap_or(0)
     }
 
     /// The operations service of a node (`/healthz` and `/metrics`), which answers from the start.
@@ -58,11 +81,17 @@ impl Ledger {
             return Err(failure("refused", format!("there is no {node}")));
         };
         let mut body = String::from("# HELP go_threads of the program\ngo_threads 9\n");
-        for (name, key) in channels.iter().filter(|_| self.serves(node)) {
+        // A peer reports the height of a block store even if it then fails to open the ledger.
+        let unloaded = self.damage.unloaded.get(node).into_iter().flatten();
+        for (name, key) in channels
+            .iter()
+            .chain(unloaded)
+            .filter(|_| self.serves(node))
+        {
             let Some(chain) = self.chains.get(key) else {
                 continue;
             };
-            let missing_blocks = if self.uptime_ms(node) < CAUGHT_UP_AFTER_MS {
+            let missing_blocks = if self.uptime_ms(node) < CAUGHT_UP_AFTER_MS && !is_alone(key) {
                 MISSING_BLOCKS
             } else {
                 0
@@ -72,17 +101,34 @@ impl Ledger {
                 let _ = writeln!(body, "{name_of}{{channel=\"{name}\"}} {value}");
             };
             line("ledger_blockchain_height", height);
+            if peer.is_some() {
+                line(
+                    "gossip_membership_total_peers_known",
+                    self.peers_known(node, name),
+                );
+            }
             if let Some(it) = orderer {
-                self.consensus(node, chain, chain.ordering.has(&it.tls), &mut line);
+                self.consensus(node, (key, chain), chain.ordering.has(&it.tls), &mut line);
             }
         }
         Ok(text(200, &body))
     }
 
+    /// The id of the consenter that BFT regards as its leader. It replaces a stopped leader only after a timeout.
+    fn bft_view_leader(&self, chain: &Chain) -> u64 {
+        let mut ids = (1..).zip(&self.orderers);
+        let leader = ids.find(|(_, (id, orderer))| {
+            let stopped = self.down.get(*id);
+            chain.ordering.has(&orderer.tls)
+                && stopped.is_none_or(|since| self.clock_ms < since + VIEW_CHANGE_AFTER_MS)
+        });
+        leader.map_or(0, |(number, _)| number)
+    }
+
     fn consensus(
         &self,
         node: &str,
-        chain: &Chain,
+        (key, chain): (&str, &Chain),
         is_consenter: bool,
         line: &mut impl FnMut(&str, u64),
     ) {
@@ -98,21 +144,30 @@ impl Ledger {
             return;
         }
         let size = u64::try_from(consenters.len()).unwrap_or(0);
-        let up =
-            |id: &&String| !self.down.contains(*id) && self.uptime_ms(id) >= HAS_LEADER_AFTER_MS;
+        let up = |id: &&String| !self.is_down(id) && self.uptime_ms(id) >= HAS_LEADER_AFTER_MS;
         let taking_part = self
             .orderers
             .iter()
-            .filter(|(_, it)| chain.ordering.has(&it.tls))
+            .filter(|(_, it)| chain.ordering.has(&it.tls) && !self.has_expired(&it.tls))
+            .filter(|(_, it)| it.channels.values().any(|joined| joined == key))
             .map(|(id, _)| id);
         // The leader is the first consenter that has run long enough to be elected.
-        let leader = taking_part.clone().find(up);
+        let leader = taking_part
+            .clone()
+            .find(up)
+            .filter(|_| self.has_leader(key));
         let leads = leader.is_some_and(|it| it == node);
         let hears = self.uptime_ms(node) >= HAS_LEADER_AFTER_MS && leader.is_some();
         let active = taking_part.filter(up).count();
         let active = u64::try_from(active).unwrap_or(0);
         if chain.ordering.bft {
-            line("consensus_BFT_cluster_size", size);
+            // The gauge is set only when the orderer starts. The model keeps the value of block 0.
+            let founders = chain.founders.try_into().unwrap_or(0);
+            line("consensus_BFT_cluster_size", founders);
+            line(
+                "consensus_smartbft_view_leader_id",
+                self.bft_view_leader(chain),
+            );
             line("consensus_BFT_is_leader", u64::from(leads));
             line("consensus_BFT_leader_id", u64::from(hears));
         } else {

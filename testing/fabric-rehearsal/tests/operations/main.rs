@@ -10,13 +10,18 @@
 
 mod addresses;
 mod calls;
+mod chaincode_upgrades;
 mod deployment;
 mod faults;
 mod from_legacy;
+mod health;
 mod identities;
 mod members;
 mod profile;
+mod renewal;
+mod repair;
 mod upgrades;
+mod votes;
 
 use chain_plugin_sdk::{Diagnostics, Report};
 use fabric_rehearsal::driver::{FAULTS, Faults, run};
