@@ -47,16 +47,15 @@ impl LiveObjects {
         self.objects.get(id)
     }
 
-    /// Whether the pod of a StatefulSet is being deleted. The StatefulSet counts it as ready until its containers exit. Pods must
-    /// be among the listed kinds.
-    pub fn has_terminating_pod(&self, workload: &ObjectId) -> bool {
+    /// The pod of a StatefulSet. Pods must be among the listed kinds.
+    pub fn pod_of(&self, workload: &ObjectId) -> Option<&Value> {
         let pod = ObjectId {
             group: String::new(),
             kind: "Pod".to_owned(),
             name: format!("{}-0", workload.name),
             ..workload.clone()
         };
-        workload.kind == "StatefulSet" && self.get(&pod).is_some_and(is_terminating)
+        self.get(&pod).filter(|_| workload.kind == "StatefulSet")
     }
 
     /// All objects, in order.

@@ -6,6 +6,7 @@
 //! wants last, such as a leader, are updated last. If the group does not recover in time the rollout stops. The next
 //! run continues there, first with the health gate of members that were updated and have not passed it.
 
+mod down_members;
 mod down_reasons;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -16,14 +17,12 @@ use futures::stream::{self, StreamExt as _};
 use serde_json::Value;
 use tokio::time::Instant;
 
+use self::down_members::DownMembers;
 use self::down_reasons::DownReasons;
 use super::apply::{Applier, DownLimit, Hooks, Item, Outcome};
-use super::clusters::Clusters;
-use super::connect::Connection;
 use super::error::ClusterError;
-use super::live::{LiveObjects, is_terminating};
-use super::object_api::{ApiKind, show_object};
-use super::readiness::readiness;
+use super::live::is_terminating;
+use super::object_api::show_object;
 use crate::state::ObjectId;
 
 /// Pause between two checks of a group.
@@ -188,7 +187,7 @@ async fn update_group<H: Hooks>(
 ) -> Result<Vec<Outcome>, ClusterError> {
     let timeout = applier.plan.options.timeout;
     let mut outcomes = Vec::new();
-    let mut reasons = DownReasons::new();
+    let (mut members, mut reasons) = (DownMembers::default(), DownReasons::new());
     let mut progress = Instant::now();
     let mut in_flight: BTreeMap<ObjectId, Instant> = update
         .members
@@ -205,7 +204,7 @@ async fn update_group<H: Hooks>(
         if update.todo.is_empty() && in_flight.is_empty() {
             return Ok(outcomes);
         }
-        let mut down = down_members(applier, &update).await?;
+        let mut down = members.read(applier, &update.members).await?;
         let finished: Vec<ObjectId> = in_flight
             .keys()
             .filter(|id| !down.contains_key(*id))
@@ -227,7 +226,7 @@ async fn update_group<H: Hooks>(
         }
         if gated {
             // A gate takes time, and a member that was up before it may be down by now.
-            down = down_members(applier, &update).await?;
+            down = members.read(applier, &update.members).await?;
         }
         let late = in_flight
             .iter()
@@ -255,7 +254,7 @@ async fn update_group<H: Hooks>(
         if limits.is_empty() && !update.todo.is_empty() {
             limits = update.limits(applier, &down).await?;
         }
-        while let Some(at) = next_member(applier, &update, &limits, &down).await? {
+        while let Some(at) = next_member(applier, &update, &limits, &down, &members).await? {
             let item = update.todo.remove(at);
             applier.hooks.fence().await?;
             applier.hooks.before_update(&update.name, &item.id).await?;
@@ -299,67 +298,15 @@ async fn update_group<H: Hooks>(
     }
 }
 
-/// The group's members that are down, each with the reason that its workload shows.
-async fn down_members<H: Hooks>(
-    applier: &Applier<'_, H>,
-    update: &GroupUpdate<'_>,
-) -> Result<BTreeMap<ObjectId, String>, ClusterError> {
-    let plan = applier.plan;
-    let mut down = down_in(
-        applier.connection,
-        plan.cluster,
-        plan.chain,
-        &update.members,
-    )
-    .await?;
-    let others = plan.clusters.into_iter().flat_map(Clusters::all);
-    for (name, connection) in others.filter(|(name, _)| *name != plan.cluster) {
-        let there = down_in(connection, name, plan.chain, &update.members).await;
-        down.extend(there.map_err(|error| error.of_cluster(name))?);
-    }
-    Ok(down)
-}
-
-/// Those of `members` in one cluster that are down.
-async fn down_in(
-    connection: &Connection,
-    cluster: &str,
-    chain: &str,
-    members: &BTreeSet<ObjectId>,
-) -> Result<BTreeMap<ObjectId, String>, ClusterError> {
-    let here = || members.iter().filter(|id| id.cluster == cluster);
-    let mut wanted = BTreeSet::new();
-    for id in here() {
-        wanted.insert((connection.kind_of_id(id).await?, id.namespace.clone()));
-        wanted.extend(ApiKind::known("", "Pod").map(|kind| (kind, id.namespace.clone())));
-    }
-    let live = LiveObjects::list(connection, cluster, chain, &wanted).await?;
-    let mut down = BTreeMap::new();
-    for id in here() {
-        let Some(there) = live.get(id) else {
-            down.insert(id.clone(), "it is not there".to_owned());
-            continue;
-        };
-        let state = readiness(there);
-        if !state.ready {
-            down.insert(
-                id.clone(),
-                format!("{} of {} pods are ready", state.available, state.wanted),
-            );
-        } else if live.has_terminating_pod(id) {
-            down.insert(id.clone(), "its pod is terminating".to_owned());
-        }
-    }
-    Ok(down)
-}
-
 /// The index in `todo` of the member to update now; `None` while too many are down.
 async fn next_member<H: Hooks>(
     applier: &Applier<'_, H>,
     update: &GroupUpdate<'_>,
     limits: &[DownLimit],
     down: &BTreeMap<ObjectId, String>,
+    members: &DownMembers,
 ) -> Result<Option<usize>, ClusterError> {
+    let timeout = applier.plan.options.timeout;
     let todo: Vec<ObjectId> = update.todo.iter().map(|item| item.id.clone()).collect();
     // A member that never passed its health gate may keep the others from passing theirs, so it is updated first, too.
     let first = |id: &ObjectId| down.contains_key(id) || applier.hooks.is_gate_pending(id);
@@ -378,7 +325,7 @@ async fn next_member<H: Hooks>(
     };
     Ok(choose(
         &todo,
-        |id| down.contains_key(id),
+        |id| down.contains_key(id) && !members.is_in_grace(id, timeout),
         first,
         &update_last,
         has_room,

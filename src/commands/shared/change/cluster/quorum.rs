@@ -13,7 +13,7 @@ use tokio::time::Instant;
 use super::disruption::workload;
 use crate::cluster::apply::DownLimit;
 use crate::cluster::labels::{KIND, NODE};
-use crate::cluster::live::LiveObjects;
+use crate::cluster::live::{LiveObjects, is_terminating};
 use crate::cluster::object_api::ApiKind;
 use crate::cluster::readiness::readiness;
 use crate::cluster::{ClusterError, Clusters};
@@ -282,7 +282,9 @@ pub async fn ready_nodes(
         let live = live.map_err(|fault| fault.of_cluster(cluster))?;
         for (id, object) in live.iter() {
             let state = readiness(object);
-            if state.available == 0 || state.wanted == 0 || live.has_terminating_pod(id) {
+            // A StatefulSet counts a terminating pod as ready until its containers exit.
+            let is_stopping = state.wanted == 0 || live.pod_of(id).is_some_and(is_terminating);
+            if state.available == 0 || is_stopping {
                 continue;
             }
             let labels = object.pointer("/spec/template/metadata/labels");
