@@ -84,7 +84,7 @@ impl Delete {
                 "chain/{} unchanged (deleted before; keys and volumes are kept)",
                 self.name
             ))?;
-            printer.note(&revival_hint(&self.name));
+            printer.note(&revival_hint(&head, &namespace));
             return Ok(true);
         }
         self.confirm(&connection, &head, printer)?;
@@ -167,7 +167,9 @@ impl Delete {
                 "chain/{} deleted (keys and volumes kept)",
                 self.name
             ))?;
-            hooks.printer.note(&revival_hint(&self.name));
+            hooks
+                .printer
+                .note(&revival_hint(head, &clusters.of("")?.namespace));
             return Ok(());
         }
         // The home last: its records say where everything else is.
@@ -232,7 +234,11 @@ impl Delete {
 }
 
 /// What can be done with a deleted chain.
-fn revival_hint(chain: &str) -> String {
+fn revival_hint(head: &Head, home: &str) -> String {
+    if let Some(hint) = head.replaced_hint(home) {
+        return hint;
+    }
+    let chain = &head.chain;
     format!(
         "kubectl chain create {chain} revives it as it was; kubectl chain delete {chain} --purge removes keys and volumes for ever"
     )

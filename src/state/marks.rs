@@ -73,6 +73,16 @@ impl Head {
         })
     }
 
+    /// If a restored copy has replaced this chain, the advice to give in place of any command that starts it.
+    pub fn replaced_hint(&self, home: &str) -> Option<String> {
+        let copies = self.mark(CHAIN, COPIES)?;
+        let place = copies.pointer("/restoredTo/0/namespace")?.as_str()?;
+        Some(format!(
+            "a copy of this chain was restored in namespace `{place}`; to remove this one with its data: kubectl chain delete {} --purge -n {home}",
+            self.chain
+        ))
+    }
+
     /// Records the copies of the chain.
     pub fn set_other_copies<Place: Ord + Serialize>(&mut self, copies: &OtherCopies<Place>) {
         self.set_mark(CHAIN, COPIES, Some(json!(copies)));

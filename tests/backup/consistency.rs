@@ -146,7 +146,18 @@ async fn only_one_copy_of_a_chain_runs() {
     ] {
         refused(&home, line, &copy);
     }
-    home.run("delete demo -y");
+    for line in ["status demo --probe", "delete demo -y", "status demo"] {
+        let (_, stdout, stderr) = home.output(line);
+        let output = stdout + &stderr;
+        assert!(
+            output.contains("a copy of this chain was restored"),
+            "{line}: {output}"
+        );
+        assert!(
+            !output.contains("chain start") && !output.contains("chain create"),
+            "{line}: {output}"
+        );
+    }
     refused(&home, "create demo", &copy);
     assert!(running(&home).await.is_empty());
 

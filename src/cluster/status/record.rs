@@ -48,12 +48,10 @@ impl RecordedChain<'_> {
             .map(ToOwned::to_owned);
         let now = self.activity(chain);
         if head.phase == Phase::Tombstone {
+            let revive = format!("kubectl chain create {} -n {}", head.chain, self.home);
             chain.fault(
                 "it was deleted; its keys and volumes are kept".to_owned(),
-                Some(format!(
-                    "kubectl chain create {} -n {}",
-                    head.chain, self.home
-                )),
+                Some(head.replaced_hint(self.home).unwrap_or(revive)),
             );
             return;
         }

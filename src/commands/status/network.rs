@@ -19,9 +19,10 @@ pub(super) async fn check(
     let (chain, home) = (&stored.head.chain, &stored.resolved.namespace);
     let running = stored.running()?;
     if running.is_empty() && stored.nodes().next().is_some() {
+        let start = format!("kubectl chain start {chain} --all -n {home}");
         let fault = Fault {
             message: "the chain is stopped, so it commits no transactions".to_owned(),
-            hint: Some(format!("kubectl chain start {chain} --all -n {home}")),
+            hint: Some(stored.head.replaced_hint(home).unwrap_or(start)),
         };
         return Ok((vec![fault], Vec::new()));
     }
