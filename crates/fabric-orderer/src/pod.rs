@@ -61,20 +61,27 @@ impl Pod<'_> {
             .filter(|port| port.reach != "pod")
             .collect();
         let probe_path = self.probe_path.unwrap_or("/healthz");
+        let mut own = json!({
+            "name": CONTAINER,
+            "image": image::image(at, CONTAINER, REPOSITORY, &Release::ALL, release),
+            "env": environment(&self.environment(release, &identity.msp_id)),
+            "ports": container::ports(&reached),
+            "startupProbe": probe(probe_path, ports::ORDERER_OPS, 1, 300),
+            "readinessProbe": probe(probe_path, ports::ORDERER_OPS, 5, 3),
+            "securityContext": {"readOnlyRootFilesystem": true},
+        });
+        if release > Release::V1_4 {
+            container::linger_after_stop(&mut own, "exec orderer start");
+        } else if let Some(own) = own.as_object_mut() {
+            // Pods of 1.4 stay as they were created.
+            own.insert(
+                "lifecycle".to_owned(),
+                json!({"preStop": {"sleep": {"seconds": 6}}}),
+            );
+        }
         let builder = RenderedBuilder::new()
             .pod(&json!({"spec": {"terminationGracePeriodSeconds": 30}}))
-            .container(&json!({
-                "name": CONTAINER,
-                "image": image::image(at, CONTAINER, REPOSITORY, &Release::ALL, release),
-                "env": environment(&self.environment(release, &identity.msp_id)),
-                "ports": container::ports(&reached),
-                "startupProbe": probe(probe_path, ports::ORDERER_OPS, 1, 300),
-                "readinessProbe": probe(probe_path, ports::ORDERER_OPS, 5, 3),
-                // Connections to an address that vanished hang for 20 s, also those of a Raft leader. So the orderer keeps
-                // running until all nodes of the cluster know that its address is removed.
-                "lifecycle": {"preStop": {"sleep": {"seconds": 6}}},
-                "securityContext": {"readOnlyRootFilesystem": true},
-            }))
+            .container(&own)
             .volume(CONTAINER, DATA, LEDGER, "");
         let builder = match self.log {
             Some(log) => builder.volume(CONTAINER, log.path, log.volume, ""),

@@ -27,6 +27,32 @@ pub fn probe(path: &str, port: &str, period: u32, failures: u32) -> Value {
     })
 }
 
+/// How long a container keeps running after its node has exited: two failed readiness probes, and time for the cluster to
+/// update its routes.
+const LINGER_SECONDS: u32 = 7;
+
+/// A script that runs `start`, and on `SIGTERM` stops it and then waits before it exits.
+fn lingering_script(start: &str, seconds: u32) -> String {
+    format!("trap 'kill $!; wait $!; sleep {seconds}; exit' TERM; {{ {start}; }} & wait $!")
+}
+
+/// Sets the command and the readiness probe of an orderer or a peer so that its address outlives it. `start` is a shell
+/// command that ends with `exec`.
+///
+/// A Service without a ready pod keeps routing to its terminating pod until the readiness probe fails, so a `preStop` delay
+/// does not help. If the pod's address disappears before the route, new connections hang for 20 seconds. That blocks a Raft
+/// leader, and every transaction of a Gateway. While the container lingers, connections are refused at once.
+pub fn linger_after_stop(container: &mut Value, start: &str) {
+    let script = lingering_script(start, LINGER_SECONDS);
+    if let Some(container) = container.as_object_mut() {
+        container.insert("command".to_owned(), json!(["sh", "-c", script]));
+    }
+    if let Some(Value::Object(probe)) = container.get_mut("readinessProbe") {
+        probe.insert("periodSeconds".to_owned(), json!(2));
+        probe.insert("failureThreshold".to_owned(), json!(2));
+    }
+}
+
 /// Binds the identity of `subject`, whose organisation is `org`, into a container: the tree that `peer`, `orderer` and
 /// the command line read, below [`IDENTITY`]. Keys are bound by reference. Without `NodeOUs` the administrators are
 /// listed by certificate: `administrators` are ids of users.
@@ -59,4 +85,39 @@ pub fn identity(
     bind("tls/server.key", of(subject, item::TLS_KEY));
     bind("tls/ca.crt", of(org, item::TLS_CA_CERT));
     builder
+}
+
+#[cfg(test)]
+mod tests {
+    use std::io::{BufRead as _, BufReader};
+    use std::process::{Command, Stdio};
+    use std::time::{Duration, Instant};
+
+    use super::lingering_script;
+
+    fn shell(script: &str) -> Command {
+        let mut command = Command::new("sh");
+        command.args(["-c", script]);
+        command
+    }
+
+    #[test]
+    fn a_crash_ends_the_container_at_once_with_the_exit_code_of_the_node() {
+        let status = shell(&lingering_script("exec sh -c 'exit 3'", 600)).status();
+        assert_eq!(status.unwrap().code(), Some(3));
+    }
+
+    #[test]
+    fn sigterm_stops_the_node_before_the_delay() {
+        let node = r#"exec sh -c 'trap "echo stopped; exit" TERM; echo started; while :; do sleep 0.05; done'"#;
+        let mut container = shell(&lingering_script(node, 1));
+        let mut container = container.stdout(Stdio::piped()).spawn().unwrap();
+        let mut lines = BufReader::new(container.stdout.take().unwrap()).lines();
+        assert_eq!(lines.next().unwrap().unwrap(), "started");
+        let signalled = Instant::now();
+        shell(&format!("kill {}", container.id())).status().unwrap();
+        assert_eq!(lines.next().unwrap().unwrap(), "stopped");
+        assert!(container.wait().unwrap().success());
+        assert!(signalled.elapsed() >= Duration::from_secs(1));
+    }
 }

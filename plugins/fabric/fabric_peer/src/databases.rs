@@ -10,7 +10,7 @@ use fabric_service::{CHAIN, Release, item, role};
 const UPGRADE: &str = "{ peer node upgrade-dbs || true; }";
 
 /// How a peer starts.
-const START: &str = "exec peer node start";
+pub const START: &str = "exec peer node start";
 
 /// The command that comes before the peer's own. None for a chain that never ran 1.4: only such a one has a system channel.
 pub fn upgrade(at: &CallContext<'_>, release: Release) -> Option<&'static str> {

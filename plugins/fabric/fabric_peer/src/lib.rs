@@ -160,7 +160,10 @@ impl Plugin for Peer {
         });
         let upgrade = databases::upgrade(at, network.release);
         let command = databases::command(start_command(), without_docker, upgrade);
-        if let (Some(command), Some(own)) = (command, own.as_object_mut()) {
+        if network.release > Release::V1_4 {
+            let start = command.as_deref().unwrap_or(databases::START);
+            container::linger_after_stop(&mut own, start);
+        } else if let (Some(command), Some(own)) = (command, own.as_object_mut()) {
             own.insert("command".to_owned(), json!(["sh", "-c", command]));
         }
         let mut builder = RenderedBuilder::new()

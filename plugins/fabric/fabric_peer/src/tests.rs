@@ -93,7 +93,8 @@ fn the_environment_of_2_5_and_3_1_is_complete() {
         let image = format!("hyperledger/fabric-peer:{image}");
         let container = fixture::container(&rendered, CONTAINER);
         assert_eq!(container["image"], image);
-        assert_eq!(container["command"], json!(["sh", "-c", start_command()]));
+        let script = container["command"][2].as_str().unwrap();
+        assert!(script.starts_with("trap ") && script.contains(&start_command()));
         assert!(
             fixture::pod_spec(&rendered).get("initContainers").is_none(),
             "each costs the start of a container"
@@ -126,7 +127,7 @@ fn its_files_lie_where_it_looks_for_them() {
 fn it_is_asked_for_its_health_and_shows_only_the_ports_that_it_opens() {
     let container = fixture::container(&usual(Release::V3_1), CONTAINER);
     let health = json!({"path": "/healthz", "port": "peer-ops"});
-    for (probe, period, failures) in [("startupProbe", 1, 300), ("readinessProbe", 5, 3)] {
+    for (probe, period, failures) in [("startupProbe", 1, 300), ("readinessProbe", 2, 2)] {
         assert_eq!(container[probe]["httpGet"], health);
         assert_eq!(container[probe]["periodSeconds"], period);
         assert_eq!(container[probe]["failureThreshold"], failures);

@@ -151,13 +151,14 @@ fn it_is_asked_for_its_health_and_leaves_slowly() {
     let rendered = rendered(Release::V2_5, &json!({}));
     let container = fixture::container(&rendered, "orderer");
     let health = json!({"path": "/healthz", "port": "orderer-ops"});
-    for (probe, period, failures) in [("startupProbe", 1, 300), ("readinessProbe", 5, 3)] {
+    for (probe, period, failures) in [("startupProbe", 1, 300), ("readinessProbe", 2, 2)] {
         assert_eq!(container[probe]["httpGet"], health);
         assert_eq!(container[probe]["periodSeconds"], period);
         assert_eq!(container[probe]["failureThreshold"], failures);
     }
     assert!(container.get("livenessProbe").is_none());
-    assert_eq!(container["lifecycle"]["preStop"]["sleep"]["seconds"], 6);
+    let script = container["command"][2].as_str().unwrap();
+    assert!(script.contains("sleep 7") && script.contains("exec orderer start"));
     assert_eq!(
         fixture::pod_spec(&rendered)["terminationGracePeriodSeconds"],
         30
