@@ -88,6 +88,29 @@ fn new_indexes_are_a_new_package_with_its_own_server() {
     assert_eq!(sequences(&ledger), [1]);
 }
 
+#[test]
+fn the_old_server_stays_until_another_party_has_approved() {
+    let (mut network, mut ledger) = brought_up(alone());
+    let upgraded = with_version(1, "2.0");
+    apply(&mut network, &mut ledger, &upgraded);
+    for subject in &mut network.topology.subjects {
+        subject.foreign = subject.id == "org/org2" || subject.parent.as_deref() == Some("org/org2");
+        for endpoint in subject.endpoints.iter_mut().filter(|_| subject.foreign) {
+            endpoint.outside = Some(format!("{}.example:{}", endpoint.service, endpoint.number));
+        }
+    }
+    let none = json!({});
+    let report = run_operation(&mut network, &mut ledger, "chaincode-deploy", BASIC, &none);
+    let warning = &report.notes[1].message;
+    assert!(warning.ends_with("committed: basic.org1"), "{warning}");
+
+    // The next run of the pipeline makes both organizations local again.
+    apply(&mut network, &mut ledger, &upgraded);
+    assert_eq!(servers(&network), ["basic--b", "basic"]);
+    finish(&mut network, &mut ledger);
+    assert_eq!(servers(&network), ["basic--b"]);
+}
+
 /// A network in which one peer answers from an earlier state until a time.
 struct CatchingUp {
     current: Ledger,
