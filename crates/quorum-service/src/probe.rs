@@ -229,18 +229,19 @@ impl ChainProbe {
         }
     }
 
-    /// The error for a chain with too few running voters.
-    pub fn quorum_error(&self, attendance: &Attendance) -> Diagnostic {
+    /// The error for a chain with too few running voters. `stopped` tells whether the voters that are down have no pods.
+    pub fn quorum_error(&self, attendance: &Attendance, stopped: bool) -> Diagnostic {
         let down = self.nodes.names(&attendance.down);
         let message = format!(
             "the chain has no quorum: {} of {} voters must run, and these do not answer: {down}",
             attendance.needed, attendance.voters
         );
-        let start = self
-            .nodes
-            .command(&format!("start {}", down.replace(',', "")));
-        let status = self.nodes.chain_command("status");
-        let hint = format!("if they are stopped: {start}; otherwise: {status}");
+        let hint = if stopped {
+            self.nodes
+                .command(&format!("start {}", down.replace(',', "")))
+        } else {
+            self.nodes.chain_command("status")
+        };
         error("quorum", "", message).hint(hint)
     }
 

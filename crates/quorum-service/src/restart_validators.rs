@@ -67,7 +67,7 @@ async fn restart(
     };
     let attendance = probe.attendance(&states);
     if !attendance.has_quorum() {
-        return Err(vec![probe.quorum_error(&attendance)]);
+        return Err(vec![probe.quorum_error(&attendance, false)]);
     }
     runner.sleep(CHAIN, "checking for new blocks", 0).await;
     let progress = probe.progress(runner, &states, attendance.down.len()).await;

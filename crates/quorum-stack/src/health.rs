@@ -74,7 +74,8 @@ async fn check(runner: &StepRunner, probe: &ChainProbe, args: &Arguments) -> Dia
     }
     let attendance = probe.attendance(&states);
     if !attendance.has_quorum() {
-        return vec![probe.quorum_error(&attendance)];
+        let stopped = !attendance.down.iter().any(|id| args.is_running(id));
+        return vec![probe.quorum_error(&attendance, stopped)];
     }
     let mut absent = attendance.down.len();
     if probe.is_raft() {

@@ -91,13 +91,17 @@ impl Rejoin {
             return done(Plan::default());
         }
         let voters = || view.into_iter().flatten().filter(|member| member.votes());
-        let needed = Needed::Majority.of(voters().count()).max(1);
+        let needed = Needed::Majority.of(voters().count());
         let available = voters().filter(|member| member.is_active() && member.node_id != self.key);
         let available = available.count();
-        if available < needed {
-            let message = format!(
-                "{name} needs a new Raft ID, but the other members have no quorum: {available} are connected, and {needed} are needed"
-            );
+        if view.is_none() || available < needed {
+            let reason = match view {
+                Some(_) => format!(
+                    "the other members have no quorum: {available} connected, {needed} needed"
+                ),
+                None => "no other member answers".to_owned(),
+            };
+            let message = format!("{name} needs a new Raft ID, but {reason}");
             let hint = format!(
                 "start the other members with `{}`; if they have lost their data too, restore a backup",
                 probe.nodes.command("start --all")

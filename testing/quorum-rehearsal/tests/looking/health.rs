@@ -10,7 +10,11 @@ use serde_json::json;
 const STRANGER: &str = "0x00000000000000000000000000000000000000aa";
 
 fn notes(network: &mut Network) -> (Vec<Diagnostic>, usize) {
-    let call = OperationCall::new("stack", "health", "chain", json!({}));
+    let with_pod = network.topology.subjects.iter().map(|subject| &subject.id);
+    let running: Vec<&String> = with_pod
+        .filter(|id| !network.silent.contains(*id))
+        .collect();
+    let call = OperationCall::new("stack", "health", "chain", json!({"running": running}));
     let end = run::<quorum::RunningOperation>(network, &call, &BTreeMap::new());
     let Turn::Done(report) = end.turn else {
         panic!("{end:?}")
@@ -60,7 +64,7 @@ fn nodes_that_do_not_answer_are_an_error_only_without_a_quorum() {
     assert_error(&mut network, "3 of 4 voters must run", "start node2 node3");
     network.silent.extend([node(0), node(1)]);
     let (notes, requests) = notes(&mut network);
-    assert_eq!((notes.len(), requests), (1, 4));
+    assert_eq!((notes.len(), requests), (1, 0));
     assert_eq!(notes[0].severity, Severity::Warning);
 }
 

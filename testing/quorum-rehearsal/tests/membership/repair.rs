@@ -59,10 +59,7 @@ fn a_member_is_not_touched_while_the_others_have_no_quorum() {
     let mut network = Network::raft(3, 0);
     network.silent.insert("node/node2".to_owned());
     let error = rejoin(&mut network, json!({"lostVolumes": ["data"]})).unwrap_err();
-    assert!(
-        error.contains("1 are connected, and 2 are needed"),
-        "{error}"
-    );
+    assert!(error.contains("1 connected, 2 needed"), "{error}");
     assert!(network.is_up(BROKEN));
 }
 
