@@ -94,7 +94,8 @@ pub fn start(
             repair.carry_out(&diagnosis).await?;
         }
         Ok(Report {
-            text: plan.actions.join("\n"),
+            // The host prints the plan itself.
+            text: String::new(),
             table: json!(plan).to_string(),
             files: Vec::new(),
             notes: Vec::new(),

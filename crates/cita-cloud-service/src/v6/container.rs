@@ -194,10 +194,13 @@ fn container_ports(service: Service, own: &[Port]) -> Vec<Value> {
 
 /// Asks the service for its health. The controller is not healthy when no block came for five minutes. `cloud-config` makes this a
 /// liveness probe; but a restart brings no majority back.
-fn healthy(port: u16) -> [String; 2] {
+fn healthy(port: u16) -> [String; 4] {
     [
         "grpc-health-probe".to_owned(),
         format!("-addr=localhost:{port}"),
+        // With the default of one second, busy nodes become unready. The kubelet ends the probe after five.
+        "-connect-timeout=4s".to_owned(),
+        "-rpc-timeout=4s".to_owned(),
     ]
 }
 
@@ -262,7 +265,12 @@ mod tests {
         let probe = &container["readinessProbe"]["exec"]["command"];
         assert_eq!(
             probe,
-            &json!(["grpc-health-probe", "-addr=localhost:50002"])
+            &json!([
+                "grpc-health-probe",
+                "-addr=localhost:50002",
+                "-connect-timeout=4s",
+                "-rpc-timeout=4s"
+            ])
         );
         let config = rendered.bindings.last().unwrap();
         assert_eq!(config.target, Target::Path(CONFIG_PATH.to_owned()));

@@ -43,7 +43,7 @@ pub struct Voters {
     founders: Vec<String>,
     /// Addresses of the validators after the last recorded change.
     recorded: Option<Vec<String>>,
-    /// The command that removes a vote.
+    /// How to remove a vote.
     hint: String,
     /// Nodes that may be asked, the next one last.
     ready: Vec<String>,
@@ -78,7 +78,10 @@ impl Voters {
             founders: founders.map(|it| it.id.clone()).collect(),
             nodes: nodes.all().filter_map(|it| by_address(&it.id)).collect(),
             recorded: recorded_validators::read(host, signer),
-            hint: command(&nodes, "run remove-validator validator={name}"),
+            hint: format!(
+                "first remove its vote: {}",
+                command(&nodes, "run remove-validator validator={name}")
+            ),
             ready,
         })
     }
@@ -224,7 +227,7 @@ mod tests {
         assert_eq!(quorum.voters, ["node/b"]);
         assert_eq!(
             quorum.hint,
-            "kubectl chain run remove-validator validator={name} --chain test-chain -n default"
+            "first remove its vote: kubectl chain run remove-validator validator={name} --chain test-chain -n default"
         );
     }
 }

@@ -52,7 +52,7 @@ if [ "$1" = alive ]; then
 	patience=$PATIENCE
 else
 	patience=3
-	grpc-health-probe "-addr=localhost:$PORT" || exit 1
+	grpc-health-probe "-addr=localhost:$PORT" -connect-timeout=4s -rpc-timeout=4s || exit 1
 fi
 
 exec 3<>"/dev/tcp/127.0.0.1/$PORT" || exit 1
