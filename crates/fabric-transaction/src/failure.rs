@@ -37,6 +37,11 @@ pub fn known_error(text: &str) -> Option<KnownError> {
         })
 }
 
+/// Whether an error means that a peer has the hash of some private data, but not the data.
+pub fn lacks_private_data(text: &str) -> bool {
+    text.contains("private data matching public hash version is not available")
+}
+
 /// What to do about a status of Fabric (`common.Status`) with its text. Such statuses come from
 /// orderers (broadcast, deliver) and from a peer's deliver.
 pub fn verdict(status: i32, text: &str) -> Verdict {

@@ -40,6 +40,8 @@ pub struct Peer {
     pub installed: BTreeMap<String, Vec<u8>>,
     /// Installed chaincodes of 1.4, by name and version: the deployment spec.
     pub legacy: BTreeMap<(String, String), Vec<u8>>,
+    /// The package id of the chaincode server at each address: see [`Ledger::start_servers`].
+    pub servers: Option<BTreeMap<String, String>>,
 }
 
 /// The result of a chaincode: its payload, or status and message of the error.
@@ -317,7 +319,16 @@ impl Ledger {
             )),
             chaincode => call::invoke(peer, chain, &mut simulation, chaincode, &proposed.input),
         };
-        (outcome, simulation.read_write_set())
+        let simulated = simulation.read_write_set();
+        // These two functions read the content of an approval; the others compare its hash.
+        let function = proposed.input.args.first().map_or(&[][..], Vec::as_slice);
+        let reads_content =
+            function.starts_with(b"QueryApproved") || function.starts_with(b"Approve");
+        if reads_content && self.reads_lost_approval(&simulated) {
+            let message = "private data matching public hash version is not available";
+            return (fault(message), simulated);
+        }
+        (outcome, simulated)
     }
 
     fn deliver(

@@ -10,7 +10,7 @@ use chain_plugin_sdk::repair::{DISCARD_DATA, DiscardData, START_NODE, STOP_NODE}
 use fabric_proto::common::Block;
 
 use super::Ledger;
-use super::chain::Chain;
+use super::chain::{Chain, LIFECYCLE, ReadWriteSet, StateKey};
 use super::names::{is_alone, own_copy};
 use super::seal::hash;
 use super::wire::failure;
@@ -24,6 +24,8 @@ const PEER_PANIC: &str =
 pub(super) struct Damage {
     /// Consenters that lost a Raft log whose length the leader remembers: the orderer's id and the channel's key.
     lost_logs: BTreeSet<(String, String)>,
+    /// Approvals, which are private data, that no peer has anymore.
+    lost_approvals: BTreeSet<StateKey>,
     /// Orderers that crash on the leader's heartbeat.
     crashing: BTreeSet<String>,
     /// The ledgers that a peer cannot open, by peer: the key of each channel by its name.
@@ -33,12 +35,39 @@ pub(super) struct Damage {
 impl Ledger {
     /// Empties the volumes of a node.
     pub fn lose_volume(&mut self, node: &str) {
+        self.lose_private_data(node);
         if let Some(peer) = self.peers.get_mut(node) {
             peer.channels.clear();
             peer.installed.clear();
             peer.legacy.clear();
         }
         self.forget_channels(node, |_| true);
+    }
+
+    /// Forgets the approvals of a peer's organization if it has no other peer.
+    fn lose_private_data(&mut self, node: &str) {
+        let Some(org) = self.peers.get(node).map(|peer| &peer.local.msp_id) else {
+            return;
+        };
+        if self
+            .peers
+            .values()
+            .filter(|peer| peer.local.msp_id == *org)
+            .count()
+            > 1
+        {
+            return;
+        }
+        let prefix = format!("approval/{org}/");
+        let keys = self.chains.values().flat_map(|chain| chain.state.keys());
+        let approvals = keys.filter(|(space, key)| space == LIFECYCLE && key.starts_with(&prefix));
+        self.damage.lost_approvals.extend(approvals.cloned());
+    }
+
+    /// Whether a simulation has read an approval of which the peers have only the hash.
+    pub(super) fn reads_lost_approval(&self, simulated: &ReadWriteSet) -> bool {
+        let mut keys = simulated.reads.iter();
+        keys.any(|(key, _)| self.damage.lost_approvals.contains(key))
     }
 
     /// Deletes the state database of a peer and keeps its blocks.

@@ -74,6 +74,8 @@ fn an_empty_peer_rejoins_and_gets_its_packages() {
     ));
     let plan = repair(&mut network, &mut ledger, PEER);
     assert!(plan.losses[0].contains("private data"), "{plan:?}");
+    // The organization's approval of the chaincode was private data of this peer.
+    run_operation(&mut network, &mut ledger, "bring-up", "chain", &json!({}));
     assert_eq!(ledger.summary(), before);
     assert_repaired(&mut network, &mut ledger, PEER);
 }

@@ -17,7 +17,7 @@ use fabric_transaction::definition::{
     Approved, Definition, EndorsementPolicy, Organisation, State, Step, Waiting, missing_installs,
     next, target,
 };
-use fabric_transaction::failure::Verdict;
+use fabric_transaction::failure::{Verdict, lacks_private_data};
 use fabric_transaction::package::{self, Code, Connection, Image, Package};
 use fabric_transaction::proposal::lifecycle;
 use serde_json::json;
@@ -252,9 +252,10 @@ pub async fn state(
     .await;
     let committed = found?.map(|it| Definition::from_committed(name, &it));
     let goal = target(spec_definition, committed.as_ref()).map_err(fault_at("chaincode", ""))?;
-    let approved = members
-        .iter()
-        .map(|(org, admin)| approved(context, channel, peers.of(org), admin, &goal));
+    let approved = members.iter().map(|(org, admin)| {
+        let package = chaincode.package_of(org);
+        approved(context, channel, peers.of(org), admin, &goal, package)
+    });
     let is_committed = committed.as_ref().map(|it| it.sequence) == Some(goal.sequence);
     let readiness = async {
         if is_committed {
@@ -353,14 +354,25 @@ async fn approved(
     peer: Option<&Node>,
     admin: &Identity,
     goal: &Definition,
+    package: Option<&PackageFacts>,
 ) -> Result<Option<Approved>, NodeError> {
     let Some(peer) = peer else {
         return Ok(None);
     };
     let call = lifecycle::approved(&channel.name, &goal.name, goal.sequence);
-    let found: Option<QueryApprovedChaincodeDefinitionResult> =
-        context.find(peer, &call, admin).await?;
-    Ok(found.map(|it| Definition::from_approved(&goal.name, &it)))
+    match context
+        .find::<QueryApprovedChaincodeDefinitionResult>(peer, &call, admin)
+        .await
+    {
+        Ok(found) => Ok(found.map(|it| Definition::from_approved(&goal.name, &it))),
+        // Approvals are private data, which an organization loses with the ledger of its last peer. Fabric still honors the
+        // approval by its hash, but can neither show nor replace it.
+        Err(error) if lacks_private_data(&error.message) => Ok(Some(Approved {
+            definition: goal.clone(),
+            package_id: package.map(|package| package.package_id.clone()),
+        })),
+        Err(error) => Err(error),
+    }
 }
 
 fn own_org<'a>(

@@ -16,7 +16,7 @@ const STEP_TIMEOUT_MS: u32 = 600_000;
 /// How long a node may take to answer after its start, in milliseconds.
 const START_TIMEOUT_MS: u64 = 300_000;
 /// How long a node may receive no block, in milliseconds. On an idle BFT channel, an orderer notices that it is behind only
-/// after the leader's heartbeat timeout of one minute.
+/// after the leader's heartbeat timeout of one minute. A peer waits as long at a block whose private data no peer has.
 const NO_PROGRESS_TIMEOUT_MS: u64 = 180_000;
 /// Pause between two progress messages, in milliseconds.
 const REPORT_INTERVAL_MS: u64 = 15_000;

@@ -137,7 +137,7 @@ impl OrdererRepair {
         actions.push(if method == Method::Kafka {
             format!("replay channel {name} from Kafka")
         } else {
-            format!("join channel {name} from its newest config block and fetch {height} blocks")
+            format!("join channel {name} from its newest config block and fetch its blocks")
         });
         if method == Method::NewConsenter {
             actions.push(format!(
