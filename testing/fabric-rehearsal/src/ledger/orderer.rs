@@ -380,7 +380,9 @@ impl Ledger {
             return status(403);
         }
         let seek = SeekInfo::decode(decoded.data.as_slice()).unwrap_or_default();
-        if !self.has_leader(&key) && seek.error_response != SeekErrorResponse::BestEffort as i32 {
+        // A BFT orderer does not know whether it is cut off, and always delivers.
+        let is_best_effort = seek.error_response == SeekErrorResponse::BestEffort as i32;
+        if !self.has_leader(&key) && !is_best_effort && !chain.ordering.bft {
             return status(503);
         }
         match blocks(&decoded.data, decoded.channel.r#type, height) {

@@ -2,7 +2,7 @@
 
 use chain_plugin_sdk::quorum::{Answer, Quorum};
 
-use super::health::{ORDERER1, running, small};
+use super::health::{ORDERER0, ORDERER1, running, small};
 use super::*;
 
 fn quorum(network: &mut Network, ledger: &mut Ledger, ready: &[String]) -> Quorum {
@@ -76,4 +76,21 @@ fn an_added_orderer_votes_until_orderer_remove_has_run() {
             assert!(!answer.voters.contains(&added), "{answer:?}");
         }
     }
+}
+
+#[test]
+fn a_bft_orderer_that_is_behind_does_not_hide_a_consenter_from_its_removal() {
+    let (mut network, mut ledger) = brought_up(bft());
+    let consenters = |ledger: &Ledger| {
+        let ordering = &ledger.chain("mychannel").unwrap().ordering;
+        ordering.consenters.as_ref().map(Vec::len)
+    };
+    ledger.isolate(ORDERER0);
+    let args = json!({});
+    run_operation(&mut network, &mut ledger, "orderer-add", "chain", &args);
+    amended(&mut network, &mut ledger);
+    assert_eq!(consenters(&ledger), Some(5));
+    let added = "orderer/orderer4.orderer";
+    run_operation(&mut network, &mut ledger, "orderer-remove", added, &args);
+    assert_eq!(consenters(&ledger), Some(4));
 }

@@ -1,6 +1,7 @@
 //! Blocks of a channel, from this party's orderers, or from its peers where it has no orderer.
 
 use chain_plugin_sdk::Diagnostics;
+use chain_plugin_sdk::async_operation::join_all;
 use fabric_channel::block::{ConfigBlock, open_config_block};
 use fabric_identity::identity::Identity;
 use fabric_proto::Message as _;
@@ -210,16 +211,29 @@ async fn newest_configuration(
     channel: &Channel,
     signer: &Identity,
 ) -> Result<Block, NodeError> {
-    let mut last = NodeError::new(&channel.name, "it has no orderer here", Verdict::GiveUp);
-    for (_, orderer) in context.orderers(channel) {
-        let fetch = |seek| context.fetch_block(orderer, &channel.name, seek, signer);
-        let block = last_configuration(orderer, fetch);
-        match block.await {
-            Ok(block) => return Ok(block),
-            Err(err) => last = err,
+    let orderers = context.orderers(channel);
+    let requests = orderers.map(|(_, orderer)| {
+        let fetch = move |seek| context.fetch_block(orderer, &channel.name, seek, signer);
+        last_configuration(orderer, fetch)
+    });
+    let mut answers = Vec::new();
+    if context.ordering.kind == "BFT" {
+        // A BFT orderer also answers while it is behind, as it is for up to a minute after a restart.
+        answers = join_all(requests).await;
+    } else {
+        for request in requests {
+            match request.await {
+                Ok(block) => return Ok(block),
+                error => answers.push(error),
+            }
         }
     }
-    Err(last)
+    let answers = answers.into_iter();
+    let newest = answers.max_by_key(|answer| answer.as_ref().ok().map(number_of));
+    newest.unwrap_or_else(|| {
+        let message = "it has no orderer here";
+        Err(NodeError::new(&channel.name, message, Verdict::GiveUp))
+    })
 }
 
 /// The newest configuration block in one orderer's ledger, even if the channel has no leader.
