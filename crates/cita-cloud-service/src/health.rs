@@ -158,8 +158,7 @@ impl Check<'_> {
         let forked: Vec<String> = branches.flat_map(|branch| branch.nodes).collect();
         let note = |node: &String| {
             let name = self.chain.name(node);
-            let message =
-                format!("{name} has forked: its block hashes differ from those of {main}");
+            let message = format!("{name} has forked: it disagrees with {main} on a block hash");
             // Older releases share block files, so a running node keeps spreading its own.
             let verb = if self.chain.is_current() {
                 "repair"

@@ -169,7 +169,7 @@ impl Repair {
         }
         let others: Vec<String> = others.keys().cloned().collect();
         Ok(format!(
-            "the blocks of {name} that differ from those of {}, and their transactions",
+            "the blocks of {name} that are not on {}, and their transactions",
             self.chain.names(&others)
         ))
     }
@@ -234,7 +234,7 @@ impl Repair {
         diagnosis.discards || diagnosis.leader.is_some() || self.pending.is_some()
     }
 
-    /// The node stays stopped until the old leader is gone. Otherwise it could acknowledge its old log to the new leader.
+    /// The node stays stopped until the old leader has ended. Otherwise it could acknowledge its old log to the new leader.
     async fn carry_out(&self, diagnosis: &Diagnosis) -> Result<(), Diagnostics> {
         if !self.has_work(diagnosis) {
             return Ok(());

@@ -100,7 +100,7 @@ impl Network {
         }
     }
 
-    /// Gives a node a fault and a height.
+    /// Gives a node a problem and a height.
     pub fn with(mut self, index: usize, fault: Fault, height: u64) -> Self {
         self.nodes[index].fault = Some(fault);
         self.nodes[index].height = height;
