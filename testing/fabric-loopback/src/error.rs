@@ -14,6 +14,14 @@ pub enum Error {
         /// Where it should be.
         path: PathBuf,
     },
+    /// No listed folder has the release that a test needs.
+    #[error("{variable} lists no folder with the programs of Fabric {releases}")]
+    MissingRelease {
+        /// The environment variable.
+        variable: &'static str,
+        /// The releases that the test accepts.
+        releases: String,
+    },
     /// A file or folder could not be read or written.
     #[error("cannot {what} {path}")]
     File {

@@ -5,8 +5,8 @@
 //! names of the other processes. In the environment `0.0.0.0` and `127.0.0.1` are replaced by the
 //! process's own address, so the environment that plugins render for a pod can be used unchanged.
 //!
-//! The environment variable [`VARIABLE`] names the folder with Fabric's programs. Without it, tests
-//! are skipped with a message. Linux only: it needs namespaces, and all of 127.0.0.0/8.
+//! The environment variable [`VARIABLE`] lists the folders with Fabric's programs. Tests that need them are
+//! ignored by default; `make test-real-programs` runs them. Linux only: it needs namespaces, and all of 127.0.0.0/8.
 
 mod error;
 mod health;

@@ -1,12 +1,13 @@
 //! The folder with Fabric's programs.
 
+use std::ffi::OsStr;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
 use crate::Error;
 use crate::process::Kind;
 
-/// The environment variable that names the folder.
+/// The environment variable that lists the folders, one for each release, separated as in `PATH`.
 pub const VARIABLE: &str = "CHAIN_TEST_FABRIC_BIN";
 
 /// A folder with programs of one release of Fabric, linked statically: `orderer`, `peer`,
@@ -18,38 +19,26 @@ pub struct Programs {
 }
 
 impl Programs {
-    /// The folder that [`VARIABLE`] names; none, with a message on standard error, when it is not set.
-    #[expect(
-        clippy::print_stderr,
-        reason = "a test that has nothing to run says why"
-    )]
-    pub fn from_env() -> Option<Self> {
-        let folder = std::env::var_os(VARIABLE).filter(|folder| !folder.is_empty());
-        if folder.is_none() {
-            eprintln!("skipped: {VARIABLE} does not name a folder with Fabric's programs");
-        }
-        Some(Self::at(folder?))
-    }
-
-    /// As [`Programs::from_env`], but also none, with a message, when the release does not begin with one
-    /// of `releases`, such as `2.` or `3.1`.
+    /// Returns the first folder in [`VARIABLE`] whose release starts with one of `releases`, such as `2.` or `3.1`.
     ///
     /// # Errors
-    /// When the peer does not say its release.
-    #[expect(
-        clippy::print_stderr,
-        reason = "a test that has nothing to run says why"
-    )]
-    pub fn from_env_of(releases: &[&str]) -> Result<Option<Self>, Error> {
-        let Some(programs) = Self::from_env() else {
-            return Ok(None);
-        };
-        let release = programs.release()?;
-        if releases.iter().any(|one| release.starts_with(one)) {
-            return Ok(Some(programs));
+    /// Fails if no folder has such a release, or if a folder has no `peer` that prints its version.
+    pub fn from_env(releases: &[&str]) -> Result<Self, Error> {
+        Self::find(&std::env::var_os(VARIABLE).unwrap_or_default(), releases)
+    }
+
+    fn find(folders: &OsStr, releases: &[&str]) -> Result<Self, Error> {
+        for folder in std::env::split_paths(folders).filter(|path| !path.as_os_str().is_empty()) {
+            let programs = Self::at(folder);
+            let release = programs.release()?;
+            if releases.iter().any(|prefix| release.starts_with(prefix)) {
+                return Ok(programs);
+            }
         }
-        eprintln!("skipped: the programs are of {release}, this is for {releases:?}");
-        Ok(None)
+        Err(Error::MissingRelease {
+            variable: VARIABLE,
+            releases: releases.join(" or "),
+        })
     }
 
     /// A folder.
@@ -103,5 +92,18 @@ impl Programs {
     /// The external builder for chaincode as a service.
     pub(crate) fn builder(&self) -> PathBuf {
         self.folder.join("ccaas_builder")
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn missing_programs_are_an_error() {
+        let error = Programs::find(OsStr::new(""), &["2.5"]).unwrap_err();
+        assert!(matches!(error, Error::MissingRelease { .. }), "{error}");
+        let error = Programs::find(OsStr::new("/nonexistent"), &["2.5"]).unwrap_err();
+        assert!(matches!(error, Error::Program { .. }), "{error}");
     }
 }

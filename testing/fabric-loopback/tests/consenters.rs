@@ -1,6 +1,6 @@
 //! Adds and removes consenters and renews their certificates while a real channel runs.
 //!
-//! Needs Fabric's programs, see [`fabric_loopback::VARIABLE`]; without them the tests are skipped.
+//! Needs Fabric's programs, see [`fabric_loopback::VARIABLE`].
 #![allow(
     clippy::unwrap_used,
     clippy::expect_used,
@@ -42,10 +42,9 @@ fn takes_part(network: &Network, orderer: &str, of: u64) {
 }
 
 #[test]
+#[ignore = "needs the programs of Fabric 2.5 or 3.1: make test-real-programs"]
 fn consenters_of_raft_come_go_and_renew() {
-    let Some(programs) = Programs::from_env_of(&["2.", "3."]).unwrap() else {
-        return;
-    };
+    let programs = Programs::from_env(&["2.", "3."]).unwrap();
     let mut network = Network::start(&programs, 4, "none:0");
     let first = block_of(&network.channel(Ordering::Raft, 3));
     for number in 0..3 {

@@ -1,6 +1,6 @@
 //! Checks the files and messages that our crates make with real orderers, peers and chaincode servers.
 //!
-//! Needs Fabric's programs, see [`fabric_loopback::VARIABLE`]; without them the tests are skipped.
+//! Needs Fabric's programs, see [`fabric_loopback::VARIABLE`].
 #![allow(
     clippy::unwrap_used,
     clippy::expect_used,
@@ -451,17 +451,15 @@ fn whole_life(programs: &Programs, ordering: Ordering, orderers: usize) {
 }
 
 #[test]
+#[ignore = "needs the programs of Fabric 2.5 or 3.1: make test-real-programs"]
 fn a_channel_of_raft_lives() {
-    let Some(programs) = Programs::from_env_of(&["2.", "3."]).unwrap() else {
-        return;
-    };
+    let programs = Programs::from_env(&["2.", "3."]).unwrap();
     whole_life(&programs, Ordering::Raft, 3);
 }
 
 #[test]
+#[ignore = "needs the programs of Fabric 3.1: make test-real-programs"]
 fn a_channel_of_bft_lives() {
-    let Some(programs) = Programs::from_env_of(&["3."]).unwrap() else {
-        return;
-    };
+    let programs = Programs::from_env(&["3."]).unwrap();
     whole_life(&programs, Ordering::Bft, 4);
 }

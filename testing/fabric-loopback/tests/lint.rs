@@ -1,7 +1,7 @@
 //! Compares the linter of channel configurations with real nodes: they must refuse, or crash on, what it
 //! reports as refused, and accept everything else.
 //!
-//! Needs Fabric's programs, see [`fabric_loopback::VARIABLE`]; without them the tests are skipped.
+//! Needs Fabric's programs, see [`fabric_loopback::VARIABLE`].
 #![allow(
     clippy::unwrap_used,
     clippy::expect_used,
@@ -139,17 +139,17 @@ fn highest_severity(findings: &[Diagnostic]) -> Option<Severity> {
 }
 
 #[test]
+#[ignore = "needs the programs of Fabric 2.5 or 3.1: make test-real-programs"]
 fn nodes_refuse_what_the_check_calls_refused() {
-    if let Some(programs) = Programs::from_env_of(&["2.", "3."]).unwrap() {
-        compare_lint_with_nodes(&programs, Ordering::Raft, 1, FAULTS);
-    }
+    let programs = Programs::from_env(&["2.", "3."]).unwrap();
+    compare_lint_with_nodes(&programs, Ordering::Raft, 1, FAULTS);
 }
 
 #[test]
+#[ignore = "needs the programs of Fabric 3.1: make test-real-programs"]
 fn nodes_refuse_what_the_check_calls_refused_of_bft() {
-    if let Some(programs) = Programs::from_env_of(&["3."]).unwrap() {
-        compare_lint_with_nodes(&programs, Ordering::Bft, 4, BFT_FAULTS);
-    }
+    let programs = Programs::from_env(&["3."]).unwrap();
+    compare_lint_with_nodes(&programs, Ordering::Bft, 4, BFT_FAULTS);
 }
 
 fn compare_lint_with_nodes(

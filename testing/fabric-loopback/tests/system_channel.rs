@@ -1,7 +1,6 @@
 //! Fabric 1.4: channels that the system channel creates, and chaincode packages.
 //!
-//! Needs Fabric's programs of release 1.4, see [`fabric_loopback::VARIABLE`]; without them the tests are
-//! skipped.
+//! Needs Fabric's programs of release 1.4, see [`fabric_loopback::VARIABLE`].
 #![allow(
     clippy::unwrap_used,
     clippy::expect_used,
@@ -141,9 +140,7 @@ fn start(
 }
 
 fn whole_life(orderers: usize, consensus: fn(&Plan) -> Consensus) {
-    let Some(programs) = Programs::from_env_of(&["1.4"]).unwrap() else {
-        return;
-    };
+    let programs = Programs::from_env(&["1.4"]).unwrap();
     let (network, genesis) = start(&programs, orderers, consensus, |_, _| {});
     let findings = lint_block(
         &open_config_block(genesis.clone()).unwrap(),
@@ -262,11 +259,13 @@ fn installs(network: &Network) {
 }
 
 #[test]
-fn a_channel_of_solo_lives() {
+#[ignore = "needs the programs of Fabric 1.4: make test-real-programs"]
+fn a_channel_of_solo_lives_in_1_4() {
     whole_life(1, |_| Consensus::Solo);
 }
 
 #[test]
+#[ignore = "needs the programs of Fabric 1.4: make test-real-programs"]
 fn a_channel_of_raft_lives_in_1_4() {
     whole_life(3, |plan| Consensus::Etcdraft {
         consenters: plan.orderers.iter().map(raft_consenter).collect(),
@@ -282,10 +281,9 @@ fn call(args: &[&str]) -> Call {
 /// What 1.4 does with chaincodes, on peers that wait for them instead of building them with docker;
 /// such peers have no TLS, and so orderers have none.
 #[test]
+#[ignore = "needs the programs of Fabric 1.4: make test-real-programs"]
 fn chaincodes_of_1_4_live() {
-    let Some(programs) = Programs::from_env_of(&["1.4"]).unwrap() else {
-        return;
-    };
+    let programs = Programs::from_env(&["1.4"]).unwrap();
     let (mut network, _) = start(
         &programs,
         1,

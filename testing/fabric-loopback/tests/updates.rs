@@ -1,7 +1,7 @@
 //! Compares the required signers and the result of config updates, as our crates predict them, with a
 //! real orderer.
 //!
-//! Needs Fabric's programs, see [`fabric_loopback::VARIABLE`]; without them the tests are skipped.
+//! Needs Fabric's programs, see [`fabric_loopback::VARIABLE`].
 #![allow(
     clippy::unwrap_used,
     clippy::expect_used,
@@ -140,10 +140,9 @@ fn anchor(host: &str) -> [AnchorPeer; 1] {
 }
 
 #[test]
+#[ignore = "needs the programs of Fabric 2.5 or 3.1: make test-real-programs"]
 fn changes_take_the_signatures_that_are_predicted() {
-    let Some(programs) = Programs::from_env_of(&["2.", "3."]).unwrap() else {
-        return;
-    };
+    let programs = Programs::from_env(&["2.", "3."]).unwrap();
     let network = Network::start(&programs, 1, "none:0");
     let block = block_of(&network.channel(Ordering::Raft, 1)).encode_to_vec();
     network.wire.join(network.orderer(0), &block).unwrap();

@@ -1,7 +1,6 @@
 //! The operations of the stack against real nodes that run what the plugins render.
 //!
-//! Needs the programs, see [`fabric_loopback::VARIABLE`]; without them nothing is tested, with those of another release
-//! only what is about it.
+//! Needs the programs, see [`fabric_loopback::VARIABLE`].
 #![allow(
     clippy::unwrap_used,
     clippy::expect_used,
@@ -48,8 +47,8 @@ fn solo() -> Spec {
     Spec::new(Release::V1_4, Orderers::Solo, &kinds)
 }
 
-fn programs(release: &str) -> Option<Programs> {
-    Programs::from_env_of(&[release]).unwrap()
+fn programs(release: &str) -> Programs {
+    Programs::from_env(&[release]).unwrap()
 }
 
 fn started(programs: &Programs, spec: Spec) -> RunningNetwork {
@@ -104,19 +103,17 @@ fn asked_for_nothing_else(stage: &RunningNetwork) {
 }
 
 #[test]
+#[ignore = "needs the programs of Fabric 2.5: make test-real-programs"]
 fn raft_comes_up_and_works() {
-    let Some(programs) = programs("2.5") else {
-        return;
-    };
+    let programs = programs("2.5");
     whole_life(&mut started(&programs, raft()), 7);
 }
 
 /// No organisation resolves the names of another one's Services.
 #[test]
+#[ignore = "needs the programs of Fabric 2.5: make test-real-programs"]
 fn organisations_in_clusters_of_their_own_work_together() {
-    let Some(programs) = programs("2.5") else {
-        return;
-    };
+    let programs = programs("2.5");
     let node = |name: &str, of: &str| json!({"name": name, "host": format!("{name}.{of}.example")});
     let orderers = ["orderer0", "orderer1", "orderer2"].map(|it| node(it, "order"));
     let orgs = ["org1", "org2"].map(|it| json!({"name": it, "peers": [node("peer0", it)]}));
@@ -130,18 +127,16 @@ fn organisations_in_clusters_of_their_own_work_together() {
 }
 
 #[test]
+#[ignore = "needs the programs of Fabric 3.1: make test-real-programs"]
 fn bft_comes_up_and_works() {
-    let Some(programs) = programs("3.1") else {
-        return;
-    };
+    let programs = programs("3.1");
     whole_life(&mut started(&programs, bft()), 8);
 }
 
 #[test]
-fn channels_come_out_of_a_system_channel() {
-    let Some(programs) = programs("1.4") else {
-        return;
-    };
+#[ignore = "needs the programs of Fabric 1.4: make test-real-programs"]
+fn channels_come_out_of_a_system_channel_in_1_4() {
+    let programs = programs("1.4");
     let mut stage = started(&programs, solo());
     let first = stage.run("after-ready", "chain", &json!({}));
     println!("{}", first.text);
@@ -161,10 +156,9 @@ fn shaped(kinds: &Value, options: &Value) -> Spec {
 }
 
 #[test]
+#[ignore = "needs the programs of Fabric 2.5: make test-real-programs"]
 fn networks_of_other_shapes_work_too() {
-    let Some(programs) = programs("2.5") else {
-        return;
-    };
+    let programs = programs("2.5");
     let channels = json!([{"name": "mychannel"}]);
     let basic = json!([{"name": "basic", "image": "registry.example/basic:1.0"}]);
     let one = json!({
@@ -204,10 +198,9 @@ fn networks_of_other_shapes_work_too() {
 }
 
 #[test]
-fn raft_makes_channels_out_of_a_system_channel() {
-    let Some(programs) = programs("1.4") else {
-        return;
-    };
+#[ignore = "needs the programs of Fabric 1.4: make test-real-programs"]
+fn raft_makes_channels_out_of_a_system_channel_in_1_4() {
+    let programs = programs("1.4");
     let kinds = json!({
         "orderers": 3, "orgs": 2, "peers": 1,
         "channels": [{"name": "mychannel"}, {"name": "second", "orgs": ["org2"]}],
@@ -255,17 +248,17 @@ fn bears_the_loss_of_one(mut stage: RunningNetwork) {
 }
 
 #[test]
+#[ignore = "needs the programs of Fabric 2.5: make test-real-programs"]
 fn raft_bears_the_loss_of_one() {
-    if let Some(programs) = programs("2.5") {
-        bears_the_loss_of_one(started(&programs, raft()));
-    }
+    let programs = programs("2.5");
+    bears_the_loss_of_one(started(&programs, raft()));
 }
 
 #[test]
+#[ignore = "needs the programs of Fabric 3.1: make test-real-programs"]
 fn bft_bears_the_loss_of_one() {
-    if let Some(programs) = programs("3.1") {
-        bears_the_loss_of_one(started(&programs, bft()));
-    }
+    let programs = programs("3.1");
+    bears_the_loss_of_one(started(&programs, bft()));
 }
 
 /// Every fault at each of the first requests, each in a network of its own; `check` looks at it afterwards.
@@ -306,35 +299,27 @@ fn survives(programs: &Programs, spec: fn() -> Spec, usual: usize, check: fn(&mu
 #[test]
 #[ignore = "some minutes: 36 networks"]
 fn raft_comes_up_through_faults() {
-    let Some(programs) = programs("2.5") else {
-        return;
-    };
+    let programs = programs("2.5");
     survives(&programs, raft, 12, works);
 }
 
 #[test]
 #[ignore = "some minutes: a hundred networks"]
 fn each_request_may_be_lost() {
-    let Some(programs) = programs("2.5") else {
-        return;
-    };
+    let programs = programs("2.5");
     survives(&programs, small, 60, works);
 }
 
 #[test]
 #[ignore = "some minutes: 36 networks"]
 fn bft_comes_up_through_faults() {
-    let Some(programs) = programs("3.1") else {
-        return;
-    };
+    let programs = programs("3.1");
     survives(&programs, bft, 12, works);
 }
 
 #[test]
 #[ignore = "some minutes: 36 networks"]
 fn channels_come_out_of_a_system_channel_through_faults() {
-    let Some(programs) = programs("1.4") else {
-        return;
-    };
+    let programs = programs("1.4");
     survives(&programs, solo, 40, unchanged);
 }

@@ -1,10 +1,9 @@
-//! Registration at a real Fabric CA server: needs `fabric-ca-server`, see [`VARIABLE`]; without it nothing is tested.
+//! Registration at a real Fabric CA server: needs `fabric-ca-server`, see [`VARIABLE`].
 #![allow(
     clippy::unwrap_used,
     clippy::expect_used,
     clippy::panic,
     clippy::indexing_slicing,
-    clippy::print_stderr,
     missing_docs
 )]
 
@@ -159,11 +158,11 @@ fn secret(report: &Report) -> Option<String> {
 }
 
 #[test]
+#[ignore = "needs fabric-ca-server: make test-real-programs"]
 fn a_real_server_registers_what_it_is_asked_to() {
-    let Some(program) = std::env::var_os(VARIABLE).filter(|it| !it.is_empty()) else {
-        eprintln!("skipped: {VARIABLE} does not name a fabric-ca-server");
-        return;
-    };
+    let program = std::env::var_os(VARIABLE).filter(|path| !path.is_empty());
+    let program =
+        program.unwrap_or_else(|| panic!("set {VARIABLE} to the path of fabric-ca-server"));
     let kinds = json!({"orderers": 1, "orgs": 1, "peers": 1});
     let mut spec = Spec::new(Release::V2_5, Orderers::Raft, &kinds);
     let now = std::time::SystemTime::now().duration_since(std::time::UNIX_EPOCH);
