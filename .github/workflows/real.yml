@@ -48,6 +48,8 @@ jobs:
             images: hyperledger/fabric-orderer:2.5.16 hyperledger/fabric-peer:2.5.16
           - network: fabric-3.1
             images: hyperledger/fabric-orderer:3.1.5 hyperledger/fabric-peer:3.1.5
+          - network: fabric-bft
+            images: ''
           - network: fabric-couchdb
             images: ''
           - network: cita-6.7

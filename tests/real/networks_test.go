@@ -71,6 +71,7 @@ func networks() []network {
 		},
 		fabric("2.5", "2.5.16"),
 		fabric("3.1", "3.1.5"),
+		fabricWithBFT(),
 		fabricWithCouchDB(),
 		cita(),
 	}
@@ -123,6 +124,11 @@ func fabricSpec(release, version string, s settings) object {
 	}
 }
 
+var (
+	fabricRenewal = scenario{name: "renew-certificates", steps: renewFabricCertificates}
+	fabricExpiry  = scenario{name: "expired-certificates", steps: recoverFromExpiry, initial: &settings{certificateValidity: 2 * time.Minute}}
+)
+
 func fabric(release, version string) network {
 	return network{
 		name: "fabric-" + release, protocol: "fabric", voters: 3, voterFormat: "orderer%d.orderer",
@@ -135,10 +141,27 @@ func fabric(release, version string) network {
 			scenario{name: "upgrade-chaincode", steps: upgradeChaincode},
 			scenario{name: "lose-volume-peer", steps: loseVolume("peer1.org1", "", needsRepair)},
 			scenario{name: "lose-volume-orderer", steps: loseVolume("orderer1.orderer", "", needsRepair)},
-			scenario{name: "renew-certificates", steps: renewFabricCertificates},
-			scenario{name: "expired-certificates", steps: recoverFromExpiry, initial: &settings{certificateValidity: 2 * time.Minute}},
+			fabricRenewal,
+			fabricExpiry,
 		),
 	}
+}
+
+// fabricWithBFT covers certificate renewal, which differs between BFT and Raft.
+func fabricWithBFT() network {
+	n := fabric("3.1", "3.1.5")
+	n.name, n.voters = "fabric-bft", 4
+	// A follower complains about the leader after 20 seconds.
+	n.roundChange = 22 * time.Second
+	n.spec = func(s settings) object {
+		spec := fabricSpec("3.1", "3.1.5", s)
+		orderer := spec["services"].(object)["orderer"].(object)
+		orderer["plugin"], orderer["options"] = "orderer_bft", object{"leaderHeartbeatTimeout": "10s"}
+		spec["orderers"] = n.voters
+		return spec
+	}
+	n.scenarios = []scenario{{name: "restart", steps: restartAll, seamless: true}, fabricRenewal, fabricExpiry}
+	return n
 }
 
 // fabricWithCouchDB is a small network for the one scenario that depends on the state database.
