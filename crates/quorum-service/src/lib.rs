@@ -32,6 +32,7 @@ pub mod nodes;
 pub mod privacy;
 pub mod private_data;
 pub mod probe;
+pub mod proposer_order;
 pub mod quorum;
 pub mod raft_cluster;
 pub mod report;

@@ -16,7 +16,7 @@ use crate::quorum::needed;
 use crate::raft_cluster::{self, Member};
 use crate::rpc::{self, RpcError};
 use crate::voting::methods;
-use crate::{CHAIN, CLIENT, CONSENSUS, Nodes};
+use crate::{CHAIN, CLIENT, CONSENSUS, Nodes, proposer_order};
 
 /// The pause between two polls of a node.
 pub const POLL_INTERVAL_MS: u32 = 1000;
@@ -134,6 +134,13 @@ impl ChainProbe {
     /// Whether each validator proposes blocks in turn.
     pub fn takes_turns(&self) -> bool {
         !self.is_raft() && self.consensus.proposer_policy != Some(ProposerPolicy::Sticky)
+    }
+
+    /// Whether GoQuorum nodes can disagree on the order of these validators; see [`proposer_order`].
+    pub fn has_ambiguous_order(&self, validators: &[String]) -> bool {
+        let members = self.members.as_ref();
+        members.is_some_and(|call| call.method.starts_with("istanbul_"))
+            && proposer_order::is_ambiguous(validators)
     }
 
     /// The node with this public key or address.

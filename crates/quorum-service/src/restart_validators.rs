@@ -10,7 +10,7 @@
 use chain_plugin_sdk::async_operation::{AsyncOperation, StepRunner, join_all};
 use chain_plugin_sdk::descriptor::Operation;
 use chain_plugin_sdk::{Act, Diagnostics, Exec, Host, Report, Request, Topology};
-use serde_json::json;
+use serde_json::{Value, json};
 
 use crate::CHAIN;
 use crate::fault::{refuse, refuse_with};
@@ -24,13 +24,19 @@ pub const NAME: &str = "restart-validators";
 /// The time that the validators have to restart and produce a block.
 const RESUME_TIMEOUT_MS: u64 = 300_000;
 
+/// How many blocks a running chain may add after the validators were told to stop.
+const BLOCKS_DURING_SHUTDOWN: u64 = 2;
+
 /// The entry for the descriptor of a client that runs in `container`.
 pub fn operation(container: &str) -> Operation {
     Operation {
         name: NAME.to_owned(),
         summary: "restart all validators together if no blocks are produced after an outage"
             .to_owned(),
-        args: json!({"type": "object", "additionalProperties": false, "properties": {}}),
+        args: json!({"type": "object", "additionalProperties": false, "properties": {"force": {
+            "type": "boolean", "default": false,
+            "description": "restart the validators even if the chain is producing blocks",
+        }}}),
         exec: vec![container.to_owned()],
         ..Operation::default()
     }
@@ -49,8 +55,10 @@ pub fn start(
         let hint = probe.nodes.command("restart --all");
         return Err(refuse_with("consensus", "", message, hint));
     }
+    let args: Value = serde_json::from_str(&request.args).unwrap_or_default();
+    let force = args.get("force") == Some(&Value::Bool(true));
     Ok(AsyncOperation::new(request.now_ms, |runner| async move {
-        restart(&runner, &probe, container).await
+        restart(&runner, &probe, container, force).await
     }))
 }
 
@@ -58,6 +66,7 @@ async fn restart(
     runner: &StepRunner,
     probe: &ChainProbe,
     container: &str,
+    force: bool,
 ) -> Result<Report, Diagnostics> {
     let nodes = &probe.nodes;
     let states = probe.states(runner, probe.own_ids()).await;
@@ -71,7 +80,7 @@ async fn restart(
     }
     runner.sleep(CHAIN, "checking for new blocks", 0).await;
     let progress = probe.progress(runner, &states, attendance.down.len()).await;
-    if progress == Progress::Advancing {
+    if progress == Progress::Advancing && !force {
         let text = "the chain is producing blocks; no validator was restarted";
         return Ok(report(text, &json!({"restarted": []}), Vec::new()));
     }
@@ -93,17 +102,23 @@ async fn restart(
     }
     let restarted = format!("restarted {}", nodes.names(&validators));
     let table = json!({"restarted": validators});
-    if !matches!(progress, Progress::Stalled(_)) {
+    if matches!(progress, Progress::Idle | Progress::Overdue(_)) {
         let text = format!("{restarted}; the next block is not due yet");
         return Ok(report(text, &table, failures));
     }
     let deadline = runner.now_ms().saturating_add(RESUME_TIMEOUT_MS);
     let mut says = "waiting for a new block";
+    // A running chain has grown since `top`, and adds a block or two while the validators shut down.
+    let mut height = top.height;
+    if progress == Progress::Advancing {
+        let now = probe.states(runner, validators.iter().copied()).await;
+        height = now.first().map_or(height, |state| state.height) + BLOCKS_DURING_SHUTDOWN;
+    }
     while runner.now_ms() < deadline {
         let says = std::mem::take(&mut says);
         runner.sleep(CHAIN, says, POLL_INTERVAL_MS).await;
         let state = probe.states(runner, validators.iter().copied().take(3));
-        if let Some(state) = state.await.iter().find(|state| state.height > top.height) {
+        if let Some(state) = state.await.iter().find(|state| state.height > height) {
             let text = format!("{restarted}; the chain resumed with block {}", state.height);
             return Ok(report(text, &table, Vec::new()));
         }

@@ -70,6 +70,7 @@ pub fn start(
             start_height: top.height,
             peers: others.len() as u64,
             scanned_height: top.height,
+            waiting_since: None,
         };
         gate.wait().await
     }))
@@ -108,6 +109,8 @@ struct Gate<'a> {
     peers: u64,
     /// The newest block that is known not to be a proposal of the restarted node.
     scanned_height: u64,
+    /// The height at which the node lacked nothing but a proposal.
+    waiting_since: Option<u64>,
 }
 
 impl Gate<'_> {
@@ -128,6 +131,9 @@ impl Gate<'_> {
                 let text = format!("{name} is back at block {}", state.height);
                 return Ok(report(text, &json!({}), Vec::new()));
             };
+            if missing == Missing::Proposal && self.disagrees_on_order(&state) {
+                return self.order_mismatch(&state);
+            }
             let now_ms = runner.now_ms();
             let needs_others = !matches!(missing, Missing::Blocks(_) | Missing::Peers);
             if state.height > height || !needs_others {
@@ -193,6 +199,29 @@ impl Gate<'_> {
             }
         }
         Some(Missing::Proposal)
+    }
+
+    /// Whether the node has missed three turns on a chain whose validators GoQuorum sorts in two ways.
+    fn disagrees_on_order(&mut self, state: &NodeState) -> bool {
+        let since = *self.waiting_since.get_or_insert(state.height);
+        let blocks = state.height.saturating_sub(since);
+        blocks > 3 * state.validators.len() as u64
+            && self.probe.has_ambiguous_order(&state.validators)
+    }
+
+    /// Stops the restarts, because the next one would halt the chain. If other parties run validators, the remedy is not in the
+    /// user's hands, and the restarts continue with a warning.
+    fn order_mismatch(&self, state: &NodeState) -> Result<Report, Diagnostics> {
+        let (probe, name) = (self.probe, self.probe.nodes.name(self.id));
+        let message = format!(
+            "{name} gets no proposal accepted: GoQuorum orders these validators differently once it has been restarted, so all validators must be restarted together one time"
+        );
+        let is_own = |address: &String| probe.node_of(address).is_some_and(|node| !node.foreign);
+        if !state.validators.iter().all(is_own) {
+            return Ok(unverified(message));
+        }
+        let remedy = format!("run {} force=true", restart_validators::NAME);
+        Err(refuse_with(NAME, "", message, probe.nodes.command(&remedy)))
     }
 
     /// Called when a block is overdue. Returns the reason if the chain would be halted without this restart too: the restarts

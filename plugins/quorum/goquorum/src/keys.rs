@@ -10,6 +10,7 @@ use quorum_formats::keystore::{Keystore, KeystoreError, Seed};
 use quorum_formats::node_key::NodeKey;
 use quorum_service::container::item;
 use quorum_service::fault::{at as fault_at, refuse, refuse_with};
+use quorum_service::proposer_order;
 
 use crate::options::{ImportedKeys, Options};
 
@@ -23,6 +24,9 @@ pub const KEYSTORE: &str = "keystore";
 pub const ACCOUNT: &str = "account-address";
 /// The password of the account's file.
 pub const PASSWORD: &str = "password";
+
+/// How many node keys are tried for an address with a stable order. About one in three has one.
+const MAX_KEY_ATTEMPTS: usize = 64;
 
 /// The public halves.
 #[derive(Debug)]
@@ -46,8 +50,7 @@ fn create(at: &CallContext<'_>) -> Result<(Vec<Item>, Identity), Diagnostics> {
     let imported = ImportedKeys::of(at)?;
     let node = match &imported.node_key {
         Some(text) => NodeKey::parse(text).map_err(fault_at("node-key", "/nodeKey"))?,
-        None => NodeKey::generate(&mut |length| at.host.entropy(length))
-            .map_err(fault_at("entropy", ""))?,
+        None => generate_node_key(at)?,
     };
     let (account, file, password) = if let Some(text) = &imported.account_key {
         import(at, text, imported.password())?
@@ -68,6 +71,20 @@ fn create(at: &CallContext<'_>) -> Result<(Vec<Item>, Identity), Diagnostics> {
         item(PASSWORD, &password.file(), true),
     ];
     Ok((keep, identity))
+}
+
+/// Generates a node key whose address keeps its place among the validators after a restart; see [`proposer_order`].
+fn generate_node_key(at: &CallContext<'_>) -> Result<NodeKey, Diagnostics> {
+    let generate = || {
+        NodeKey::generate(&mut |length| at.host.entropy(length)).map_err(fault_at("entropy", ""))
+    };
+    for _ in 1..MAX_KEY_ATTEMPTS {
+        let key = generate()?;
+        if proposer_order::is_stable(key.address()) {
+            return Ok(key);
+        }
+    }
+    generate()
 }
 
 /// Encrypts an account into a new file, under a random password.

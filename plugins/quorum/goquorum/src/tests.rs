@@ -52,6 +52,18 @@ fn an_identity_is_born_once_and_its_halves_belong_together() {
 }
 
 #[test]
+fn generated_validators_keep_their_order_after_a_restart() {
+    let host = TestHost::new();
+    let call = TestHost::call("node/node0", CLIENT, &json!({}), &[IMAGE]);
+    for _ in 0..4 {
+        let facts = session(1, 0).provision(&host.at(&call)).unwrap().facts;
+        let address = from_str::<ClientFacts>(&facts).unwrap().node_address;
+        let is_stable = quorum_service::proposer_order::is_stable(address.parse().unwrap());
+        assert!(is_stable, "{address}");
+    }
+}
+
+#[test]
 fn later_runs_derive_the_same_facts_from_the_public_items_alone() {
     let host = TestHost::new();
     let call = TestHost::call("node/node0", CLIENT, &json!({}), &[IMAGE]);

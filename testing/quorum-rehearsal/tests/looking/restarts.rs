@@ -33,14 +33,38 @@ fn gate(network: &mut Network) -> (Result<Vec<String>, String>, u64) {
 #[test]
 fn a_validator_with_all_blocks_passes_only_after_it_has_proposed_one() {
     let mut network = Network::voting("qbft", 4, 4);
-    let end = network.now_ms + 30_000;
+    let end = network.now_ms + 7000;
     network
         .ledger
         .passive_until
         .insert(RESTARTED.to_owned(), end);
     let (result, seconds) = gate(&mut network);
     assert_eq!(result, Ok(Vec::new()));
-    assert!((30..36).contains(&seconds), "{seconds}");
+    assert!((7..12).contains(&seconds), "{seconds}");
+}
+
+/// The addresses of these validators have one order as bytes and another as checksummed text.
+#[test]
+fn a_validator_that_disagrees_on_the_proposer_order_stops_the_restarts() {
+    let mut network = Network::voting("qbft", 4, 4);
+    network
+        .ledger
+        .passive_until
+        .insert(RESTARTED.to_owned(), u64::MAX);
+    let error = gate(&mut network).0.unwrap_err();
+    assert!(
+        error.contains("run restart-validators force=true"),
+        "{error}"
+    );
+    let force = OperationCall::new(
+        "client",
+        "restart-validators",
+        "chain",
+        json!({"force": true}),
+    );
+    let end = run::<goquorum::RunningOperation>(&mut network, &force, &BTreeMap::new());
+    assert!(matches!(end.turn, Turn::Done(_)), "{end:?}");
+    assert_eq!(network.restarts.len(), 4);
 }
 
 #[test]

@@ -212,13 +212,13 @@ fn qbft_rebuilds_its_block_less_often_than_a_round_expires() {
             .filter_map(|arg| arg.strip_prefix("--miner.recommit"));
         flags.map(str::to_owned).collect()
     };
-    assert_eq!(recommit("qbft", json!({})), ["=2562s"]);
+    assert_eq!(recommit("qbft", json!({})), ["=1026s"]);
     let delayed = json!({"transitions": [{"block": 9, "emptyBlockPeriod": 60}]});
-    assert_eq!(recommit("qbft", delayed), ["=12s"]);
+    assert_eq!(recommit("qbft", delayed), ["=6s"]);
     let own = json!({"extraArgs": ["--miner.recommit=20s"]});
     assert_eq!(recommit("qbft", own), ["=20s"]);
     let later = json!({"transitions": [{"block": 9, "consensus": "qbft"}]});
-    assert_eq!(recommit("istanbul", later), ["=2562s"]);
+    assert_eq!(recommit("istanbul", later), ["=1026s"]);
     for kind in ["istanbul", "raft", "clique"] {
         assert_eq!(recommit(kind, json!({})), [""; 0]);
     }

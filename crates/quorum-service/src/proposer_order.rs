@@ -1,0 +1,45 @@
+//! Works around a bug in GoQuorum's QBFT: nodes can disagree on the order in which validators propose.
+//!
+//! A node sorts the validators by the bytes of their addresses until its first restart. From then on it loads the list from its
+//! database and sorts it by checksummed text, where `F` comes before `c`. While nodes of both kinds run, they reject each other's
+//! proposals. Generated keys avoid this with addresses that have the same order either way.
+
+use quorum_formats::address::Address;
+
+/// How many leading hex digits decide the order. Two addresses rarely share that many.
+const DECIDING_DIGITS: usize = 5;
+
+/// Whether the checksummed address starts without capital letters. Such addresses have the same order as bytes and as text.
+pub fn is_stable(address: Address) -> bool {
+    let text = address.to_string();
+    let mut digits = text.chars().skip("0x".len()).take(DECIDING_DIGITS);
+    !digits.any(|digit| digit.is_ascii_uppercase())
+}
+
+/// Whether these addresses have one order as bytes and another as checksummed text.
+pub fn is_ambiguous(validators: &[String]) -> bool {
+    let parsed = validators.iter().filter_map(|text| text.parse().ok());
+    let mut addresses: Vec<Address> = parsed.collect();
+    addresses.sort_unstable();
+    !addresses.iter().map(ToString::to_string).is_sorted()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_capital_letter_can_change_the_order() {
+        // The validators of a real network in which a restarted node never got a proposal accepted.
+        let validators = [
+            "0x158edAdE77157FFAa469f4a596EEa0231F0c8F1f",
+            "0xc9540EAF6709bA917C1b366C0A0834e7b6B05d06",
+            "0xF230a2AEe906031e4d6add878264e722903FD4b3",
+        ];
+        let stable = validators.map(|address| is_stable(address.parse().unwrap()));
+        assert_eq!(stable, [true, true, false]);
+        let validators = validators.map(str::to_ascii_lowercase);
+        assert!(is_ambiguous(&validators));
+        assert!(!is_ambiguous(&validators[..2]));
+    }
+}
