@@ -165,6 +165,15 @@ impl Pod<'_> {
                 );
             }
         }
+        if self.cluster && release > Release::V1_4 {
+            // A follower holds a transaction for this long while its leader is down. A Raft election takes up to 10 seconds
+            // by default, so the next orderer that a Gateway tries knows the new leader.
+            set("ORDERER_GENERAL_CLUSTER_RPCTIMEOUT", "11s".to_owned());
+        }
+        if self.cluster && release >= Release::V3_1 {
+            // The leader must reach a restarted orderer before that one calls an election. 2.5 has no such setting.
+            set("ORDERER_GENERAL_BACKOFF_MAXDELAY", "1s".to_owned());
+        }
         all.extend(self.variables.iter().cloned());
         all
     }

@@ -99,6 +99,8 @@ fn the_environment_is_that_of_3_1_with_a_log_and_no_snapshots() {
             "ORDERER_METRICS_PROVIDER=prometheus",
             "ORDERER_FILELEDGER_LOCATION=/var/hyperledger/production/orderer",
             "ORDERER_CONSENSUS_WALDIR=/var/hyperledger/smartbft/wal",
+            "ORDERER_GENERAL_CLUSTER_RPCTIMEOUT=11s",
+            "ORDERER_GENERAL_BACKOFF_MAXDELAY=1s",
         ]
     );
     let bound = fixture::bindings(&rendered, "orderer");

@@ -66,6 +66,7 @@ fn the_environment_of_2_5_is_complete() {
             "ORDERER_FILELEDGER_LOCATION=/var/hyperledger/production/orderer",
             "ORDERER_CONSENSUS_WALDIR=/var/hyperledger/etcdraft/wal",
             "ORDERER_CONSENSUS_SNAPDIR=/var/hyperledger/etcdraft/snapshot",
+            "ORDERER_GENERAL_CLUSTER_RPCTIMEOUT=11s",
         ]
     );
 }
@@ -83,7 +84,8 @@ fn in_3_1_there_is_no_word_of_how_to_begin_and_connections_are_not_logged() {
             "ORDERER_CHANNELPARTICIPATION_ENABLED=true",
         ]
     );
-    assert_eq!(newer.len(), older.len() - 2);
+    assert_eq!(newer.len(), older.len() - 1);
+    assert_eq!(newer.last().unwrap(), "ORDERER_GENERAL_BACKOFF_MAXDELAY=1s");
     assert_eq!(newer[0], "FABRIC_LOGGING_SPEC=info:grpc=error");
 }
 
