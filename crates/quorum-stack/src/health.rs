@@ -127,6 +127,10 @@ fn stall(probe: &ChainProbe, states: &[NodeState], progress: Progress) -> Option
     let top = states.first()?;
     let mut note = match progress {
         Progress::Advancing | Progress::Idle => return None,
+        Progress::Stalled(_) if top.height == 0 => {
+            let message = "no block has been produced yet; new nodes can take a minute to connect";
+            return Some(error("stalled", "", message).hint(stall_remedy(probe)));
+        }
         Progress::Stalled(ms) => {
             let pending = states.iter().any(|state| state.has_pending);
             let message = format!(
@@ -148,14 +152,22 @@ fn stall(probe: &ChainProbe, states: &[NodeState], progress: Progress) -> Option
             warning("stalled", "", message)
         }
     };
-    if !probe.has_rounds() {
-        return Some(note.hint(probe.nodes.command("logs --all --tail 20")));
+    if probe.has_rounds() {
+        note.message.push_str(
+            "; after an outage, validators wait in long rounds until you restart them together",
+        );
     }
-    note.message.push_str(
-        "; after an outage, validators wait in long rounds until you restart them together",
-    );
-    let remedy = format!("run {}", restart_validators::NAME);
-    Some(note.hint(probe.nodes.command(&remedy)))
+    Some(note.hint(stall_remedy(probe)))
+}
+
+fn stall_remedy(probe: &ChainProbe) -> String {
+    if probe.has_rounds() {
+        probe
+            .nodes
+            .command(&format!("run {}", restart_validators::NAME))
+    } else {
+        probe.nodes.command("logs --all --tail 20")
+    }
 }
 
 /// An error for each node that is behind and imports no blocks, and a warning for each node that is still catching up.
