@@ -33,6 +33,8 @@ use cita_cloud_service::v6::facts::{ServiceFacts, log_config, metrics_port};
 use cita_cloud_service::v6::{config_toml, crypto, file};
 use cita_cloud_service::{CHAIN, Nodes, STACK_ROLE};
 
+pub use crate::expiry::Operation;
+
 const SERVICE: Service = Service::Network;
 
 /// Its section of `config.toml`.
@@ -222,7 +224,7 @@ impl Network {
     }
 }
 
-export_plugin!(Network, operate = expiry::Operation);
+export_plugin!(Network, operate = Operation);
 
 #[cfg(test)]
 mod tests;
