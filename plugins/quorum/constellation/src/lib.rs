@@ -21,7 +21,7 @@ use chain_plugin_sdk::{
 use quorum_formats::constellation::Constellation as Arguments;
 use quorum_service::facts::{self, PrivacyChain};
 use quorum_service::privacy::{self, DATA, KEYS, PEERS, SOCKET, SOCKETS};
-use quorum_service::private_data::PrivateData;
+pub use quorum_service::private_data::PrivateData;
 use quorum_service::{CHAIN, Nodes, container};
 use serde::Deserialize;
 use serde_json::json;

@@ -29,7 +29,7 @@ use quorum_formats::version::Version;
 use quorum_service::facts::{self, PrivacyChain};
 use quorum_service::fault::{at as fault_at, refuse_with};
 use quorum_service::privacy::{self, DATA, KEY, KEYS, PEERS, PUBLIC_KEY, SOCKETS};
-use quorum_service::private_data::PrivateData;
+pub use quorum_service::private_data::PrivateData;
 use quorum_service::{CHAIN, Nodes, PRIVACY, container};
 use serde::Serialize;
 use serde_json::json;
