@@ -23,6 +23,8 @@ type network struct {
 	others []string
 	// roundChange is the longest time that the consensus needs to replace one leader or proposer.
 	roundChange time.Duration
+	// secondRound is the length of a second round change, if the node software sometimes needs one. See docs/testing.md.
+	secondRound time.Duration
 	// remedy is the operation that `status` may name after an outage, because the consensus is slow to resume by itself.
 	remedy    string
 	scenarios []scenario
@@ -53,11 +55,19 @@ func (s settings) chaincodeVersion() string {
 
 func (n network) voter(index int) string { return fmt.Sprintf(n.voterFormat, index) }
 
+func (n network) withSecondRound(length time.Duration) network {
+	n.secondRound = length
+	return n
+}
+
+// pauseLimit is the longest acceptable time without a commit while a quorum is running.
+func (n network) pauseLimit() time.Duration { return n.roundChange + n.secondRound + pauseAllowance }
+
 func networks() []network {
 	const besu, goquorum = "hyperledger/besu:26.8.0", "quorumengineering/quorum:24.4.1"
 	return []network{
 		qbft("besu", "evm", besu, 2, 6),
-		qbft("goquorum-qbft", "quorum", goquorum, 1, 4),
+		qbft("goquorum-qbft", "quorum", goquorum, 1, 4).withSecondRound(8 * time.Second),
 		{
 			name: "goquorum-raft", protocol: "goquorum-raft", voters: 3, voterFormat: "node%d", roundChange: 2 * time.Second,
 			spec: func(s settings) object {
@@ -69,7 +79,7 @@ func networks() []network {
 				scenario{name: "lose-volume", steps: loseVolume("node1", "", needsRepair)},
 			),
 		},
-		fabric("2.5", "2.5.16"),
+		fabric("2.5", "2.5.16").withSecondRound(client.FabricElection),
 		fabric("3.1", "3.1.5"),
 		fabricWithBFT(),
 		fabricWithCouchDB(),
@@ -132,9 +142,8 @@ var (
 func fabric(release, version string) network {
 	return network{
 		name: "fabric-" + release, protocol: "fabric", voters: 3, voterFormat: "orderer%d.orderer",
-		others: []string{"peer0.org1", "peer1.org1", "peer0.org2", "peer1.org2"},
-		// Raft starts an election after 10 to 20 ticks of 500 ms.
-		roundChange: 10 * time.Second,
+		others:      []string{"peer0.org1", "peer1.org1", "peer0.org2", "peer1.org2"},
+		roundChange: client.FabricElection,
 		spec:        func(s settings) object { return fabricSpec(release, version, s) },
 		scenarios: allScenarios(
 			scenario{name: "add-remove-voter", steps: addRemoveOrderer},

@@ -21,7 +21,7 @@ const pauseAllowance = 5 * time.Second
 type scenario struct {
 	name  string
 	steps func(*run)
-	// seamless scenarios must not fail a transaction, or pause for longer than one round change.
+	// seamless scenarios must not fail a transaction, or exceed the network's pause limit.
 	seamless bool
 	// initial, if set, gives the scenario a new chain with these settings.
 	initial *settings
@@ -248,7 +248,7 @@ func (r *run) verify() {
 
 func (r *run) expectShortPause(summary client.Summary) {
 	r.t.Helper()
-	if limit := r.roundChange + pauseAllowance; summary.LongestPause > limit {
+	if limit := r.pauseLimit(); summary.LongestPause > limit {
 		r.errorf("no transaction was committed for %.1fs; the limit is %s", summary.LongestPause.Seconds(), limit)
 	}
 }

@@ -9,7 +9,7 @@ import (
 	"chain.dev/real/client"
 )
 
-// expectProgress checks that the network never pauses for longer than one round change during the steps.
+// expectProgress checks that the network stays within its pause limit during the steps.
 func (r *run) expectProgress(steps func()) {
 	start := time.Now()
 	steps()
@@ -37,7 +37,7 @@ func stopVoter(r *run) {
 	}
 	r.awaitStopped(first)
 	// The wait is long enough for the stopped voter to miss its turn as proposer.
-	r.expectProgress(func() { r.sleep(r.roundChange + 3*pauseAllowance) })
+	r.expectProgress(func() { r.sleep(r.pauseLimit() + 2*pauseAllowance) })
 	r.must("start", chainName, first)
 }
 

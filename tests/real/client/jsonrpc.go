@@ -22,8 +22,16 @@ type request struct {
 type response[T any] struct {
 	ID     int
 	Result T
-	Error  *struct{ Message string }
+	Error  *rpcError
 }
+
+type rpcError struct {
+	Message string
+	// NoLeader is set by gateway/client.mjs if the ordering service did not accept a transaction.
+	NoLeader bool
+}
+
+func (e *rpcError) Error() string { return e.Message }
 
 func post(ctx context.Context, address string, body, result any) error {
 	encoded, err := json.Marshal(body)
@@ -57,7 +65,7 @@ func call[T any](ctx context.Context, address, method string, params ...any) (T,
 	var reply response[T]
 	err := post(ctx, address, request{"2.0", 1, method, append([]any{}, params...)}, &reply)
 	if err == nil && reply.Error != nil {
-		err = fmt.Errorf("%s: %s", method, reply.Error.Message)
+		err = fmt.Errorf("%s: %w", method, reply.Error)
 	}
 	return reply.Result, err
 }

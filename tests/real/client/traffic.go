@@ -62,6 +62,10 @@ func (t *Traffic) send(number int, record transaction) {
 	if err != nil {
 		first := err
 		record.retried = true
+		// Without a leader, every peer rejects the transaction in the same way, so an immediate retry cannot succeed.
+		if rejection, ok := errors.AsType[*rpcError](err); ok && rejection.NoLeader {
+			_ = Sleep(t.Cluster.ctx, FabricElection)
+		}
 		if _, id, err = t.attempt(number, record.label, node); err != nil {
 			err = fmt.Errorf("%w; retry: %w", first, err)
 		}

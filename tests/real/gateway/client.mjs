@@ -136,7 +136,9 @@ const server = createServer(async (request, response) => {
     response.end(JSON.stringify({ result: await methods[method](...params) }));
   } catch (error) {
     const details = Array.isArray(error.details) ? error.details.map((detail) => `; ${detail.address}: ${detail.message}`) : [];
-    response.end(JSON.stringify({ error: { message: error.message + details.join('') } }));
+    // The gateway has no error code for this case.
+    const noLeader = error.message.includes('no orderers could successfully process transaction');
+    response.end(JSON.stringify({ error: { message: error.message + details.join(''), noLeader } }));
   }
 });
 server.keepAliveTimeout = 0;
