@@ -1,4 +1,4 @@
-//! Finds nodes whose blocks differ from those of the orderers.
+//! Finds nodes whose blocks differ from the orderers' blocks.
 //!
 //! A block's hash covers all blocks before it, so it is enough to compare the newest block of each node with the block of the
 //! same number on one reference node.

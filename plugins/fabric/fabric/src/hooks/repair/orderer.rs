@@ -288,7 +288,7 @@ fn is_intact(orderer: &Member<'_>) -> bool {
 struct Others<'a> {
     /// The intact orderer of this party that has the most blocks.
     newest: Option<&'a Member<'a>>,
-    /// How many take part in the consensus, including those of other parties.
+    /// How many take part in the consensus, including other parties' orderers.
     available: usize,
     /// How many the channel needs.
     needed: usize,
