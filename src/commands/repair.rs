@@ -151,6 +151,7 @@ impl NodeRepair<'_> {
             }
             return Ok(());
         }
+        let has_actions = !needed.is_empty();
         for index in needed {
             let report = self.call(index, false, &BTreeSet::new()).await?;
             let table = String::new();
@@ -166,6 +167,9 @@ impl NodeRepair<'_> {
             self.chain = self.chain.reload(self.context).await?;
         }
         self.steps().start(&self.chain).await?;
+        if has_actions {
+            self.steps().apply_remembered_state(&self.chain).await?;
+        }
         self.chain = self.chain.reload(self.context).await?;
         self.wait_until_ready(self.command.timeout).await?;
         self.wait_until_caught_up().await?;

@@ -86,6 +86,11 @@ impl NodeSteps<'_> {
         self.amend(chain, &Amendment::Spec(patch)).await
     }
 
+    /// Applies the chain again, so that its disruption budgets count the votes that the hooks have restored.
+    pub(super) async fn apply_remembered_state(self, chain: &ChainContext) -> anyhow::Result<()> {
+        self.carry_out(chain, Amendment::Spec(json!({}))).await
+    }
+
     async fn stop(self, chain: &ChainContext) -> anyhow::Result<()> {
         let patch = self.stopped_patch(chain, true)?;
         self.amend(chain, &Amendment::Stop(patch)).await?;
