@@ -73,6 +73,7 @@ test-real: test-real-cluster test-real-programs
 .PHONY: test-real-cluster
 test-real-cluster: $(if $(CHAIN_TEST_BINARY),,build)
 	npm ci --prefix tests/real/gateway --ignore-scripts --no-audit --no-fund
+	CGO_ENABLED=0 go -C tests/real test ./client
 	CHAIN_TEST_BINARY=$(abspath $(or $(CHAIN_TEST_BINARY),$(TARGET)/release/kubectl-chain)) CGO_ENABLED=0 \
 		go -C tests/real test -v -count=1 -timeout=0 -run 'TestReal/$(RUN)'
 
