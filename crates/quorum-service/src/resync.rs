@@ -65,10 +65,12 @@ async fn resync(
             fork.height
         )],
     };
+    let mut text = plan.actions.join("\n");
     if !plan_only {
+        text = format!("discarded the blocks of {name}");
         let discard = discard_data(DATA_VOLUME, chain_data);
         let discard = step(id, "discarding its blocks", NODE_STEP_TIMEOUT_MS, discard);
         perform(runner, discard).await?;
     }
-    Ok(report(plan.actions.join("\n"), &json!(plan), Vec::new()))
+    Ok(report(text, &json!(plan), Vec::new()))
 }

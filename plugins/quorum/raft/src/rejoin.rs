@@ -141,6 +141,7 @@ impl Rejoin {
             step(id, "starting", NODE_STEP_TIMEOUT_MS, start_node()),
         )
         .await?;
-        done(plan)
+        let text = format!("{name} now has Raft ID {number}");
+        Ok(report(text, &json!(plan), Vec::new()))
     }
 }
