@@ -17,6 +17,7 @@ mod combinations;
 mod console;
 mod convert;
 mod enough;
+mod lost_volume;
 #[path = "../support/operator.rs"]
 mod operator;
 mod parties;
