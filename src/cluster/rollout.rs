@@ -10,7 +10,7 @@ mod down_members;
 mod down_reasons;
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::time::Duration;
 
 use futures::stream::{self, StreamExt as _};
@@ -149,16 +149,46 @@ async fn restarts_pods<H: Hooks>(
     Ok(after.pointer("/spec/template") != live.pointer("/spec/template"))
 }
 
+/// Counts a group as busy until it is dropped.
+struct Busy<'a>(&'a AtomicUsize);
+
+impl<'a> Busy<'a> {
+    fn new(groups: &'a AtomicUsize) -> Self {
+        groups.fetch_add(1, Ordering::Relaxed);
+        Self(groups)
+    }
+
+    fn is_alone(&self) -> bool {
+        self.0.load(Ordering::Relaxed) == 1
+    }
+
+    /// Waits until every other group has finished, or waits here too.
+    async fn wait_for_others(self) {
+        let groups = self.0;
+        drop(self);
+        while groups.load(Ordering::Relaxed) > 0 {
+            tokio::time::sleep(POLL).await;
+        }
+    }
+}
+
+impl Drop for Busy<'_> {
+    fn drop(&mut self) {
+        self.0.fetch_sub(1, Ordering::Relaxed);
+    }
+}
+
 /// Updates all groups concurrently. When one stops, the others start no further member.
 pub(super) async fn update_groups<H: Hooks>(
     applier: &Applier<'_, H>,
     updates: Vec<GroupUpdate<'_>>,
 ) -> Result<Vec<Outcome>, ClusterError> {
-    let stopped = AtomicBool::new(false);
+    let (stopped, busy_groups) = (&AtomicBool::new(false), AtomicUsize::new(0));
     let work: Vec<_> = updates
         .into_iter()
-        .map(|update| async {
-            let result = update_group(applier, update, &stopped).await;
+        .map(|update| (update, Busy::new(&busy_groups)))
+        .map(|(update, busy)| async move {
+            let result = update_group(applier, update, stopped, Some(busy)).await;
             if result.is_err() {
                 stopped.store(true, Ordering::Relaxed);
             }
@@ -184,6 +214,7 @@ async fn update_group<H: Hooks>(
     applier: &Applier<'_, H>,
     mut update: GroupUpdate<'_>,
     stopped: &AtomicBool,
+    mut busy: Option<Busy<'_>>,
 ) -> Result<Vec<Outcome>, ClusterError> {
     let timeout = applier.plan.options.timeout;
     let mut outcomes = Vec::new();
@@ -197,7 +228,7 @@ async fn update_group<H: Hooks>(
         .map(|id| (id.clone(), progress))
         .collect();
     let mut limits = Vec::new();
-    loop {
+    'group: loop {
         if stopped.load(Ordering::Relaxed) {
             update.todo.clear();
         }
@@ -255,6 +286,15 @@ async fn update_group<H: Hooks>(
             limits = update.limits(applier, &down).await?;
         }
         while let Some(at) = next_member(applier, &update, &limits, &down, &members).await? {
+            if in_flight.is_empty()
+                && busy.as_ref().is_some_and(|busy| !busy.is_alone())
+                && goes_last(applier, &update, at, &down).await?
+                && let Some(busy) = busy.take()
+            {
+                busy.wait_for_others().await;
+                progress = Instant::now();
+                continue 'group;
+            }
             let item = update.todo.remove(at);
             applier.hooks.fence().await?;
             applier.hooks.before_update(&update.name, &item.id).await?;
@@ -296,6 +336,30 @@ async fn update_group<H: Hooks>(
         }
         tokio::time::sleep(POLL).await;
     }
+}
+
+/// Whether the plugin wants a running member to go last. Such a member, usually a leader, also waits for the other groups: a
+/// client that retries once survives an election or the restart of another node, but not both at the same time.
+async fn goes_last<H: Hooks>(
+    applier: &Applier<'_, H>,
+    update: &GroupUpdate<'_>,
+    index: usize,
+    down: &BTreeMap<ObjectId, String>,
+) -> Result<bool, ClusterError> {
+    let Some(id) = update.todo.get(index).map(|item| &item.id) else {
+        return Ok(false);
+    };
+    if down.contains_key(id) || applier.hooks.is_gate_pending(id) {
+        return Ok(false);
+    }
+    let asked = applier
+        .hooks
+        .update_last(&update.name, std::slice::from_ref(id));
+    let last = asked.await.map_err(|source| ClusterError::UpdateOrder {
+        group: update.name.clone(),
+        source,
+    })?;
+    Ok(last.contains(id))
 }
 
 /// The index in `todo` of the member to update now; `None` while too many are down.

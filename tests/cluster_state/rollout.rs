@@ -102,3 +102,29 @@ async fn updates_of_a_group_go_one_by_one_and_stop_when_one_stays_down() {
         .count();
     assert_eq!(configured, 1);
 }
+
+#[tokio::test]
+async fn a_member_that_goes_last_also_waits_for_the_other_groups() {
+    let connection = plane().namespace("leader").await;
+    let of = |image: &str| ["c-0", "c-1", "c-2"].map(|name| stateful_set(&connection, name, image));
+    let (v1, v2) = (of("x/node:v1"), of("x/node:v2"));
+    let members: Vec<ObjectId> = inventory(&connection, &v1).into_iter().collect();
+    let (leader, others) = members.split_at(1);
+    let groups = [("a", leader), ("b", others)].map(|(name, members)| DisruptionGroup {
+        name: name.into(),
+        max_unavailable: 1,
+        members: members.to_vec(),
+    });
+    apply(&connection, &plan(&v1, &groups), &NoHooks)
+        .await
+        .unwrap();
+    wait_ready(&connection, "c", &members, Duration::from_mins(1), |_| {})
+        .await
+        .unwrap();
+    let ear = Ear {
+        last: vec!["c-0".to_owned()],
+        ..Ear::default()
+    };
+    apply(&connection, &plan(&v2, &groups), &ear).await.unwrap();
+    assert_eq!(*ear.gated.lock().unwrap(), ["c-1", "c-2", "c-0"]);
+}
