@@ -26,6 +26,8 @@ struct Operation {
     args: Vec<String>,
     /// Whether one of them is needed, and no other: it may stand without its name.
     one_needed: bool,
+    /// Whether an optional one may stand without its name.
+    has_positional: bool,
 }
 
 /// A page, and a folder in which its commands run.
@@ -78,6 +80,7 @@ static OPERATIONS: LazyLock<BTreeMap<String, Operation>> = LazyLock::new(|| {
                 plugin: plugin.to_owned(),
                 has_subject: it["kind"].as_str().is_some_and(|kind| !kind.is_empty()),
                 args: args.map_or_else(Vec::new, |it| it.keys().cloned().collect()),
+                has_positional: it["args"].get("x-chain-positional").is_some(),
                 one_needed: it["args"]["required"]
                     .as_array()
                     .is_some_and(|all| all.len() == 1),
@@ -139,7 +142,8 @@ impl Page {
             }
         }
         let wanted = usize::from(operation.has_subject);
-        let fits = subjects == wanted || (operation.one_needed && !named && subjects == wanted + 1);
+        let takes_one_more = operation.has_positional || (operation.one_needed && !named);
+        let fits = subjects == wanted || (takes_one_more && subjects == wanted + 1);
         assert!(fits, "{}: {subjects} subjects of {said}", self.name);
     }
 }

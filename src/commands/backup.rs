@@ -138,12 +138,13 @@ impl Backup {
         let pauses = Pauses::new(&self, context, &chain);
         pauses.check_last(&nodes.iter().filter(is_paused).collect::<Vec<_>>())?;
         for group in groups {
-            let (paused, others): (Vec<&Node>, Vec<&Node>) = group.into_iter().partition(is_paused);
+            let (stopping, others): (Vec<&Node>, Vec<&Node>) =
+                group.into_iter().partition(is_paused);
             for node in others {
                 copier.prepare(node).await?;
                 copier.copy(node).await?;
             }
-            pauses.copy_each(&paused, &mut copier).await?;
+            pauses.copy_each(&stopping, &mut copier).await?;
         }
         interrupt.check()?;
         let heights = serde_json::to_vec(&order.heights)?;

@@ -80,7 +80,7 @@ impl Doctor {
         for path in &self.plugins {
             context.catalog.add_file(path)?;
         }
-        let mut diagnosis = self.examine(context).await?;
+        let mut diagnosis = Box::pin(self.examine(context)).await?;
         if self.fix && diagnosis.is_fixable {
             let chain = diagnosis.chain.clone();
             context
@@ -94,7 +94,7 @@ impl Doctor {
             };
             let file = stored.file().await?;
             Box::pin(run_stored(context, file, &change)).await?;
-            diagnosis = self.examine(context).await?;
+            diagnosis = Box::pin(self.examine(context)).await?;
         } else if self.fix {
             context
                 .printer

@@ -16,9 +16,10 @@ async fn lost_data_fails_the_probe_until_the_node_is_repaired() {
     );
 
     front.ledger().lose_volume("peer/peer0.org1");
-    let error = operator.fails("status lost --probe");
+    let (code, report, _) = operator.output("status lost --probe");
+    assert_eq!(code, Some(1), "{report}");
     let hint = "kubectl chain repair peer0.org1 --chain lost -n ";
-    assert!(error.contains(hint), "{error}");
+    assert!(report.contains(hint), "{report}");
     operator.run("repair peer0.org1 --chain lost -y");
     operator.run("status lost --probe");
     operator.run(r#"run chaincode-invoke kv --chain lost call=["add","n","1"]"#);

@@ -69,9 +69,13 @@ async fn a_chain_of_an_older_version_keeps_its_server_during_the_first_upgrade()
     let operator = Operator::new(plane(), "fabricolder").await;
     let package_ids = |chaincode: &str| -> BTreeMap<String, Value> {
         operator.write_file("chain.yaml", &chain_file("old", chaincode));
-        let list = operator.run("apply -f chain.yaml --output-dir net -o json");
-        let list: Value = serde_json::from_str(&list).unwrap();
-        let objects = list["items"].as_array().unwrap().iter();
+        operator.run("apply -f chain.yaml --output-dir net");
+        let manifests = operator.home.path().join("net/manifests/old.yaml");
+        let manifests = std::fs::read_to_string(manifests).unwrap();
+        let objects: Vec<Value> = serde_yaml::Deserializer::from_str(&manifests)
+            .map(|document| serde::Deserialize::deserialize(document).unwrap())
+            .collect();
+        let objects = objects.iter();
         let servers = objects.filter(|object| object["kind"] == "Deployment");
         let entry = |server: &Value| {
             let name = server["metadata"]["name"].as_str().unwrap().to_owned();
@@ -81,7 +85,7 @@ async fn a_chain_of_an_older_version_keeps_its_server_during_the_first_upgrade()
         servers.map(entry).collect()
     };
     let before = package_ids("image: 'example/kv:1'");
-    let path = operator.home.path().join("net/.chain/old/head.json");
+    let path = operator.home.path().join("net/state/old/head.json");
     let mut head: Value = serde_json::from_slice(&std::fs::read(&path).unwrap()).unwrap();
     for record in head["subjects"].as_object_mut().unwrap().values_mut() {
         record.as_object_mut().unwrap().remove("extra");
@@ -92,6 +96,6 @@ async fn a_chain_of_an_older_version_keeps_its_server_during_the_first_upgrade()
     assert_eq!(during.len(), 2, "{during:?}");
     assert_eq!(during["old-kv-a"], before["old-kv-a"]);
     let after = package_ids("image: 'example/kv:2', version: '2.0', committedVersion: '2.0'");
-    assert_eq!(Vec::from_iter(after.keys()), ["old-kv--b-a"]);
+    assert_eq!(after.keys().collect::<Vec<_>>(), ["old-kv--b-a"]);
     assert_eq!(after["old-kv--b-a"], during["old-kv--b-a"]);
 }

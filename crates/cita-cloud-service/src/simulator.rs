@@ -132,14 +132,14 @@ impl Network {
     pub fn advance(&mut self, ms: u64) {
         self.now_ms += ms;
         let voters = self.validators.iter().filter_map(|it| self.nodes.get(*it));
-        let votes = voters.filter(|node| node.fault.is_none() && !node.has_lost_log);
+        let working = voters.filter(|node| node.fault.is_none() && !node.has_lost_log);
         let all = self.validators.len();
         let needed = if self.is_raft() { all / 2 } else { all * 2 / 3 } + 1;
         let is_due = self.now_ms
             >= self
                 .paused_until_ms
                 .max(self.last_block_ms + self.interval * 1000);
-        let has_block = is_due && votes.count() >= needed;
+        let has_block = is_due && working.count() >= needed;
         let working = self.nodes.iter().filter(|node| node.fault.is_none());
         let newest = working.map(|node| node.height).max().unwrap_or(0) + u64::from(has_block);
         if has_block {

@@ -92,8 +92,8 @@ mod tests {
     fn a_lost_volume_loses_private_data_unless_the_database_is_external() {
         let lost = json!({"plan": true, "lostVolumes": ["data"]});
         let plan = table(REPAIR, &json!({}), &lost);
-        let loss = plan["losses"][0].as_str().unwrap();
-        assert!(loss.contains("private contracts of node1"), "{loss}");
+        let line = plan["losses"][0].as_str().unwrap();
+        assert!(line.contains("private contracts of node1"), "{line}");
         let nothing = json!(Plan::default());
         assert_eq!(table(REPAIR, &json!({}), &json!({"plan": true})), nothing);
         let external = json!({"jdbcUrl": "jdbc:postgresql://db/{node}"});

@@ -67,10 +67,10 @@ async fn check(runner: &StepRunner, probe: &ChainProbe, args: &Arguments) -> Dia
             "no node has a block yet; the other parties may still have to add these nodes";
         return vec![warning(NAME, "", message)];
     }
-    let mut notes = Diagnostics::new();
+    let mut findings = Diagnostics::new();
     if let Some(fork) = fork::find(runner, probe, &states).await {
-        notes.extend(fork_errors(probe, &fork));
-        return notes;
+        findings.extend(fork_errors(probe, &fork));
+        return findings;
     }
     let attendance = probe.attendance(&states);
     if !attendance.has_quorum() {
@@ -79,30 +79,31 @@ async fn check(runner: &StepRunner, probe: &ChainProbe, args: &Arguments) -> Dia
     }
     let mut absent = attendance.down.len();
     if probe.is_raft() {
-        notes.extend(raft::check(probe, &states, args));
+        findings.extend(raft::check(probe, &states, args));
     } else {
         let orphans = validators::without_node(runner, probe, top).await;
         absent += orphans.len();
-        notes.extend(orphans);
+        findings.extend(orphans);
     }
     let is_alone = states.len() == 1 && attendance.voters <= 1;
     for state in states.extract_if(.., |state| state.peers == Some(0) && !is_alone) {
         let name = nodes.name(&state.id);
         let message = format!("{name} has no peers, so it cannot exchange transactions or blocks");
-        notes.push(error("no-peers", "", message).hint(nodes.command(&format!("restart {name}"))));
+        findings
+            .push(error("no-peers", "", message).hint(nodes.command(&format!("restart {name}"))));
     }
     // The errors above explain a stall, and waiting for a block would only delay them.
-    if notes.iter().any(|note| note.severity == Severity::Error) {
-        return notes;
+    if findings.iter().any(|note| note.severity == Severity::Error) {
+        return findings;
     }
     let (progress, lagging) = join(
         probe.progress(runner, &states, absent),
         lagging_nodes(runner, probe, &states),
     )
     .await;
-    notes.extend(stall(probe, &states, progress));
-    notes.extend(lagging);
-    notes
+    findings.extend(stall(probe, &states, progress));
+    findings.extend(lagging);
+    findings
 }
 
 fn fork_errors(probe: &ChainProbe, fork: &Fork) -> Diagnostics {

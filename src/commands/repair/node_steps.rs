@@ -179,7 +179,8 @@ fn discard_command(paths: &[String], folder: &str) -> Vec<String> {
     words.map(ToOwned::to_owned).collect()
 }
 
-#[cfg(all(test, unix))]
+#[cfg(test)]
+#[cfg(unix)]
 mod tests {
     use std::path::Path;
 

@@ -31,7 +31,7 @@ pub(super) async fn find(
     let mut copies = search.in_cluster().await?;
     match search.at(origin).await {
         Lookup::Found(copy) if copies.iter().all(|known| known.flags != copy.flags) => {
-            copies.push(copy);
+            copies.push(*copy);
         }
         Lookup::Unknown(reason) if !restore.original_is_gone => bail!(
             "cannot check whether chain `{chain}` still runs where it was saved, in namespace `{}` of {}: {reason}\nhint: the same keys must not sign in two places; if the original is stopped or gone for good, add --original-is-gone",

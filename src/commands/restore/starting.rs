@@ -131,7 +131,7 @@ impl Starter<'_> {
     ) -> anyhow::Result<BTreeMap<String, Heights>> {
         let (name, printer) = (&self.chain.head.chain, &self.context.printer);
         let nodes: Vec<Subject> = self.subjects(stage).cloned().collect();
-        let (start, notes) = (Instant::now(), DistinctNotes::default());
+        let (start, progress) = (Instant::now(), DistinctNotes::default());
         loop {
             let ready = ready_nodes(&self.chain.clusters, name, &nodes).await?;
             let answers = hooks.heights(stage.iter().cloned().collect()).await?;
@@ -162,7 +162,7 @@ impl Starter<'_> {
                     "{node} does not have the newest blocks of the backup ({reason}), so the other nodes were not started\nhint: see kubectl chain logs {node} --chain {name} {flags}, and run the same restore again\nto start all nodes anyway, which may replace those blocks: kubectl chain start {name} --all {flags}"
                 );
             }
-            notes.once(
+            progress.once(
                 printer,
                 format!("waiting for {node} to have the newest blocks of the backup"),
             );

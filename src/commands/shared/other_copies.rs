@@ -19,7 +19,7 @@ pub struct OtherCopy {
     /// The connection to its primary namespace.
     pub connection: Connection,
     /// Its state.
-    pub head: Box<Head>,
+    pub head: Head,
     /// The flags that select it: `--context west -n blocks`.
     pub flags: String,
 }
@@ -36,7 +36,7 @@ pub enum Lookup {
     /// The chain is not there.
     Missing,
     /// The chain is there.
-    Found(OtherCopy),
+    Found(Box<OtherCopy>),
     /// The place cannot be checked, for this reason.
     Unknown(String),
 }
@@ -91,7 +91,7 @@ impl CopySearch<'_> {
             .filter(|(namespace, head)| head.uid == self.uid && *namespace != self.here.namespace);
         let copies = others.map(|(namespace, head)| OtherCopy {
             connection: self.here.in_namespace(&namespace),
-            head: Box::new(head),
+            head,
             flags: self.flags.selecting(&namespace),
         });
         Ok(copies.collect())
@@ -134,11 +134,13 @@ impl CopySearch<'_> {
     async fn read(&self, there: Connection, flags: &ConnectFlags) -> Result<Lookup, ClusterError> {
         let store = ClusterStore::new(&there, self.chain, self.uid, &there.namespace);
         match store.load_head().await {
-            Ok(Some(stored)) if stored.head.uid == self.uid => Ok(Lookup::Found(OtherCopy {
-                flags: flags.selecting(&there.namespace),
-                connection: there,
-                head: Box::new(stored.head),
-            })),
+            Ok(Some(stored)) if stored.head.uid == self.uid => {
+                Ok(Lookup::Found(Box::new(OtherCopy {
+                    flags: flags.selecting(&there.namespace),
+                    connection: there,
+                    head: stored.head,
+                })))
+            }
             Ok(_) | Err(StoreError::HomeElsewhere { .. }) => Ok(Lookup::Missing),
             Err(error) => Err(error.into()),
         }
@@ -158,7 +160,7 @@ impl CopySearch<'_> {
         for (place, is_replacement) in replacements.chain(originals) {
             let (namespace, server) = (&place.namespace, &place.server);
             match self.at(place).await {
-                Lookup::Found(copy) => copies.push(copy),
+                Lookup::Found(copy) => copies.push(*copy),
                 Lookup::Missing => {}
                 Lookup::Unknown(reason) if is_replacement => bail!(
                     "chain `{chain}` was restored in namespace `{namespace}` of {server}, and may run there with the same keys: {reason}\nhint: only if that copy will never run again: kubectl chain start {chain} --all --other-copy-is-gone {}",

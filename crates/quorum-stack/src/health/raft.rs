@@ -9,10 +9,10 @@ use quorum_service::raft_cluster::{self, Member};
 pub fn check(probe: &ChainProbe, states: &[NodeState], args: &Arguments) -> Diagnostics {
     let nodes = &probe.nodes;
     let repair = |id: &str| nodes.command(&format!("repair {}", nodes.name(id)));
-    let mut notes = Diagnostics::new();
+    let mut findings = Diagnostics::new();
     for state in states.iter().filter(|state| state.raft_members.is_empty()) {
         let message = format!("{} is not a Raft member", nodes.name(&state.id));
-        notes.push(error("raft-member", "", message).hint(repair(&state.id)));
+        findings.push(error("raft-member", "", message).hint(repair(&state.id)));
     }
     let views = states.iter().map(|state| state.raft_members.as_slice());
     let connected = |members: &[Member]| members.iter().filter(|member| member.is_active()).count();
@@ -27,14 +27,14 @@ pub fn check(probe: &ChainProbe, states: &[NodeState], args: &Arguments) -> Diag
             None if member.votes() => {
                 let message = format!("Raft member {} has a vote but no node", member.number);
                 let hint = nodes.command(&format!("run raft-remove member={}", member.number));
-                notes.push(error("no-node", "", message).hint(hint));
+                findings.push(error("no-node", "", message).hint(hint));
             }
             Some(node) if !node.foreign && args.is_running(&node.id) => {
                 let message = format!(
                     "{} has a pod but is not connected to the Raft cluster; if its log shows `tocommit is out of range`, it has lost its Raft log",
                     node.name
                 );
-                notes.push(warning("raft-member", "", message).hint(repair(&node.id)));
+                findings.push(warning("raft-member", "", message).hint(repair(&node.id)));
             }
             _ => {}
         }
@@ -52,9 +52,9 @@ pub fn check(probe: &ChainProbe, states: &[NodeState], args: &Arguments) -> Diag
     } else {
         (!raft_cluster::has_leader(members)).then(|| "no leader".to_owned())
     };
-    notes.extend(problem.map(|problem| {
+    findings.extend(problem.map(|problem| {
         let hint = nodes.command("logs --all --tail 20");
         error("raft", "", format!("the Raft cluster has {problem}")).hint(hint)
     }));
-    notes
+    findings
 }

@@ -118,10 +118,10 @@ fn check(nodes: &Nodes, lifetimes: &[(Option<i64>, &Subject)]) -> Vec<Diagnostic
         let names: Vec<&str> = found.map(|(_, node)| node.name.as_str()).collect();
         (!names.is_empty()).then_some(names)
     };
-    let mut notes = Vec::new();
+    let mut findings = Vec::new();
     if let Some(names) = names(&|left| left.is_some_and(|seconds| seconds < 0)) {
         let message = format!("the TLS certificates of {} have expired", names.join(", "));
-        notes.push(error(PERMANENT, "", message).hint(renew_command(nodes, &names)));
+        findings.push(error(PERMANENT, "", message).hint(renew_command(nodes, &names)));
     }
     let soon = 0..WARNING_DAYS * DAY_SECONDS;
     if let Some(names) = names(&|left| left.is_some_and(|seconds| soon.contains(&seconds))) {
@@ -129,13 +129,13 @@ fn check(nodes: &Nodes, lifetimes: &[(Option<i64>, &Subject)]) -> Vec<Diagnostic
             "the TLS certificates of {} expire within {WARNING_DAYS} days",
             names.join(", ")
         );
-        notes.push(warning("certificate", "", message).hint(renew_command(nodes, &names)));
+        findings.push(warning("certificate", "", message).hint(renew_command(nodes, &names)));
     }
     if names(&|left| left.is_none()).is_some() {
         let message = "TLS certificates were not checked: that requires permission to read Secrets";
-        notes.push(warning("certificate", "", message));
+        findings.push(warning("certificate", "", message));
     }
-    notes
+    findings
 }
 
 fn renew_command(nodes: &Nodes, names: &[&str]) -> String {

@@ -190,8 +190,8 @@ fn unknown_member(nodes: &Nodes, id: &str) -> Report {
         "`{}` lists the members, and `run raft-remove member=NUMBER` removes one",
         nodes.command("run raft-members")
     );
-    let notes = vec![warning("raft", "", message.clone()).hint(hint)];
-    report(message, &Value::Null, notes)
+    let warnings = vec![warning("raft", "", message.clone()).hint(hint)];
+    report(message, &Value::Null, warnings)
 }
 
 /// The node of that name among `candidates`.

@@ -92,8 +92,15 @@ fn a_network_recovers_after_all_certificates_have_expired() {
             brought_up(with_msp_options(spec, json!({"validity": "1h"})));
         wait_days(&mut network, &mut ledger, 1);
         let (none, faults) = (json!({}), Faults::none());
-        let node = "peer/peer0.org1";
-        let expired = done(&mut network, &mut ledger, "peer-gate", node, &none, &faults);
+        let first_peer = "peer/peer0.org1";
+        let expired = done(
+            &mut network,
+            &mut ledger,
+            "peer-gate",
+            first_peer,
+            &none,
+            &faults,
+        );
         let errors = expired.unwrap_err();
         assert!(errors[0].hint.as_ref().unwrap().contains("run cert-renew"));
 

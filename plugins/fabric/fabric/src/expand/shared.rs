@@ -161,7 +161,7 @@ pub fn chaincodes(
         let id = subject.id.clone();
         all.push(with_extra(subject, &about));
         let Some(port) = serves else { continue };
-        let servers = Servers {
+        let deployment = Servers {
             chaincode_id: &id,
             chaincode: &about,
             port,
@@ -169,7 +169,7 @@ pub fn chaincodes(
             path: &path,
         };
         for org in orgs.iter().filter(|org| members.contains(&org.id())) {
-            all.extend(servers.of_org(new_subjects, org)?);
+            all.extend(deployment.of_org(new_subjects, org)?);
         }
     }
     Ok(all)

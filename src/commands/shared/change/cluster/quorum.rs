@@ -107,7 +107,7 @@ pub(super) async fn check<S: Store>(hooks: &HookRun<'_, S>, change: &Change) -> 
     }
     for quorum in answer.quorums.iter().filter(|quorum| !quorum.follows) {
         let removed = changes.removed.iter();
-        let Some(voter) = removed
+        let Some(leaving) = removed
             .rev()
             .find(|it| !it.foreign && quorum.voters.contains(&it.id))
         else {
@@ -116,12 +116,12 @@ pub(super) async fn check<S: Store>(hooks: &HookRun<'_, S>, change: &Change) -> 
         let problem = format!(
             "chain `{}`: {} is one of {}; without its node it counts as down for good",
             messages.chain,
-            voter.name,
+            leaving.name,
             counted(quorum.voters.len(), &quorum.called)
         );
         // Without a hint, the consensus has no way to remove a vote.
         if !quorum.hint.is_empty() {
-            let advice = quorum.hint.replace("{name}", &voter.name);
+            let advice = quorum.hint.replace("{name}", &leaving.name);
             bail!("{problem}\nhint: {advice}; {FLAG} removes the node anyway");
         }
         hooks.printer.warning(&problem);

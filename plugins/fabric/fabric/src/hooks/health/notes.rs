@@ -16,33 +16,34 @@ use crate::operations::chaincode::spec_definition;
 /// The notes about all nodes and channels.
 pub fn of_survey(context: &OperationContext, survey: &Survey<'_>) -> Diagnostics {
     let nodes = survey.nodes.values();
-    let mut notes: Diagnostics = nodes
+    let mut findings: Diagnostics = nodes
         .filter_map(|(node, probe)| of_node(context, node, probe))
         .collect();
     for state in &survey.channels {
-        notes.extend(of_outage(context, survey, state));
+        findings.extend(of_outage(context, survey, state));
         if matches!(state.outage, Some(Outage::NotCreated | Outage::LedgerLost)) {
             continue;
         }
         let members = state.members();
-        notes.extend(members.filter_map(|member| of_member(context, survey, state, member)));
-        notes.extend(of_consenters(context, state));
-        notes.extend(of_endorsers(context, survey, state));
-        notes.extend(gossip::check(context, state));
+        findings.extend(members.filter_map(|member| of_member(context, survey, state, member)));
+        findings.extend(of_consenters(context, state));
+        findings.extend(of_endorsers(context, survey, state));
+        findings.extend(gossip::check(context, state));
         if state.is_in_maintenance() {
             let name = &state.channel.name;
             let message =
                 format!("channel {name} is in maintenance mode and accepts no transactions");
             let command = format!("run channel-update {name} maintenance=false");
-            notes.push(warning(NAME, "", message).hint(hint::command(&context.network, &command)));
+            findings
+                .push(warning(NAME, "", message).hint(hint::command(&context.network, &command)));
         }
     }
     let mut orgs = context.orgs.iter();
     if orgs.any(|org| org.admin.is_none() && !(org.peers.is_empty() && org.orderers.is_empty())) {
         let message = "block hashes and consenters were not compared: that needs permission to read the administrators' key Secrets";
-        notes.push(warning(NAME, "", message));
+        findings.push(warning(NAME, "", message));
     }
-    notes
+    findings
 }
 
 fn logs(context: &OperationContext, node: &Node) -> String {
