@@ -62,12 +62,12 @@ fn owned(words: &[&str]) -> Vec<String> {
     words.iter().map(|it| (*it).to_owned()).collect()
 }
 
-/// All operations of built-in plugins that are run by name, by that name.
-static OPERATIONS: LazyLock<BTreeMap<String, Operation>> = LazyLock::new(|| {
+/// All operations of built-in plugins that are run by name, by that name. Several plugins may use one name.
+static OPERATIONS: LazyLock<BTreeMap<String, Vec<Operation>>> = LazyLock::new(|| {
     let folder = tempfile::tempdir().unwrap();
     let folder = folder.path();
     let listed = tool(folder, &owned(&["plugin", "list", "-o", "name"]));
-    let mut all = BTreeMap::new();
+    let mut all: BTreeMap<String, Vec<Operation>> = BTreeMap::new();
     for plugin in String::from_utf8(listed.stdout).unwrap().lines() {
         let told = tool(folder, &owned(&["plugin", "info", plugin, "-o", "json"]));
         let told: Value = serde_json::from_slice(&told.stdout).unwrap();
@@ -85,7 +85,8 @@ static OPERATIONS: LazyLock<BTreeMap<String, Operation>> = LazyLock::new(|| {
                     .as_array()
                     .is_some_and(|all| all.len() == 1),
             };
-            all.insert(it["name"].as_str().unwrap().to_owned(), operation);
+            let name = it["name"].as_str().unwrap().to_owned();
+            all.entry(name).or_default().push(operation);
         }
     }
     all
@@ -127,9 +128,13 @@ impl Page {
         let Some(name) = rest.next() else {
             return;
         };
-        let operation = OPERATIONS
+        let candidates = OPERATIONS
             .get(name)
             .unwrap_or_else(|| panic!("{}: there is no operation {name}: {said}", self.name));
+        // A page about a stack means the operation of that stack's own plugin.
+        let mut own = candidates.iter();
+        let own = own.find(|operation| self.name.starts_with(&operation.plugin));
+        let operation = own.or(candidates.last()).unwrap();
         while let Some(word) = rest.next() {
             if word.starts_with("--") {
                 rest.next();
@@ -209,7 +214,8 @@ fn tables_of_operations_are_true_and_whole() {
                 judged += 1;
             }
         }
-        for (name, operation) in &*OPERATIONS {
+        let all = OPERATIONS.iter();
+        for (name, operation) in all.flat_map(|(name, all)| all.iter().map(move |it| (name, it))) {
             let told = match page.name.as_str() {
                 "fabric.md" if operation.plugin == "fabric" => {
                     page.rows().iter().any(|it| it[0] == *name)

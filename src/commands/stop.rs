@@ -8,6 +8,7 @@ use serde_json::json;
 
 use super::Context;
 use super::shared::chain_context::ChainContext;
+use super::shared::other_copies::CopySearch;
 use super::shared::volume_copy::remove_left_pods;
 use super::shared::{change, key_check, node_arguments};
 use crate::cluster::Connection;
@@ -93,11 +94,13 @@ impl Start {
     pub async fn run(self, context: &mut Context) -> anyhow::Result<bool> {
         let stored = self.who.read_chain(context).await?;
         if self.other_copy_is_gone {
-            let forgetting = update_head(&stored.store, |head: &mut Head| {
-                head.forget_other_copies();
-                Ok::<(), StoreError>(())
-            });
-            forgetting.await?;
+            let search = CopySearch {
+                flags: &context.connect,
+                here: stored.clusters.of("")?,
+                chain: &stored.head.chain,
+                uid: &stored.head.uid,
+            };
+            Box::pin(search.forget_missing(&stored.head, &stored.store)).await?;
         }
         Box::pin(self.who.set_stopped(&stored, false, false, context)).await
     }

@@ -8,6 +8,7 @@ use anyhow::bail;
 use crate::backup::Origin;
 use crate::cluster::preflight::{NamespaceState, cluster_uid, namespace_state};
 use crate::cluster::{ClusterError, ClusterStore, ConnectFlags, Connection, heads};
+use crate::state::store::update_head;
 use crate::state::{Head, Phase, Store as _, StoreError};
 use crate::ui::Printer;
 
@@ -144,6 +145,29 @@ impl CopySearch<'_> {
             Ok(_) | Err(StoreError::HomeElsewhere { .. }) => Ok(Lookup::Missing),
             Err(error) => Err(error.into()),
         }
+    }
+
+    /// Removes the recorded replacements that cannot be found from a chain's state. Those that exist stay recorded.
+    ///
+    /// # Errors
+    /// The state cannot be written.
+    pub async fn forget_missing(
+        &self,
+        head: &Head,
+        store: &ClusterStore,
+    ) -> Result<(), StoreError> {
+        let mut recorded = head.other_copies::<Origin>();
+        for place in std::mem::take(&mut recorded.restored_to) {
+            if matches!(self.at(&place).await, Lookup::Found(_)) {
+                recorded.restored_to.insert(place);
+            }
+        }
+        update_head(store, |head: &mut Head| {
+            head.set_other_copies(&recorded);
+            Ok::<(), StoreError>(())
+        })
+        .await?;
+        Ok(())
     }
 
     /// Refuses to start a stopped or deleted chain while another copy runs. `head` names the copies in other clusters, and
