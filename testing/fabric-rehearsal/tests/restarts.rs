@@ -11,7 +11,9 @@
 use chain_plugin_sdk::{Diagnostics, Report};
 use fabric_rehearsal::driver::{FAULTS, Faults, run};
 use fabric_rehearsal::ledger::Ledger;
-use fabric_rehearsal::ledger::restart::{GOSSIPS_AFTER_MS, HAS_LEADER_AFTER_MS};
+use fabric_rehearsal::ledger::restart::{
+    CAUGHT_UP_AFTER_MS, GOSSIPS_AFTER_MS, HAS_LEADER_AFTER_MS,
+};
 use fabric_rehearsal::network::{Network, Orderers, Spec, kinds};
 use fabric_service::Release;
 use serde_json::{Value, json};
@@ -67,7 +69,7 @@ fn a_gate_stands_every_fault_and_opens_no_sooner_than_the_node_is_back() {
                 orderer,
                 if solo { 0 } else { HAS_LEADER_AFTER_MS },
             ),
-            ("peer-gate", PEER, GOSSIPS_AFTER_MS),
+            ("peer-gate", PEER, CAUGHT_UP_AFTER_MS),
         ] {
             let before = (start.summary(), start.blocks());
             let mut passes = |faults: &Faults, told: &str| {
@@ -146,4 +148,28 @@ fn one_orderer_leads_and_goes_last() {
     let id = "orderer/orderer0.orderer";
     let report = run_operation(&mut network, &mut ledger, "orderer-turn", id);
     assert_eq!(report.table, "{}");
+}
+
+/// The other peers show by knowing each other that gossip works, so the restarted peer must join them.
+#[test]
+fn a_restarted_peer_rejoins_gossip_before_the_next_one_stops() {
+    let spec = Spec::new(Release::V2_5, Orderers::Raft, &kinds(3, 2));
+    let mut network = Network::new(spec).unwrap();
+    let mut start = Ledger::new(&network).unwrap();
+    run_operation(&mut network, &mut start, "bring-up", "chain");
+    let mut check = |faults: &Faults| {
+        let mut ledger = start.clone();
+        ledger.restart(PEER);
+        network.now_ms = ledger.clock_ms();
+        let gate = ("peer-gate", PEER);
+        run_with_faults(&mut network, &mut ledger, gate, &json!({}), faults).unwrap();
+        assert!(ledger.uptime_ms(PEER) >= GOSSIPS_AFTER_MS, "{faults:?}");
+        network.log.requests.len()
+    };
+    let requests = check(&Faults::none());
+    for fault in FAULTS {
+        for at in 0..requests {
+            check(&Faults::one(at, fault));
+        }
+    }
 }
