@@ -79,7 +79,7 @@ func networks() []network {
 				scenario{name: "lose-volume", steps: loseVolume("node1", "", needsRepair)},
 			),
 		},
-		fabric("2.5", "2.5.16").withSecondRound(client.FabricElection),
+		fabric("2.5", "2.5.16"),
 		fabric("3.1", "3.1.5"),
 		fabricWithBFT(),
 		fabricWithCouchDB(),

@@ -23,8 +23,9 @@ const (
 	fabricMSP       = "Org1MSP"
 )
 
-// FabricElection is the longest election timeout of Raft orderers: 20 ticks of 500 ms.
-const FabricElection = 10 * time.Second
+// FabricElection is how long Raft orderers may need to replace a leader: an election timeout of up to 20 ticks of 200 ms, and a
+// second one after a split or lost vote.
+const FabricElection = 8 * time.Second
 
 // Fabric is the client for Hyperledger Fabric. It drives the Gateway SDK in gateway/client.mjs, relative to the working directory.
 type Fabric struct {

@@ -35,6 +35,10 @@ const LOG: Log = Log {
     path: "/var/hyperledger/etcdraft",
     snapshots: true,
 };
+/// The default tick, which gives an election timeout of 2 to 4 seconds. Fabric cannot hand over leadership, so orderers reject
+/// transactions from the leader's shutdown until an election succeeds. With Fabric's sample value of 500 ms, one split or lost
+/// vote makes that up to 20 seconds.
+const TICK_INTERVAL: &str = "200ms";
 
 #[derive(Debug, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
@@ -51,7 +55,7 @@ impl Default for Options {
     fn default() -> Self {
         Self {
             logging: None,
-            tick_interval: "500ms".to_owned(),
+            tick_interval: TICK_INTERVAL.to_owned(),
             election_tick: 10,
             heartbeat_tick: 1,
             max_inflight_blocks: 5,
@@ -153,7 +157,7 @@ impl Plugin for Raft {
             "orderers: Raft, which works while more than half of them run",
             &SERIES,
             json!({
-                "tickInterval": options::duration_option("500ms", "length of a tick of Raft's clock"),
+                "tickInterval": options::duration_option(TICK_INTERVAL, "length of a tick of Raft's clock"),
                 "electionTick": options::integer_option(1, 10, "ticks without a leader before an election; above heartbeatTick"),
                 "heartbeatTick": options::integer_option(1, 1, "ticks between a leader's heartbeats"),
                 "maxInflightBlocks": options::integer_option(1, 5, "blocks on their way to followers at once"),

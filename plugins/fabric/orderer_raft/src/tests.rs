@@ -189,7 +189,7 @@ fn its_pod_is_the_same_however_many_there_are() {
 fn its_settings_are_those_of_a_channel() {
     let facts: Ordering = serde_json::from_str(&provisioned(3, &json!({})).unwrap().facts).unwrap();
     let settings = json!({
-        "tickInterval": "500ms", "electionTick": 10, "heartbeatTick": 1, "maxInflightBlocks": 5,
+        "tickInterval": "200ms", "electionTick": 10, "heartbeatTick": 1, "maxInflightBlocks": 5,
         "snapshotIntervalSize": 16_777_216,
     });
     assert_eq!((facts.kind.as_str(), facts.consenters), ("etcdraft", true));
