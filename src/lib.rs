@@ -15,4 +15,5 @@ pub mod pipeline;
 pub mod plugin;
 pub mod spec;
 pub mod state;
+pub mod suggestion;
 pub mod ui;

@@ -16,6 +16,7 @@ use tokio::sync::Semaphore;
 use super::error::ClusterError;
 use super::forward::ConnectionPool;
 use super::transport;
+use crate::suggestion::Scope;
 
 /// How many requests are in flight at once, unless the caller says otherwise.
 pub const DEFAULT_CONCURRENCY: usize = 64;
@@ -90,6 +91,46 @@ pub struct ConnectFlags {
 }
 
 impl ConnectFlags {
+    /// Returns the flags that suggested commands repeat. `--token` and `--password` are left out, because they are secrets.
+    pub fn scope(&self) -> Scope {
+        let path = |path: &Option<PathBuf>| path.as_ref().map(|path| path.display().to_string());
+        let words = |flags: Vec<(&str, Option<String>)>| {
+            let given = flags
+                .into_iter()
+                .filter_map(|(flag, value)| Some([flag.to_owned(), value?]));
+            given.flatten().collect::<Vec<String>>()
+        };
+        let mut identity = vec![
+            ("--kubeconfig", path(&self.kubeconfig)),
+            ("--as", self.as_user.clone()),
+            ("--as-uid", self.as_uid.clone()),
+        ];
+        identity.extend(
+            self.as_group
+                .iter()
+                .map(|group| ("--as-group", Some(group.clone()))),
+        );
+        let mut server = words(vec![
+            ("--cluster", self.cluster.clone()),
+            ("--user", self.user.clone()),
+            ("--server", self.server.clone()),
+            ("--certificate-authority", path(&self.certificate_authority)),
+            ("--client-certificate", path(&self.client_certificate)),
+            ("--client-key", path(&self.client_key)),
+            ("--tls-server-name", self.tls_server_name.clone()),
+        ]);
+        if self.insecure_skip_tls_verify {
+            server.push("--insecure-skip-tls-verify".to_owned());
+        }
+        Scope {
+            identity: words(identity),
+            server,
+            context: self.context.clone(),
+            namespace: self.namespace.clone(),
+            chain: None,
+        }
+    }
+
     /// The flags for a suggested command about `namespace` in the same context: `--context west -n blocks`.
     pub fn selecting(&self, namespace: &str) -> String {
         match &self.context {

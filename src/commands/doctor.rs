@@ -295,7 +295,7 @@ fn text(diagnosis: &Diagnosis) -> String {
         let _ = writeln!(out, "{}: {message}", word(finding.severity));
         if let Some(hint) = &finding.hint {
             let hint = sanitize::text(hint).replace('\n', "\n  ");
-            let _ = writeln!(out, "  {}", program::renamed(&hint));
+            let _ = writeln!(out, "  {}", program::localized(&hint));
         }
     }
     out

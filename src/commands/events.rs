@@ -16,6 +16,7 @@ use crate::cluster::{
     ClusterError, ClusterStore, Clusters, Connection, list_other_namespaces, records,
 };
 use crate::state::{Head, Inventory, Store as _};
+use crate::suggestion::suggest;
 use crate::ui::{Table, age};
 
 /// How often events are asked for while they are watched.
@@ -155,7 +156,8 @@ impl Events {
             .find(|it| !nodes.values().any(|node| node == *it))
         {
             anyhow::bail!(
-                "chain `{chain}` has no node `{unknown}`\nhint: kubectl chain status {chain} lists them"
+                "chain `{chain}` has no node `{unknown}`\nhint: to list the nodes, run: {}",
+                suggest!("status", chain)
             );
         }
         Ok(Watched {

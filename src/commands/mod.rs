@@ -134,6 +134,7 @@ pub fn main(args: Vec<OsString>) -> ExitCode {
         Ok(parsed) => parsed,
         Err(fault) => return usage(&printer, &fault),
     };
+    cli.connect.scope().install();
     let context = Context {
         printer,
         connect: cli.connect.clone(),

@@ -279,7 +279,7 @@ pub(super) fn show(report: &Report, printer: &Printer) -> anyhow::Result<bool> {
         }
     } else {
         let text = sanitize::text(report.text.trim_end());
-        printer.line(&program::renamed(&text))?;
+        printer.line(&program::localized(&text))?;
     }
     for file in &report.files {
         let name = std::path::Path::new(&file.name)

@@ -118,7 +118,7 @@ impl Printer {
     /// Writes one line to stderr, after all data printed so far. Errors of stderr are ignored. The program is called by the
     /// name that it has here.
     pub fn note(&self, text: &str) {
-        let text = program::renamed(text);
+        let text = program::localized(text);
         self.without_live_lines(|| {
             let _ = lock(&self.shared.out).flush();
             let mut err = lock(&self.shared.err);

@@ -75,6 +75,11 @@ pub fn renamed(text: &str) -> Cow<'_, str> {
     }
 }
 
+/// Prepares a message for the terminal: its suggested commands get the connection flags and this program's name.
+pub fn localized(text: &str) -> String {
+    renamed(&crate::suggestion::complete(text)).into_owned()
+}
+
 fn replaced<'t>(text: &'t str, typed: &str) -> Cow<'t, str> {
     let is_word = |it: char| it.is_alphanumeric() || it == '_';
     // `kubectl chain-test` and `kubectl chain test` begin with the usual name.

@@ -188,7 +188,7 @@ impl Live {
         for line in &self.lines {
             let text = shown
                 .next()
-                .map(|text| program::renamed(&sanitize::one_line(text)).into_owned());
+                .map(|text| program::localized(&sanitize::one_line(text)));
             line.set_message(text.unwrap_or_default());
         }
         let total = state.names.len();

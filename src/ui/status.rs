@@ -30,7 +30,7 @@ pub fn render(
         out.push('\n');
         out.push_str(&nodes(&chain.nodes, extra, now).render(wide, headers));
         for line in fault_lines(chain) {
-            let _ = writeln!(out, "{}", program::renamed(&sanitize::one_line(&line)));
+            let _ = writeln!(out, "{}", program::localized(&sanitize::one_line(&line)));
         }
     }
     out

@@ -51,7 +51,7 @@ impl Table {
     pub fn row<C: AsRef<str>>(&mut self, cells: impl IntoIterator<Item = C>) -> &mut Self {
         let clean = |cell: C| match sanitize::one_line(cell.as_ref()).trim() {
             "" => "<none>".to_owned(),
-            text => program::renamed(text).into_owned(),
+            text => program::localized(text),
         };
         self.rows.push(cells.into_iter().map(clean).collect());
         self

@@ -12,17 +12,21 @@
 )]
 
 mod completion;
+mod connections;
 mod crash;
+mod gitops;
 #[path = "../support/guests.rs"]
 #[allow(dead_code)]
 mod guests;
 mod history;
 mod lifecycle;
+mod limits;
 mod meant;
 mod operations;
 mod outside_plugins;
 #[path = "../support/plane.rs"]
 mod plane;
+mod plugin_versions;
 mod ports;
 mod race;
 mod readme;

@@ -90,7 +90,7 @@ pub fn show(report: &Report, printer: &Printer) -> anyhow::Result<bool> {
         printer.note(&sanitize::one_line(&note.message));
     }
     if !report.text.is_empty() {
-        printer.line(&program::renamed(&sanitize::text(report.text.trim_end())))?;
+        printer.line(&program::localized(&sanitize::text(report.text.trim_end())))?;
     }
     write(&report.files, printer)
 }

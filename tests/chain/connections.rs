@@ -1,0 +1,1 @@
+//! Proxies, and API servers that fail or do not answer.

@@ -1,0 +1,1 @@
+//! Chains that Argo CD or Flux applies.

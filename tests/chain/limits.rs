@@ -1,0 +1,1 @@
+//! Limits, quotas and user text.

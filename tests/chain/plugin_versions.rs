@@ -1,0 +1,1 @@
+//! Chains keep working when their plugins are updated.
