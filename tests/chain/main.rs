@@ -18,6 +18,7 @@ mod gitops;
 #[path = "../support/guests.rs"]
 #[allow(dead_code)]
 mod guests;
+mod habits;
 mod history;
 mod lifecycle;
 mod limits;

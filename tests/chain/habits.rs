@@ -1,0 +1,1 @@
+//! Commands and flags that kubectl users expect.
