@@ -93,6 +93,15 @@ func recoverFromExpiry(r *run) {
 	}
 	r.expectUnhealthy("all certificates have expired", "cert-renew")
 	// A node with an expired certificate keeps its connections, but cannot start again.
-	r.kubectl("delete", "pod", r.pod(r.voter(0)).Name, r.pod(r.others[0]).Name)
+	deleted := []client.Pod{r.pod(r.voter(0)), r.pod(r.others[0])}
+	r.kubectl("delete", "pod", deleted[0].Name, deleted[1].Name)
+	for _, old := range deleted {
+		r.await(func() error {
+			if pod, err := r.cluster.Pod(old.Node); err != nil || pod.UID == old.UID {
+				return fmt.Errorf("%s has no new pod", old.Node)
+			}
+			return nil
+		})
+	}
 	renewFabricCertificates(r)
 }
