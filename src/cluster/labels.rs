@@ -24,7 +24,7 @@ pub(super) fn entry<'a>(object: &'a Value, map: &str, name: &str) -> &'a str {
 }
 
 /// A string under `metadata`, "" if it is not there.
-pub(super) fn meta<'a>(object: &'a Value, name: &str) -> &'a str {
+pub(crate) fn meta<'a>(object: &'a Value, name: &str) -> &'a str {
     object
         .get("metadata")
         .and_then(|m| m.get(name))

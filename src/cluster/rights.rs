@@ -113,6 +113,15 @@ impl Rights {
 }
 
 impl Connection {
+    /// Returns the name by which the API server knows the user. `None` if it cannot tell, as before Kubernetes 1.28.
+    pub async fn user_name(&self) -> Option<String> {
+        let review = json!({"apiVersion": "authentication.k8s.io/v1", "kind": "SelfSubjectReview"});
+        let path = "/apis/authentication.k8s.io/v1/selfsubjectreviews";
+        let answer = self.post_query(path, &review).await.ok()?;
+        let name = answer.pointer("/status/userInfo/username")?.as_str()?;
+        Some(name.to_owned())
+    }
+
     /// Asks what the user may do in a namespace.
     ///
     /// # Errors

@@ -105,7 +105,8 @@ impl Fault {
 
 /// The command that repairs a node of a chain whose primary namespace is `home`.
 pub fn repair_command(node: &str, chain: &str, home: &str) -> String {
-    format!("kubectl chain repair {node} --chain {chain} -n {home}")
+    let repair = crate::suggestion::suggest!("repair", node, "--chain", chain);
+    repair.in_namespace(home).to_string()
 }
 
 impl ChainStatus {

@@ -17,14 +17,15 @@ use super::connect::Connection;
 use super::error::ClusterError;
 use super::home_references::ReferenceCache;
 use super::labels::{
-    BORN, COMMAND, HOME_REFERENCE, PUBLIC, RECORD, REVISION, annotation, head_name, label, meta,
+    BORN, COMMAND, CONFIGURATION, HOME_REFERENCE, PUBLIC, RECORD, REVISION, annotation, head_name,
+    label, meta,
 };
 use super::lost_record::births;
 use super::object_api::ApiKind;
 use super::preflight::claims::{ChainIdentity, find_claim_holder};
 use super::request::Preconditions;
 use super::{head_object, home_reference_object, vault_object};
-use crate::state::revision::obsolete;
+use crate::state::revision::{Summary, obsolete};
 use crate::state::store::{KEPT_REVISIONS, check_vault, digest_of, from_json};
 use crate::state::{
     ClusterNamespace, CurrentHolder, Head, HeadCreation, HeadPut, HeadVersion, PublicData,
@@ -410,11 +411,15 @@ impl Store for ClusterStore {
         let mut named: BTreeMap<String, ()> = BTreeMap::new();
         let (revisions, mut public) =
             try_join(self.records("revision"), self.records("public")).await?;
-        let commands = revisions.iter().filter_map(|object| {
+        let summaries = revisions.iter().filter_map(|object| {
             let number = label(object, REVISION).parse::<u32>().ok()?;
-            Some((number, annotation(object, COMMAND).to_owned()))
+            let summary = Summary {
+                command: annotation(object, COMMAND).to_owned(),
+                configuration: annotation(object, CONFIGURATION).to_owned(),
+            };
+            Some((number, summary))
         });
-        let gone = obsolete(&commands.collect(), current, KEPT_REVISIONS);
+        let gone = obsolete(&summaries.collect(), current, KEPT_REVISIONS);
         for object in revisions {
             match label(&object, REVISION).parse::<u32>() {
                 Ok(number) if gone.contains(&number) => old.push(object),

@@ -2,11 +2,14 @@
 
 use std::path::PathBuf;
 
+use anyhow::{Context as _, bail};
 use clap::Args;
 
 use super::Context;
-use super::shared::change::Change;
+use super::rollback::Rollback;
+use super::shared::change::{Change, DryRun, FailedRevision};
 use crate::pipeline::chain_update::Verb;
+use crate::ui::Message;
 
 /// Create or change a chain
 ///
@@ -15,8 +18,8 @@ use crate::pipeline::chain_update::Verb;
 /// wanted is pruned. Keys are never made anew, and nodes that need a restart
 /// get it one after the other, never more at once than the stack allows.
 ///
-/// A chain that is not there is made. A name that is one letter off that of a
-/// chain that is there is refused, unless --stack or a file says what to make.
+/// A missing chain is created. Without --stack or a file, the command first
+/// checks that you did not mistype the name or forget -n.
 #[derive(Debug, Clone, Args)]
 #[command(after_help = "Examples:
   # Make the chain what the file says
@@ -35,6 +38,9 @@ pub struct Apply {
     /// input. May be a folder, and be repeated for files that belong together
     #[arg(short, long, value_name = "FILE")]
     pub filename: Vec<PathBuf>,
+    /// Return to the previous configuration if nodes fail; implies --wait
+    #[arg(help_heading = "Options", long, conflicts_with = "output_dir")]
+    pub rollback_on_failure: bool,
     #[command(flatten)]
     #[allow(missing_docs)]
     pub change: Change,
@@ -42,9 +48,41 @@ pub struct Apply {
 
 impl Apply {
     /// Applies it.
-    pub async fn run(self, context: &mut Context) -> anyhow::Result<bool> {
-        self.change
-            .run(Verb::Apply, self.name, &self.filename, None, context)
-            .await
+    pub async fn run(mut self, context: &mut Context) -> anyhow::Result<bool> {
+        self.change.wait |= self.rollback_on_failure;
+        let (timeout, accept_plugin) = (self.change.timeout, self.change.accept_plugin.clone());
+        let applying = self
+            .change
+            .run(Verb::Apply, self.name, &self.filename, None, context);
+        let error = match applying.await {
+            Err(error) if self.rollback_on_failure => error,
+            result => return result,
+        };
+        let Some(failed) = error.downcast_ref::<FailedRevision>().cloned() else {
+            return Err(error);
+        };
+        let target = failed.rollback_to;
+        context
+            .printer
+            .message(&Message::from_error(error.as_ref()));
+        context
+            .printer
+            .note(&format!("rolling back to revision {target}"));
+        // The file may have named the namespace.
+        context.connect.namespace = Some(failed.namespace.clone());
+        let rollback = Rollback {
+            name: failed.chain.clone(),
+            revision: Some(target),
+            to_revision: None,
+            dry_run: DryRun::None,
+            wait: true,
+            timeout,
+            allow_quorum_loss: false,
+            accept_plugin,
+            plugins: Vec::new(),
+        };
+        let undoing = Box::pin(rollback.run(context)).await;
+        undoing.with_context(|| format!("{failed}, and so did the rollback"))?;
+        bail!("{failed}, and was rolled back to revision {target}")
     }
 }

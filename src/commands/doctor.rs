@@ -21,6 +21,7 @@ use crate::cluster::reasons::{Reason, group_by_reason};
 use crate::cluster::status::{ChainStatus, Fault};
 use crate::cluster::{Connection, error::one_line};
 use crate::manifest::yaml;
+use crate::suggestion::{self, suggest};
 use crate::ui::{program, sanitize};
 
 /// Find what is wrong with a chain
@@ -140,12 +141,25 @@ impl Doctor {
                     }
                     findings.extend(certificates::check(&stored));
                     findings.extend(clocks::check(&stored, &chains).await);
-                    findings.extend(of_change(context, &stored).await);
+                    let mut differences = of_change(context, &stored).await;
+                    // Nodes that a failed rollout did not reach differ from the revision, and must not be updated.
+                    if let Some(hint) = head.rollback_hint(&home.namespace) {
+                        for difference in &mut differences {
+                            difference.hint = Some(hint.clone());
+                        }
+                    }
+                    findings.extend(differences);
                 }
                 Err(fault) => findings.push(of_error(&fault)),
             }
         }
         findings.sort_by_key(|it| std::cmp::Reverse(it.severity));
+        for hint in findings
+            .iter_mut()
+            .filter_map(|finding| finding.hint.as_mut())
+        {
+            *hint = suggestion::complete(hint).into_owned();
+        }
         let mut seen = BTreeSet::new();
         findings.retain(|it| seen.insert(it.message.clone()));
         Ok(Diagnosis {
@@ -249,8 +263,9 @@ fn of_status(chain: &ChainStatus) -> Vec<Finding> {
     let hint = waiting.iter().find_map(|node| node.hint.clone());
     let logs = waiting.first().map(|node| {
         format!(
-            "kubectl chain logs {} --chain {} --tail 20, and kubectl chain events --chain {}",
-            node.name, chain.name, chain.name
+            "see `{}` and `{}`",
+            suggest!("logs", node.name, "--chain", chain.name, "--tail", "20"),
+            suggest!("events", "--chain", chain.name)
         )
     });
     let lines = group_by_reason(reasons.iter().map(|(name, it)| (*name, it)));

@@ -16,12 +16,14 @@ use crate::cluster::{ClusterStore, Connection};
 use crate::manifest::yaml;
 use crate::spec::changes::summary;
 use crate::state::{Head, Revision, Store as _, StoreError};
+use crate::suggestion::suggest;
 use crate::ui::{Table, age};
 
 /// Show who changed a chain, when and how
 ///
-/// Each command that changed the chain is one revision. The last ten are kept,
-/// and kubectl chain rollback leads back to each of them.
+/// Each command that changes the chain creates a revision. The history keeps the
+/// last ten configuration changes, and the last ten other revisions, such as
+/// those of stop and start.
 #[derive(Debug, Clone, Args)]
 #[command(after_help = "Examples:
   # The changes of the only chain in the namespace
@@ -79,7 +81,7 @@ impl History {
             printer.note(&format!("chain {} has no revision yet", head.chain));
             return Ok(true);
         }
-        let entries = entries(&revisions);
+        let entries = entries(&revisions, |number| head.has_failed(number));
         match self.output {
             Some(HistoryOutput::Json) => {
                 let document = json!({"kind": "ChainHistory", "chain": head.chain, "items": documents(&entries)});
@@ -94,11 +96,10 @@ impl History {
                 let text = table.render(wide.is_some(), !self.no_headers);
                 printer.data(text.as_bytes())?;
                 if head.applied < head.revision && head.lock.is_none() {
-                    printer.note(&format!(
-                        "revision {} was not applied to its end\nhint: {}",
-                        head.revision,
-                        head.resume_command(&home.namespace)
-                    ));
+                    let hint = head.resume_command(&home.namespace);
+                    printer.note(&format!("{}\nhint: {hint}", head.unfinished_change()));
+                } else if let Some(hint) = head.rollback_hint(&home.namespace) {
+                    printer.note(&format!("hint: {hint}"));
                 }
             }
         }
@@ -116,10 +117,10 @@ pub async fn read(store: &ClusterStore, head: &Head, number: u32) -> anyhow::Res
             let known = store.list_revisions().await?;
             let known: Vec<String> = known.iter().map(ToString::to_string).collect();
             bail!(
-                "chain `{}` has no revision {number}\nhint: there is {}; kubectl chain history {} says what is in them",
+                "chain `{}` has no revision {number}\nhint: its revisions are {}; to see their changes, run: {}",
                 head.chain,
                 known.join(", "),
-                head.chain
+                suggest!("history", head.chain)
             )
         }
         found => Ok(found?),
@@ -130,14 +131,23 @@ pub async fn read(store: &ClusterStore, head: &Head, number: u32) -> anyhow::Res
 struct Entry<'a> {
     revision: &'a Revision,
     changes: Vec<String>,
+    failed: bool,
 }
 
-fn entries(revisions: &[Revision]) -> Vec<Entry<'_>> {
+impl Entry<'_> {
+    /// The Kubernetes user. Revisions from a folder or from earlier releases have none.
+    fn user(&self) -> Option<&str> {
+        self.revision.command.as_ref()?.user.as_deref()
+    }
+}
+
+fn entries(revisions: &[Revision], has_failed: impl Fn(u32) -> bool) -> Vec<Entry<'_>> {
     let before = std::iter::once(None).chain(revisions.iter().map(Some));
     let pairs = before.zip(revisions);
     pairs
         .map(|(before, revision)| Entry {
             revision,
+            failed: has_failed(revision.number),
             changes: match before {
                 Some(before) => between(before, revision),
                 None if revision.number == 1 => vec!["created".to_owned()],
@@ -161,7 +171,7 @@ fn documents(entries: &[Entry<'_>]) -> Vec<Value> {
         let command = command.as_ref().map(|it| &it.name);
         json!({
             "revision": number, "createdMs": created_ms, "by": by, "version": tool, "command": command,
-            "changes": entry.changes,
+            "changes": entry.changes, "user": entry.user(), "failed": entry.failed,
         })
     };
     entries.iter().map(document).collect()
@@ -171,15 +181,21 @@ fn table(entries: &[Entry<'_>], wide: bool, now_ms: u64) -> Table {
     let mut table = Table::new(["revision", "age", "by", "command"]);
     table.wide_column("version");
     table.column("change");
-    for Entry { revision, changes } in entries {
+    for entry in entries {
+        let Entry {
+            revision,
+            changes,
+            failed,
+        } = entry;
         let old = Duration::from_millis(now_ms.saturating_sub(revision.created_ms));
         let command = revision.command.as_ref().map(|it| it.name.as_str());
+        let command = command.unwrap_or_default();
         let most = if wide { usize::MAX } else { 1 };
         table.row([
             revision.number.to_string(),
             age(old),
-            revision.by.clone(),
-            command.unwrap_or_default().to_owned(),
+            entry.user().unwrap_or(&revision.by).to_owned(),
+            format!("{command}{}", if *failed { " (failed)" } else { "" }),
             revision.tool.clone(),
             summary(changes, most),
         ]);
@@ -205,7 +221,7 @@ mod tests {
         };
         let command = json!({"command": {"id": "x", "name": "apply"}});
         let all = [revision(1, 3, json!({})), revision(2, 4, command)];
-        let text = table(&entries(&all), false, 62_000).render(false, true);
+        let text = table(&entries(&all, |_| false), false, 62_000).render(false, true);
         assert_eq!(
             text,
             "REVISION   AGE   BY         COMMAND   CHANGE\n\
@@ -213,6 +229,6 @@ mod tests {
              2          60s   ann@host   apply     expose.port: 3 -> 4, and 1 more\n"
         );
         // The first one that is kept need not be the first that there was.
-        assert!(entries(&all[1..])[0].changes.is_empty());
+        assert!(entries(&all[1..], |_| false)[0].changes.is_empty());
     }
 }

@@ -8,12 +8,11 @@ use super::Context;
 use super::shared::change::{Change, DryRun, run_stored};
 use super::shared::{earlier_revision, number};
 
-/// Bring back an earlier state of a chain
+/// Return a chain to an earlier configuration
 ///
-/// The chain's file becomes that of the revision, and what differs is applied
-/// as by kubectl chain apply, which makes a new revision. Keys, the genesis block
-/// and data stay as they are, and so does who is stopped. What cannot go back is
-/// named first. Nodes that go must have lost their votes.
+/// The command applies the spec of an earlier revision, which creates a new
+/// revision. Keys, the genesis block, data, volume sizes and stopped nodes do
+/// not change. A node that the rollback removes must not have a vote.
 #[derive(Debug, Clone, Args)]
 #[command(after_help = "Examples:
   # Take back the last change
@@ -26,8 +25,8 @@ pub struct Rollback {
     /// The chain
     #[arg(value_name = "NAME")]
     pub name: String,
-    /// The revision (default: the one before the current); kubectl chain history
-    /// lists them
+    /// The revision to return to (default: the previous configuration that did
+    /// not fail)
     #[arg(value_name = "REVISION", value_parser = number::revision)]
     pub revision: Option<u32>,
     /// The same as REVISION
@@ -63,6 +62,11 @@ impl Rollback {
         let wanted = self.revision.or(self.to_revision);
         let earlier = earlier_revision::read(context, Some(&self.name), wanted).await?;
         let number = earlier.number;
+        if earlier.is_current {
+            context.printer.warning(&format!(
+                "revision {number} has no configuration change that a rollback can undo"
+            ));
+        }
         for line in &earlier.stays {
             context.printer.note(&format!("plan: stays: {line}"));
         }

@@ -140,6 +140,7 @@ pub async fn prepare_from<S: Store>(
         .clone()
         .unwrap_or_else(|| new_head(resolved, settings));
     let (last, mut public) = load_last_revision(store, &head).await?;
+    public.init_limits |= super::init_limits::can_enable(&resolved.spec, last.as_ref());
     let fixed = last
         .as_ref()
         .and_then(|last| entries::keep_fixed_keys(resolved, &head, last, &public));

@@ -1,6 +1,7 @@
 //! Whether a command is changing a chain right now, or ended before it was done. Both are read from the head alone.
 
 use super::head::{Head, Lock, Phase};
+use crate::suggestion::suggest;
 
 /// Whether a chain is being changed, or was left in the middle of a change.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -37,20 +38,39 @@ impl Head {
         }
     }
 
-    /// The command that completes an interrupted change of a chain whose home is `namespace`.
+    /// Describes a change that did not finish.
+    pub fn unfinished_change(&self) -> String {
+        match &self.lock {
+            Some(lock) => format!("{} by {} was interrupted", lock.operation, lock.by),
+            None if self.has_failed(self.revision) => format!("revision {} failed", self.revision),
+            None => "the last change did not finish".to_owned(),
+        }
+    }
+
+    /// The hint that undoes the current revision, if it has failed. `namespace` is the chain's primary namespace.
+    pub fn rollback_hint(&self, namespace: &str) -> Option<String> {
+        let command = suggest!("rollback", self.chain, self.rollback_target()?);
+        let command = command.in_namespace(namespace);
+        Some(format!("to undo the change, run: {command}"))
+    }
+
+    /// The hint that completes or undoes an unfinished change. `namespace` is the chain's primary namespace.
     pub fn resume_command(&self, namespace: &str) -> String {
         let chain = &self.chain;
         let operation = self.lock.as_ref().map(|lock| lock.operation.as_str());
         if self.restored_backup().is_some() {
-            format!("kubectl chain restore FILE -n {namespace}, with the same FILE")
+            let restore = suggest!("restore", "FILE").in_namespace(namespace);
+            format!("with the same backup file, run: {restore}")
         } else if operation == Some("delete") {
-            format!("kubectl chain delete {chain} -n {namespace}")
+            suggest!("delete", chain)
+                .in_namespace(namespace)
+                .to_string()
         } else if self.revision == 0 {
-            format!(
-                "run the same command that was to create the chain again; or, to discard the chain: kubectl chain delete {chain} --purge -n {namespace}"
-            )
+            let purge = suggest!("delete", chain, "--purge").in_namespace(namespace);
+            format!("run the same `create` command again, or discard the chain: {purge}")
         } else {
-            format!("kubectl chain apply {chain} -n {namespace}")
+            let apply = || suggest!("apply", chain).in_namespace(namespace).to_string();
+            self.rollback_hint(namespace).unwrap_or_else(apply)
         }
     }
 }

@@ -12,7 +12,7 @@ use base64::engine::general_purpose::STANDARD as BASE64;
 use serde::{Deserialize, Serialize};
 
 use super::head::{ClusterNamespace, Head, VaultRef};
-use super::revision::{PublicData, Revision, command_id, obsolete};
+use super::revision::{PublicData, Revision, obsolete};
 use super::store::{
     HeadCreation, HeadPut, HeadVersion, KEPT_REVISIONS, Store, StoreError, StoredHead,
     VaultCreation, check_vault, digest_of, from_json, public_digest, to_json,
@@ -362,13 +362,13 @@ impl Store for DirectoryStore {
     }
 
     async fn collect_revisions(&self, current: u32) -> Result<(), StoreError> {
-        let (mut commands, mut public) = (BTreeMap::new(), BTreeMap::new());
+        let (mut summaries, mut public) = (BTreeMap::new(), BTreeMap::new());
         for number in self.list_revisions().await? {
             let revision = self.read_revision(number).await?;
-            commands.insert(number, command_id(&revision));
+            summaries.insert(number, revision.summary());
             public.insert(number, public_file(&revision.public)?);
         }
-        for number in obsolete(&commands, current, KEPT_REVISIONS) {
+        for number in obsolete(&summaries, current, KEPT_REVISIONS) {
             self.folder.remove(REVISIONS, &format!("{number}.json"))?;
             public.remove(&number);
         }

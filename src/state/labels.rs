@@ -36,6 +36,8 @@ pub const PARTS: &str = "chain.dev/parts";
 pub const PUBLIC: &str = "chain.dev/public";
 /// Annotation of a revision's parts: the id of the command that made it.
 pub const COMMAND: &str = "chain.dev/command";
+/// Annotation of a revision: the digest of its configuration.
+pub const CONFIGURATION: &str = "chain.dev/configuration";
 /// Annotation `true`: prune and delete leave the object where it is.
 pub const KEEP: &str = "chain.dev/keep";
 /// Annotation `true` of a head: a tool such as Argo CD or Flux applies the chain from Git.

@@ -6,6 +6,7 @@
 
 use super::head::{Head, Lock};
 use super::store::{Store, StoreError, StoredHead, update_head};
+use crate::suggestion::suggest;
 
 /// Why this run does not hold the lock.
 #[derive(Debug, thiserror::Error)]
@@ -52,7 +53,7 @@ impl LockError {
                 Some("wait until it is done and run the same command again; a lock left by a killed run expires".into())
             }
             Self::Lost { .. } => Some("run the same command again".into()),
-            Self::Gone { chain } => Some(format!("run: kubectl chain create {chain}")),
+            Self::Gone { chain } => Some(format!("run: {}", suggest!("create", chain))),
             Self::Store(error) => error.hint(),
         }
     }

@@ -1,13 +1,15 @@
-//! What `backup`, `restore` and `repair` record in a chain's state for later commands. The entries are stored with the state of
+//! What `apply`, `backup`, `restore` and `repair` record in a chain's state for later commands. The entries are stored with the state of
 //! operations, under keys that no plugin can have.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
 use super::head::Head;
+use super::store::KEPT_REVISIONS;
+use crate::suggestion::suggest;
 
 /// Of a subject that a backup has stopped.
 const BACKUP: &str = "chain.dev/backup";
@@ -19,6 +21,8 @@ const RESTORE_START: &str = "chain.dev/restore-start";
 const COPIES: &str = "chain.dev/copies";
 /// Of a node: the names of its volumes that were replaced by empty ones.
 const LOST_VOLUMES: &str = "chain.dev/lost-volumes";
+/// Of the chain: the revisions whose nodes failed, each with the revision to return to.
+const FAILURES: &str = "chain.dev/failed-revisions";
 /// The id of the chain as a subject.
 const CHAIN: &str = "chain";
 
@@ -78,8 +82,8 @@ impl Head {
         let copies = self.mark(CHAIN, COPIES)?;
         let place = copies.pointer("/restoredTo/0/namespace")?.as_str()?;
         Some(format!(
-            "a copy of this chain was restored in namespace `{place}`; to remove this one with its data: kubectl chain delete {} --purge -n {home}",
-            self.chain
+            "a copy of this chain was restored in namespace `{place}`; to delete this chain and its data, run: {}",
+            suggest!("delete", self.chain, "--purge").in_namespace(home)
         ))
     }
 
@@ -107,6 +111,38 @@ impl Head {
     /// Records that a node was repaired.
     pub fn mark_repaired(&mut self, node: &str) {
         self.set_mark(node, LOST_VOLUMES, None);
+    }
+
+    /// Whether nodes failed after the configuration of a revision was applied.
+    pub fn has_failed(&self, revision: u32) -> bool {
+        self.failures().contains_key(&revision)
+    }
+
+    /// The revision to return to, if the current one has failed.
+    pub fn rollback_target(&self) -> Option<u32> {
+        self.failures().get(&self.revision).copied()
+    }
+
+    /// Records that a revision has failed.
+    pub fn mark_failure(&mut self, revision: u32, rollback_to: u32) {
+        let mut failures = self.failures();
+        failures.insert(revision, rollback_to);
+        // The history has no more revisions than this.
+        let newest = failures.into_iter().rev().take(2 * KEPT_REVISIONS as usize);
+        let newest: BTreeMap<u32, u32> = newest.collect();
+        self.set_mark(CHAIN, FAILURES, Some(json!(newest)));
+    }
+
+    /// Records that a failed revision works after all.
+    pub fn clear_failure(&mut self, revision: u32) {
+        let mut failures = self.failures();
+        failures.remove(&revision);
+        let mark = (!failures.is_empty()).then(|| json!(failures));
+        self.set_mark(CHAIN, FAILURES, mark);
+    }
+
+    fn failures(&self) -> BTreeMap<u32, u32> {
+        self.parsed_mark(CHAIN, FAILURES).unwrap_or_default()
     }
 
     fn mark(&self, subject: &str, key: &str) -> Option<&Value> {
@@ -148,7 +184,7 @@ mod tests {
         assert_eq!(head.restored_backup(), Some("x"));
         assert!(
             head.resume_command("n")
-                .starts_with("kubectl chain restore")
+                .ends_with("kubectl chain restore FILE -n n")
         );
         head.mark_for_backup("node/a", false);
         head.mark_restored(None);

@@ -6,7 +6,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
 use super::head::{ClusterNamespace, Head, VaultRef};
-use super::revision::{PublicData, Revision, command_id, obsolete};
+use super::revision::{PublicData, Revision, obsolete};
 use super::store::{
     HeadCreation, HeadPut, HeadVersion, KEPT_REVISIONS, Store, StoreError, StoredHead,
     VaultCreation, check_vault, public_digest,
@@ -202,7 +202,7 @@ impl Store for MemoryStore {
     async fn collect_revisions(&self, current: u32) -> Result<(), StoreError> {
         let mut inner = self.inner();
         let all = inner.revisions.iter();
-        let all = all.map(|(number, it)| (*number, command_id(it))).collect();
+        let all = all.map(|(number, it)| (*number, it.summary())).collect();
         let gone = obsolete(&all, current, KEPT_REVISIONS);
         inner.revisions.retain(|number, _| !gone.contains(number));
         let named: BTreeSet<String> = inner.revisions.values().map(|r| r.public.clone()).collect();

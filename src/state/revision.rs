@@ -1,12 +1,13 @@
-//! The revision: an immutable, numbered record of what was applied. The newest ten are kept.
+//! The revision: an immutable, numbered record of what was applied. The newest ten configurations are kept.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 
 use serde::{Deserialize, Serialize};
-use serde_json::Value;
+use serde_json::{Value, json};
 
 use super::bundle::Party;
+use super::store::digest_of;
 
 /// Identity of an object: group, kind, namespace, name (and cluster by its name in the spec, "" for home).
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
@@ -77,6 +78,9 @@ pub struct PublicData {
     /// The chain's other parties, by name, from their bundles.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub parties: BTreeMap<String, Party>,
+    /// Whether init containers get the limits of their pod. It is off in chains from earlier releases, whose pods would restart.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub init_limits: bool,
 }
 
 /// The result of `configure` for one subject. It never changes.
@@ -109,6 +113,9 @@ pub struct RevisionCommand {
     pub id: String,
     /// For people: `apply`, `run cert-renew`, `rollback to 3`. Never has a value that was typed.
     pub name: String,
+    /// The Kubernetes user who ran the command, if the API server reported one.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub user: Option<String>,
 }
 
 /// One numbered revision.
@@ -140,49 +147,93 @@ pub struct Revision {
     pub inventory: Inventory,
 }
 
-/// The id of the command that made a revision, "" where that is not known.
-pub fn command_id(revision: &Revision) -> String {
-    let command = revision.command.as_ref();
-    command.map(|it| it.id.clone()).unwrap_or_default()
+impl Revision {
+    /// Returns a digest of what `rollback` can restore: the spec without the stopped nodes, and the labels and annotations.
+    pub fn configuration(&self) -> String {
+        let mut spec = self.spec.clone();
+        if let Some(fields) = spec.as_object_mut() {
+            fields.remove("stopped");
+        }
+        let mut configuration = json!([spec, self.metadata.clone().unwrap_or_default()]);
+        configuration.sort_all_objects();
+        digest_of(configuration.to_string().as_bytes())
+    }
+
+    /// Returns what [`obsolete`] needs to know about this revision.
+    pub fn summary(&self) -> Summary {
+        let command = self.command.as_ref();
+        Summary {
+            command: command.map(|made| made.id.clone()).unwrap_or_default(),
+            configuration: self.configuration(),
+        }
+    }
 }
 
-/// The revisions that are no longer kept once `current` is applied: earlier ones of the same command, since one command
-/// makes one revision, and all but the newest `kept` of the others. `all` has the number of each with the id of its
-/// command, "" where that is not known.
-pub fn obsolete(all: &BTreeMap<u32, String>, current: u32, kept: u32) -> BTreeSet<u32> {
-    let command = all.get(&current).filter(|id| !id.is_empty());
-    let is_merged = |number: &u32, id: &String| *number < current && Some(id) == command;
-    let (merged, others): (Vec<_>, Vec<_>) =
-        all.iter().partition(|(number, id)| is_merged(number, id));
-    let own = others.iter().filter(|(number, _)| **number <= current);
-    let old = own.rev().skip(usize::try_from(kept).unwrap_or(usize::MAX));
-    let merged = merged.iter().map(|(number, _)| **number);
-    merged.chain(old.map(|(number, _)| **number)).collect()
+/// What decides how long a revision is kept. A field is empty if an earlier release did not record it.
+#[derive(Debug, Clone)]
+pub struct Summary {
+    /// The ID of the command that made the revision.
+    pub command: String,
+    /// See [`Revision::configuration`].
+    pub configuration: String,
+}
+
+/// Returns the revisions to delete once `current` is applied. One command leaves one revision. Of the rest, the newest `kept`
+/// configuration changes stay, and the newest `kept` other revisions, such as those of `stop` and `start`.
+pub fn obsolete(all: &BTreeMap<u32, Summary>, current: u32, kept: u32) -> BTreeSet<u32> {
+    let command = all.get(&current).map(|summary| &summary.command);
+    let command = command.filter(|id| !id.is_empty());
+    let (mut merged, mut changes, mut others) = (Vec::new(), Vec::new(), Vec::new());
+    let mut previous = None;
+    for (&number, summary) in all.range(..=current) {
+        let configuration = &summary.configuration;
+        if number < current && Some(&summary.command) == command {
+            merged.push(number);
+        } else if previous.replace(configuration) != Some(configuration) || configuration.is_empty()
+        {
+            changes.push(number);
+        } else {
+            others.push(number);
+        }
+    }
+    let kept = usize::try_from(kept).unwrap_or(usize::MAX);
+    let old = [changes, others].map(|numbers| numbers.into_iter().rev().skip(kept));
+    old.into_iter().flatten().chain(merged).collect()
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
 
+    /// Each revision is given as its number, command and configuration.
+    fn deleted(revisions: &[(u32, &str, &str)], current: u32, kept: u32) -> Vec<u32> {
+        let all = revisions.iter().map(|&(number, command, configuration)| {
+            let summary = Summary {
+                command: command.to_owned(),
+                configuration: configuration.to_owned(),
+            };
+            (number, summary)
+        });
+        let numbers = obsolete(&all.collect(), current, kept);
+        numbers.into_iter().collect()
+    }
+
     #[test]
     fn one_command_makes_one_revision_and_the_newest_are_kept() {
-        let all = |ids: &[(u32, &str)]| -> BTreeMap<u32, String> {
-            ids.iter().map(|(at, id)| (*at, (*id).to_owned())).collect()
-        };
-        let gone = |ids: &[(u32, &str)], current, kept| {
-            let gone = obsolete(&all(ids), current, kept);
-            gone.into_iter().collect::<Vec<_>>()
-        };
-        let renewal = [(1, "a"), (2, "r"), (3, "r"), (4, "r")];
-        assert_eq!(gone(&renewal, 4, 10), [2, 3]);
-        assert_eq!(
-            gone(&renewal, 1, 10),
-            [0_u32; 0],
-            "later ones are others' business"
-        );
-        // Revisions of older hosts do not say which command made them: each counts.
-        assert_eq!(gone(&[(1, ""), (2, ""), (3, "")], 3, 2), [1]);
-        assert_eq!(gone(&[(1, "a"), (5, "b"), (9, "c")], 9, 2), [1]);
+        let renewal = [(1, "a", "x"), (2, "r", "x"), (3, "r", "x"), (4, "r", "x")];
+        assert_eq!(deleted(&renewal, 4, 10), [2, 3]);
+        assert_eq!(deleted(&renewal, 1, 10), [0_u32; 0], "later ones stay");
+        // Earlier releases recorded neither the command nor the configuration.
+        assert_eq!(deleted(&[(1, "", ""), (2, "", ""), (3, "", "")], 3, 2), [1]);
+        let changes = [(1, "a", "x"), (5, "b", "y"), (9, "c", "z")];
+        assert_eq!(deleted(&changes, 9, 2), [1]);
+    }
+
+    #[test]
+    fn stop_and_start_do_not_push_out_configuration_changes() {
+        let mut all = vec![(1, "a", "x"), (2, "b", "y")];
+        all.extend([(3, "c", "y"), (4, "d", "y"), (5, "e", "y"), (6, "f", "y")]);
+        assert_eq!(deleted(&all, 6, 2), [3, 4]);
     }
 
     #[test]

@@ -227,7 +227,7 @@ pub trait Store: Send + Sync {
     /// The numbers of the revisions that are there, in order.
     fn list_revisions(&self) -> impl Future<Output = Result<BTreeSet<u32>, StoreError>> + Send;
 
-    /// Deletes all revisions but the newest [`KEPT_REVISIONS`] up to `current`, and public parts that none of these
+    /// Deletes the [obsolete](super::revision::obsolete) revisions up to `current`, and public parts that none of the rest
     /// names.
     fn collect_revisions(
         &self,

@@ -34,6 +34,7 @@ mod readme;
 mod refusal;
 mod remembered;
 mod rights;
+mod rollback;
 mod status;
 mod touch;
 

@@ -55,7 +55,7 @@ async fn a_chains_name_before_nodes_leads_to_them_and_alone_stops_nobody() {
     // The same words elsewhere: nodes of other chains are not meant.
     let said = tool.fails("delete k node0 -y", 1);
     assert!(
-        said.contains("hint: kubectl chain stop k node0 stops a node"),
+        said.contains("hint: `kubectl chain stop k node0 -n "),
         "{said}"
     );
     let said = tool.fails("logs k nobody", 1);

@@ -155,7 +155,7 @@ pub fn target() -> &'static Path {
 /// Copies a workspace with all names replaced, in the files and in their paths. Only files that differ are written, so cargo
 /// compiles only what changed.
 fn rename(from: &Path, to: &Path, words: SampleNames) {
-    let sdk = Path::new(env!("CARGO_MANIFEST_DIR")).join("crates/sdk");
+    let sdk = Path::new(env!("CARGO_MANIFEST_DIR")).join("plugins/sdk");
     let mut copied = BTreeMap::new();
     collect(from, Path::new(""), &mut copied);
     for (path, text) in copied {

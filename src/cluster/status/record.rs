@@ -14,6 +14,7 @@ use crate::cluster::reasons::list;
 use crate::cluster::vaults::{self, RESTORE};
 use crate::spec::Stopped;
 use crate::state::{Activity, Head, ObjectId, Phase, Revision, StoreError, SubjectRecord};
+use crate::suggestion::suggest;
 
 /// A chain as its head and its current revision describe it.
 pub(super) struct RecordedChain<'a> {
@@ -48,10 +49,10 @@ impl RecordedChain<'_> {
             .map(ToOwned::to_owned);
         let now = self.activity(chain);
         if head.phase == Phase::Tombstone {
-            let revive = format!("kubectl chain create {} -n {}", head.chain, self.home);
+            let revive = suggest!("create", head.chain).in_namespace(self.home);
             chain.fault(
                 "it was deleted; its keys and volumes are kept".to_owned(),
-                Some(head.replaced_hint(self.home).unwrap_or(revive)),
+                Some(head.replaced_hint(self.home).unwrap_or(revive.to_string())),
             );
             return;
         }
@@ -87,6 +88,8 @@ impl RecordedChain<'_> {
         for node in &mut chain.nodes {
             if [SCALED, MISSING].contains(&node.status.as_str()) {
                 node.hint.clone_from(&apply_command);
+            } else if now == ChangeState::Idle && !node.is_ready && !node.is_stopped {
+                node.hint = self.rollback_hint(node, revision).or(node.hint.take());
             }
         }
         if let (Some(revision), true) = (revision, now != ChangeState::UnderWay) {
@@ -96,18 +99,16 @@ impl RecordedChain<'_> {
 
     /// Adds the run that is changing the chain, or was interrupted, to the status.
     fn activity(&self, chain: &mut ChainStatus) -> ChangeState {
-        let said = match self.head.activity(self.now_ms) {
+        match self.head.activity(self.now_ms) {
             Activity::None => return ChangeState::Idle,
             Activity::UnderWay(lock) => {
                 chain.activity = Some(format!("{} by {}", lock.operation, lock.by));
                 return ChangeState::UnderWay;
             }
-            Activity::Interrupted(Some(lock)) => {
-                format!("{} by {} was interrupted", lock.operation, lock.by)
-            }
-            Activity::Interrupted(None) => "the last change did not get to its end".to_owned(),
-        };
-        chain.fault(said, Some(self.head.resume_command(self.home)));
+            Activity::Interrupted(_) => {}
+        }
+        let hint = self.head.resume_command(self.home);
+        chain.fault(self.head.unfinished_change(), Some(hint));
         ChangeState::Interrupted
     }
 
@@ -176,13 +177,27 @@ impl RecordedChain<'_> {
         .collect()
     }
 
+    /// Advises a rollback for a node that is not ready, if the last change has failed or set an image that cannot be pulled.
+    fn rollback_hint(&self, node: &NodeStatus, revision: Option<&Revision>) -> Option<String> {
+        self.head.rollback_hint(self.home).or_else(|| {
+            let reason = format!(
+                "{} {}",
+                node.status,
+                node.why.as_deref().unwrap_or_default()
+            );
+            let errors = ["ErrImagePull", "ImagePullBackOff", "InvalidImageName"];
+            let command = revision?.command.as_ref()?.name.split(' ').next()?;
+            let follows_change = self.head.revision > 1 && ["apply", "set"].contains(&command);
+            let rollback = suggest!("rollback", self.head.chain).in_namespace(self.home);
+            (follows_change && errors.iter().any(|error| reason.contains(error)))
+                .then(|| format!("if the last change set this image, run: {rollback}"))
+        })
+    }
+
     /// The command that repairs the chain.
     fn apply_command(&self, force: bool) -> String {
-        let force = if force { " --force-conflicts" } else { "" };
-        format!(
-            "kubectl chain apply {} -n {}{force}",
-            self.head.chain, self.home
-        )
+        let apply = suggest!("apply", self.head.chain).with(force.then_some("--force-conflicts"));
+        apply.in_namespace(self.home).to_string()
     }
 }
 

@@ -6,12 +6,11 @@ use serde_json::{Value, json};
 use super::{ClusterStore, backend};
 use crate::cluster::error::ClusterError;
 use crate::cluster::labels::{
-    CHAIN, COMMAND, DIGEST, MANAGED_BY, MANAGER, PARTS, PUBLIC, RECORD, REVISION, UID, annotation,
-    meta,
+    CHAIN, COMMAND, CONFIGURATION, DIGEST, MANAGED_BY, MANAGER, PARTS, PUBLIC, RECORD, REVISION,
+    UID, annotation, meta,
 };
 use crate::cluster::parts::{self, PART_KEY};
 use crate::cluster::request::{ListQuery, Preconditions};
-use crate::state::revision::command_id;
 use crate::state::store::{digest_of, to_json};
 use crate::state::{PublicData, Revision, StoreError};
 
@@ -69,11 +68,12 @@ impl RecordOwner<'_> {
     ) -> Result<Vec<Value>, StoreError> {
         let chunked = self.revision_parts(revision.number);
         let json = to_json(&chunked.what, revision)?;
-        let (number, command) = (revision.number.to_string(), command_id(revision));
+        let (number, summary) = (revision.number.to_string(), revision.summary());
         let extra = [
             (REVISION, number.as_str()),
             (PUBLIC, revision.public.as_str()),
-            (COMMAND, command.as_str()),
+            (COMMAND, summary.command.as_str()),
+            (CONFIGURATION, summary.configuration.as_str()),
         ];
         self.part_objects(&chunked, &json, &extra)
     }

@@ -14,15 +14,16 @@ mod plan;
 mod plugins;
 mod target_chain;
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::path::PathBuf;
+use std::sync::OnceLock;
 use std::time::Duration;
 
 use anyhow::{Context as _, bail};
 use clap::{ArgMatches, Args, ValueEnum};
 use serde_json::Value;
 
-pub use self::cluster::ready_nodes;
+pub use self::cluster::{FailedRevision, ready_nodes};
 use self::free_values::TakenValues;
 pub use self::goal::{Examined, Goal, Turns};
 use super::chain_context::ChainContext;
@@ -40,10 +41,12 @@ use crate::pipeline::parties::PartyChange;
 use crate::pipeline::run::Renewal;
 use crate::pipeline::secrets::Consents;
 use crate::pipeline::{Inputs, Resolved, resolve_pinned};
+use crate::plugin::contract::Severity;
 use crate::plugin::{Catalog, Runtime};
 use crate::spec::names::invalid_namespace;
 use crate::spec::{ChainFile, LoadedSpec, Metadata};
 use crate::state::{ClusterRecord, RevisionCommand, Store, StoredHead};
+use crate::suggestion::suggest;
 use crate::ui::{Message, Printer};
 
 /// `--dry-run`.
@@ -115,8 +118,8 @@ pub struct Change {
     /// Grant a plugin a permission for this run; may be repeated
     #[arg(help_heading = "Options", long, value_name = "PLUGIN=PERMISSION")]
     pub grant: Vec<String>,
-    /// Take the plugin that is here, though the chain has another build of it;
-    /// may be repeated
+    /// Switch the chain to the installed or given build of a plugin; may be
+    /// repeated
     #[arg(help_heading = "Options", long, value_name = "PLUGIN")]
     pub accept_plugin: Vec<String>,
     /// Refuse plugins that are not built in, unless the file has their digests
@@ -160,6 +163,8 @@ struct ResolvedRequest {
     is_stored: Option<bool>,
     /// The command, for the revision that it makes.
     command: RevisionCommand,
+    /// The Kubernetes user, once the API server has reported it.
+    user: OnceLock<String>,
 }
 
 /// Merges a patch (RFC 7396) into the spec of an existing chain, or renews items, and applies what that changes. `command` is
@@ -182,7 +187,7 @@ pub async fn amend(
         }
         Amendment::Renew(renewal) => renew.clone_from(renewal),
         Amendment::Node { subject, .. } => {
-            bail!("only kubectl chain repair may stop {subject} or discard its data")
+            bail!("only the `repair` command may stop {subject} or discard its data")
         }
     }
     let change = Change {
@@ -309,6 +314,7 @@ impl Change {
         request: &mut ResolvedRequest,
         context: &Context,
     ) -> anyhow::Result<bool> {
+        self.register_plugin_files(&request.resolved, &context.printer);
         if self.output == Some(Output::Spec) {
             self.validate_in_memory(verb, request).await?;
             return self.print_spec(request, &context.printer);
@@ -361,6 +367,7 @@ impl Change {
             }
             loaded.file.metadata.name = Some(name);
         }
+        Box::pin(self.select_plugin_builds(verb, &loaded, context)).await?;
         let warnings = self.overlay_flags(&mut loaded, &context.matches, &mut context.catalog)?;
         for warning in warnings {
             context.printer.warning(&warning);
@@ -425,8 +432,8 @@ impl ResolvedRequest {
         for (plugin, permission) in missing_grants(&self.resolved, &self.granted) {
             let text = format!("plugin {plugin} asks for {permission}, which is not granted");
             let hint = format!(
-                "if you trust it: kubectl chain plugin grant {} {permission}",
-                self.resolved.origin(&plugin)
+                "if you trust the plugin, run: {}",
+                suggest!("plugin", "grant", self.resolved.origin(&plugin), permission)
             );
             printer.message(&Message::new(crate::ui::Level::Warning, text).hint(Some(hint)));
         }
@@ -441,9 +448,16 @@ impl ResolvedRequest {
         } else {
             change.command.as_str()
         };
+        // Revisions with one ID are merged, but a failed revision must stay in the history beside its automatic rollback.
+        let suffix = if name.starts_with("rollback") {
+            "-rollback"
+        } else {
+            ""
+        };
         let command = RevisionCommand {
-            id: context.change_id(&entropy).to_owned(),
+            id: format!("{}{suffix}", context.change_id(&entropy)),
             name: name.to_owned(),
+            user: None,
         };
         Ok(Self {
             consents: consents(&resolved, &granted),
@@ -458,7 +472,15 @@ impl ResolvedRequest {
             from_file: false,
             is_stored: None,
             command,
+            user: OnceLock::new(),
         })
+    }
+
+    fn revision_command(&self) -> RevisionCommand {
+        RevisionCommand {
+            user: self.user.get().cloned(),
+            ..self.command.clone()
+        }
     }
 
     /// Computes the chain's objects from the request and what `store` has of the chain. Writes nothing.
@@ -495,7 +517,7 @@ impl ResolvedRequest {
             placeholder_addresses: prepare_options.placeholder_addresses,
         };
         let mut prepared = prepare_from(stored, store, &self.resolved, verb, &settings).await?;
-        prepared.revision.command = Some(self.command.clone());
+        prepared.revision.command = Some(self.revision_command());
         Ok(prepared)
     }
 }
@@ -518,9 +540,15 @@ fn print_plugin_notes(prepared: &Prepared, resolved: &Resolved, printer: &Printe
         let descriptors = resolved.all().map(|service| &service.plugin.descriptor);
         notes::notices(descriptors, printer);
     }
-    let mut seen = BTreeSet::new();
     for (plugin, note) in &prepared.outcome.notes {
-        if seen.insert((plugin, &note.message)) {
+        notes::show(plugin, note, printer);
+    }
+}
+
+/// Prints the notes of plugins that are more than information.
+fn print_plugin_warnings(prepared: &Prepared, printer: &Printer) {
+    for (plugin, note) in &prepared.outcome.notes {
+        if note.severity != Severity::Info {
             notes::show(plugin, note, printer);
         }
     }

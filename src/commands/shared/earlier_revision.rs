@@ -1,13 +1,17 @@
 //! An earlier revision of a chain, for `rollback` and `diff --revision`: its file, and what cannot go back with it.
 
+mod volume_sizes;
+
 use anyhow::bail;
 
 use super::revision_changes::plugins;
 use super::{home_connection, stored_spec};
 use crate::cluster::{ClusterStore, Connection};
 use crate::commands::{Context, history};
+use crate::plugin::recorded::was_built_in;
 use crate::spec::ChainFile;
-use crate::state::{PublicData, Revision, Store as _};
+use crate::state::{Head, PublicData, Revision, Store, StoreError};
+use crate::suggestion::suggest;
 
 /// Names that one line has room for.
 const MAX_NAMED: usize = 6;
@@ -20,9 +24,11 @@ pub struct EarlierRevision {
     pub file: ChainFile,
     /// What stays as it is today, a line each.
     pub stays: Vec<String>,
+    /// Whether `file` has the current configuration, so that a rollback changes nothing.
+    pub is_current: bool,
 }
 
-/// Reads revision `number` of the chain called `name`, or of the only one; without a number the last one before the current.
+/// Reads revision `number` of the chain called `name`, or of the only one; without a number, the [`previous_configuration`].
 ///
 /// # Errors
 /// There is no such chain or revision, or it is the current one.
@@ -35,37 +41,60 @@ pub async fn read(
     let found = home_connection::find(&connection, name, &context.printer).await?;
     let (home, head) = (found.connection, found.head);
     let store = ClusterStore::new(&home, &head.chain, &head.uid, &home.namespace);
-    let number = if let Some(number) = number {
-        number
-    } else {
-        let all = store.list_revisions().await?;
-        let Some(last) = all.range(..head.revision).next_back() else {
-            bail!(
-                "chain `{}` has no revision before the current one, {}",
-                head.chain,
-                head.revision
-            );
-        };
-        *last
+    let chain = &head.chain;
+    let hint = format!("to list the revisions, run: {}", suggest!("history", chain));
+    if head.revision == 0 {
+        bail!("chain `{chain}` has no revision yet");
+    }
+    let now = store.read_revision(head.revision).await?;
+    let number = match number {
+        Some(number) => Some(number),
+        None => previous_configuration(&store, &head, &now).await?,
+    };
+    let Some(number) = number else {
+        bail!("chain `{chain}` has no earlier configuration to return to\nhint: {hint}");
     };
     if number == head.revision {
-        bail!(
-            "revision {number} is the current one of chain `{}`\nhint: kubectl chain history {} shows the others",
-            head.chain,
-            head.chain
-        );
+        bail!("revision {number} is the current revision of chain `{chain}`\nhint: {hint}");
     }
-    let then = history::read(&store, &head, number).await?;
-    let now = store.read_revision(head.revision).await?;
+    let mut then = history::read(&store, &head, number).await?;
     let public_now = store.read_public(&now.public).await?;
     let public_then = store.read_public(&then.public).await?;
+    let mut stays = stays((&then, &public_then), (&now, &public_now));
+    let recorded = then.spec.clone();
+    volume_sizes::keep(&mut then.spec, &now.spec);
+    if then.spec != recorded {
+        stays.push("the current volume sizes, because a volume cannot shrink".to_owned());
+    }
     let mut file = stored_spec::file_of(&home, &head, &then).await?;
     file.spec.stopped = None;
     Ok(EarlierRevision {
         number,
         file,
-        stays: stays((&then, &public_then), (&now, &public_now)),
+        stays,
+        is_current: then.configuration() == now.configuration(),
     })
+}
+
+/// Returns the revision that introduced the last configuration before that of `current`. Failed revisions are skipped, and so
+/// are revisions that change no configuration, such as those of `stop` and `start`.
+pub async fn previous_configuration<S: Store>(
+    store: &S,
+    head: &Head,
+    current: &Revision,
+) -> Result<Option<u32>, StoreError> {
+    // Each configuration change, with whether any revision failed before the next change.
+    let mut changes: Vec<(u32, String, bool)> = Vec::new();
+    for &number in store.list_revisions().await?.range(..current.number) {
+        let configuration = store.read_revision(number).await?.configuration();
+        match changes.last_mut() {
+            Some((_, last, failed)) if *last == configuration => *failed |= head.has_failed(number),
+            _ => changes.push((number, configuration, head.has_failed(number))),
+        }
+    }
+    let now = current.configuration();
+    changes.retain(|(_, configuration, failed)| *configuration != now && !failed);
+    Ok(changes.last().map(|(number, ..)| *number))
 }
 
 /// What a rollback does not bring back: keys and genesis are made once, certificates are not made older, other parties decide
@@ -87,22 +116,24 @@ fn stays(then: (&Revision, &PublicData), now: (&Revision, &PublicData)) -> Vec<S
         .keys()
         .filter(|it| !old.parties.contains_key(*it));
     lines.extend(joined.map(|party| {
-        format!("party {party}, which joined since: kubectl chain join --remove {party}")
+        let remove = suggest!("join", "--remove", party);
+        format!("party {party}, which joined later; to remove it, run: {remove}")
     }));
     let left = old
         .parties
         .keys()
         .filter(|it| !new.parties.contains_key(*it));
     lines.extend(left.map(|party| {
-        format!("that party {party} left: its file brings it back, kubectl chain join -f FILE")
+        let join = suggest!("join", "-f", "FILE");
+        format!("the removal of party {party}; to add it again, run: {join}")
     }));
-    let builds = plugins(then.0, now.0);
-    lines.extend(
-        builds
-            .into_iter()
-            .take(MAX_NAMED)
-            .map(|it| format!("{it}: an older kubectl chain has the older build")),
-    );
+    // Earlier builds of other plugins are kept, so a rollback returns to them.
+    let mut built_in = then.0.clone();
+    built_in
+        .lock
+        .retain(|_, pin| was_built_in(then.0, &pin.plugin));
+    let builds = plugins(&built_in, now.0).into_iter().take(MAX_NAMED);
+    lines.extend(builds.map(|build| format!("{build}, because it is built in")));
     lines
 }
 
@@ -132,7 +163,7 @@ mod tests {
             [
                 "keys, the genesis block and all data of the chain",
                 "certificates that were renewed since: peer/a",
-                "another build of plugin brook 1.0.0: an older kubectl chain has the older build",
+                "another build of plugin brook 1.0.0, because it is built in",
             ]
         );
         assert_eq!(

@@ -5,6 +5,7 @@ use anyhow::bail;
 
 use crate::cluster::{ClusterStore, Connection, Records, home_of, records};
 use crate::state::{Head, HomeReference, Store as _, StoreError};
+use crate::suggestion::Scope;
 use crate::ui::Printer;
 
 /// A chain's head, and the connection to its home.
@@ -53,11 +54,14 @@ pub async fn find_in(
         });
     }
     match (found.heads.pop(), found.heads.is_empty(), name) {
-        (Some((_, head)), true, _) => Ok(HomeConnection {
-            connection: connection.clone(),
-            head,
-            from: None,
-        }),
+        (Some((_, head)), true, _) => {
+            Scope::select_chain(&head.chain, namespace);
+            Ok(HomeConnection {
+                connection: connection.clone(),
+                head,
+                from: None,
+            })
+        }
         (_, _, Some(name)) => bail!("no chain `{name}` in namespace `{namespace}`"),
         _ => bail!(
             "namespace `{namespace}` has no chain, or more than one\nhint: name the chain with --chain, or another namespace with -n"
@@ -73,8 +77,9 @@ pub fn sole_reference(found: &Records) -> Option<&HomeReference> {
     }
 }
 
-/// Prints that a command goes on at the home of a chain.
+/// Reports that the command continues in the chain's primary namespace. Suggested commands then target that namespace.
 pub fn note_home(home_reference: &HomeReference, printer: &Printer) {
+    Scope::select_chain(&home_reference.chain, &home_reference.home.namespace);
     printer.note(&format!(
         "chain {} is at home in namespace {}: continuing there",
         home_reference.chain, home_reference.home.namespace

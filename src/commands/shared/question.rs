@@ -6,6 +6,11 @@ use anyhow::{Context as _, bail};
 
 use crate::ui::Printer;
 
+/// Whether a person can see a question and answer it.
+pub fn is_interactive(printer: &Printer) -> bool {
+    std::io::stdin().is_terminal() && printer.err_is_terminal()
+}
+
 /// Prints a question, and returns the line that is typed, without the space around it.
 ///
 /// # Errors

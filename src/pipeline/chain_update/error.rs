@@ -8,7 +8,9 @@ use crate::pipeline::run::PipelineError;
 use crate::pipeline::stopped::StopError;
 use crate::plugin::PluginError;
 use crate::state::StoreError;
+use crate::state::labels::head_name;
 use crate::state::lock::LockError;
+use crate::suggestion::{Suggestion, suggest};
 
 /// Why a chain could not be formed or changed.
 #[derive(Debug, thiserror::Error)]
@@ -35,7 +37,8 @@ pub enum ChainUpdateError {
     },
     /// The chain was deleted, and only `create` brings it back.
     #[error(
-        "chain `{chain}` was deleted, and keeps its keys and volumes\nhint: kubectl chain create {chain} revives it as it was; another name makes another chain"
+        "chain `{chain}` was deleted, and keeps its keys and volumes\nhint: to create a new chain, use another name; to recreate this one, run: {}",
+        suggest!("create", chain)
     )]
     Deleted {
         /// The chain.
@@ -43,7 +46,8 @@ pub enum ChainUpdateError {
     },
     /// A backup of the chain is being restored, or was not restored to its end.
     #[error(
-        "chain `{chain}` is being restored, and has not all of its data yet\nhint: if that was interrupted: kubectl chain restore FILE, with the same file, goes on"
+        "chain `{chain}` is being restored, and its data is incomplete\nhint: if the restore was interrupted, run it again with the same file: {}",
+        suggest!("restore", "FILE")
     )]
     HalfRestored {
         /// The chain.
@@ -106,7 +110,9 @@ pub enum ChainUpdateError {
     },
     /// A tool applies the chain from Git, and would put back what is changed here.
     #[error(
-        "chain `{chain}` is applied from Git, which would undo this\nhint: change its folder and commit that: kubectl chain apply {chain} --output-dir DIR, with the flags that you typed here; once no tool applies it any more: kubectl annotate configmap chain-{chain} chain.dev/gitops-"
+        "chain `{chain}` is applied from Git, which would undo this\nhint: change the chain's folder and commit it; to stop nodes, list them under `stopped` in chain.yaml\nhint: add your flags, and run: {}\nhint: if Argo CD or Flux no longer applies the chain, run: {}",
+        suggest!("apply", chain, "--output-dir", "DIR"),
+        Suggestion::kubectl(["annotate", "configmap", &head_name(chain), "chain.dev/gitops-"])
     )]
     FromGit {
         /// The chain.

@@ -53,7 +53,7 @@ fn revision(number: u32, by: &str, public: &str) -> Revision {
         by: by.into(),
         tool: "t".into(),
         command: None,
-        spec: json!({}),
+        spec: json!({"nodes": number}),
         metadata: None,
         lock: BTreeMap::new(),
         public: public.into(),

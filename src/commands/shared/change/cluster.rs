@@ -4,6 +4,7 @@ mod diff;
 mod disruption;
 mod draining;
 mod examine;
+mod failure;
 mod hosts;
 mod initial_state;
 mod lost_record;
@@ -23,7 +24,7 @@ use std::collections::BTreeMap;
 use std::sync::Mutex;
 use std::time::Duration;
 
-use futures::future::join;
+use futures::future::join3;
 
 use self::disruption::disruption_groups;
 use self::initial_state::InitialState;
@@ -36,6 +37,7 @@ use super::namespaces::{MissingNamespaces, create_namespaces, home_key, namespac
 use super::part::{Part, Target, parts};
 use super::{
     Change, DryRun, Goal, PrepareOptions, ResolvedRequest, plan, print_objects, print_plugin_notes,
+    print_plugin_warnings,
 };
 use crate::cluster::apply::{self, ApplyOptions, DisruptionGroup};
 use crate::cluster::prune::{PrunePlan, prune};
@@ -50,8 +52,10 @@ use crate::pipeline::chain_update::{self, Prepared, Verb};
 use crate::pipeline::options::name_taken;
 use crate::pipeline::run::Renewal;
 use crate::state::{ClusterRecord, StoreError, StoredHead, lock};
+use crate::suggestion::{Scope, suggest};
 use crate::ui::Printer;
 
+pub use self::failure::FailedRevision;
 pub(super) use self::lost_record::FormedAgain;
 pub use self::quorum::ready_nodes;
 
@@ -65,6 +69,9 @@ impl Change {
         context: &Context,
     ) -> anyhow::Result<bool> {
         let (mut run, home) = ClusterRun::prepare(self, verb, request, context).await?;
+        if !matches!(self.goal, Goal::Apply | Goal::Diff) || self.dry_run == DryRun::Client {
+            run.print_notes();
+        }
         match &self.goal {
             Goal::Restart(subjects) => return Box::pin(run.restart(subjects)).await,
             Goal::Examine(found) => return Box::pin(run.examine(found)).await,
@@ -77,8 +84,10 @@ impl Change {
         run.check_other_copies(context).await?;
         run.record_lost_volumes().await?;
         let without_record = run.vaults_without_record();
-        let checks = join(run.check_clusters(home), without_record);
-        let (checked, vaults) = Box::pin(checks).await;
+        let user = run.user_name();
+        let checks = join3(run.check_clusters(home), without_record, user);
+        let (checked, vaults, user) = Box::pin(checks).await;
+        run.record_user(user);
         let vaults = vaults?;
         // Keys in a namespace that another chain of this name uses are that one's, and its record is elsewhere.
         let fault = checked.as_ref().err();
@@ -89,6 +98,8 @@ impl Change {
             run.form_again(&vaults).await?;
         }
         checked?;
+        // The checks may replace a taken port, which the notes name.
+        run.print_notes();
         run.print_plan();
         run.warn_of_unresolved_hosts().await;
         if matches!(self.goal, Goal::Diff) {
@@ -103,13 +114,11 @@ impl Change {
         run.prepared.check_not_from_git()?;
         run.create_namespaces().await?;
         run.exchange_addresses().await?;
+        let applied = run.prepared.head.applied;
         run.write_state().await?;
-        run.call_hooks_before_apply().await?;
-        run.apply_and_prune(run.reporter()).await?;
-        run.recheck_draining();
-        run.wait_until_ready().await?;
-        run.remove_drained().await?;
-        run.finish(context).await
+        let result = Box::pin(run.roll_out(context)).await;
+        Box::pin(run.record_result(result, applied)).await?;
+        run.print_result()
     }
 }
 
@@ -165,6 +174,7 @@ impl<'a> ClusterRun<'a> {
     ) -> anyhow::Result<(Self, HomeNamespaceTask)> {
         let printer = &context.printer;
         let (chain, namespace) = (&request.resolved.chain, &request.resolved.namespace);
+        Scope::select_chain(chain, namespace);
         let connection = Connection::open(&context.connect)
             .await?
             .in_namespace(namespace);
@@ -183,12 +193,6 @@ impl<'a> ClusterRun<'a> {
         let uid = prepared.head.uid.clone();
         let store = store.with_uid(&uid).reaching(&clusters);
         let store = store.with_births(&prepared.head);
-        if request.taken_values.is_new("notes") {
-            print_plugin_notes(&prepared, &request.resolved, printer);
-            if let Some(line) = plan::existing_chain_note(&prepared, recompute_verb) {
-                printer.note(&line);
-            }
-        }
         let parts = parts(&prepared, &clusters)?;
         let groups = disruption_groups(&request.resolved, &prepared);
         let descriptor = &request.resolved.stack.plugin.descriptor;
@@ -231,6 +235,46 @@ impl<'a> ClusterRun<'a> {
             written: None,
         };
         Ok((run, home))
+    }
+
+    /// Asks the API server who the user is, if this run makes a revision.
+    fn user_name(&self) -> impl Future<Output = Option<String>> + use<> {
+        let makes_revision = self.prepared.changed && self.change.dry_run == DryRun::None;
+        let connection = makes_revision.then(|| self.connection.clone());
+        async move { connection?.user_name().await }
+    }
+
+    fn record_user(&mut self, user: Option<String>) {
+        if let Some(user) = user {
+            self.request.user.get_or_init(|| user);
+            self.prepared.revision.command = Some(self.request.revision_command());
+        }
+    }
+
+    /// The steps after the revision is stored.
+    async fn roll_out(&mut self, context: &Context) -> anyhow::Result<()> {
+        self.call_hooks_before_apply().await?;
+        self.apply_and_prune(self.reporter()).await?;
+        self.recheck_draining();
+        self.wait_until_ready().await?;
+        self.remove_drained().await?;
+        self.finish(context).await
+    }
+
+    /// Prints the notes of plugins, in the first attempt that gets this far.
+    fn print_notes(&self) {
+        if self.request.taken_values.is_new("notes") {
+            // Informational notes describe the configuration, so an operation that adds no node does not repeat them.
+            let warnings_only = self.change.changes_only && self.prepared.changes.added.is_empty();
+            if warnings_only {
+                print_plugin_warnings(&self.prepared, self.printer);
+            } else {
+                print_plugin_notes(&self.prepared, &self.request.resolved, self.printer);
+            }
+            if let Some(line) = plan::existing_chain_note(&self.prepared, self.recompute_verb) {
+                self.printer.note(&line);
+            }
+        }
     }
 
     /// Prints what will change.
@@ -484,13 +528,13 @@ impl<'a> ClusterRun<'a> {
 
     /// Records in the head that everything was applied, and releases the lock. With `--wait`, then waits until the network is
     /// healthy.
-    async fn finish(self, context: &Context) -> anyhow::Result<bool> {
+    async fn finish(&mut self, context: &Context) -> anyhow::Result<()> {
         let revision = &self.prepared.revision;
         chain_update::finish(
             &self.store,
             revision,
             &self.lock_request.holder,
-            self.written,
+            self.written.take(),
         )
         .await?;
         if self.change.wait && !self.change.skips_health_check {
@@ -499,13 +543,17 @@ impl<'a> ClusterRun<'a> {
             Box::pin(health::wait(&chain, self.change.timeout, self.printer)).await?;
             self.printer.note(&format!("chain {name} is ready"));
         }
+        Ok(())
+    }
+
+    fn print_result(&self) -> anyhow::Result<bool> {
         if let Some(format) = self.change.output {
             print_objects(format, &self.prepared.objects, self.printer)?;
         }
         if !self.change.wait && self.verb == Verb::Create && self.change.output.is_none() {
             self.printer.note(&format!(
-                "see how it comes up: kubectl chain status {}",
-                self.request.resolved.chain
+                "to check its status, run: {}",
+                suggest!("status", self.request.resolved.chain)
             ));
         }
         Ok(true)

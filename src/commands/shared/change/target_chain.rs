@@ -1,24 +1,29 @@
 //! Finds the stored chain that a command without a file is about: `apply NAME` changes it, `create NAME` continues or
-//! revives it. A name with a typo does not create a new chain.
+//! revives it. A mistyped name or a forgotten `-n` does not create a new chain.
 
 use std::collections::BTreeSet;
 use std::path::Path;
 use std::time::Duration;
 
 use anyhow::{Context as _, anyhow, bail};
+use futures::future::join_all;
 
 use super::{Change, DryRun, ResolvedRequest, stored_request};
 use crate::cluster::error::one_line;
-use crate::cluster::{ClusterError, ClusterStore, Connection, records};
+use crate::cluster::labels::meta;
+use crate::cluster::object_api::ApiKind;
+use crate::cluster::request::ListQuery;
+use crate::cluster::{ClusterError, ClusterStore, Connection, heads, records};
 use crate::commands::Context;
-use crate::commands::shared::home_connection;
 use crate::commands::shared::stored_spec::{file_in_folder, file_of};
+use crate::commands::shared::{home_connection, question};
 use crate::pipeline::chain_update::{ChainUpdateError, differs};
 use crate::pipeline::output_dir::OutputDir;
 use crate::pipeline::resolve::DEFAULT_NAME;
 use crate::spec::{ChainFile, LoadedSpec};
 use crate::state::directory::DirectoryStore;
 use crate::state::{Head, Phase, Store};
+use crate::suggestion::suggest;
 use crate::ui::{Level, Message};
 
 /// How long a client dry run waits for a cluster that may be out of reach.
@@ -75,10 +80,49 @@ impl Change {
             }
             Some(name) if is_new && self.spec.stack.is_none() => {
                 refuse_typo(name, &others, &place)?;
+                if target.is_stored == Some(false) {
+                    self.confirm_new_chain(name, &place, context).await?;
+                }
                 Ok(target)
             }
             _ => Ok(target),
         }
+    }
+
+    /// Guards against a forgotten `-n` when `apply` would create a chain of the default stack.
+    async fn confirm_new_chain(
+        &self,
+        name: &str,
+        place: &str,
+        context: &Context,
+    ) -> anyhow::Result<()> {
+        let missing = format!("chain `{name}` does not exist in {place}");
+        let command = context.matches.subcommand_name().unwrap_or("apply");
+        let connection = Connection::open(&context.connect).await?;
+        if context.connect.namespace.is_none() {
+            let namespaces = namespaces_with(&connection, name).await?;
+            if let Some(first) = namespaces.first() {
+                bail!(
+                    "{missing}, but exists in `{}`\nhint: add `-n {first}` to your command, as in: {}\nhint: to create a second chain with this name, add `-n {}`",
+                    namespaces.join("`, `"),
+                    suggest!(command, name).in_namespace(first),
+                    connection.namespace
+                );
+            }
+        }
+        let printer = &context.printer;
+        if command == "apply" && self.dry_run == DryRun::None && question::is_interactive(printer) {
+            let question = format!("{missing}. Create it with the default stack? [y/N]");
+            let answer = question::ask(printer, &question, "")?.to_lowercase();
+            if !["y", "yes"].contains(&answer.as_str()) {
+                bail!("chain `{name}` was not created");
+            }
+        } else {
+            let text = format!("{missing}, so this command uses a new chain of the default stack");
+            let hint = "to avoid this warning, pass --stack or -f, or use `create`";
+            printer.message(&Message::new(Level::Warning, text).hint(Some(hint)));
+        }
+        Ok(())
     }
 
     async fn find_in_folder(
@@ -138,7 +182,8 @@ impl Change {
                 "cannot tell whether chain `{name}` exists, so this shows a new one, with the default for everything that no flag sets: {why}"
             );
             let hint = format!(
-                "for an existing chain, run kubectl chain get {name} -o yaml > chain.yaml where its cluster can be reached; then pass that file with -f"
+                "for an existing chain, pass its file with -f; to print that file, run: {}",
+                suggest!("get", name, "-o", "yaml")
             );
             let warning = Message::new(Level::Warning, text).hint(Some(hint));
             context.printer.message(&warning);
@@ -265,18 +310,47 @@ async fn chain_names(connection: &Connection) -> Result<Vec<String>, ClusterErro
     Ok(names.into_iter().collect())
 }
 
+/// Returns the namespaces that have a chain called `name`. A user who may not list `ConfigMaps` in the whole cluster is shown
+/// those of the listable namespaces that the user may read.
+async fn namespaces_with(connection: &Connection, name: &str) -> Result<Vec<String>, ClusterError> {
+    let found = match heads(connection, None).await {
+        Err(error) if error.is_forbidden() => {
+            let Some(kind) = ApiKind::known("", "Namespace") else {
+                return Ok(Vec::new());
+            };
+            let listed = connection.list(&kind, "", ListQuery::default()).await;
+            let namespaces = listed.unwrap_or_default();
+            let reads = namespaces
+                .iter()
+                .map(|namespace| heads(connection, Some(meta(namespace, "name"))));
+            join_all(reads)
+                .await
+                .into_iter()
+                .flatten()
+                .flatten()
+                .collect()
+        }
+        found => found?,
+    };
+    let named = found
+        .into_iter()
+        .filter(|(_, head)| head.chain == name && head.phase != Phase::Tombstone);
+    Ok(named.map(|(namespace, _)| namespace).collect())
+}
+
 /// The error of `apply` and `diff` without a name and a file.
 fn name_needed(others: &[String], command: &str) -> anyhow::Error {
-    let change = match others {
-        [] => format!("kubectl chain {command} NAME is about one that exists"),
-        [one] => format!("kubectl chain {command} {one} is about the one that is here"),
-        several => format!(
-            "kubectl chain {command} NAME is about one of {}",
-            several.join(", ")
-        ),
+    let existing = match others {
+        [one] => suggest!(command, one),
+        _ => suggest!(command, "NAME"),
+    };
+    let chains = match others {
+        [_, _, ..] => format!(" ({})", others.join(", ")),
+        _ => String::new(),
     };
     anyhow!(
-        "{command} needs the name of a chain, or its file with -f\nhint: {change}; kubectl chain create NAME makes a new one"
+        "{command} needs a chain name, or a file with -f\nhint: for an existing chain{chains}, run: {existing}\nhint: to create a chain, run: {}",
+        suggest!("create", "NAME")
     )
 }
 
@@ -285,7 +359,9 @@ fn refuse_typo(name: &str, others: &[String], place: &str) -> anyhow::Result<()>
     let is_near = |other: &&String| strsim::damerau_levenshtein(name, other) == 1;
     if let Some(near) = others.iter().find(is_near) {
         bail!(
-            "there is no chain `{name}` in {place}, but there is `{near}`\nhint: kubectl chain apply {near} changes that one; kubectl chain create {name} makes a new one"
+            "chain `{name}` does not exist in {place}; did you mean `{near}`?\nhint: to change that chain, run: {}\nhint: to create a new chain, run: {}",
+            suggest!("apply", near),
+            suggest!("create", name)
         );
     }
     Ok(())

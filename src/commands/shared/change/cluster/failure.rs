@@ -1,0 +1,116 @@
+//! Records that nodes failed after a configuration change, so that later commands advise `rollback` instead of `apply`.
+
+use std::fmt;
+
+use super::ClusterRun;
+use crate::cluster::ClusterError;
+use crate::commands::shared::earlier_revision::previous_configuration;
+use crate::state::store::update_head;
+use crate::state::{Head, Store as _, StoreError};
+use crate::suggestion::{Suggestion, suggest};
+
+/// Commands whose failure a rollback can undo. An operation may have changed the ledger too, so it must be run again instead.
+const REVERSIBLE: [&str; 6] = ["apply", "rollback", "scale", "set", "start", "stop"];
+
+/// The context of an error after which the chain can be rolled back.
+#[derive(Debug, Clone)]
+pub struct FailedRevision {
+    /// The chain's name.
+    pub chain: String,
+    /// The chain's primary namespace.
+    pub namespace: String,
+    /// The revision that failed.
+    pub number: u32,
+    /// The revision to return to.
+    pub rollback_to: u32,
+}
+
+impl FailedRevision {
+    /// The command that undoes the change.
+    pub fn rollback_command(&self) -> Suggestion {
+        suggest!("rollback", self.chain, self.rollback_to).in_namespace(&self.namespace)
+    }
+}
+
+impl fmt::Display for FailedRevision {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let Self { chain, number, .. } = self;
+        write!(f, "revision {number} of chain `{chain}` failed")
+    }
+}
+
+/// Whether the error is about nodes that did not come up, as opposed to the API server or permissions.
+fn is_about_nodes(error: &ClusterError) -> bool {
+    match error {
+        ClusterError::NotReady { .. }
+        | ClusterError::ManyNotReady { .. }
+        | ClusterError::GroupStopped { .. }
+        | ClusterError::HealthGate { .. } => true,
+        ClusterError::InCluster { source, .. } => is_about_nodes(source),
+        ClusterError::Multiple(errors) => errors.iter().any(is_about_nodes),
+        _ => false,
+    }
+}
+
+impl ClusterRun<'_> {
+    /// Records the result of applying the revision. `applied` is the last revision that was applied before this command.
+    pub(super) async fn record_result(
+        &self,
+        result: anyhow::Result<()>,
+        applied: u32,
+    ) -> anyhow::Result<()> {
+        let number = self.prepared.revision.number;
+        let Err(error) = result else {
+            let is_verified = self.change.wait || applied < number;
+            if is_verified && self.prepared.head.has_failed(number) {
+                self.edit_head(|head| head.clear_failure(number)).await?;
+            }
+            return Ok(());
+        };
+        let command = self.request.command.name.split(' ').next();
+        let is_reversible = command.is_some_and(|name| REVERSIBLE.contains(&name));
+        // Hooks and the health check do not fail with a `ClusterError`.
+        let blames_nodes = error.downcast_ref().is_none_or(is_about_nodes);
+        if !is_reversible || !blames_nodes || crate::ui::is_broken_pipe(error.as_ref()) {
+            return Err(error);
+        }
+        // If the failure cannot be recorded, the original error is still the one to report.
+        match self.mark_failed(applied).await {
+            Ok(Some(failed)) => Err(error.context(failed)),
+            Ok(None) | Err(_) => Err(error),
+        }
+    }
+
+    /// Marks the revision as failed, unless its configuration has worked before.
+    async fn mark_failed(&self, applied: u32) -> Result<Option<FailedRevision>, StoreError> {
+        let (head, revision) = (&self.prepared.head, &self.prepared.revision);
+        let stored = self.prepared.stored.as_ref();
+        if applied == 0 || stored.is_some_and(|stored| stored.version.is_from_git()) {
+            return Ok(None);
+        }
+        let working = self.store.read_revision(applied).await?;
+        if working.configuration() == revision.configuration() && !head.has_failed(applied) {
+            return Ok(None);
+        }
+        let Some(rollback_to) = previous_configuration(&self.store, head, revision).await? else {
+            return Ok(None);
+        };
+        let number = revision.number;
+        self.edit_head(|head| head.mark_failure(number, rollback_to))
+            .await?;
+        Ok(Some(FailedRevision {
+            chain: head.chain.clone(),
+            namespace: self.connection.namespace.clone(),
+            number,
+            rollback_to,
+        }))
+    }
+
+    async fn edit_head(&self, edit: impl Fn(&mut Head) + Send + Sync) -> Result<(), StoreError> {
+        let updating = update_head(&self.store, |head: &mut Head| {
+            edit(head);
+            Ok::<(), StoreError>(())
+        });
+        updating.await.map(drop)
+    }
+}

@@ -1,0 +1,80 @@
+//! What `rollback` returns to, and what the commands advise after a failed change.
+
+use super::*;
+
+fn history(tool: &Tool) -> Vec<Value> {
+    let history: Value = serde_json::from_str(&tool.run("history -o json")).unwrap();
+    history["items"].as_array().unwrap().clone()
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn stop_start_and_a_grown_volume_do_not_get_in_the_way() {
+    let admin = plane().namespace("undo").await;
+    let tool = Tool::new(&admin.namespace);
+    tool.run("create undo --nodes 1 --expose-type ClusterIP --storage-size 1Gi --wait");
+    tool.run("stop undo --all");
+    let error = tool.fails("rollback undo", 1);
+    assert!(error.contains("no earlier configuration"), "{error}");
+
+    tool.run("apply undo --kms-image kms:second --storage-size 2Gi");
+    for _ in 0..6 {
+        tool.run("start undo --all");
+        tool.run("stop undo --all");
+    }
+    let revisions = history(&tool);
+    assert_eq!(revisions.len(), 12, "two changes, and ten other revisions");
+    assert_eq!(revisions[0]["revision"], 1);
+
+    tool.run("rollback undo");
+    let file = tool.run("get undo -o yaml");
+    assert!(
+        !file.contains("kms:second") && file.contains("size: 2Gi"),
+        "{file}"
+    );
+    assert_eq!(history(&tool).last().unwrap()["command"], "rollback to 1");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_bad_image_is_marked_and_rolled_back() {
+    let admin = plane().namespace("bad").await;
+    let tool = Tool::new(&admin.namespace);
+    tool.run(
+        "create bad --nodes 3 --expose-type ClusterIP --wait --as ann --as-group system:masters",
+    );
+    assert_eq!(history(&tool)[0]["user"], "ann");
+    assert!(tool.run("history").contains(" ann "));
+
+    let rollback = format!("kubectl chain rollback bad 1 -n {}\n", admin.namespace);
+    for line in [
+        "apply bad --kms-image nosuch:1 --timeout 5s",
+        "status",
+        "get",
+        "history",
+        "doctor --no-probe",
+    ] {
+        let output = tool.output(line);
+        let printed = text(&[output.stdout, output.stderr].concat());
+        assert!(printed.contains(&rollback), "{line}\n{printed}");
+        assert!(
+            !printed.contains("kubectl chain apply"),
+            "{line}\n{printed}"
+        );
+    }
+    assert!(tool.run("history").contains("apply (failed)"));
+    tool.run("rollback bad 1 --wait");
+    let error = tool.fails("rollback bad", 1);
+    assert!(error.contains("no earlier configuration"), "{error}");
+
+    let error = tool.fails(
+        "apply bad --kms-image nosuch:2 --timeout 20s --rollback-on-failure",
+        1,
+    );
+    assert!(error.contains("was rolled back to revision 3"), "{error}");
+    let failed: Vec<Value> = history(&tool)
+        .iter()
+        .map(|row| row["failed"].clone())
+        .collect();
+    assert_eq!(failed, [false, true, false, true, false]);
+    assert!(!tool.run("get bad -o yaml").contains("nosuch"));
+    tool.run("status");
+}
