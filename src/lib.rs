@@ -13,6 +13,7 @@ pub mod manifest;
 pub mod parallel;
 pub mod pipeline;
 pub mod plugin;
+pub mod proxy;
 pub mod spec;
 pub mod state;
 pub mod suggestion;

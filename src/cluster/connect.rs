@@ -10,12 +10,13 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use clap::Args;
-use kube::config::{Config, KubeConfigOptions, Kubeconfig, KubeconfigError};
+use kube::config::{Config, ExecConfig, Kubeconfig};
 use tokio::sync::Semaphore;
 
-use super::error::ClusterError;
+use super::error::{ClientError, ClusterError};
 use super::forward::ConnectionPool;
-use super::transport;
+use super::{kubeconfig, transport};
+use crate::proxy::Proxy;
 use crate::suggestion::Scope;
 
 /// How many requests are in flight at once, unless the caller says otherwise.
@@ -190,6 +191,8 @@ pub struct Connection {
     /// Kept connections to ports of pods.
     pub(super) pod_connections: ConnectionPool,
     pub(super) request_timeout: Duration,
+    /// The kubeconfig's exec plugin, for error messages.
+    pub(super) credential_plugin: Option<Arc<ExecConfig>>,
 }
 
 impl std::fmt::Debug for Connection {
@@ -215,19 +218,36 @@ impl Connection {
     ///
     /// # Errors
     /// As [`Connection::open`].
+    #[allow(
+        clippy::unused_async,
+        reason = "the clients must be built on the async runtime"
+    )]
     pub async fn open_with(flags: &ConnectFlags, concurrency: usize) -> Result<Self, ClusterError> {
         let request_timeout =
             parse_timeout(&flags.request_timeout)?.unwrap_or(DEFAULT_REQUEST_TIMEOUT);
-        let (mut config, context_name) = load(flags).await?;
+        let Target {
+            mut config,
+            context_name,
+            proxy,
+        } = load(flags)?;
         if let Some(namespace) = &flags.namespace {
             config.default_namespace.clone_from(namespace);
         }
         let server = config.cluster_url.to_string();
         let server = server.trim_end_matches('/').to_owned();
         let namespace = config.default_namespace.clone();
-        let clients = transport::clients(&config).map_err(|source| ClusterError::Setup {
-            server: server.clone(),
-            source: Box::new(source),
+        let credential_plugin = config.auth_info.exec.clone().map(Arc::new);
+        let clients = transport::clients(&config, &server, proxy).map_err(|error| {
+            let source = ClientError::from(error);
+            match credential_plugin.as_deref() {
+                Some(plugin) if source.is_from_credential_plugin() => {
+                    ClusterError::credential_plugin(plugin, source)
+                }
+                _ => ClusterError::Setup {
+                    server: server.clone(),
+                    source,
+                },
+            }
         })?;
         Ok(Self {
             client: clients.streams,
@@ -238,6 +258,7 @@ impl Connection {
             in_flight: Arc::new(Semaphore::new(concurrency.max(1))),
             pod_connections: ConnectionPool::default(),
             request_timeout,
+            credential_plugin,
         })
     }
 
@@ -329,20 +350,43 @@ fn unknown_context(context: &str, kubeconfig: &Kubeconfig) -> ClusterError {
     }
 }
 
-/// The configuration and the context's name.
-async fn load(flags: &ConnectFlags) -> Result<(Config, String), ClusterError> {
-    let (mut config, context_name) = match read_kubeconfig(flags)? {
-        Some(kubeconfig) => from_kubeconfig(flags, kubeconfig).await?,
-        None => (without_kubeconfig(flags)?, String::new()),
-    };
-    apply_flags(&mut config, flags)?;
-    Ok((config, context_name))
+/// The server that the flags, the kubeconfig and the environment select.
+struct Target {
+    config: Config,
+    /// Empty without a kubeconfig context.
+    context_name: String,
+    proxy: Option<Proxy>,
 }
 
-async fn from_kubeconfig(
-    flags: &ConnectFlags,
-    kubeconfig: Kubeconfig,
-) -> Result<(Config, String), ClusterError> {
+impl From<Config> for Target {
+    fn from(config: Config) -> Self {
+        Self {
+            config,
+            context_name: String::new(),
+            proxy: None,
+        }
+    }
+}
+
+fn load(flags: &ConnectFlags) -> Result<Target, ClusterError> {
+    let mut target = match read_kubeconfig(flags)? {
+        Some(kubeconfig) => from_kubeconfig(flags, &kubeconfig)?,
+        None => without_kubeconfig(flags)?.into(),
+    };
+    apply_flags(&mut target.config, flags)?;
+    // As in kubectl, `proxy-url` overrides the environment, including NO_PROXY.
+    if target.proxy.is_none() {
+        let server = &target.config.cluster_url;
+        let variables = match server.scheme_str() {
+            Some("http") => ["HTTP_PROXY", "http_proxy"],
+            _ => ["HTTPS_PROXY", "https_proxy"],
+        };
+        target.proxy = Proxy::from_env(&variables, server)?;
+    }
+    Ok(target)
+}
+
+fn from_kubeconfig(flags: &ConnectFlags, kubeconfig: &Kubeconfig) -> Result<Target, ClusterError> {
     let named = |entries: Vec<String>, what: &'static str, wanted: &Option<String>| match wanted {
         Some(name) if !entries.contains(name) => Err(ClusterError::UnknownEntry {
             what,
@@ -373,25 +417,20 @@ async fn from_kubeconfig(
         .filter(|name| !name.is_empty());
     let Some(context) = context else {
         if let Some(server) = &flags.server {
-            let config = Config::new(parse_server(server)?);
-            return Ok((config, String::new()));
+            return Ok(Config::new(parse_server(server)?).into());
         }
         return Err(ClusterError::NoCurrentContext { known });
     };
-    let options = KubeConfigOptions {
-        context: Some(context.clone()),
-        cluster: flags.cluster.clone(),
-        user: flags.user.clone(),
+    let entry = kubeconfig.contexts.iter().find(|c| c.name == context);
+    let Some(entry) = entry.and_then(|c| c.context.as_ref()) else {
+        return Err(ClusterError::UnknownContext { context, known });
     };
-    let config = Config::from_custom_kubeconfig(kubeconfig, &options)
-        .await
-        .map_err(|error| match error {
-            KubeconfigError::LoadContext(context) => {
-                ClusterError::UnknownContext { context, known }
-            }
-            other => ClusterError::Kubeconfig(Box::new(other)),
-        })?;
-    Ok((config, context))
+    let (config, proxy) = kubeconfig::resolve(kubeconfig, entry, flags)?;
+    Ok(Target {
+        config,
+        context_name: context,
+        proxy,
+    })
 }
 
 fn without_kubeconfig(flags: &ConnectFlags) -> Result<Config, ClusterError> {

@@ -4,6 +4,7 @@
 //! so the same error reads the same everywhere. [`ClusterError::hint`] is the last line that `ui` prints. No error
 //! holds the data of a Secret: they quote the server's messages, never the bodies of requests.
 
+mod client;
 mod conflict;
 mod denial;
 mod hint;
@@ -11,10 +12,12 @@ mod hint;
 use std::time::Duration;
 
 use self::conflict::field_conflicts;
+use crate::proxy::ProxyError;
 use crate::state::HomeLocation;
 use crate::state::lock::LockError;
 use crate::state::store::StoreError;
 
+pub use client::ClientError;
 pub use conflict::FieldConflict;
 pub use denial::Denial;
 
@@ -135,6 +138,26 @@ pub enum ClusterError {
         /// Why not; never the value of a token.
         reason: String,
     },
+    /// The CA bundle of a kubeconfig cluster cannot be parsed.
+    #[error("invalid certificate authority of cluster {cluster:?} in the kubeconfig: expected PEM")]
+    InvalidCertificateAuthority {
+        /// The cluster's name in the kubeconfig.
+        cluster: String,
+    },
+    /// The proxy setting is invalid.
+    #[error(transparent)]
+    Proxy(#[from] ProxyError),
+    /// The kubeconfig's exec plugin is missing, or did not return credentials.
+    #[error("cannot get credentials from the kubeconfig's exec plugin {command:?}")]
+    CredentialPlugin {
+        /// The plugin's executable.
+        command: String,
+        /// The kubeconfig's `installHint`.
+        install_hint: Option<String>,
+        /// The cause.
+        #[source]
+        source: ClientError,
+    },
     /// The client could not be set up, e.g. for its certificates.
     #[error("cannot set up a connection to {server}")]
     Setup {
@@ -142,7 +165,7 @@ pub enum ClusterError {
         server: String,
         /// Why.
         #[source]
-        source: Box<kube::Error>,
+        source: ClientError,
     },
     /// No answer, after all attempts.
     #[error("cannot reach the API server {server} ({what}; {attempts} attempts)")]
@@ -155,7 +178,7 @@ pub enum ClusterError {
         attempts: u32,
         /// The last fault.
         #[source]
-        source: Box<kube::Error>,
+        source: ClientError,
     },
     /// No answer in time, after all attempts.
     #[error("the API server {server} did not answer {what} within {} s", after.as_secs())]
@@ -371,6 +394,18 @@ pub enum ClusterError {
 }
 
 impl ClusterError {
+    /// Returns the error for a failed exec plugin.
+    pub(super) fn credential_plugin(
+        plugin: &kube::config::ExecConfig,
+        source: ClientError,
+    ) -> Self {
+        Self::CredentialPlugin {
+            command: plugin.command.clone().unwrap_or_default(),
+            install_hint: plugin.install_hint.clone().filter(|hint| !hint.is_empty()),
+            source,
+        }
+    }
+
     /// Whether the object that was asked for is not there.
     pub fn is_not_found(&self) -> bool {
         matches!(self, Self::NotFound { .. })
@@ -406,6 +441,7 @@ impl ClusterError {
             self,
             Self::InCluster { .. }
                 | Self::Unreachable { .. }
+                | Self::CredentialPlugin { .. }
                 | Self::Timeout { .. }
                 | Self::Unauthorized { .. }
                 | Self::Lock(_)

@@ -8,7 +8,7 @@ use kube::Api;
 use kube::api::AttachParams;
 use tokio::io::{AsyncRead, AsyncReadExt as _, AsyncWriteExt as _};
 
-use super::logs::server_message;
+use super::error::ClientError;
 
 /// Output of one stream that is collected at most, in bytes.
 pub const LARGEST_OUTPUT: usize = 16 * 1024 * 1024;
@@ -45,17 +45,14 @@ pub struct ExecOutput {
 #[derive(Debug, thiserror::Error)]
 pub enum ExecError {
     /// The server refused, or there is no such pod or container.
-    #[error("cannot run {program:?} in {at}: {message}")]
+    #[error("cannot run {program:?} in {at}: {reason}")]
     Refused {
         /// The program.
         program: String,
         /// `pod/container`.
         at: String,
-        /// What the server said.
-        message: String,
-        /// The whole of it.
-        #[source]
-        source: Box<kube::Error>,
+        /// The server's message, or why the request failed.
+        reason: ClientError,
     },
     /// The container runtime could not start it: no such file, for one.
     #[error("cannot run {program:?} in {at}: {message}")]
@@ -104,7 +101,7 @@ impl ExecError {
     /// The value of the contract's `failure.kind`.
     pub fn kind(&self) -> &'static str {
         match self {
-            Self::Refused { source, .. } => kind_of(source),
+            Self::Refused { reason, .. } => kind_of(reason),
             Self::NotStarted { .. } => "refused",
             Self::Timeout { .. } => "timeout",
             Self::Truncated { .. } => "truncated",
@@ -114,32 +111,12 @@ impl ExecError {
 }
 
 /// The contract's `failure.kind` for a server's answer.
-pub(super) fn kind_of(error: &kube::Error) -> &'static str {
-    match upgrade_status(error) {
+pub(super) fn kind_of(error: &ClientError) -> &'static str {
+    match error.status_code() {
         Some(401 | 403) => "forbidden",
         Some(404) => "not-found",
         Some(_) => "refused",
         None => "broken",
-    }
-}
-
-fn upgrade_status(error: &kube::Error) -> Option<u16> {
-    match error {
-        kube::Error::Api(status) => Some(status.code),
-        kube::Error::UpgradeConnection(kube::client::UpgradeConnectionError::ProtocolSwitch(
-            code,
-        )) => Some(code.as_u16()),
-        _ => None,
-    }
-}
-
-/// The server's message, also when it refused the upgrade to a stream.
-pub(super) fn upgrade_message(error: &kube::Error) -> String {
-    match (error, upgrade_status(error)) {
-        (kube::Error::Api(_), _) | (_, None) => server_message(error),
-        (_, Some(401 | 403)) => "not allowed".to_owned(),
-        (_, Some(404)) => "no such pod".to_owned(),
-        (_, Some(code)) => format!("the server answered {code}"),
     }
 }
 
@@ -233,8 +210,7 @@ pub(super) fn refused(program: &str, at: &str, source: kube::Error) -> ExecError
     ExecError::Refused {
         program: program.to_owned(),
         at: at.to_owned(),
-        message: upgrade_message(&source),
-        source: Box::new(source),
+        reason: source.into(),
     }
 }
 

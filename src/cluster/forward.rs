@@ -16,6 +16,8 @@ use kube::Api;
 use kube::api::Portforwarder;
 use tokio::io::{AsyncRead, AsyncWrite, DuplexStream, ReadBuf};
 
+use super::error::ClientError;
+
 pub use http::{HttpRequest, HttpResponse, request, request_over};
 pub use pool::ConnectionPool;
 pub use tls::{Identity, TlsSettings};
@@ -43,17 +45,14 @@ fn kubelets_reason(message: &str) -> &str {
 #[derive(Debug, thiserror::Error)]
 pub enum ForwardError {
     /// The server refused, or there is no such pod.
-    #[error("cannot reach port {port} of pod {pod}: {message}")]
+    #[error("cannot reach port {port} of pod {pod}: {reason}")]
     Refused {
         /// The port.
         port: u16,
         /// Name of the pod.
         pod: String,
-        /// What the server said.
-        message: String,
-        /// The whole of it.
-        #[source]
-        source: Box<kube::Error>,
+        /// The server's message, or why the request failed.
+        reason: ClientError,
     },
     /// Nobody listens on the port in the pod.
     #[error("nothing answers on port {port}: {}", kubelets_reason(message))]
@@ -100,7 +99,7 @@ impl ForwardError {
     /// The value of the contract's `failure.kind`.
     pub fn kind(&self) -> &'static str {
         match self {
-            Self::Refused { source, .. } => super::exec::kind_of(source),
+            Self::Refused { reason, .. } => super::exec::kind_of(reason),
             Self::Port { .. } => "refused",
             Self::Certificates { .. } | Self::Request(_) => "invalid",
             Self::Handshake(_) => "tls",
@@ -162,11 +161,10 @@ impl ForwardStream {
     /// The server refuses, or there is no such pod.
     pub async fn open(client: &kube::Client, to: &PodPort) -> Result<Self, ForwardError> {
         let pods: Api<Pod> = Api::namespaced(client.clone(), &to.namespace);
-        let refused = |source| ForwardError::Refused {
+        let refused = |error: kube::Error| ForwardError::Refused {
             port: to.port,
             pod: to.pod.clone(),
-            message: super::exec::upgrade_message(&source),
-            source: Box::new(source),
+            reason: error.into(),
         };
         let mut forwarder = pods
             .portforward(&to.pod, &[to.port])

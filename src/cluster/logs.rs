@@ -31,7 +31,6 @@ use tokio::task::JoinSet;
 pub use backoff::LogTiming;
 pub use collect::{Collected, collect};
 pub use error::LogError;
-pub(crate) use error::server_message;
 pub use line::LogLine;
 pub use merge::LogStream;
 pub use nodes::{Containers, FindError, NodePod, find_nodes, list_nodes};

@@ -6,6 +6,7 @@
 
 mod call;
 mod call_error;
+mod foreign;
 mod without_field;
 
 use std::fmt::Write as _;

@@ -8,25 +8,21 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use base64::Engine as _;
-use http::{HeaderValue, Uri};
-use hyper_rustls::{
-    DefaultServerNameResolver, FixedServerNameResolver, HttpsConnector, MaybeHttpsStream,
-    ResolveServerName,
-};
+use http::Uri;
+use hyper_rustls::{DefaultServerNameResolver, FixedServerNameResolver, HttpsConnector};
 use hyper_timeout::TimeoutConnector;
 use hyper_util::client::legacy::Client as HttpClient;
 use hyper_util::client::legacy::connect::HttpConnector;
-use hyper_util::client::legacy::connect::proxy::{SocksV5, Tunnel};
-use hyper_util::rt::{TokioExecutor, TokioIo, TokioTimer};
+use hyper_util::rt::{TokioExecutor, TokioTimer};
 use kube::client::{Body, ClientBuilder, ConfigExt as _, RustlsTlsError};
 use kube::{Client, Config};
-use tokio::net::TcpStream;
 use tokio_rustls::rustls::ClientConfig;
 use tokio_rustls::rustls::pki_types::ServerName;
-use tower::util::BoxCloneSyncService;
-use tower::{BoxError, Service, ServiceExt as _};
+use tower::{BoxError, Service, ServiceExt as _, service_fn};
 use tower_http::decompression::DecompressionLayer;
+
+use super::silence;
+use crate::proxy::{self, Connector, Proxy, TlsServerName};
 
 /// Interval of HTTP/2 pings on a silent connection: without them, requests on a connection that broke unnoticed would
 /// all wait for their timeouts.
@@ -37,13 +33,6 @@ const PONG_WITHIN: Duration = Duration::from_secs(15);
 /// The ALPN protocols that are offered for requests, the preferred one first.
 const REQUESTS: [&[u8]; 2] = [b"h2", b"http/1.1"];
 
-/// A connection to the server or its proxy, before the server's own TLS.
-type Socket = MaybeHttpsStream<TokioIo<TcpStream>>;
-/// Opens such a connection.
-type Connector = BoxCloneSyncService<Uri, Socket, BoxError>;
-/// The name that the server's certificate must have.
-type TlsServerName = Arc<dyn ResolveServerName + Send + Sync>;
-
 /// Both clients of one configuration.
 pub(super) struct Clients {
     /// For requests that are answered at once.
@@ -52,11 +41,15 @@ pub(super) struct Clients {
     pub streams: Client,
 }
 
-/// Builds both clients. Sends nothing, but may run a credential plugin.
+/// Builds both clients for the URL `server`. Sends nothing, but may run a credential plugin.
 ///
 /// # Errors
-/// Credentials or certificates that cannot be used, a kind of proxy that is not known.
-pub(super) fn clients(config: &Config) -> Result<Clients, kube::Error> {
+/// Credentials or certificates that cannot be used.
+pub(super) fn clients(
+    config: &Config,
+    server: &str,
+    proxy: Option<Proxy>,
+) -> Result<Clients, kube::Error> {
     let auth = config.auth_layer()?;
     let mut certified = config.clone();
     if auth.is_some() {
@@ -74,7 +67,9 @@ pub(super) fn clients(config: &Config) -> Result<Clients, kube::Error> {
             Arc::new(FixedServerNameResolver::new(name))
         }
     };
-    let proxy_connector = proxy_connector(config, &tls, &names)?;
+    let route = proxy.as_ref().map(|proxy| format!(" through {proxy}"));
+    let route = route.unwrap_or_default();
+    let proxy_connector = proxy_connector(proxy, tls.clone(), Arc::clone(&names));
     let client = |protocols: &[&[u8]]| {
         let mut tls = tls.clone();
         tls.alpn_protocols = protocols.iter().map(|it| it.to_vec()).collect();
@@ -90,6 +85,11 @@ pub(super) fn clients(config: &Config) -> Result<Clients, kube::Error> {
             .http2_keep_alive_timeout(PONG_WITHIN)
             .http2_keep_alive_while_idle(true)
             .build(connector);
+        // Below the authentication layer, so that the time in a credential plugin does not count as silence.
+        let (server, route) = (server.to_owned(), route.clone());
+        let http = service_fn(move |request: http::Request<Body>| {
+            silence::observe(server.clone(), route.clone(), http.request(request))
+        });
         let http = http.map_err(BoxError::from);
         let builder = ClientBuilder::new(http, &config.default_namespace)
             .with_layer(&config.extra_headers_layer()?);
@@ -122,63 +122,20 @@ where
 }
 
 /// Connects to the server, through a proxy if there is one.
-fn proxy_connector(
-    config: &Config,
-    tls: &ClientConfig,
-    names: &TlsServerName,
-) -> Result<Connector, kube::Error> {
+fn proxy_connector(proxy: Option<Proxy>, tls: ClientConfig, names: TlsServerName) -> Connector {
     let mut direct = HttpConnector::new();
     direct.enforce_http(false);
     // A request must not wait until the server has acknowledged the one before.
     direct.set_nodelay(true);
-    let Some(proxy) = &config.proxy_url else {
-        return Ok(boxed(direct));
-    };
-    match proxy.scheme_str() {
-        Some("socks5") => Ok(boxed(SocksV5::new(proxy.clone(), direct))),
-        Some("http") => Ok(boxed(tunnel(proxy, direct))),
-        Some("https") => {
-            let secure = HttpsConnector::new(direct, tls.clone(), false, Arc::clone(names));
-            let tunnel = tunnel(proxy, secure);
-            Ok(BoxCloneSyncService::new(tunnel.map_err(BoxError::from)))
-        }
-        _ => Err(kube::Error::ProxyProtocolUnsupported {
-            proxy_url: Box::new(proxy.clone()),
-        }),
-    }
-}
-
-fn boxed<S>(connector: S) -> Connector
-where
-    S: Service<Uri, Response = TokioIo<TcpStream>> + Clone + Send + Sync + 'static,
-    S::Error: Into<BoxError>,
-    S::Future: Send + 'static,
-{
-    BoxCloneSyncService::new(
-        connector
-            .map_response(MaybeHttpsStream::Http)
-            .map_err(Into::into),
-    )
-}
-
-/// A proxy that is asked to CONNECT, with the user and password of its URL.
-fn tunnel<C>(proxy: &Uri, connector: C) -> Tunnel<C> {
-    let tunnel = Tunnel::new(proxy.clone(), connector);
-    let user = proxy
-        .authority()
-        .and_then(|it| it.as_str().split_once('@'))
-        .and_then(|(user, _)| HeaderValue::from_str(&basic(user)).ok());
-    match user {
-        Some(header) => tunnel.with_auth(header),
-        None => tunnel,
-    }
-}
-
-/// The header of basic authentication. User and password are percent-encoded in the URL, and plain in the header.
-fn basic(user: &str) -> String {
-    let plain: Vec<u8> = percent_encoding::percent_decode_str(user).collect();
-    let engine = base64::engine::general_purpose::STANDARD;
-    format!("Basic {}", engine.encode(plain))
+    Connector::new(service_fn(move |server: Uri| {
+        proxy::connect(
+            server,
+            proxy.clone(),
+            direct.clone(),
+            tls.clone(),
+            Arc::clone(&names),
+        )
+    }))
 }
 
 #[cfg(test)]

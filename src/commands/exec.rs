@@ -6,6 +6,7 @@ use super::shared::node_pod;
 use super::{Context, Exit};
 use crate::cluster::attach::{Streams, attach_with};
 use crate::cluster::exec::ExecRequest;
+use crate::suggestion::suggest;
 
 /// Run a command in a container of a node
 ///
@@ -72,9 +73,15 @@ impl Exec {
             stdin: self.stdin,
             tty,
         };
-        match attach_with(&found.connection.client, &request, streams).await? {
-            0 => Ok(true),
-            code => Err(Exit {
+        match attach_with(&found.connection.client, &request, streams).await {
+            Err(error) if error.kind() == "not-found" => anyhow::bail!(
+                "{error}\nhint: node {} is not running; to see why, run: {}",
+                found.pod.node,
+                suggest!("status", found.pod.chain)
+            ),
+            Err(error) => Err(error.into()),
+            Ok(0) => Ok(true),
+            Ok(code) => Err(Exit {
                 code: u8::try_from(code).unwrap_or(1),
                 message: format!("command terminated with exit code {code}"),
             }

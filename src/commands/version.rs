@@ -7,9 +7,10 @@ use serde_json::{Value, json};
 
 use super::Context;
 use crate::cluster::Connection;
+use crate::cluster::error::ClientError;
 use crate::manifest::yaml;
 use crate::plugin::SharedPlugin;
-use crate::ui::Level;
+use crate::ui::{Level, Message};
 
 /// The commit that this program was built from: 40 hex digits, and `-dirty` after them if files had been changed. The build
 /// script sets it where it is known.
@@ -101,7 +102,12 @@ impl Version {
         match connection.client.apiserver_version().await {
             Ok(info) => Some(info.git_version),
             Err(fault) => {
-                context.printer.error(&fault);
+                let reason = ClientError::from(fault);
+                let text = format!(
+                    "cannot get the version of the API server {}: {reason}",
+                    connection.server
+                );
+                context.printer.message(&Message::new(Level::Error, text));
                 None
             }
         }

@@ -2,6 +2,7 @@
 
 use super::ClusterError;
 use super::conflict::conflict_hint;
+use crate::suggestion::{Suggestion, suggest};
 
 impl ClusterError {
     /// What to do next, if there is something that always helps. One or more lines without a full stop.
@@ -11,11 +12,16 @@ impl ClusterError {
                 Some("set KUBECONFIG or pass --kubeconfig; to render without a cluster, use --dry-run=client".into())
             }
             Self::UnknownContext { .. } | Self::NoCurrentContext { .. } => {
-                Some("pass --context, or run: kubectl config use-context NAME".into())
+                Some(format!("pass --context; to list the contexts, run: {}", Suggestion::kubectl(["config", "get-contexts"])))
             }
             Self::Unreachable { server, .. } | Self::Timeout { server, .. } => Some(format!(
-                "check with: kubectl version; is {server} the right server (see --context, --server)?"
+                "check that {server} is the right server (see --context, --server); to test the connection, run: {}",
+                Suggestion::kubectl(["version"])
             )),
+            Self::CredentialPlugin { command, install_hint, source } if source.is_missing_executable() => {
+                let fallback = || format!("install {command:?}, or correct `exec.command` in the kubeconfig");
+                Some(install_hint.clone().unwrap_or_else(fallback))
+            }
             Self::Unauthorized { .. } => {
                 Some("log in again (the token or certificate may have expired), or pass --context or --token".into())
             }
@@ -30,7 +36,8 @@ impl ClusterError {
             Self::InCluster { source, .. } | Self::HomeForbidden { source, .. } => source.hint(),
             Self::HomeInOtherCluster { home, .. } => Some(home.hint()),
             Self::HomeMissing { chain, place, .. } => Some(format!(
-                "if nobody needs what is left of it here: kubectl delete configmap chain-{chain} -n {place}"
+                "if nobody needs what is left of it here, run: {}",
+                Suggestion::kubectl(["delete", "configmap", &format!("chain-{chain}")]).in_namespace(place)
             )),
             Self::WrongCluster { context, .. } => Some(format!(
                 "change context {context:?} in the kubeconfig so that it leads to the same cluster as before"
@@ -42,13 +49,14 @@ impl ClusterError {
                 "choose another name for the chain, delete the object, or pass --adopt to take it over".into(),
             ),
             Self::OwnedByOtherChain { hint, .. } => Some(hint.clone()),
-            Self::Terminating { what, .. } => Some(format!(
-                "see what holds it with: kubectl describe {what}; then run the same command again"
+            Self::Terminating { what, namespace, .. } => Some(format!(
+                "see what holds it with `{}`; then run the same command again",
+                Suggestion::kubectl(["describe", what]).in_namespace(namespace)
             )),
             Self::NotReady { .. } | Self::ManyNotReady { .. } | Self::GroupStopped { .. } | Self::HealthGate { .. } => {
                 Some("once the cause is gone, run the same command again: it goes on where it stopped".into())
             }
-            Self::DeletedWhileWaiting { .. } => Some("bring it back with: kubectl chain apply NAME".into()),
+            Self::DeletedWhileWaiting { .. } => Some(format!("bring it back with: {}", suggest!("apply", "NAME"))),
             Self::Conflict { .. } | Self::ServerFailure { .. } => Some("run the same command again".into()),
             Self::Refused { .. } if self.is_about_node_ports() => {
                 Some("choose another first port with --expose-port".into())

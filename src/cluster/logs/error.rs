@@ -2,11 +2,14 @@
 
 use std::time::Duration;
 
+use crate::cluster::error::ClientError;
+use crate::suggestion::suggest;
+
 /// An error of one log, or of finding it.
 #[derive(Debug, thiserror::Error)]
 pub enum LogError {
     /// The pod is not there.
-    #[error("pod {namespace}/{pod} not found; see kubectl chain status")]
+    #[error("pod {namespace}/{pod} not found; see `{}`", suggest!("status"))]
     NoPod {
         /// Namespace of the pod.
         namespace: String,
@@ -24,15 +27,12 @@ pub enum LogError {
         known: Vec<String>,
     },
     /// The server refused.
-    #[error("cannot read the log of {target}: {message}")]
+    #[error("cannot read the log of {target}: {reason}")]
     Refused {
         /// `node0/consensus`.
         target: String,
-        /// What the server said.
-        message: String,
-        /// The whole of it.
-        #[source]
-        source: Box<kube::Error>,
+        /// The server's message, or why the request failed.
+        reason: ClientError,
     },
     /// The server could not be asked, or the connection broke, again and again.
     #[error("lost the log of {target} and could not get it back for {} s", after.as_secs())]
@@ -43,7 +43,7 @@ pub enum LogError {
         after: Duration,
         /// The last fault.
         #[source]
-        source: Box<dyn std::error::Error + Send + Sync>,
+        source: ClientError,
     },
     /// The pod went away, or its container restarted, in the middle of a log that is not followed.
     #[error(
@@ -71,14 +71,5 @@ pub(super) fn is_transient(error: &kube::Error) -> bool {
         kube::Error::Api(status) => matches!(status.code, 408 | 429 | 500..=599),
         kube::Error::HyperError(_) | kube::Error::Service(_) | kube::Error::ReadEvents(_) => true,
         _ => false,
-    }
-}
-
-/// The server's message, without the debug output of the client library.
-pub(crate) fn server_message(error: &kube::Error) -> String {
-    match error {
-        kube::Error::Api(status) if !status.message.is_empty() => status.message.clone(),
-        kube::Error::Api(status) => format!("status {} {}", status.code, status.reason),
-        other => other.to_string(),
     }
 }

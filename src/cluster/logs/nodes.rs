@@ -8,10 +8,12 @@ use std::fmt::Write as _;
 
 use futures::future::{join, join_all};
 
+use super::LogTarget;
 use super::listed::{Container, Listed, Metadata, list};
-use super::{LogTarget, server_message};
+use crate::cluster::error::ClientError;
 use crate::cluster::heads::OtherNamespaces;
 use crate::state::labels;
+use crate::suggestion::suggest;
 
 /// kubectl's annotation with the default container of a pod.
 pub const DEFAULT_CONTAINER: &str = "kubectl.kubernetes.io/default-container";
@@ -44,7 +46,8 @@ pub struct NodePod {
 pub enum FindError {
     /// The namespace has no chain.
     #[error(
-        "no chain in namespace {namespace:?}; pass -n NAMESPACE, or make one with kubectl chain create"
+        "no chain in namespace {namespace:?}; pass -n NAMESPACE, or make one with `{}`",
+        suggest!("create")
     )]
     NoChain {
         /// The namespace that was searched.
@@ -112,17 +115,14 @@ pub enum FindError {
         known: Vec<String>,
     },
     /// The server did not answer, or refused.
-    #[error("cannot list {what} in namespace {namespace:?}: {message}")]
+    #[error("cannot list {what} in namespace {namespace:?}: {reason}")]
     List {
         /// `pods`.
         what: &'static str,
         /// The namespace that was searched.
         namespace: String,
-        /// What the server said.
-        message: String,
-        /// The whole of it.
-        #[source]
-        source: Box<kube::Error>,
+        /// The server's message, or why the request failed.
+        reason: ClientError,
     },
 }
 
@@ -210,8 +210,7 @@ pub async fn list_nodes(client: &kube::Client, namespace: &str) -> Result<Vec<No
     let pods = pods.map_err(|source| FindError::List {
         what: "pods",
         namespace: namespace.to_owned(),
-        message: server_message(&source),
-        source: Box::new(source),
+        reason: source.into(),
     })?;
     // A user who may not list StatefulSets still sees all nodes whose pods are there.
     let planned = sets.into_iter().flatten().filter_map(|set| {

@@ -17,7 +17,7 @@ use tokio::time::{Instant, timeout};
 
 use super::backoff::{Backoff, LogTiming};
 use super::container_view::{ContainerView, Run};
-use super::error::{LogError, is_transient, server_message};
+use super::error::{LogError, is_transient};
 use super::line::{Lines, LogLine, Read};
 use super::resume::{Decision, Resume};
 use super::{Gap, LogEvent, LogOptions, LogTarget, Since};
@@ -358,20 +358,15 @@ impl Tail {
     /// Waits after an error for which a retry may help; fails on others, and after [`LogTiming::give_up`].
     pub async fn retry_or_fail(&mut self, error: kube::Error) -> TailResult {
         let target = self.target.name();
-        if !is_transient(&error) {
-            let message = server_message(&error);
-            let source = Box::new(error);
-            return Err(StopReason::Failed(LogError::Refused {
-                target,
-                message,
-                source,
-            }));
+        let may_retry = is_transient(&error);
+        let reason = crate::cluster::error::ClientError::from(error);
+        if !may_retry {
+            return Err(StopReason::Failed(LogError::Refused { target, reason }));
         }
         match self.backoff.next() {
             Ok(wait) => {
                 if self.backoff.failures() == 4 {
-                    let why = server_message(&error);
-                    self.note_once(format!("no connection ({why}); trying again"))
+                    self.note_once(format!("no connection ({reason}); trying again"))
                         .await?;
                 }
                 self.pause(wait).await
@@ -379,7 +374,7 @@ impl Tail {
             Err(after) => Err(StopReason::Failed(LogError::Lost {
                 target,
                 after,
-                source: Box::new(error),
+                source: reason,
             })),
         }
     }

@@ -317,7 +317,7 @@ async fn a_pod_that_never_was_is_an_error() {
         let mut log = open(&server, &options);
         assert_eq!(
             take(&mut log, 1).await,
-            [".pod default/c-0-0 not found; see kubectl chain status"]
+            [".pod default/c-0-0 not found; see `kubectl chain status`"]
         );
     }
 }

@@ -9,7 +9,7 @@ use serde_json::Value;
 
 use super::call_error::CallError;
 use crate::cluster::connect::Connection;
-use crate::cluster::error::ClusterError;
+use crate::cluster::error::{ClientError, ClusterError};
 use crate::cluster::object_api::ApiKind;
 use crate::crash;
 
@@ -113,7 +113,7 @@ impl Connection {
         }
         let request = request
             .body(Body::from(call.body.clone()))
-            .map_err(|error| self.unreachable(call, attempt, kube::Error::HttpError(error)))
+            .map_err(|error| self.unreachable(call, attempt, kube::Error::HttpError(error).into()))
             .map_err(CallError::Permanent)?;
         // The semaphore is never closed; were it, the request would just not be counted.
         let _permit = self.in_flight.acquire().await.ok();
@@ -141,6 +141,13 @@ impl Connection {
             }
             Ok(Err(error)) => {
                 let permanent = matches!(error, kube::Error::Auth(_) | kube::Error::RustlsTls(_));
+                let error = ClientError::from(error);
+                if let Some(plugin) = &self.credential_plugin
+                    && error.is_from_credential_plugin()
+                {
+                    let error = ClusterError::credential_plugin(plugin, error);
+                    return Err(CallError::Permanent(error));
+                }
                 let error = self.unreachable(call, attempt, error);
                 return Err(if permanent {
                     CallError::Permanent(error)
@@ -156,12 +163,12 @@ impl Connection {
         Err(self.classify(call, attempt, status, retry_after, &bytes))
     }
 
-    fn unreachable(&self, call: &Call<'_>, attempts: u32, source: kube::Error) -> ClusterError {
+    fn unreachable(&self, call: &Call<'_>, attempts: u32, source: ClientError) -> ClusterError {
         ClusterError::Unreachable {
             server: self.server.clone(),
             what: format!("{} {}", call.verb, call.what()),
             attempts,
-            source: Box::new(source),
+            source,
         }
     }
 }

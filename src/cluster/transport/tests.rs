@@ -3,12 +3,13 @@
 use std::sync::Mutex;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
+use base64::Engine as _;
 use bytes::Bytes;
 use http::HeaderMap;
 use tokio::io::{
     AsyncBufReadExt as _, AsyncRead, AsyncReadExt as _, AsyncWrite, AsyncWriteExt as _, BufReader,
 };
-use tokio::net::TcpListener;
+use tokio::net::{TcpListener, TcpStream};
 use tokio_rustls::TlsAcceptor;
 use tokio_rustls::rustls::ServerConfig;
 use tokio_rustls::rustls::crypto::ring;
@@ -389,12 +390,4 @@ async fn a_socks_proxy_passes_http2_on() {
     ask_many(&connection).await;
     assert_eq!(server.count(), (1, 1, 61));
     assert_eq!(seen.connections.load(Ordering::SeqCst), 1);
-}
-
-#[tokio::test]
-async fn a_proxy_of_another_kind_is_refused() {
-    let mut config = Config::new(Uri::from_static("https://127.0.0.1:1"));
-    config.proxy_url = Some(Uri::from_static("ftp://127.0.0.1:2"));
-    let fault = clients(&config).err().unwrap().to_string();
-    assert!(fault.contains("unsupported protocol"), "{fault}");
 }

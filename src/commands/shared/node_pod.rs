@@ -8,6 +8,7 @@ use crate::cluster::logs::{NodePod, find_nodes};
 use crate::cluster::{Connection, Records, home_of, list_other_namespaces, records};
 use crate::commands::Context;
 use crate::state::Head;
+use crate::suggestion::suggest;
 
 /// The pod of a node, and how it is reached.
 pub struct ReachedPod {
@@ -69,12 +70,16 @@ fn read(
     let chain = chain.or(leading).map(ToOwned::to_owned);
     match rest {
         [node] => Ok((chain, node.clone())),
-        [] => bail!(
-            "which node of chain `{}`?\nhint: kubectl chain status lists them",
-            chain.unwrap_or_default()
-        ),
+        [] => {
+            let chain = chain.unwrap_or_default();
+            bail!(
+                "which node of chain `{chain}`?\nhint: to list the nodes, run: {}",
+                suggest!("status", chain)
+            )
+        }
         [first, ..] => bail!(
-            "there is no chain `{first}` here, and only one node can be named\nhint: kubectl chain get lists the chains"
+            "there is no chain `{first}` here, and only one node can be named\nhint: to list the chains, run: {}",
+            suggest!("get")
         ),
     }
 }

@@ -1,47 +1,121 @@
-//! `status -w`: looks again and again. A terminal always shows the latest state; into a pipe goes what is new.
+//! `status -w`: polls the status. A terminal shows the latest table, and a pipe gets each new one.
+//!
+//! A table that cannot be refreshed is marked as stale, with its age and the reason.
 
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
-use super::{Status, look, show_notices};
-use crate::cluster::Connection;
+use super::{Status, look};
 use crate::cluster::error::one_line;
+use crate::cluster::status::{ChainColumns, ChainStatus};
+use crate::cluster::{Connection, silence};
 use crate::commands::Context;
+use crate::ui::{Printer, age};
 
-/// Pause between two looks.
+/// Pause between two refreshes.
 const POLL_INTERVAL: Duration = Duration::from_secs(2);
+
+/// How often a pending refresh checks whether the table is stale.
+const STALE_CHECK_INTERVAL: Duration = Duration::from_millis(500);
 
 /// Moves to the first place of the terminal and clears it.
 const CLEAR: &[u8] = b"\x1b[H\x1b[2J";
 
-/// Prints the status whenever it is another. Ends when it is interrupted.
+type Table = (Vec<ChainStatus>, ChainColumns);
+
+/// The table that was printed last.
+struct Shown {
+    table: Table,
+    read_at: Instant,
+    is_stale: bool,
+}
+
+/// Prints the status whenever it changes, until the user interrupts it. Fails only if the first read fails.
 pub(super) async fn run(
     command: &Status,
     context: &mut Context,
     connection: &Connection,
 ) -> anyhow::Result<bool> {
-    let mut shown = None;
+    let printer = context.printer.clone();
+    let mut shown = Shown::new(look(command, context, connection).await?);
+    shown.draw(command, &printer)?;
+    // The error of the last refresh. It explains a stale table better than a pending retry does.
+    let mut failure: Option<String> = None;
     loop {
-        match look(command, context, connection).await {
-            Ok(now) => {
-                let printer = &context.printer;
-                let is_terminal = printer.out_is_terminal();
-                if is_terminal || shown.as_ref() != Some(&now) {
-                    if is_terminal {
-                        printer.data(CLEAR)?;
-                    } else if shown.is_some() && command.output.is_none() {
+        tokio::time::sleep(POLL_INTERVAL).await;
+        let started = Instant::now();
+        let mut refresh = Box::pin(look(command, context, connection));
+        let result = loop {
+            if let Ok(result) = tokio::time::timeout(STALE_CHECK_INTERVAL, &mut refresh).await {
+                break result;
+            }
+            // Probes of nodes may be slow while the API server is healthy.
+            let is_overdue = !command.probe && started.elapsed() >= silence::REPORT_AFTER;
+            if is_overdue || silence::is_silent(&connection.server) {
+                let reason = failure.as_deref().unwrap_or("waiting for the API server");
+                shown.mark_stale(command, &printer, reason)?;
+            }
+        };
+        match result {
+            Ok(table) => {
+                failure = None;
+                let is_new = shown.is_stale || shown.table != table;
+                shown = Shown::new(table);
+                if printer.out_is_terminal() {
+                    shown.draw(command, &printer)?;
+                } else if is_new {
+                    if command.output.is_none() {
                         printer.data(b"\n")?;
                     }
-                    command.print(printer, &now.0, &now.1)?;
-                    if is_terminal || shown.is_none() {
-                        show_notices(&now.0, context);
-                    }
-                    shown = Some(now);
+                    shown.draw(command, &printer)?;
                 }
             }
-            // A server that is away for a moment comes back; one that never answered is an error.
-            Err(fault) if shown.is_some() => context.printer.warning(&one_line(fault.as_ref())),
-            Err(fault) => return Err(fault),
+            Err(error) => {
+                let reason = one_line(error.as_ref());
+                if failure.as_ref() != Some(&reason) {
+                    // A pipe gets one warning for each new reason.
+                    shown.is_stale = false;
+                }
+                shown.mark_stale(command, &printer, &reason)?;
+                failure = Some(reason);
+            }
         }
-        tokio::time::sleep(POLL_INTERVAL).await;
+    }
+}
+
+impl Shown {
+    fn new(table: Table) -> Self {
+        Self {
+            table,
+            read_at: Instant::now(),
+            is_stale: false,
+        }
+    }
+
+    fn draw(&self, command: &Status, printer: &Printer) -> anyhow::Result<()> {
+        if printer.out_is_terminal() {
+            printer.data(CLEAR)?;
+        }
+        command.print(printer, &self.table.0, &self.table.1)?;
+        Ok(())
+    }
+
+    /// On a terminal, redraws the table with a current warning below it. Otherwise prints the warning once.
+    fn mark_stale(
+        &mut self,
+        command: &Status,
+        printer: &Printer,
+        reason: &str,
+    ) -> anyhow::Result<()> {
+        if printer.out_is_terminal() {
+            self.draw(command, printer)?;
+        } else if self.is_stale {
+            return Ok(());
+        }
+        self.is_stale = true;
+        let elapsed = age(self.read_at.elapsed());
+        printer.warning(&format!(
+            "the status is stale (last updated {elapsed} ago): {reason}"
+        ));
+        Ok(())
     }
 }

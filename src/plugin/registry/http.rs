@@ -12,23 +12,18 @@ use http::header::{AUTHORIZATION, CONTENT_LENGTH, LOCATION, USER_AGENT};
 use http::{HeaderMap, HeaderValue, Method, Request, Response, StatusCode, Uri};
 use http_body_util::{BodyExt as _, Full};
 use hyper::body::Incoming;
-use hyper_rustls::{
-    ConfigBuilderExt as _, DefaultServerNameResolver, HttpsConnector, MaybeHttpsStream,
-};
+use hyper_rustls::{ConfigBuilderExt as _, DefaultServerNameResolver, HttpsConnector};
 use hyper_util::client::legacy::Client;
 use hyper_util::client::legacy::connect::HttpConnector;
-use hyper_util::client::legacy::connect::proxy::{SocksV5, Tunnel};
-use hyper_util::client::proxy::matcher::{Intercept, Matcher};
-use hyper_util::rt::{TokioExecutor, TokioIo};
-use tokio::net::TcpStream;
+use hyper_util::rt::TokioExecutor;
 use tokio::time::timeout;
 use tokio_rustls::rustls::crypto::ring;
 use tokio_rustls::rustls::{ClientConfig, RootCertStore};
-use tower::util::BoxCloneSyncService;
-use tower::{ServiceExt as _, service_fn};
+use tower::service_fn;
 use url::{Host, Url};
 
 use super::error::{BoxError, RegistryError};
+use crate::proxy::{self, Connector, Proxy, Socket};
 
 /// How long a server may be silent.
 const PATIENCE: Duration = Duration::from_secs(30);
@@ -36,11 +31,8 @@ const PATIENCE: Duration = Duration::from_secs(30);
 const SLOWEST: u64 = 50_000;
 /// Most redirects of one request.
 const MAX_REDIRECTS: usize = 5;
-
-/// A connection to the server or its proxy, before the server's own TLS.
-type Socket = MaybeHttpsStream<TokioIo<TcpStream>>;
-/// Opens such a connection.
-type Connector = BoxCloneSyncService<Uri, Socket, BoxError>;
+/// The variables that name a proxy for HTTPS, by precedence. Plain HTTP never uses a proxy.
+const PROXY_VARIABLES: [&str; 4] = ["HTTPS_PROXY", "https_proxy", "ALL_PROXY", "all_proxy"];
 
 /// A client for all requests of a command.
 pub struct HttpClient {
@@ -250,51 +242,24 @@ fn connector(tls: &ClientConfig) -> Connector {
     direct.enforce_http(false);
     direct.set_nodelay(true);
     direct.set_connect_timeout(Some(PATIENCE));
-    let (proxies, tls) = (Arc::new(Matcher::from_env()), tls.clone());
-    BoxCloneSyncService::new(service_fn(move |to: Uri| {
-        let is_secure = to.scheme_str() == Some("https");
-        let proxy = proxies.intercept(&to).filter(|_| is_secure);
-        connect(to, proxy, direct.clone(), tls.clone())
+    let tls = tls.clone();
+    Connector::new(service_fn(move |server: Uri| {
+        connect(server, direct.clone(), tls.clone())
     }))
 }
 
 async fn connect(
-    to: Uri,
-    proxy: Option<Intercept>,
+    server: Uri,
     direct: HttpConnector,
     tls: ClientConfig,
 ) -> Result<Socket, BoxError> {
-    let Some(proxy) = proxy else {
-        return Ok(MaybeHttpsStream::Http(direct.oneshot(to).await?));
+    let proxy = if server.scheme_str() == Some("https") {
+        Proxy::from_env(&PROXY_VARIABLES, &server)?
+    } else {
+        None
     };
-    match proxy.uri().scheme_str() {
-        Some("http") => {
-            let socket = tunnel(&proxy, direct).oneshot(to).await?;
-            Ok(MaybeHttpsStream::Http(socket))
-        }
-        Some("https") => {
-            let names = Arc::new(DefaultServerNameResolver::default());
-            let secure = HttpsConnector::new(direct, tls, false, names);
-            Ok(tunnel(&proxy, secure).oneshot(to).await?)
-        }
-        Some("socks5" | "socks5h") => {
-            let mut socks = SocksV5::new(proxy.uri().clone(), direct);
-            if let Some((user, password)) = proxy.raw_auth() {
-                socks = socks.with_auth(user.to_owned(), password.to_owned());
-            }
-            Ok(MaybeHttpsStream::Http(socks.oneshot(to).await?))
-        }
-        _ => Err(format!("a proxy such as {} is not supported", proxy.uri()).into()),
-    }
-}
-
-/// A proxy that is asked to CONNECT.
-fn tunnel<C>(proxy: &Intercept, connector: C) -> Tunnel<C> {
-    let tunnel = Tunnel::new(proxy.uri().clone(), connector);
-    match proxy.basic_auth() {
-        Some(user) => tunnel.with_auth(user.clone()),
-        None => tunnel,
-    }
+    let names = Arc::new(DefaultServerNameResolver::default());
+    proxy::connect(server, proxy, direct, tls, names).await
 }
 
 #[cfg(test)]
