@@ -1,18 +1,21 @@
 //! The command line, parsed into one of the commands. Everything here is data, except for the flags that plugins add.
 
+mod positionals;
 mod unknown;
 
 use std::ffi::OsString;
 
 use clap::builder::StyledStr;
-use clap::{ArgMatches, Args, CommandFactory as _, FromArgMatches as _, Parser, Subcommand};
+use clap::{ArgMatches, CommandFactory as _, FromArgMatches as _, Parser, Subcommand};
 
+pub(crate) use self::positionals::CHAIN_FLAG;
 use crate::cluster::ConnectFlags;
 use crate::commands::shared::spec_flags;
 use crate::commands::{
-    apply, backup, completion, convert, cp, create, dashboard, delete, diff, doctor, events, exec,
-    export, get, graph, history, join, logs, manual, metrics, plugin, port_forward, repair,
-    restart, restore, rollback, run, schema, set, status, stop, take_over, version,
+    apply, backup, completion, convert, cp, create, dashboard, delete, describe, diff, doctor,
+    events, exec, export, get, graph, history, join, logs, manual, metrics, plugin, port_forward,
+    repair, restart, restore, rollback, run, scale, schema, set, status, stop, take_over, version,
+    wait,
 };
 use crate::plugin::flags::RESERVED;
 use crate::plugin::{Catalog, is_file_name};
@@ -64,8 +67,12 @@ pub enum Command {
     Diff(diff::Diff),
     #[command(subcommand)]
     Set(set::Set),
+    Scale(scale::Scale),
+    #[command(visible_alias = "list")]
     Get(get::Get),
+    Describe(describe::Describe),
     Status(status::Status),
+    Wait(wait::Wait),
     Dashboard(dashboard::Dashboard),
     Graph(graph::Graph),
     Metrics(metrics::Metrics),
@@ -117,7 +124,11 @@ pub(crate) fn command_for(
     let mut command = Cli::command()
         .name(program::binary())
         .bin_name(program::typed())
-        .mut_subcommands(|sub| sub.mut_args(allow_negative_value));
+        .mut_subcommands(|sub| sub.mut_args(allow_negative_value))
+        .mut_subcommands(positionals::with_chain_flag);
+    if wanted("scale") {
+        command = command.mut_subcommand("scale", |sub| scale::with_count_flags(sub, catalog));
+    }
     for verb in WITH_PLUGIN_FLAGS.into_iter().filter(|verb| wanted(verb)) {
         command = command.mut_subcommand(verb, |sub| spec_flags::augment(sub, catalog, stack));
     }
@@ -167,21 +178,21 @@ where
 {
     let args: Vec<OsString> = args.into_iter().map(Into::into).collect();
     // Adding the flags of plugins takes longer than parsing. Help and errors need them, and are left to the second attempt.
+    let own = || command_for(catalog, None, |_| false);
     if may_take_plugin_flags(&args)
         && has_only_own_flags(&args)
-        && let Ok(matches) = command_for(catalog, None, |_| false).try_get_matches_from(&args)
+        && let Ok(matches) = positionals::get_matches(&mut own(), own, &args)
     {
         return Ok((Cli::from_arg_matches(&matches)?, matches));
     }
     let stack = stack_of(&args, catalog);
     let named = |verb: &str| args.iter().any(|word| word == verb);
-    let mut command = command_for(catalog, stack.as_deref(), named);
-    let matches = command
-        .try_get_matches_from_mut(&args)
-        .map_err(|mut fault| {
-            unknown::improve_suggestion(&mut fault, &command, &args, catalog);
-            fault
-        })?;
+    let build = || command_for(catalog, stack.as_deref(), named);
+    let mut command = build();
+    let matches = positionals::get_matches(&mut command, build, &args).map_err(|mut fault| {
+        unknown::improve_suggestion(&mut fault, &command, &args, catalog);
+        fault
+    })?;
     Ok((Cli::from_arg_matches(&matches)?, matches))
 }
 
@@ -229,14 +240,6 @@ pub(crate) fn stack_of(args: &[OsString], catalog: &Catalog) -> Option<String> {
         catalog.stack(name).ok()
     };
     plugin.map(|plugin| plugin.descriptor.stack.clone())
-}
-
-/// Flags that several commands share: which chain.
-#[derive(Debug, Clone, Default, Args)]
-pub struct ChainFlag {
-    /// The chain, when the namespace has several
-    #[arg(long, value_name = "NAME")]
-    pub chain: Option<String>,
 }
 
 #[cfg(test)]

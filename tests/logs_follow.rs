@@ -29,7 +29,8 @@ use kubectl_chain::cluster::logs::{
 use kubectl_chain::cluster::status;
 use kubectl_chain::cluster::wait::{WaitCondition, WaitTarget, wait};
 use kubectl_chain::commands::logs::Logs;
-use kubectl_chain::commands::status::{Status, StatusOutput};
+use kubectl_chain::commands::shared::format::Format;
+use kubectl_chain::commands::status::Status;
 use kubectl_chain::ui::Printer;
 use log_plane::{namespace, node, plane, post, wait_until_running};
 use serde_json::json;
@@ -475,14 +476,14 @@ async fn the_commands_print_what_was_read() {
     );
     assert!(seen.out().starts_with("chain/c in commands: 1/1 nodes ready\nNODE    READY   STATUS    RESTARTS   AGE\nnode0   2/2     Running   0"), "{}", seen.out());
     let (printer, seen) = Printer::capture(false);
-    show(Some(StatusOutput::Json))
+    show(Some(Format::Json))
         .run(&ConnectFlags::default(), &connection, &printer)
         .await
         .unwrap();
     let json: serde_json::Value = serde_json::from_str(&seen.out()).unwrap();
     assert_eq!(json["nodes"][0]["containers"][1]["name"], "kms");
     let (printer, seen) = Printer::capture(false);
-    show(Some(StatusOutput::Yaml))
+    show(Some(Format::Yaml))
         .run(&ConnectFlags::default(), &connection, &printer)
         .await
         .unwrap();

@@ -6,9 +6,11 @@ use std::time::Duration;
 use clap::{Args, ValueEnum};
 use futures::future::try_join_all;
 use jiff::Timestamp;
+use serde_json::{Value, json};
 
 use super::Context;
 use super::shared::chain_context::connect_clusters;
+use super::shared::format::{Format, Formats};
 use super::shared::{home_connection, node_arguments};
 use crate::cluster::events::{ChainEvent, list};
 use crate::cluster::logs::find_nodes;
@@ -47,6 +49,9 @@ pub struct Events {
     /// Go on printing what happens
     #[arg(short, long)]
     pub watch: bool,
+    /// Output format; with --watch, each event is a separate document
+    #[arg(short, long, value_name = "FORMAT", value_parser = Formats::DOCUMENT)]
+    pub output: Option<Format>,
     /// No line of headers
     #[arg(long)]
     pub no_headers: bool,
@@ -87,7 +92,16 @@ impl Events {
                     || node.as_ref().is_some_and(|it| watched.wanted.contains(it));
                 is_wanted && self.has_type(event) && seen.insert(event.version.clone())
             });
-            if !events.is_empty() {
+            if let Some(format) = &self.output {
+                let items: Vec<Value> = events.iter().map(document).collect();
+                if self.watch {
+                    for item in &items {
+                        format.print_streamed(item, printer)?;
+                    }
+                } else {
+                    format.print(&json!({"kind": "ChainEventList", "items": items}), printer)?;
+                }
+            } else if !events.is_empty() {
                 let table = table(&events, Timestamp::now());
                 printer.data(table.render(false, headers).as_bytes())?;
                 printer.flush()?;
@@ -118,14 +132,37 @@ impl Events {
         let name = self.chain.as_deref().or(leading).map(ToOwned::to_owned);
         let home =
             home_connection::find_in(&connection, found, name.as_deref(), &context.printer).await?;
-        let (home, head) = (home.connection, home.head);
-        let clusters = connect_clusters(context, &home, &head).await?;
-        let store = ClusterStore::new(&home, &head.chain, &head.uid, &home.namespace);
+        let words = node_arguments::without_chain(&self.nodes, &home.head);
+        Watched::new(context, &home.connection, &home.head, words).await
+    }
+}
+
+/// Returns a table of the last `limit` events of a chain. `home` is a connection to the chain's primary namespace.
+pub(super) async fn recent(
+    context: &Context,
+    home: &Connection,
+    head: &Head,
+    limit: usize,
+) -> anyhow::Result<Table> {
+    let mut events = Watched::new(context, home, head, &[]).await?.read().await?;
+    let events = events.split_off(events.len().saturating_sub(limit));
+    Ok(table(&events, Timestamp::now()))
+}
+
+impl Watched {
+    /// Finds the objects of a chain. `words` name the wanted nodes, or what they belong to.
+    async fn new(
+        context: &Context,
+        home: &Connection,
+        head: &Head,
+        words: &[String],
+    ) -> anyhow::Result<Self> {
+        let clusters = connect_clusters(context, home, head).await?;
+        let store = ClusterStore::new(home, &head.chain, &head.uid, &home.namespace);
         let mut inventory = Inventory::new();
         if head.revision > 0 {
             inventory = store.read_revision(head.revision).await?.inventory;
         }
-        let words = node_arguments::without_chain(&self.nodes, &head);
         let mut names = Vec::new();
         for word in words {
             let below = head.pods_below(word);
@@ -137,8 +174,8 @@ impl Events {
             }
         }
         let chain = head.chain.clone();
-        let heads: Vec<(String, Head)> = vec![(home.namespace.clone(), head)];
-        let away = list_other_namespaces(&context.connect, &home, &heads, Some(&chain)).await;
+        let heads: Vec<(String, Head)> = vec![(home.namespace.clone(), head.clone())];
+        let away = list_other_namespaces(&context.connect, home, &heads, Some(&chain)).await;
         let (client, namespace) = (&home.client, &home.namespace);
         let all = find_nodes(client, namespace, &away, Some(&chain), &[]).await;
         // A chain without pods has events all the same, above all those that say why.
@@ -160,16 +197,14 @@ impl Events {
                 suggest!("status", chain)
             );
         }
-        Ok(Watched {
+        Ok(Self {
             clusters,
             inventory,
             nodes,
             wanted: names.into_iter().collect(),
         })
     }
-}
 
-impl Watched {
     /// The events of all places, the oldest first, each with its node.
     async fn read(&self) -> Result<Vec<(Option<String>, ChainEvent)>, ClusterError> {
         let places: BTreeSet<(&str, &str)> = self
@@ -196,6 +231,18 @@ impl Watched {
         all.sort_by_key(|(_, event)| event.last_seen);
         Ok(all)
     }
+}
+
+fn document((node, event): &(Option<String>, ChainEvent)) -> Value {
+    json!({
+        "lastSeen": event.last_seen.map(|time| time.to_string()),
+        "count": event.count.max(1),
+        "type": event.kind,
+        "reason": event.reason,
+        "node": node,
+        "object": event.object,
+        "message": event.message,
+    })
 }
 
 fn table(events: &[(Option<String>, ChainEvent)], now: Timestamp) -> Table {

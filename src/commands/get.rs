@@ -1,32 +1,41 @@
 //! `kubectl chain get`: which chains there are.
 
-use std::collections::BTreeSet;
+mod watch;
 
-use clap::{Args, ValueEnum};
+use std::collections::BTreeSet;
+use std::time::Duration;
+
+use clap::Args;
+use kube::core::Selector;
 use serde_json::{Value, json};
 
 use super::Context;
+use super::shared::format::{Format, Formats};
 use super::shared::home_connection::note_home;
 use super::shared::run_inputs::now_ms;
+use super::shared::selector;
 use super::shared::stored_spec::metadata_of;
 use crate::cluster::error::one_line;
 use crate::cluster::{ClusterError, ClusterStore, Connection, Records, home_of, records};
-use crate::manifest::yaml;
 use crate::pipeline::holder::expire;
 use crate::state::{Activity, Head, HomeReference, Store as _};
+use crate::suggestion::suggest;
 use crate::ui::{Printer, Table, age};
 
 /// List chains, or show one
 ///
 /// A chain that has a part of it in the namespace and is at home elsewhere is
 /// listed with the way to its home.
-#[derive(Debug, Clone, Args)]
+#[derive(Debug, Clone, Default, Args)]
 #[command(after_help = "Examples:
   # All chains of the namespace
   kubectl chain get
 
   # The file of one chain, with every default filled in
-  kubectl chain get test-chain -o yaml")]
+  kubectl chain get test-chain -o yaml
+
+  # The names of the chains with a label
+  kubectl chain get -l env=prod -o jsonpath='{.items[*].metadata.name}'")]
 pub struct Get {
     /// The chain; none means all of the namespace
     #[arg(value_name = "CHAIN")]
@@ -34,59 +43,47 @@ pub struct Get {
     /// Look in all namespaces
     #[arg(short = 'A', long)]
     pub all_namespaces: bool,
-    /// Output format
-    #[arg(short, long, value_enum)]
-    pub output: Option<GetOutput>,
+    /// Only chains with these labels, e.g. env=prod
+    #[arg(short = 'l', long, value_name = "SELECTOR", value_parser = selector::parse, conflicts_with = "chain")]
+    pub selector: Option<Selector>,
+    /// Keep running, and print each chain again when it changes
+    #[arg(short, long)]
+    pub watch: bool,
+    /// Output format; JSON and YAML show the chain's file
+    #[arg(short, long, value_name = "FORMAT", value_parser = Formats::LIST)]
+    pub output: Option<Format>,
     /// No line of headers
     #[arg(long)]
     pub no_headers: bool,
 }
 
-/// `-o` of `get`.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
-pub enum GetOutput {
-    /// More columns
-    Wide,
-    /// The chain's file as JSON
-    Json,
-    /// The chain's file as YAML
-    Yaml,
-    /// One name a line
-    Name,
-}
-
 impl Get {
     /// Prints them.
     pub async fn run(self, context: &Context) -> anyhow::Result<bool> {
+        let printer = &context.printer;
         let connection = Connection::open(&context.connect).await?;
-        let namespace = (!self.all_namespaces).then_some(connection.namespace.as_str());
-        let mut found = records(&connection, namespace).await?;
-        found.only(self.chain.as_deref());
-        found.heads.iter_mut().for_each(|(_, head)| expire(head));
-        let found = rows(found);
+        let found = self.read(&connection, printer).await?;
         if let (Some(name), true) = (&self.chain, found.is_empty()) {
             anyhow::bail!(
-                "no chain `{name}` in namespace `{}`\nhint: kubectl chain get -A lists those of all namespaces",
-                connection.namespace
+                "no chain `{name}` in namespace `{}`\nhint: to list the chains in all namespaces, run: {}",
+                connection.namespace,
+                suggest!("get", "-A")
             );
         }
-        match self.output {
-            Some(GetOutput::Name) => {
+        if self.watch {
+            return Box::pin(watch::run(&self, &connection, &found, printer)).await;
+        }
+        match &self.output {
+            Some(Format::Name) => {
                 for row in &found {
-                    context.printer.line(&format!("chain/{}", row.chain()))?;
+                    printer.line(&format!("chain/{}", row.chain()))?;
                 }
             }
-            Some(GetOutput::Json | GetOutput::Yaml) => {
+            Some(format) if format.is_document() => {
                 let mut documents = Vec::new();
                 for row in &found {
-                    match document(&connection, row, &context.printer).await {
-                        Ok(document) => documents.push(document),
-                        // A chain that cannot be read does not hide the others.
-                        Err(fault) if self.chain.is_none() && is_home_unavailable(&fault) => {
-                            context.printer.warning(&one_line(fault.as_ref()));
-                        }
-                        Err(fault) => return Err(fault),
-                    }
+                    let result = document(&connection, row, printer).await;
+                    documents.extend(self.skip_unreachable(result, printer)?);
                 }
                 let whole = match (&self.chain, documents.pop()) {
                     (Some(_), Some(one)) if documents.is_empty() => one,
@@ -95,27 +92,21 @@ impl Get {
                         json!({"apiVersion": "v1", "kind": "List", "items": documents})
                     }
                 };
-                if self.output == Some(GetOutput::Json) {
-                    context
-                        .printer
-                        .line(&serde_json::to_string_pretty(&whole)?)?;
-                } else {
-                    context.printer.data(yaml::value(&whole)?.as_bytes())?;
-                }
+                format.print(&whole, printer)?;
+            }
+            _ if found.is_empty() && self.selector.is_some() => {
+                printer.note("no chain matches the label selector");
+            }
+            _ if found.is_empty() => {
+                printer.note(&format!("no chains in namespace {}", connection.namespace));
             }
             wide => {
-                if found.is_empty() {
-                    context
-                        .printer
-                        .note(&format!("no chains in namespace {}", connection.namespace));
-                    return Ok(true);
-                }
                 let now_ms = now_ms()?;
-                let table = self.table(&found, wide.is_some(), now_ms);
-                context.printer.data(table.as_bytes())?;
+                let table = self.table(&found, now_ms);
+                printer.data(table.render(wide.is_some(), !self.no_headers).as_bytes())?;
                 for row in &found {
                     if let Some(text) = row.interruption_note(now_ms) {
-                        context.printer.note(&text);
+                        printer.note(&text);
                     }
                 }
             }
@@ -123,7 +114,44 @@ impl Get {
         Ok(true)
     }
 
-    fn table(&self, found: &[Row], wide: bool, now_ms: u64) -> String {
+    /// Reads the chains that the name or the label selector selects.
+    async fn read(&self, connection: &Connection, printer: &Printer) -> anyhow::Result<Vec<Row>> {
+        let namespace = (!self.all_namespaces).then_some(connection.namespace.as_str());
+        let mut found = records(connection, namespace).await?;
+        found.only(self.chain.as_deref());
+        found.heads.iter_mut().for_each(|(_, head)| expire(head));
+        let Some(selector) = &self.selector else {
+            return Ok(rows(found));
+        };
+        let mut selected = Vec::new();
+        for row in rows(found) {
+            let result = row.matches(selector, connection).await;
+            if self.skip_unreachable(result, printer)? == Some(true) {
+                selected.push(row);
+            }
+        }
+        Ok(selected)
+    }
+
+    /// In a list, turns the error about an unreachable primary namespace into a warning, so that the other chains are shown.
+    fn skip_unreachable<T>(
+        &self,
+        result: anyhow::Result<T>,
+        printer: &Printer,
+    ) -> anyhow::Result<Option<T>> {
+        match result {
+            Err(error) if self.chain.is_none() && is_home_unavailable(&error) => {
+                let message = one_line(error.as_ref());
+                if printer.is_first(&message) {
+                    printer.warning(&message);
+                }
+                Ok(None)
+            }
+            result => result.map(Some),
+        }
+    }
+
+    fn table(&self, found: &[Row], now_ms: u64) -> Table {
         let mut table = if self.all_namespaces {
             Table::new(["NAMESPACE", "NAME"])
         } else {
@@ -135,13 +163,13 @@ impl Get {
         table.wide_column("UID");
         table.wide_column("FINGERPRINT");
         for row in found {
-            let mut cells = row.cells(now_ms);
+            let mut cells = row.cells(now_ms, age);
             if self.all_namespaces {
                 cells.insert(0, row.namespace.clone());
             }
             table.row(cells);
         }
-        table.render(wide, !self.no_headers)
+        table
     }
 }
 
@@ -185,19 +213,38 @@ impl Row {
         }
     }
 
-    /// A note with the command that completes an interrupted change, if there is one.
+    /// A note with the command that completes an interrupted change or undoes a failed one, if there is one.
     fn interruption_note(&self, now_ms: u64) -> Option<String> {
         let Source::Home(head) = &self.source else {
             return None;
         };
-        let is_left = matches!(head.activity(now_ms), Activity::Interrupted(_));
-        is_left.then(|| {
-            let (chain, hint) = (&head.chain, head.resume_command(&self.namespace));
-            format!("a change of chain {chain} was interrupted\nhint: {hint}")
-        })
+        let chain = &head.chain;
+        if matches!(head.activity(now_ms), Activity::Interrupted(_)) {
+            let (problem, hint) = (
+                head.unfinished_change(),
+                head.resume_command(&self.namespace),
+            );
+            return Some(format!("chain {chain}: {problem}\nhint: {hint}"));
+        }
+        let hint = head.rollback_hint(&self.namespace)?;
+        Some(format!(
+            "chain {chain}: revision {} failed\nhint: {hint}",
+            head.revision
+        ))
     }
 
-    fn cells(&self, now_ms: u64) -> Vec<String> {
+    async fn matches(&self, selector: &Selector, connection: &Connection) -> anyhow::Result<bool> {
+        let here = connection.in_namespace(&self.namespace);
+        match &self.source {
+            Source::Home(head) => selector::matches(selector, &here, head).await,
+            Source::Reference(home_reference) => {
+                let (home, head) = home_of(&here, home_reference).await?;
+                selector::matches(selector, &home, &head).await
+            }
+        }
+    }
+
+    fn cells(&self, now_ms: u64, format_age: fn(Duration) -> String) -> Vec<String> {
         let head = match &self.source {
             Source::Home(head) => head,
             Source::Reference(home_reference) => {
@@ -220,7 +267,7 @@ impl Row {
             .values()
             .filter(|it| it.pod && !it.retired)
             .count();
-        let old = std::time::Duration::from_millis(now_ms.saturating_sub(head.born_ms));
+        let old = Duration::from_millis(now_ms.saturating_sub(head.born_ms));
         vec![
             head.chain.clone(),
             head.stack.clone(),
@@ -228,7 +275,7 @@ impl Row {
             nodes.to_string(),
             state(head, now_ms),
             head.revision.to_string(),
-            age(old),
+            format_age(old),
             head.uid.clone(),
             head.fingerprint.clone().unwrap_or_default(),
         ]
@@ -241,9 +288,12 @@ fn is_home_unavailable(fault: &anyhow::Error) -> bool {
 }
 
 /// The phase of the chain, and the change that is running or was interrupted.
-fn state(head: &Head, now_ms: u64) -> String {
+pub(super) fn state(head: &Head, now_ms: u64) -> String {
     let phase = json!(head.phase).as_str().unwrap_or_default().to_owned();
     match head.activity(now_ms) {
+        Activity::None | Activity::Interrupted(None) if head.has_failed(head.revision) => {
+            format!("{phase} (failed)")
+        }
         Activity::None => phase,
         Activity::UnderWay(lock) => format!("{phase} ({} by {})", lock.operation, lock.by),
         Activity::Interrupted(Some(lock)) => format!("{phase} ({} interrupted)", lock.operation),
@@ -311,12 +361,10 @@ mod tests {
 
     fn shown(found: Records, all_namespaces: bool) -> String {
         let get = Get {
-            chain: None,
             all_namespaces,
-            output: None,
-            no_headers: true,
+            ..Get::default()
         };
-        let text = get.table(&rows(found), false, 100_000);
+        let text = get.table(&rows(found), 100_000).render(false, false);
         let lines = text.lines().map(|line| {
             let words: Vec<&str> = line.split_whitespace().collect();
             words.join(" ")
@@ -364,13 +412,9 @@ mod tests {
             heads: Vec::new(),
             home_references: vec![("org1".to_owned(), home_reference("test-chain", "u", None))],
         };
-        let get = Get {
-            chain: None,
-            all_namespaces: false,
-            output: None,
-            no_headers: false,
-        };
-        let text = get.table(&rows(found), false, 100_000);
+        let text = Get::default()
+            .table(&rows(found), 100_000)
+            .render(false, true);
         assert!(text.lines().all(|line| line.len() <= 80), "{text}");
     }
 

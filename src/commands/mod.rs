@@ -8,6 +8,7 @@ pub mod cp;
 pub mod create;
 pub mod dashboard;
 pub mod delete;
+pub mod describe;
 pub mod diff;
 pub mod doctor;
 pub mod events;
@@ -28,6 +29,7 @@ pub mod restart;
 pub mod restore;
 pub mod rollback;
 pub mod run;
+pub mod scale;
 pub mod schema;
 pub mod set;
 pub mod shared;
@@ -35,6 +37,7 @@ pub mod status;
 pub mod stop;
 pub mod take_over;
 pub mod version;
+pub mod wait;
 
 use std::ffi::OsString;
 use std::process::ExitCode;
@@ -120,7 +123,11 @@ pub fn main(args: Vec<OsString>) -> ExitCode {
         let words = args.get(2..).unwrap_or_default();
         return completion::answer::main(words, &catalog, &plain);
     }
-    let parsed = cli::parse(&args, &catalog);
+    let parsed = cli::parse(&args, &catalog).or_else(|error| match error.kind() {
+        // The flag may belong to a kept build that the chain uses.
+        ErrorKind::UnknownArgument => cli::parse(&args, &catalog.with_kept_builds()).or(Err(error)),
+        _ => Err(error),
+    });
     let color = parsed.as_ref().map(|(cli, _)| cli.color);
     let printer = Printer::new(color.unwrap_or_default());
     if let Some(fault) = unread.filter(|_| misses_installed(&parsed)) {
@@ -135,6 +142,8 @@ pub fn main(args: Vec<OsString>) -> ExitCode {
         Err(fault) => return usage(&printer, &fault),
     };
     cli.connect.scope().install();
+    let warnings = printer.clone();
+    crate::cluster::silence::report_to(move |text| warnings.warning(text));
     let context = Context {
         printer,
         connect: cli.connect.clone(),
@@ -163,7 +172,10 @@ async fn dispatch(cli: Cli, mut context: Context, failure: ExitCode) -> ExitCode
         Command::Apply(command) => Box::pin(command.run(&mut context)).await,
         Command::Diff(command) => Box::pin(command.run(&mut context)).await,
         Command::Set(command) => Box::pin(command.run(&mut context)).await,
-        Command::Get(command) => command.run(&context).await,
+        Command::Scale(command) => Box::pin(command.run(&mut context)).await,
+        Command::Get(command) => Box::pin(command.run(&context)).await,
+        Command::Describe(command) => Box::pin(command.run(&context)).await,
+        Command::Wait(command) => Box::pin(command.run(&mut context)).await,
         Command::Doctor(command) => Box::pin(command.run(&mut context)).await,
         Command::Events(command) => command.run(&context).await,
         Command::History(command) => command.run(&context).await,
@@ -345,6 +357,7 @@ fn needs_plugins(command: &Command) -> bool {
         | Command::Apply(_)
         | Command::Diff(_)
         | Command::Set(_)
+        | Command::Scale(_)
         | Command::Doctor(_)
         | Command::Rollback(_)
         | Command::Restart(_)
@@ -360,11 +373,13 @@ fn needs_plugins(command: &Command) -> bool {
         | Command::Restore(_)
         | Command::Plugin(List(_) | New(_)) => true,
         Command::Status(command) => command.probe,
+        Command::Wait(command) => command.condition == wait::Condition::Ready,
         Command::Plugin(Info(command)) => !is_file_name(&command.plugin),
         Command::Plugin(Check(command)) => !is_file_name(&command.plugin),
         Command::Plugin(Grant(command)) => !is_file_name(&command.plugin),
         Command::Plugin(_)
         | Command::Get(_)
+        | Command::Describe(_)
         | Command::Dashboard(_)
         | Command::Graph(_)
         | Command::Metrics(_)
@@ -420,6 +435,12 @@ fn fail(printer: &Printer, fault: &anyhow::Error, code: ExitCode) -> ExitCode {
 
 /// The hint of the first cause that has one.
 fn hint(fault: &anyhow::Error) -> Option<String> {
+    if let Some(failed) = fault.downcast_ref::<shared::change::FailedRevision>() {
+        return Some(format!(
+            "to undo the change, run: {}\nhint: to continue once the cause is fixed, run the same command again",
+            failed.rollback_command()
+        ));
+    }
     fault.chain().find_map(|cause| {
         if let Some(cluster) = cause.downcast_ref::<ClusterError>() {
             return cluster.hint();

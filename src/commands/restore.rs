@@ -52,6 +52,9 @@ pub struct Restore {
     /// The backup
     #[arg(value_name = "FILE")]
     pub file: PathBuf,
+    /// Fail unless the file is a backup of this chain
+    #[arg(long, value_name = "NAME")]
+    pub chain: Option<String>,
     /// A file with the private key of age that opens it; may be repeated
     #[arg(short, long, value_name = "FILE")]
     pub identity: Vec<PathBuf>,
@@ -96,6 +99,13 @@ impl Restore {
             copied,
             heights,
         } = opening::read(&self.file, &unlock).await?;
+        if let Some(name) = self.chain.as_ref().filter(|name| **name != contents.chain) {
+            bail!(
+                "{} is a backup of chain `{}`, not of `{name}`",
+                self.file.display(),
+                contents.chain
+            );
+        }
         let saved = records.check()?.clone();
         let origin = &contents.origin;
         let connection = Connection::open(&context.connect).await?;

@@ -1,6 +1,7 @@
 //! `kubectl chain run`: an operation of a plugin.
 
 mod offline;
+mod output;
 
 use std::borrow::Cow;
 use std::path::PathBuf;
@@ -9,10 +10,12 @@ use anyhow::{Context as _, bail};
 use chain_plugin_sdk::descriptor::Operation;
 use clap::Args;
 
+use self::output::Output;
 use super::Context;
 use super::shared::address_finder::AddressFinder;
 use super::shared::arguments::{arguments, positional};
 use super::shared::chain_context::ChainContext;
+use super::shared::format::{Format, Formats};
 use super::shared::network_hooks::NetworkHooks;
 use super::shared::run_inputs::draw;
 use super::shared::{change, node_arguments};
@@ -25,6 +28,7 @@ use crate::plugin::contract::Blob;
 use crate::plugin::contract::operate::Report;
 use crate::plugin::nearest;
 use crate::state::Store as _;
+use crate::suggestion::suggest;
 use crate::ui::{Printer, Table, program, sanitize};
 
 /// Run an operation of a plugin
@@ -54,6 +58,9 @@ pub struct Run {
     /// The chain, when the namespace has several
     #[arg(long, value_name = "NAME")]
     pub chain: Option<String>,
+    /// Output format; progress then goes to stderr
+    #[arg(short, long, value_name = "FORMAT", value_parser = Formats::DOCUMENT)]
+    pub output: Option<Format>,
     /// A file for the operation; may be repeated
     #[arg(long = "file", value_name = "FILE")]
     pub files: Vec<PathBuf>,
@@ -74,8 +81,9 @@ impl Run {
         for path in &self.plugins {
             context.catalog.add_file(path)?;
         }
+        let output = Output::new(self.output.clone(), context);
         if let Some(stack) = &self.stack {
-            return offline::run(&self, stack, context).await;
+            return offline::run(&self, stack, &output, context).await;
         }
         let connection = Connection::open(&context.connect).await?;
         let typed: Vec<String> = self.operation.iter().chain(&self.args).cloned().collect();
@@ -108,6 +116,9 @@ impl Run {
             _ => &typed,
         };
         let Some((name, args)) = typed.split_first() else {
+            if output.operations(all())? {
+                return Ok(true);
+            }
             let mut table = Table::new(["OPERATION", "PLUGIN", "ABOUT", "SUMMARY"]);
             for (service, operation) in all() {
                 table.row([
@@ -138,9 +149,11 @@ impl Run {
         };
         let Some((service, operation)) = found else {
             let near = nearest(name, all().map(|(_, operation)| operation.name.as_str()));
-            let hint = near.map_or("kubectl chain run lists them".to_owned(), |near| {
-                format!("did you mean `{near}`?")
-            });
+            let list = suggest!("run", "--chain", chain.head.chain);
+            let hint = near.map_or_else(
+                || format!("to list the operations, run: {list}"),
+                |near| format!("did you mean `{near}`?"),
+            );
             bail!(
                 "chain `{}` has no operation `{name}`\nhint: {hint}",
                 chain.head.chain
@@ -156,8 +169,14 @@ impl Run {
         } else {
             let (first, rest) = words.split_first().with_context(|| {
                 format!(
-                    "operation `{name}` is about one {kind}: kubectl chain run {name} {}",
-                    kind.to_uppercase()
+                    "operation `{name}` is about one {kind}: {}",
+                    suggest!(
+                        "run",
+                        operation.name,
+                        kind.to_uppercase(),
+                        "--chain",
+                        chain.head.chain
+                    )
                 )
             })?;
             let found = chain.subject(kind, first).with_context(|| {
@@ -215,10 +234,7 @@ impl Run {
                 "the voters changed, and the disruption budgets could not be updated: {error:#}"
             ));
         }
-        if operation.offline {
-            return offline::show(&report, printer);
-        }
-        show(&report, printer)
+        output.report(operation, &subject.id, report)
     }
 }
 

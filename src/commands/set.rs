@@ -1,15 +1,17 @@
 //! `kubectl chain set image`: changes the images of services.
 
-use anyhow::bail;
+use std::time::Duration;
+
+use anyhow::{Context as _, bail};
 use clap::{Args, Subcommand};
 use serde_json::{Map, Value, json};
 
 use super::Context;
 use super::shared::chain_context::ChainContext;
-use super::shared::{change, node_arguments};
+use super::shared::change::{Change, run_stored};
+use super::shared::node_arguments;
 use crate::cluster::Connection;
 use crate::pipeline::ResolvedService;
-use crate::pipeline::cluster_executor::Amendment;
 
 /// Change one thing of a chain
 #[derive(Debug, Clone, Subcommand)]
@@ -42,6 +44,12 @@ pub struct SetImage {
     /// The chain, when the namespace has several
     #[arg(long, value_name = "NAME")]
     pub chain: Option<String>,
+    /// Wait until all nodes are ready and the network can commit transactions
+    #[arg(long)]
+    pub wait: bool,
+    /// How long each wait may take, e.g. 90s or 10m
+    #[arg(long, value_name = "DURATION", default_value = "5m", value_parser = super::logs::parse_duration)]
+    pub timeout: Duration,
     /// Change nodes even if the chain then has too few voters to go on
     #[arg(long)]
     pub allow_quorum_loss: bool,
@@ -72,8 +80,9 @@ impl SetImage {
         if words.is_empty() {
             bail!("which image?\nhint: {}", known(&stored.services));
         }
-        let spec = serde_json::to_value(&stored.resolved.spec)?;
-        let mut services = Map::new();
+        let mut file = stored.file().await?;
+        let mut services: Map<String, Value> =
+            serde_json::from_value(serde_json::to_value(&file.spec.services)?)?;
         let mut roles = Vec::new();
         for word in words {
             let Some((name, image)) = word.split_once('=').filter(|(_, image)| !image.is_empty())
@@ -91,18 +100,21 @@ impl SetImage {
                 );
             };
             let role = service.role.clone();
-            let now = services
-                .remove(&role)
-                .or_else(|| spec.get("services")?.get(&role).cloned());
+            let now = services.remove(&role);
             let now = with_image(now.unwrap_or_default(), &role, &service.instance, image);
             services.insert(role.clone(), now);
             roles.push(role);
         }
-        let amendment = Amendment::Spec(json!({"services": services}));
-        let command = format!("set image {}", roles.join(" "));
-        let allow = self.allow_quorum_loss;
-        Box::pin(change::amend(context, &stored, &amendment, &command, allow)).await?;
-        Ok(true)
+        file.spec.services = serde_json::from_value(Value::Object(services))
+            .context("the chain's spec is not valid after this change")?;
+        let change = Change {
+            wait: self.wait,
+            timeout: self.timeout,
+            allow_quorum_loss: self.allow_quorum_loss,
+            command: format!("set image {}", roles.join(" ")),
+            ..Change::plain()
+        };
+        Box::pin(run_stored(context, file, &change)).await
     }
 }
 

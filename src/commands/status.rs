@@ -8,16 +8,18 @@ mod watch;
 use std::collections::BTreeSet;
 
 use anyhow::Context as _;
-use clap::{Args, ValueEnum};
+use clap::Args;
 use futures::future::join;
 use jiff::Timestamp;
+use kube::core::Selector;
 
 use self::probe::probe;
 use super::Context;
 use super::shared::chain_context::ChainContext;
-use super::shared::home_connection;
+use super::shared::format::{Format, Formats};
 use super::shared::notes::notices;
 use super::shared::run_inputs::now_ms;
+use super::shared::{home_connection, selector};
 use crate::cluster::connect::{ConnectFlags, Connection};
 use crate::cluster::error::one_line;
 use crate::cluster::status::{ChainColumns, ChainStatus, Fault, NamespaceObjects, StatusReader};
@@ -25,6 +27,7 @@ use crate::cluster::{ClusterError, home_of, list_other_namespaces, records};
 use crate::pipeline::holder::expire;
 use crate::plugin::SharedPlugin;
 use crate::state::{Head, HomeReference, Phase};
+use crate::suggestion::suggest;
 use crate::ui::{self, Level, Message, Printer};
 
 /// Show how chains and their nodes are
@@ -50,12 +53,15 @@ pub struct Status {
     /// Look in all namespaces
     #[arg(short = 'A', long, conflicts_with = "probe")]
     pub all_namespaces: bool,
+    /// Only chains with these labels, e.g. env=prod
+    #[arg(short = 'l', long, value_name = "SELECTOR", value_parser = selector::parse, conflicts_with = "chain")]
+    pub selector: Option<Selector>,
     /// Go on, and show what changes
     #[arg(short, long)]
     pub watch: bool,
     /// Output format
-    #[arg(short, long, value_enum)]
-    pub output: Option<StatusOutput>,
+    #[arg(short, long, value_name = "FORMAT", value_parser = Formats::TABLE)]
+    pub output: Option<Format>,
     /// No line of headers
     #[arg(long)]
     pub no_headers: bool,
@@ -65,17 +71,6 @@ pub struct Status {
     /// A plugin that is not built in
     #[arg(long = "plugin", value_name = "FILE.wasm")]
     pub plugins: Vec<std::path::PathBuf>,
-}
-
-/// `-o` of `status`.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
-pub enum StatusOutput {
-    /// The table with addresses
-    Wide,
-    /// JSON, one document
-    Json,
-    /// YAML, one document
-    Yaml,
 }
 
 /// Runs `status`, with the columns of the plugins' status hooks when it is to probe.
@@ -88,9 +83,7 @@ pub async fn run(command: Status, context: &mut Context) -> anyhow::Result<bool>
         return watch::run(&command, context, &connection).await;
     }
     let (chains, extra) = look(&command, context, &connection).await?;
-    let is_fine = command.print(&context.printer, &chains, &extra)?;
-    show_notices(&chains, context);
-    Ok(is_fine)
+    command.print(&context.printer, &chains, &extra)
 }
 
 /// Shows what the plugins of these chains have to say to whoever looks at one.
@@ -110,7 +103,9 @@ pub(super) async fn look(
     connection: &Connection,
 ) -> anyhow::Result<(Vec<ChainStatus>, ChainColumns)> {
     let reading = command.read_chains(&context.connect, connection, &context.printer);
-    let SeenChains { mut chains, heads } = reading.await?;
+    let SeenChains {
+        mut chains, heads, ..
+    } = reading.await?;
     let mut extra = ChainColumns::new();
     if command.probe {
         for (home, head) in heads {
@@ -145,6 +140,29 @@ pub(super) struct SeenChains {
     pub(super) chains: Vec<ChainStatus>,
     /// The heads that were read, each with a connection to its home.
     pub(super) heads: Vec<(Connection, Head)>,
+    /// The names of deleted chains that were left out.
+    pub(super) deleted: Vec<String>,
+}
+
+impl SeenChains {
+    /// The stored state of a chain, with the connection to its primary namespace.
+    pub(super) fn head_of(&self, chain: &ChainStatus) -> Option<&(Connection, Head)> {
+        let mut heads = self.heads.iter();
+        heads.find(|(home, head)| head.chain == chain.name && home.namespace == chain.namespace)
+    }
+
+    /// Removes the chains whose labels do not match or are unknown.
+    async fn retain_matching(&mut self, selector: &Selector) -> anyhow::Result<()> {
+        for (home, head) in std::mem::take(&mut self.heads) {
+            if selector::matches(selector, &home, &head).await? {
+                self.heads.push((home, head));
+            }
+        }
+        let mut chains = std::mem::take(&mut self.chains);
+        chains.retain(|chain| self.head_of(chain).is_some());
+        self.chains = chains;
+        Ok(())
+    }
 }
 
 /// The status of all of a chain of which the connection's namespace has only a part, read from its home. None, with a
@@ -215,16 +233,47 @@ impl Status {
         self.print(printer, &seen.chains, &ChainColumns::new())
     }
 
-    /// Reads the heads and the objects of the chains, both at once.
+    /// Reads the selected chains. Fails if there are none.
     pub(super) async fn read_chains(
         &self,
         flags: &ConnectFlags,
         connection: &Connection,
         printer: &Printer,
     ) -> anyhow::Result<SeenChains> {
-        if self.all_namespaces {
-            return self.read_everywhere(flags, connection, printer).await;
+        let seen = Box::pin(self.read_matching(flags, connection, printer)).await?;
+        if seen.chains.is_empty() {
+            return Err(self.no_chain(connection, &seen.deleted));
         }
+        Ok(seen)
+    }
+
+    /// Reads the chains that the name, the label selector and `-A` select.
+    pub(super) async fn read_matching(
+        &self,
+        flags: &ConnectFlags,
+        connection: &Connection,
+        printer: &Printer,
+    ) -> anyhow::Result<SeenChains> {
+        let mut seen = if self.all_namespaces {
+            self.read_everywhere(flags, connection, printer).await?
+        } else {
+            self.read_namespace(flags, connection, printer).await?
+        };
+        if let Some(selector) = &self.selector {
+            seen.retain_matching(selector).await?;
+        }
+        seen.deleted = self.leave_deleted_out(&mut seen.chains);
+        note_not_listed(&seen.chains, printer);
+        Ok(seen)
+    }
+
+    /// Reads the heads and the objects of the chains, both at once.
+    async fn read_namespace(
+        &self,
+        flags: &ConnectFlags,
+        connection: &Connection,
+        printer: &Printer,
+    ) -> anyhow::Result<SeenChains> {
         let (name, namespace) = (self.chain.as_deref(), connection.namespace.as_str());
         let here = NamespaceObjects::look(connection, "", namespace, name);
         let (found, here) = join(records(connection, Some(namespace)), here).await;
@@ -249,12 +298,11 @@ impl Status {
         }
         heads.extend(own.into_iter().map(|head| (connection.clone(), head)));
         chains.sort_by(|a, b| a.name.cmp(&b.name));
-        let deleted = self.leave_deleted_out(&mut chains);
-        if chains.is_empty() {
-            return Err(self.no_chain(connection, &deleted));
-        }
-        note_not_listed(&chains, printer);
-        Ok(SeenChains { chains, heads })
+        Ok(SeenChains {
+            chains,
+            heads,
+            deleted: Vec::new(),
+        })
     }
 
     /// Takes out chains that were deleted and of which nothing runs, unless one was named. Returns their names.
@@ -270,18 +318,28 @@ impl Status {
     }
 
     /// The error when there is no chain to show.
-    fn no_chain(&self, connection: &Connection, deleted: &[String]) -> anyhow::Error {
+    pub(super) fn no_chain(&self, connection: &Connection, deleted: &[String]) -> anyhow::Error {
         let namespace = &connection.namespace;
+        let names = deleted.join(", ");
         match (&self.chain, deleted) {
+            (_, []) if self.selector.is_some() => {
+                anyhow::anyhow!("no chain matches the label selector")
+            }
+            (_, []) if self.all_namespaces => anyhow::anyhow!("no chain in any namespace"),
+            _ if self.all_namespaces => {
+                anyhow::anyhow!("no chain in any namespace but {names}, deleted")
+            }
             (Some(chain), _) => anyhow::anyhow!(
-                "no chain {chain:?} in namespace {namespace:?}\nhint: kubectl chain get -A lists those of all namespaces"
+                "no chain {chain:?} in namespace {namespace:?}\nhint: to list the chains in all namespaces, run: {}",
+                suggest!("get", "-A")
             ),
             (None, []) => anyhow::anyhow!(
-                "no chain in namespace {namespace:?}\nhint: pass -n NAMESPACE, or make one with kubectl chain create"
+                "no chain in namespace {namespace:?}\nhint: pass -n NAMESPACE, or create a chain with: {}",
+                suggest!("create")
             ),
             (None, [one, ..]) => anyhow::anyhow!(
-                "no chain in namespace {namespace:?} but {}, deleted with keys and volumes kept\nhint: kubectl chain create {one} -n {namespace} revives it",
-                deleted.join(", ")
+                "no chain in namespace {namespace:?} but {names}, deleted with keys and volumes kept\nhint: to recreate it, run: {}",
+                suggest!("create", one).in_namespace(namespace)
             ),
         }
     }
@@ -293,23 +351,21 @@ impl Status {
         chains: &[ChainStatus],
         extra: &ChainColumns,
     ) -> anyhow::Result<bool> {
-        let text = match self.output {
-            Some(StatusOutput::Json) => {
-                let mut text = serde_json::to_string_pretty(&self.document(chains, extra))?;
-                text.push('\n');
-                text
+        match &self.output {
+            Some(Format::Yaml) => {
+                let text = serde_saphyr::to_string(&self.document(chains, extra))
+                    .context("cannot write the status as YAML")?;
+                printer.data(text.as_bytes())?;
             }
-            Some(StatusOutput::Yaml) => serde_saphyr::to_string(&self.document(chains, extra))
-                .context("cannot write the status as YAML")?,
-            wide => ui::status::render(
-                chains,
-                extra,
-                wide.is_some(),
-                !self.no_headers,
-                Timestamp::now(),
-            ),
-        };
-        printer.data(text.as_bytes())?;
+            Some(format) if format.is_document() => {
+                format.print(&self.document(chains, extra), printer)?;
+            }
+            wide => {
+                let (headers, now) = (!self.no_headers, Timestamp::now());
+                let text = ui::status::render(chains, extra, wide.is_some(), headers, now);
+                printer.data(text.as_bytes())?;
+            }
+        }
         printer.flush()?;
         Ok(chains.iter().all(ChainStatus::is_ready))
     }

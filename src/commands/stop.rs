@@ -1,24 +1,27 @@
 //! `kubectl chain stop` and `start`: takes pods down and brings them back; everything else of the chain stays.
 
 use std::collections::BTreeSet;
+use std::time::Duration;
 
 use anyhow::bail;
 use clap::Args;
-use serde_json::json;
 
 use super::Context;
 use super::shared::chain_context::ChainContext;
+use super::shared::change::{Change, DryRun, run_stored};
 use super::shared::other_copies::CopySearch;
 use super::shared::volume_copy::remove_left_pods;
-use super::shared::{change, key_check, node_arguments};
+use super::shared::{key_check, node_arguments};
+use super::status::Status;
+use super::wait::{self, Condition};
 use crate::cluster::Connection;
 use crate::cluster::vaults::KnownSecrets;
-use crate::pipeline::cluster_executor::Amendment;
 use crate::pipeline::stopped::{find, stopped};
 use crate::plugin::contract::Subject;
 use crate::spec::Stopped;
 use crate::state::store::update_head;
 use crate::state::{Head, StoreError};
+use crate::suggestion::suggest;
 
 /// Stop nodes, or a whole chain, and keep everything of theirs
 ///
@@ -38,6 +41,15 @@ pub struct Stop {
     #[command(flatten)]
     #[allow(missing_docs)]
     pub who: Selection,
+    /// Only show what would change
+    #[arg(long, value_enum, value_name = "WHERE", default_value = "none", num_args = 0..=1, default_missing_value = "server", require_equals = true)]
+    pub dry_run: DryRun,
+    /// Wait until the pods have terminated
+    #[arg(long)]
+    pub wait: bool,
+    /// How long each wait may take, e.g. 90s or 10m
+    #[arg(long, value_name = "DURATION", default_value = "5m", value_parser = super::logs::parse_duration)]
+    pub timeout: Duration,
     /// Stop them even if the chain then has too few voters to go on
     #[arg(long)]
     pub allow_quorum_loss: bool,
@@ -55,6 +67,13 @@ pub struct Start {
     #[command(flatten)]
     #[allow(missing_docs)]
     pub who: Selection,
+    /// Wait until the nodes are ready and, if no node stays stopped, until the
+    /// network can commit transactions
+    #[arg(long)]
+    pub wait: bool,
+    /// How long each wait may take, e.g. 90s or 10m
+    #[arg(long, value_name = "DURATION", default_value = "5m", value_parser = super::logs::parse_duration)]
+    pub timeout: Duration,
     /// Confirm that the copy which was restored from this chain will never run again
     #[arg(long)]
     pub other_copy_is_gone: bool,
@@ -82,10 +101,18 @@ impl Stop {
     /// Stops them.
     pub async fn run(self, context: &mut Context) -> anyhow::Result<bool> {
         let stored = self.who.read_chain(context).await?;
-        let stopping = self
-            .who
-            .set_stopped(&stored, true, self.allow_quorum_loss, context);
-        Box::pin(stopping).await
+        let change = Change {
+            stops: true,
+            dry_run: self.dry_run,
+            timeout: self.timeout,
+            allow_quorum_loss: self.allow_quorum_loss,
+            ..Change::plain()
+        };
+        Box::pin(self.who.set_stopped(&stored, change, context)).await?;
+        if self.wait && self.dry_run == DryRun::None {
+            wait_for(&Condition::Terminated, &stored, self.timeout, context).await?;
+        }
+        Ok(true)
     }
 }
 
@@ -102,8 +129,42 @@ impl Start {
             };
             Box::pin(search.forget_missing(&stored.head, &stored.store)).await?;
         }
-        Box::pin(self.who.set_stopped(&stored, false, false, context)).await
+        let change = Change {
+            timeout: self.timeout,
+            ..Change::plain()
+        };
+        let remaining = Box::pin(self.who.set_stopped(&stored, change, context)).await?;
+        if self.wait {
+            // With stopped nodes, the network may lack quorum on purpose.
+            let condition = match remaining {
+                Stopped::All(false) => Condition::Ready,
+                _ => Condition::NodesReady,
+            };
+            wait_for(&condition, &stored, self.timeout, context).await?;
+        } else if remaining != stored.resolved.spec.stopped.clone().unwrap_or_default() {
+            let status = suggest!("status", stored.head.chain);
+            let status = status.in_namespace(&stored.resolved.namespace);
+            context
+                .printer
+                .note(&format!("see how it comes up: {status}"));
+        }
+        Ok(true)
     }
+}
+
+async fn wait_for(
+    condition: &Condition,
+    stored: &ChainContext,
+    timeout: Duration,
+    context: &Context,
+) -> anyhow::Result<()> {
+    let chain = Status {
+        chain: Some(stored.head.chain.clone()),
+        ..Status::default()
+    };
+    let home = stored.clusters.of("")?;
+    Box::pin(wait::until(condition, &chain, timeout, home, context)).await?;
+    Ok(())
 }
 
 impl Selection {
@@ -116,14 +177,15 @@ impl Selection {
         ChainContext::read_for_arguments(context, &connection, chain, &self.nodes).await
     }
 
-    /// Changes the list of stopped nodes in the chain's spec, and applies that.
+    /// Changes the list of stopped nodes in the chain's spec, and applies that. `change.stops` tells `stop` from `start`.
+    /// Returns the new list.
     async fn set_stopped(
         &self,
         stored: &ChainContext,
-        stop: bool,
-        allow_quorum_loss: bool,
+        mut change: Change,
         context: &Context,
-    ) -> anyhow::Result<bool> {
+    ) -> anyhow::Result<Stopped> {
+        let (stop, writes) = (change.stops, change.dry_run == DryRun::None);
         let current = stored.resolved.spec.stopped.clone().unwrap_or_default();
         let chain = &stored.head.chain;
         let nodes = self.selected_nodes(stop, &current, stored)?;
@@ -131,7 +193,8 @@ impl Selection {
             // In a namespace with a part of the chain, `--all` may be meant for that part only.
             let home = &stored.resolved.namespace;
             bail!(
-                "--all would stop all of chain `{chain}`, not only what is in namespace `{place}`\nhint: if that is meant: kubectl chain stop --all --chain {chain} -n {home}"
+                "--all would stop all of chain `{chain}`, not only what is in namespace `{place}`\nhint: if that is meant: {}",
+                suggest!("stop", "--all", "--chain", chain).in_namespace(home)
             );
         }
         let wanted = match nodes {
@@ -144,31 +207,26 @@ impl Selection {
                 let secrets = KnownSecrets::list(&stored.clusters, &stored.head).await?;
                 key_check::check(&secrets, &stored.head, stop, &context.printer)?;
             }
-            forget_backup(nodes, stored).await?;
+            if writes {
+                forget_backup(nodes, stored).await?;
+            }
             let word = if stop { "stopped" } else { "started" };
             context
                 .printer
                 .line(&format!("{names} unchanged ({word} before)"))?;
-            return Ok(true);
+            return Ok(wanted);
         }
         if !stop {
             remove_left_pods(stored, &stored.head.stopped_for_backup()).await?;
         }
-        let patch = json!({"stopped": wanted});
-        let amendment = if stop {
-            Amendment::Stop(patch)
-        } else {
-            Amendment::Spec(patch)
-        };
-        let command = format!("{} {names}", if stop { "stop" } else { "start" });
-        change::amend(context, stored, &amendment, &command, allow_quorum_loss).await?;
-        forget_backup(nodes, stored).await?;
-        if !stop {
-            context.printer.note(&format!(
-                "see how it comes up: kubectl chain status {chain}"
-            ));
+        let mut file = stored.file().await?;
+        file.spec.stopped = Some(wanted.clone());
+        change.command = format!("{} {names}", if stop { "stop" } else { "start" });
+        Box::pin(run_stored(context, file, &change)).await?;
+        if writes {
+            forget_backup(nodes, stored).await?;
         }
-        Ok(true)
+        Ok(wanted)
     }
 
     /// The nodes that were named; none for the whole chain, which is stopped only with `--all`: its name alone may be a
@@ -195,10 +253,9 @@ impl Selection {
         if stop && !self.all && !is_whole(current, subjects) {
             let own = subjects.iter().filter(|it| !it.foreign);
             let pods = own.filter(|it| it.workload.is_some()).count();
-            let home = stored.from.as_ref().map(|_| &stored.resolved.namespace);
-            let home = home.map(|home| format!(" -n {home}")).unwrap_or_default();
             bail!(
-                "`{chain}` is the whole chain: all its {pods} pods would stop\nhint: if that is meant: kubectl chain stop {chain} --all{home}"
+                "`{chain}` is the whole chain: all its {pods} pods would stop\nhint: if that is meant: {}",
+                suggest!("stop", chain, "--all").in_namespace(&stored.resolved.namespace)
             );
         }
         Ok(None)

@@ -69,7 +69,13 @@ pub const RESERVED: [&str; 57] = [
 
 /// Flags that commands of the host got when plugins could have them already. No plugin is refused for one: its own flag stays at
 /// commands that have no such flag, and has a [longer name](longer) at all of them.
-pub const TAKEN_LATER: [&str; 4] = ["accept-plugin", "allow-quorum-loss", "locked", "revision"];
+pub const TAKEN_LATER: [&str; 5] = [
+    "accept-plugin",
+    "allow-quorum-loss",
+    "locked",
+    "revision",
+    "rollback-on-failure",
+];
 
 /// The name under which a plugin's flag from [`TAKEN_LATER`] is there at every command: `stack-revision`.
 pub fn longer(name: &str) -> String {

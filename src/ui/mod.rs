@@ -6,6 +6,7 @@
 pub mod age;
 pub mod color;
 pub mod diagnostic;
+pub mod jsonpath;
 pub mod log_lines;
 pub mod object_changes;
 pub mod printer;

@@ -3,6 +3,7 @@
 //! Data goes through one locked buffer, so lines of several tasks never mix. A reader that goes away (`| head`) is
 //! success: writing then fails with `BrokenPipe`, commands pass it up, and `main` asks [`is_broken_pipe`].
 
+use std::collections::BTreeSet;
 use std::error::Error;
 use std::io::{self, BufWriter, IsTerminal, Write};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -28,6 +29,21 @@ struct Shared {
     err_color: bool,
     /// Live lines on stderr, which are cleared while something else is printed.
     live: Mutex<Option<MultiProgress>>,
+    /// See [`Printer::is_first`].
+    shown: Mutex<BTreeSet<String>>,
+}
+
+/// The stderr of a printer.
+struct ErrorStream(Printer);
+
+impl Write for ErrorStream {
+    fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
+        lock(&self.0.shared.err).write(bytes)
+    }
+
+    fn flush(&mut self) -> io::Result<()> {
+        lock(&self.0.shared.err).flush()
+    }
 }
 
 /// Locks a mutex, even if another holder panicked: it only protects bytes.
@@ -65,6 +81,19 @@ impl Printer {
         )
     }
 
+    /// A printer that writes data to this printer's stderr too, which keeps stdout free for a document.
+    #[must_use]
+    pub fn redirected_to_stderr(&self) -> Self {
+        let stream = || Box::new(ErrorStream(self.clone()));
+        let mode = (self.shared.err_terminal, self.shared.err_color);
+        Self::with_streams(stream(), stream(), mode, mode)
+    }
+
+    /// Returns true for the first call with this text. A command may compute the same notice several times.
+    pub fn is_first(&self, text: &str) -> bool {
+        lock(&self.shared.shown).insert(text.to_owned())
+    }
+
     fn with_streams(
         out: Box<dyn Write + Send>,
         err: Box<dyn Write + Send>,
@@ -80,6 +109,7 @@ impl Printer {
                 out_color,
                 err_color,
                 live: Mutex::new(None),
+                shown: Mutex::default(),
             }),
         }
     }

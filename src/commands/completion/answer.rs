@@ -157,7 +157,7 @@ mod tests {
     #[test]
     fn values_are_told_for_each_way_to_write_a_flag() {
         let whole = answer("get -o ");
-        assert_eq!(whole.lines().count(), 5, "{whole}");
+        assert_eq!(whole.lines().count(), 6, "{whole}");
         assert!(answer("get -o=y").starts_with("yaml\t"));
         assert!(answer("get --output=y").starts_with("yaml\t"));
         assert!(answer("get -oy").starts_with("-oyaml\t"));

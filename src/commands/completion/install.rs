@@ -11,6 +11,7 @@ use anyhow::{Context as _, bail};
 use clap::Args;
 
 use super::script::{file_name, is_ours, script};
+use crate::suggestion::{Suggestion, suggest};
 use crate::ui::{Printer, program};
 
 /// Everybody may run the script, and its owner may change it.
@@ -49,7 +50,8 @@ impl Install {
             Some(folder) => folder,
             None => folder_of(binary, &path).with_context(|| {
                 format!(
-                    "{binary} is not on PATH, where kubectl looks for it\nhint: put it there, or name a folder of PATH: kubectl chain completion install --dir DIR"
+                    "{binary} is not on PATH, where kubectl looks for it\nhint: put it there, or name a folder of PATH: {}",
+ install_elsewhere()
                 )
             })?,
         };
@@ -103,8 +105,9 @@ fn write(file: &Path, text: &str) -> anyhow::Result<Outcome> {
         };
         if !is_ours(&content) {
             bail!(
-                "{} is there already, and kubectl chain did not write it\nhint: move it away, or name another folder of PATH: kubectl chain completion install --dir DIR",
-                file.display()
+                "{} is there already, and kubectl chain did not write it\nhint: move it away, or name another folder of PATH: {}",
+                file.display(),
+                install_elsewhere()
             );
         }
         if content == text.as_bytes() && there.permissions().mode() & 0o777 == MODE {
@@ -129,10 +132,15 @@ fn write(file: &Path, text: &str) -> anyhow::Result<Outcome> {
     Ok(Outcome::Written)
 }
 
+fn install_elsewhere() -> Suggestion {
+    suggest!("completion", "install", "--dir", "DIR")
+}
+
 fn cannot_write(file: &Path) -> String {
     format!(
-        "cannot write {}\nhint: name a folder of PATH that is yours: kubectl chain completion install --dir DIR",
-        file.display()
+        "cannot write {}\nhint: name a folder of PATH that is yours: {}",
+        file.display(),
+        install_elsewhere()
     )
 }
 

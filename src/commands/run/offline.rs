@@ -6,7 +6,7 @@ use std::path::Path;
 use anyhow::{Context as _, bail};
 use chain_plugin_sdk::descriptor::Operation;
 
-use super::{Run, input_files};
+use super::{Output, Run, input_files};
 use crate::commands::Context;
 use crate::commands::shared::arguments::arguments;
 use crate::commands::shared::run_inputs::draw;
@@ -19,10 +19,16 @@ use crate::plugin::contract::Blob;
 use crate::plugin::contract::operate::Report;
 use crate::plugin::nearest;
 use crate::spec::{ChainFile, ChainSpec, LoadedSpec};
+use crate::suggestion::suggest;
 use crate::ui::{Printer, Table, program, sanitize};
 
 /// Runs it, or lists those that there are.
-pub async fn run(asked: &Run, stack: &str, context: &mut Context) -> anyhow::Result<bool> {
+pub(super) async fn run(
+    asked: &Run,
+    stack: &str,
+    output: &Output,
+    context: &mut Context,
+) -> anyhow::Result<bool> {
     let spec = ChainSpec {
         stack: Some(stack.to_owned()),
         release: asked.release.clone(),
@@ -50,6 +56,9 @@ pub async fn run(asked: &Run, stack: &str, context: &mut Context) -> anyhow::Res
         .filter(|(_, operation)| operation.offline)
         .collect();
     let Some(name) = &asked.operation else {
+        if output.operations(all.iter().copied())? {
+            return Ok(true);
+        }
         return list(&all, &context.printer);
     };
     // A name of two words may be typed as such: `account create` is `account-create`.
@@ -63,7 +72,12 @@ pub async fn run(asked: &Run, stack: &str, context: &mut Context) -> anyhow::Res
     let Some((service, operation)) = found else {
         let near = nearest(name, all.iter().map(|(_, it)| it.name.as_str()));
         let hint = near.map_or_else(
-            || format!("kubectl chain run --stack {stack} lists them"),
+            || {
+                format!(
+                    "to list the operations, run: {}",
+                    suggest!("run", "--stack", stack)
+                )
+            },
             |near| format!("did you mean `{near}`?"),
         );
         bail!("stack `{stack}` has no operation `{name}` that needs no cluster\nhint: {hint}");
@@ -81,7 +95,7 @@ pub async fn run(asked: &Run, stack: &str, context: &mut Context) -> anyhow::Res
     };
     let runtime = context.engine()?;
     let report = run_offline(call, &resolved, drawn.now_ms, &runtime).await?;
-    show(&report, &context.printer)
+    output.report(operation, "chain", report)
 }
 
 /// Prints a report, and writes its files.

@@ -1,13 +1,16 @@
 //! The arguments `NODE...` may begin with the name of their chain: `CHAIN NODE...`.
 //!
-//! Where a node and its chain have the same name, the word is the node.
+//! Where a node and its chain have the same name, the word is the node. `chain/NAME` is always a chain.
 
 use crate::cluster::Records;
 use crate::state::Head;
 
 /// The chain that the first word names: the namespace has a chain of that name, and no node of that name.
 pub fn leading_chain<'w>(words: &'w [String], found: &Records) -> Option<&'w str> {
-    let first = chain_name(words.first()?);
+    let first = words.first()?.as_str();
+    if let Some(name) = first.strip_prefix("chain/") {
+        return Some(name);
+    }
     let known = found.heads.iter().map(|(_, head)| &head.chain);
     let mut known = known.chain(found.home_references.iter().map(|(_, it)| &it.chain));
     let is_node = found.heads.iter().any(|(_, head)| has_subject(head, first));
@@ -17,11 +20,7 @@ pub fn leading_chain<'w>(words: &'w [String], found: &Records) -> Option<&'w str
 /// The words without the name of the chain at their beginning.
 pub fn without_chain<'w>(words: &'w [String], head: &Head) -> &'w [String] {
     match words.split_first() {
-        Some((first, rest))
-            if chain_name(first) == head.chain && !has_subject(head, chain_name(first)) =>
-        {
-            rest
-        }
+        Some((first, rest)) if chain_name(first) == head.chain && !has_subject(head, first) => rest,
         _ => words,
     }
 }
@@ -81,6 +80,7 @@ mod tests {
         assert_eq!(read("chain/k kafka1"), Some("k".to_owned()));
         assert_eq!(read("kafka1 k"), None);
         assert_eq!(read("twin a"), None, "a node is called so");
+        assert_eq!(read("chain/twin a"), Some("twin".to_owned()));
         assert_eq!(read(""), None);
         let rest =
             |line: &str, at: usize| without_chain(&words(line), &found.heads[at].1).join(" ");
@@ -88,5 +88,6 @@ mod tests {
         assert_eq!(rest("k", 0), "");
         assert_eq!(rest("kafka1", 0), "kafka1");
         assert_eq!(rest("twin a", 1), "twin a");
+        assert_eq!(rest("chain/twin a", 1), "a");
     }
 }

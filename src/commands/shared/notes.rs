@@ -7,9 +7,15 @@ use chain_plugin_sdk::descriptor::Descriptor;
 use crate::plugin::contract::{Diagnostic, Severity};
 use crate::ui::{Level, Message, Printer, sanitize};
 
-/// Prints a plugin's diagnostic: information as a note, everything else as a warning.
+/// Prints a plugin's diagnostic: information as a note, everything else as a warning. Each is printed once per command.
 pub fn show(plugin: &str, note: &Diagnostic, printer: &Printer) {
     let text = format!("{plugin}: {}", note.message);
+    if !printer.is_first(&format!(
+        "{text}\n{}",
+        note.hint.as_deref().unwrap_or_default()
+    )) {
+        return;
+    }
     match note.severity {
         Severity::Info => printer.note(&text),
         _ => printer.message(&Message::new(Level::Warning, text).hint(note.hint.clone())),

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 
 use futures::stream::{self, StreamExt as _};
 
-use super::{SeenChains, Status, note_not_listed, read_status};
+use super::{SeenChains, Status, read_status};
 use crate::cluster::error::one_line;
 use crate::cluster::{ConnectFlags, Connection, heads};
 use crate::pipeline::holder::expire;
@@ -41,6 +41,7 @@ impl Status {
         let mut seen = SeenChains {
             chains: Vec::new(),
             heads: Vec::new(),
+            deleted: Vec::new(),
         };
         let mut reading = stream::iter(reading).buffered(AT_ONCE);
         while let Some((home, heads, shown)) = reading.next().await {
@@ -58,16 +59,6 @@ impl Status {
             seen.heads
                 .extend(heads.into_iter().map(|head| (home.clone(), head)));
         }
-        let deleted = self.leave_deleted_out(&mut seen.chains);
-        if seen.chains.is_empty() {
-            let but = if deleted.is_empty() {
-                String::new()
-            } else {
-                format!(" but {}, deleted", deleted.join(", "))
-            };
-            anyhow::bail!("no chain in any namespace{but}");
-        }
-        note_not_listed(&seen.chains, printer);
         Ok(seen)
     }
 }

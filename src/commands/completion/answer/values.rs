@@ -10,6 +10,7 @@ use super::command_line::CommandLine;
 use super::operations::{self, listed};
 use super::plugins::{self, Plugins};
 use super::{kubeconfig, live};
+use crate::cli::CHAIN_FLAG;
 
 /// Candidates for the last word, which is for `arg`.
 pub(super) fn candidates(arg: &Arg, line: &CommandLine<'_>, plugins: &Plugins<'_>) -> Candidates {
@@ -80,9 +81,8 @@ fn named(
         |group: &str, kind: &str| flags().map(|flags| live::object_names(flags, group, kind));
     let config = || flags().map(kubeconfig::read).unwrap_or_default();
     Some(match (command, id) {
-        ("create" | "apply" | "backup" | "delete" | "diff" | "rollback", "name") | (_, "chain") => {
-            flags().map(live::chain_names).unwrap_or_default()
-        }
+        ("create" | "apply" | "backup" | "delete" | "diff" | "rollback", "name")
+        | (_, "chain" | CHAIN_FLAG) => flags().map(live::chain_names).unwrap_or_default(),
         ("logs" | "start" | "stop" | "restart" | "repair" | "events" | "take-over", "nodes") => {
             let chains = chains();
             let mut nodes = chains.nodes();

@@ -17,7 +17,7 @@ const MAX_NAMED: usize = 100;
 pub(super) struct OutcomeLines<'a> {
     printer: &'a Printer,
     change: &'a Change,
-    /// Whether unchanged objects get no line.
+    /// Whether unchanged objects get no line. A dry run prints their number.
     pub(super) changes_only: bool,
     is_large: bool,
     unchanged: AtomicUsize,
@@ -41,7 +41,7 @@ impl<'a> OutcomeLines<'a> {
             Outcome::Unchanged if self.changes_only && self.change.dry_run == DryRun::None => {
                 Ok(())
             }
-            Outcome::Unchanged if self.is_large => {
+            Outcome::Unchanged if self.is_large || self.changes_only => {
                 self.unchanged.fetch_add(1, Ordering::Relaxed);
                 Ok(())
             }

@@ -1,0 +1,158 @@
+//! Conventions for positional arguments that apply to all commands.
+//!
+//! A command that takes a chain as its first argument also takes `--chain NAME`, so that one flag selects the chain everywhere.
+//! `chain/NAME`, which commands print, is accepted in place of `NAME`. Flags may appear between positional arguments.
+
+use std::convert::Infallible;
+use std::ffi::OsString;
+
+use clap::error::ErrorKind;
+use clap::{Arg, ArgMatches, Command};
+
+/// ID of the `--chain` flag that is added to a command with a positional chain.
+pub const CHAIN_FLAG: &str = "chain_flag";
+
+/// Whether an argument of a top-level command is the name of a chain.
+fn is_chain(arg: &Arg) -> bool {
+    arg.get_id() == "chain" || (arg.is_positional() && arg.get_id() == "name")
+}
+
+fn positional_chain(command: &Command) -> Option<&Arg> {
+    command.get_positionals().find(|arg| is_chain(arg))
+}
+
+#[allow(clippy::unnecessary_wraps, reason = "clap requires a `Result`")]
+fn chain_name(word: &str) -> Result<String, Infallible> {
+    Ok(word.strip_prefix("chain/").unwrap_or(word).to_owned())
+}
+
+/// Lets a top-level command accept `--chain` and `chain/NAME`.
+pub(super) fn with_chain_flag(mut command: Command) -> Command {
+    if positional_chain(&command).is_some() {
+        let flag = Arg::new(CHAIN_FLAG)
+            .long("chain")
+            .value_name("NAME")
+            .value_parser(chain_name)
+            .help("The chain, as an alternative to the first argument")
+            .help_heading(None::<&str>);
+        let selector = command
+            .get_arguments()
+            .find(|arg| arg.get_id() == "selector");
+        let selector = selector.map(|arg| arg.get_id().clone());
+        command = command.arg(flag.conflicts_with_all(selector));
+    }
+    command
+        .mut_args(|arg| {
+            if is_chain(&arg) && arg.is_required_set() {
+                arg.required(false).required_unless_present(CHAIN_FLAG)
+            } else {
+                arg
+            }
+        })
+        .mut_args(accept_prefix)
+        .mut_subcommands(|nested| {
+            nested.mut_args(|arg| match arg.get_long() {
+                Some("chain") => accept_prefix(arg),
+                _ => arg,
+            })
+        })
+}
+
+fn accept_prefix(arg: Arg) -> Arg {
+    if is_chain(&arg) {
+        arg.value_parser(chain_name)
+    } else {
+        arg
+    }
+}
+
+/// Parses `args` with `command`. `rebuild` returns an unused copy of `command`, because clap cannot change a command after
+/// parsing.
+pub(super) fn get_matches(
+    command: &mut Command,
+    rebuild: impl Fn() -> Command,
+    args: &[OsString],
+) -> Result<ArgMatches, clap::Error> {
+    match command.try_get_matches_from_mut(args) {
+        Ok(matches) => resolve_chain_flag(matches, command, rebuild, args),
+        Err(error) if error.kind() == ErrorKind::TooFewValues => {
+            across_flags(command, rebuild(), args).unwrap_or(Err(error))
+        }
+        Err(error) => Err(error),
+    }
+}
+
+/// Gives the positional chain the value of `--chain`.
+fn resolve_chain_flag(
+    matches: ArgMatches,
+    command: &mut Command,
+    rebuild: impl Fn() -> Command,
+    args: &[OsString],
+) -> Result<ArgMatches, clap::Error> {
+    let Some((verb, typed)) = matches.subcommand() else {
+        return Ok(matches);
+    };
+    let Some(subcommand) = command.find_subcommand_mut(verb) else {
+        return Ok(matches);
+    };
+    let Some(id) = positional_chain(subcommand).map(|arg| arg.get_id().clone()) else {
+        return Ok(matches);
+    };
+    let first = typed.get_one::<String>(id.as_str());
+    let flag = typed.get_one::<String>(CHAIN_FLAG);
+    let Some(name) = flag.filter(|name| first != Some(*name)) else {
+        return Ok(matches);
+    };
+    // The argument stops being positional, so the first word goes to the next argument, as in `rollback --chain demo 3`.
+    let fill = |arg: Arg| {
+        if *arg.get_id() == id {
+            arg.long("chain name").default_value(name.clone())
+        } else {
+            arg
+        }
+    };
+    let filled = rebuild().mut_subcommand(verb, |subcommand| subcommand.mut_args(fill));
+    filled.try_get_matches_from(args).map_err(|error| {
+        let is_surplus = matches!(
+            error.kind(),
+            ErrorKind::UnknownArgument | ErrorKind::ValueValidation
+        );
+        match first.filter(|_| is_surplus) {
+            Some(first) => subcommand.error(
+                ErrorKind::ArgumentConflict,
+                format!("'{first}' and '--chain {name}' name different chains"),
+            ),
+            None => error,
+        }
+    })
+}
+
+/// The minimum number of values of a positional argument, if it is more than one.
+fn minimum_values(arg: &Arg) -> Option<usize> {
+    let minimum = arg.get_num_args()?.min_values();
+    (arg.is_positional() && minimum > 1).then_some(minimum)
+}
+
+/// Parses with the values of a positional argument counted across flags. clap requires the minimum between any two flags.
+/// Returns `None` if the total is too low as well.
+fn across_flags(
+    strict: &Command,
+    copy: Command,
+    args: &[OsString],
+) -> Option<Result<ArgMatches, clap::Error>> {
+    let relax = |arg: Arg| match minimum_values(&arg) {
+        Some(_) => arg.num_args(1..),
+        None => arg,
+    };
+    let relaxed = copy.mut_subcommands(|subcommand| subcommand.mut_args(relax));
+    let matches = match relaxed.try_get_matches_from(args) {
+        Ok(matches) => matches,
+        Err(error) => return Some(Err(error)),
+    };
+    let (verb, typed) = matches.subcommand()?;
+    let has_enough = strict.find_subcommand(verb)?.get_positionals().all(|arg| {
+        let values = typed.get_raw(arg.get_id().as_str());
+        minimum_values(arg).unwrap_or(0) <= values.map_or(0, |values| values.len())
+    });
+    has_enough.then_some(Ok(matches))
+}

@@ -1,0 +1,98 @@
+//! Prints the list of operations and the result of an operation, as text or in the format of `-o`.
+
+use std::path::Path;
+
+use chain_plugin_sdk::descriptor::Operation;
+use serde_json::{Value, json};
+
+use super::{offline, show};
+use crate::commands::Context;
+use crate::commands::shared::format::Format;
+use crate::pipeline::ResolvedService;
+use crate::pipeline::operate::about;
+use crate::plugin::contract::operate::Report;
+use crate::ui::Printer;
+
+/// Where `run` prints.
+pub(super) struct Output {
+    format: Option<Format>,
+    /// Prints the document.
+    stdout: Printer,
+    /// Prints everything else.
+    printer: Printer,
+}
+
+impl Output {
+    /// With a format, redirects the data of `context` to stderr. An operation may print the objects that it changes, and those
+    /// lines would corrupt the document.
+    pub(super) fn new(format: Option<Format>, context: &mut Context) -> Self {
+        let stdout = context.printer.clone();
+        if format.is_some() {
+            context.printer = stdout.redirected_to_stderr();
+        }
+        Self {
+            format,
+            stdout,
+            printer: context.printer.clone(),
+        }
+    }
+
+    /// Prints the operations as a document. Returns false, and prints nothing, without a format.
+    pub(super) fn operations<'a>(
+        &self,
+        operations: impl Iterator<Item = (&'a ResolvedService, &'a Operation)>,
+    ) -> anyhow::Result<bool> {
+        let Some(format) = &self.format else {
+            return Ok(false);
+        };
+        let items = operations.map(|(service, operation)| {
+            json!({
+                "name": operation.name,
+                "plugin": service.plugin.name(),
+                "about": about(operation),
+                "summary": operation.summary,
+                "args": operation.args,
+            })
+        });
+        let items: Vec<Value> = items.collect();
+        let list = json!({"kind": "OperationList", "items": items});
+        format.print(&list, &self.stdout)?;
+        Ok(true)
+    }
+
+    /// Prints the report of an operation and writes its files.
+    pub(super) fn report(
+        &self,
+        operation: &Operation,
+        subject: &str,
+        mut report: Report,
+    ) -> anyhow::Result<bool> {
+        let print = if operation.offline {
+            offline::show
+        } else {
+            show
+        };
+        let Some(format) = &self.format else {
+            return print(&report, &self.printer);
+        };
+        let text = std::mem::take(&mut report.text);
+        let table = std::mem::take(&mut report.table);
+        let is_ok = print(&report, &self.printer)?;
+        // Only an offline operation may write into subdirectories.
+        let files = report.files.iter().map(|file| {
+            let name = Path::new(&file.name).file_name();
+            let name = name.filter(|_| !operation.offline);
+            name.map_or_else(|| file.name.clone(), |name| name.display().to_string())
+        });
+        let document = json!({
+            "kind": "OperationResult",
+            "operation": operation.name,
+            "subject": subject,
+            "result": serde_json::from_str::<Value>(&table).unwrap_or_default(),
+            "text": text.trim_end(),
+            "files": files.collect::<Vec<_>>(),
+        });
+        format.print(&document, &self.stdout)?;
+        Ok(is_ok)
+    }
+}

@@ -1,0 +1,125 @@
+//! `kubectl chain scale`: changes the number of nodes of an existing chain.
+
+use std::time::Duration;
+
+use anyhow::bail;
+use clap::{Arg, ArgGroup, Args, Command};
+
+use super::Context;
+use super::shared::change::{Change, DryRun};
+use super::shared::spec_flags::SpecFlags;
+use super::shared::{home_connection, number};
+use crate::cluster::Connection;
+use crate::pipeline::chain_update::Verb;
+use crate::plugin::Catalog;
+use crate::state::Phase;
+use crate::suggestion::suggest;
+use crate::ui::Printer;
+
+/// The group of the flags that set a count.
+const COUNTS: &str = "counts";
+
+/// Change the number of nodes of a chain
+///
+/// This is apply with only the flags that count nodes. It runs the same quorum
+/// checks, but it never creates a chain. The keys and volumes of removed nodes
+/// are kept.
+#[derive(Debug, Clone, Args)]
+#[command(group = ArgGroup::new(COUNTS).multiple(true))]
+#[command(after_help = "Examples:
+  # Run five nodes, and wait until they are ready
+  kubectl chain scale test-chain --nodes 5 --wait
+
+  # Preview the removal of a node
+  kubectl chain scale test-chain --replicas 4 --dry-run")]
+pub struct Scale {
+    /// The chain, if the namespace has several
+    #[arg(value_name = "CHAIN")]
+    pub chain: Option<String>,
+    /// Number of nodes
+    #[arg(long, visible_alias = "replicas", value_name = "N", value_parser = number::count, group = COUNTS)]
+    pub nodes: Option<u64>,
+    /// Only show what would change
+    #[arg(long, value_enum, value_name = "WHERE", default_value = "none", num_args = 0..=1, default_missing_value = "server", require_equals = true)]
+    pub dry_run: DryRun,
+    /// Wait until all nodes are ready and the network can commit transactions
+    #[arg(long)]
+    pub wait: bool,
+    /// How long each wait may take, e.g. 90s or 10m
+    #[arg(long, value_name = "DURATION", default_value = "5m", value_parser = super::logs::parse_duration)]
+    pub timeout: Duration,
+    /// Remove nodes even if the chain loses quorum
+    #[arg(long)]
+    pub allow_quorum_loss: bool,
+    /// A plugin that is not built in
+    #[arg(long = "plugin", value_name = "FILE.wasm")]
+    pub plugins: Vec<std::path::PathBuf>,
+}
+
+/// Adds a flag for each kind of node that a stack counts. The flags have the same IDs as those of `apply`.
+pub fn with_count_flags(mut command: Command, catalog: &Catalog) -> Command {
+    for stack in catalog.stacks().map(|plugin| &plugin.descriptor) {
+        let has_pods = |name: &String| stack.rollout.iter().any(|group| group.kinds.contains(name));
+        for kind in stack.kinds.iter().filter(|kind| has_pods(&kind.name)) {
+            let flag = kind.flag.as_str();
+            let is_taken = command.get_arguments().any(|arg| {
+                let aliases = arg.get_all_aliases().unwrap_or_default();
+                arg.get_long() == Some(flag) || aliases.contains(&flag)
+            });
+            if flag.is_empty() || is_taken {
+                continue;
+            }
+            let summary = kind.summary.split(" (default").next().unwrap_or_default();
+            let arg = Arg::new(format!("spec:{flag}"))
+                .long(flag.to_owned())
+                .value_name("N")
+                .value_parser(|text: &str| number::count(text).map(|count| count.to_string()))
+                .allow_negative_numbers(true)
+                .group(COUNTS)
+                .help(summary.to_owned())
+                .help_heading(format!("Stack {}", stack.stack));
+            command = command.arg(arg);
+        }
+    }
+    command
+}
+
+impl Scale {
+    /// Applies the new counts.
+    pub async fn run(self, context: &mut Context) -> anyhow::Result<bool> {
+        // A required group would make the usage line list the flags of all stacks.
+        let typed = context.matches.subcommand();
+        if !typed.is_some_and(|(_, flags)| flags.contains_id(COUNTS)) {
+            bail!(
+                "scale needs a count, such as --nodes 4\nhint: to list the flags, run: {}",
+                suggest!("scale", "--help")
+            );
+        }
+        for path in &self.plugins {
+            context.catalog.add_file(path)?;
+        }
+        let connection = Connection::open(&context.connect).await?;
+        // The change prints the note about the primary namespace itself.
+        let silent = Printer::silent();
+        let found = home_connection::find(&connection, self.chain.as_deref(), &silent).await?;
+        let name = found.head.chain;
+        if found.head.phase == Phase::Tombstone {
+            bail!(
+                "chain `{name}` was deleted\nhint: to recreate it from its keys and volumes, run: {}",
+                suggest!("create", name)
+            );
+        }
+        let change = Change {
+            spec: SpecFlags {
+                nodes: self.nodes,
+                ..SpecFlags::default()
+            },
+            dry_run: self.dry_run,
+            wait: self.wait,
+            timeout: self.timeout,
+            allow_quorum_loss: self.allow_quorum_loss,
+            ..Change::plain()
+        };
+        Box::pin(change.run(Verb::Apply, Some(name), &[], None, context)).await
+    }
+}
