@@ -6,6 +6,7 @@
 //! restart pods are sequenced by disruption groups, see `rollout`.
 
 mod applier;
+mod from_git;
 mod hooks;
 mod items;
 mod owners;
@@ -74,6 +75,8 @@ pub struct ApplyOptions {
     pub fresh: bool,
     /// A server dry run accepted one new object of each shape: the real apply does not check for unknown fields again.
     pub checked: bool,
+    /// A tool applies the chain from Git: objects are compared as that tool would apply them, and are not changed.
+    pub from_git: bool,
     /// Nothing of the objects is applied but an annotation with this time, for which a workload replaces its pods: see
     /// [`restart`].
     pub restarted_at: Option<String>,
@@ -93,6 +96,7 @@ impl Default for ApplyOptions {
             name_taken: String::new(),
             fresh: false,
             checked: false,
+            from_git: false,
             restarted_at: None,
             concurrency: DEFAULT_CONCURRENCY,
             timeout: Duration::from_mins(5),
@@ -171,6 +175,10 @@ pub async fn apply<H: Hooks>(
     let live = list_live(connection, plan, &kinds).await?;
     let items = items(connection, plan, &kinds, &live)?;
     let applier = Applier::new(connection, plan, hooks);
+    if plan.options.from_git {
+        return Box::pin(applier.leave_to_git(&items)).await;
+    }
+    Box::pin(applier.take_over_from_git(&items)).await?;
     let mut total = Applied::default();
     let mut waves: Vec<Vec<&Item<'_>>> = vec![Vec::new(); WAVE_COUNT];
     for item in &items {

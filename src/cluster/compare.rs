@@ -5,6 +5,8 @@
 //! equal. This finds drift that was made by hand, and fields that we no longer send. When in doubt (the server wrote a
 //! value in another form, e.g. `1000m` as `1`) the answer is "not the same", and a real apply finds out.
 
+pub mod git_managers;
+
 use std::borrow::Cow;
 
 use serde_json::{Map, Value};
@@ -201,7 +203,7 @@ fn has_keys(item: &Value, keys: &Map<String, Value>, lenient: bool) -> bool {
 }
 
 /// Whether everything in `sent` is in `live` with an equal value. `live` may have more keys: defaults.
-fn covers(live: &Value, sent: &Value) -> bool {
+pub(super) fn covers(live: &Value, sent: &Value) -> bool {
     match (live, sent) {
         (Value::Object(live), Value::Object(sent)) => sent
             .iter()

@@ -13,10 +13,12 @@ use serde_json::Value;
 use super::apply::{Hooks, Outcome, wait_gone};
 use super::connect::{Connection, DEFAULT_CONCURRENCY};
 use super::error::ClusterError;
-use super::labels::{CHAIN, HEAD, HOME_REFERENCE, RECORD, UID, VAULT_TYPE, label, meta};
-use super::live::{LiveObjects, is_of_chain};
+use super::labels::{
+    CHAIN, HEAD, HOME_REFERENCE, RECORD, UID, VAULT_TYPE, WORKLOAD, annotation, label, meta,
+};
+use super::live::{LiveObjects, is_of_chain, is_terminating};
 use super::object_api::ApiKind;
-use super::prune::{delete_if, may_delete};
+use super::prune::{delete_if, is_kept, may_delete};
 use super::request::ListQuery;
 use super::stop_order::{LeavingPods, StopOrder};
 use super::volume_pod;
@@ -59,7 +61,11 @@ const USUAL_KINDS: &[(&str, &str)] = &[
     ("rbac.authorization.k8s.io", "Role"),
 ];
 
-fn is_workload(id: &ObjectId) -> bool {
+/// An annotation that the External Secrets Operator puts on the Secrets that it creates.
+const EXTERNAL_SECRET_HASH: &str = "reconcile.external-secrets.io/data-hash";
+
+/// Whether an object runs pods, or is a pod.
+pub fn is_workload(id: &ObjectId) -> bool {
     id.group == "apps" || (id.group.is_empty() && id.kind == "Pod")
 }
 
@@ -79,6 +85,65 @@ fn has_owner(object: &Value) -> bool {
         .is_some_and(|owners| !owners.is_empty())
 }
 
+/// Whether an object is deleted with the chain. A tool that restores or syncs it may have replaced its field managers, so an
+/// object that a revision lists needs only the chain's UID.
+fn is_deleted(plan: &DeletePlan<'_>, id: &ObjectId, object: &Value) -> bool {
+    let is_known =
+        plan.inventory.contains(id) || !annotation(object, EXTERNAL_SECRET_HASH).is_empty();
+    let is_own = may_delete(object, plan.uid)
+        || (is_known && is_of_chain(object, plan.uid) && !is_kept(object));
+    is_own && (plan.purge || !is_volume(id))
+}
+
+/// The chain's objects that no controller owns.
+fn own_objects<'a>(live: &'a LiveObjects, uid: &str) -> Vec<(&'a ObjectId, &'a Value)> {
+    live.iter()
+        .filter(|(_, object)| is_of_chain(object, uid) && !has_owner(object))
+        .collect()
+}
+
+/// Workloads are deleted first, and volumes last.
+fn wave_of(id: &ObjectId) -> u8 {
+    match (is_workload(id), is_volume(id)) {
+        (true, _) => 0,
+        (false, false) => 1,
+        (false, true) => 2,
+    }
+}
+
+/// Returns the outcome that [`delete_objects`] would report for each object. Writes nothing.
+///
+/// # Errors
+/// Permissions are missing, or the server does not answer.
+pub async fn planned_outcomes(
+    connection: &Connection,
+    plan: &DeletePlan<'_>,
+) -> Result<Vec<(ObjectId, Outcome)>, ClusterError> {
+    let kinds = kinds(connection, plan).await?;
+    let live = LiveObjects::list(connection, plan.cluster, plan.chain, &kinds).await?;
+    let mut outcomes = Vec::new();
+    for (id, object) in own_objects(&live, plan.uid) {
+        let goes = is_deleted(plan, id, object) || is_terminating(object);
+        let outcome = if goes {
+            Outcome::Deleted
+        } else {
+            Outcome::Kept
+        };
+        outcomes.push((id.clone(), outcome));
+    }
+    outcomes.sort_by_key(|(id, _)| wave_of(id));
+    Ok(outcomes)
+}
+
+/// Deletes an object in a server dry run.
+///
+/// # Errors
+/// RBAC or an admission policy refuses the deletion, or the server does not answer.
+pub async fn check_deletion(connection: &Connection, id: &ObjectId) -> Result<(), ClusterError> {
+    let kind = connection.kind_of_id(id).await?;
+    connection.try_delete(&kind, id).await
+}
+
 /// Deletes the chain's objects in one cluster and waits until they are gone. Heads, vaults and revisions are not
 /// touched. Returns how many objects were deleted.
 ///
@@ -94,20 +159,10 @@ pub async fn delete_objects<H: Hooks>(
     }
     let kinds = kinds(connection, plan).await?;
     let live = LiveObjects::list(connection, plan.cluster, plan.chain, &kinds).await?;
-    let ours: Vec<(&ObjectId, &Value)> = live
-        .iter()
-        .filter(|(_, object)| is_of_chain(object, plan.uid) && !has_owner(object))
-        .collect();
+    let ours = own_objects(&live, plan.uid);
     let mut deleted = 0;
     for wave in 0..3 {
-        let of_wave = ours.iter().filter(|(id, _)| {
-            let wave_of_object = match (is_workload(id), is_volume(id)) {
-                (true, _) => 0,
-                (false, false) => 1,
-                (false, true) => 2,
-            };
-            wave_of_object == wave
-        });
+        let of_wave = ours.iter().filter(|(id, _)| wave_of(id) == wave);
         if wave == 2 && !plan.purge {
             for (id, _) in of_wave {
                 hooks.done(id, Outcome::Kept);
@@ -128,8 +183,8 @@ pub async fn delete_objects<H: Hooks>(
     Ok(deleted)
 }
 
-/// Deletes workloads in the order in which they stop, and waits until no pod of the chain is left, so that no volume is deleted
-/// while a pod uses it.
+/// Deletes workloads in the order in which they stop, and waits until their pods are gone, so that no volume is deleted while a
+/// pod uses it.
 async fn delete_workloads<H: Hooks>(
     connection: &Connection,
     plan: &DeletePlan<'_>,
@@ -142,6 +197,16 @@ async fn delete_workloads<H: Hooks>(
         namespaces: plan.namespaces,
         timeout: plan.timeout,
     };
+    let kept: BTreeSet<(&str, &str)> = todo
+        .iter()
+        .filter(|(id, object)| !is_deleted(plan, id, object) && !is_terminating(object))
+        .map(|(id, _)| (id.namespace.as_str(), id.name.as_str()))
+        .collect();
+    let stays = |pod: &Value| {
+        let names = [label(pod, WORKLOAD), meta(pod, "name")];
+        let namespace = meta(pod, "namespace");
+        names.iter().any(|name| kept.contains(&(namespace, *name)))
+    };
     let stages = plan.stop_order.stages(todo);
     let last = stages.keys().next_back().copied();
     let mut deleted = 0;
@@ -149,7 +214,8 @@ async fn delete_workloads<H: Hooks>(
         hooks.fence().await?;
         deleted += delete_wave(connection, plan, hooks, workloads).await?;
         let is_last = last == Some(place);
-        let is_awaited = |pod: &Value| is_last || plan.stop_order.of_pod(pod) <= place;
+        let is_awaited =
+            |pod: &Value| !stays(pod) && (is_last || plan.stop_order.of_pod(pod) <= place);
         leaving.wait(connection, hooks, is_awaited).await?;
     }
     Ok(deleted)
@@ -182,7 +248,7 @@ async fn delete_one<H: Hooks>(
 ) -> Result<bool, ClusterError> {
     let kind = connection.kind_of_id(id).await?;
     let gone = delete_if(connection, &kind, id, there, |object| {
-        may_delete(object, plan.uid)
+        is_deleted(plan, id, object)
     })
     .await?;
     if !gone {
@@ -249,6 +315,51 @@ pub async fn purge_records<H: Hooks>(
 ) -> Result<usize, ClusterError> {
     hooks.fence().await?;
     let (mut work, mut references) = (Vec::new(), Vec::new());
+    for (kind, id, there) in list_records(connection, cluster, chain, uid, namespace).await? {
+        let last = label(&there, RECORD) == HOME_REFERENCE;
+        let one = purge_one(connection, kind, id, there, uid, hooks);
+        if last {
+            references.push(one);
+        } else {
+            work.push(one);
+        }
+    }
+    let mut results = stream::iter(work).buffer_unordered(DEFAULT_CONCURRENCY);
+    let mut deleted = 0;
+    while let Some(result) = results.next().await {
+        result?;
+        deleted += 1;
+    }
+    for reference in references {
+        reference.await?;
+        deleted += 1;
+    }
+    Ok(deleted)
+}
+
+/// Returns the records that [`purge_records`] would delete. Writes nothing.
+///
+/// # Errors
+/// Permissions are missing, or the server does not answer.
+pub async fn record_ids(
+    connection: &Connection,
+    cluster: &str,
+    chain: &str,
+    uid: &str,
+    namespace: &str,
+) -> Result<Vec<ObjectId>, ClusterError> {
+    let records = list_records(connection, cluster, chain, uid, namespace).await?;
+    Ok(records.into_iter().map(|(_, id, _)| id).collect())
+}
+
+async fn list_records(
+    connection: &Connection,
+    cluster: &str,
+    chain: &str,
+    uid: &str,
+    namespace: &str,
+) -> Result<Vec<(ApiKind, ObjectId, Value)>, ClusterError> {
+    let mut records = Vec::new();
     let labels = format!("{CHAIN}={chain},{UID}={uid},{RECORD},{RECORD}!={HEAD}");
     for kind_name in ["ConfigMap", "Secret"] {
         let Some(kind) = ApiKind::known("", kind_name) else {
@@ -274,26 +385,10 @@ pub async fn purge_records<H: Hooks>(
                 name: meta(&there, "name").to_owned(),
                 cluster: cluster.to_owned(),
             };
-            let last = label(&there, RECORD) == HOME_REFERENCE;
-            let one = purge_one(connection, kind.clone(), id, there, uid, hooks);
-            if last {
-                references.push(one);
-            } else {
-                work.push(one);
-            }
+            records.push((kind.clone(), id, there));
         }
     }
-    let mut results = stream::iter(work).buffer_unordered(DEFAULT_CONCURRENCY);
-    let mut deleted = 0;
-    while let Some(result) = results.next().await {
-        result?;
-        deleted += 1;
-    }
-    for reference in references {
-        reference.await?;
-        deleted += 1;
-    }
-    Ok(deleted)
+    Ok(records)
 }
 
 async fn purge_one<H: Hooks>(

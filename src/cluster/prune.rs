@@ -1,7 +1,7 @@
 //! Prune: deletes the objects that the last revision applied and this one does not.
 //!
 //! An object is deleted only if it is in the last inventory, carries the chain's UID, and was applied by our field
-//! manager; with its UID and resource version as preconditions. Volumes, vaults and Namespaces are never pruned: only
+//! manager or from a GitOps folder; with its UID and resource version as preconditions. Volumes, vaults and Namespaces are never pruned: only
 //! `delete --purge` removes those that hold data, and nothing removes a Namespace.
 
 use std::collections::BTreeSet;
@@ -11,6 +11,7 @@ use futures::stream::{self, StreamExt as _};
 use serde_json::Value;
 
 use super::apply::{Hooks, Outcome};
+use super::compare::git_managers::is_applied_from_git;
 use super::compare::is_applied_by_us;
 use super::connect::{Connection, DEFAULT_CONCURRENCY};
 use super::error::ClusterError;
@@ -128,7 +129,13 @@ pub async fn prune<H: Hooks>(
 
 /// Whether an object may be deleted as the chain's own.
 pub(super) fn may_delete(object: &Value, uid: &str) -> bool {
-    is_of_chain(object, uid) && is_applied_by_us(object) && annotation(object, KEEP) != "true"
+    let is_applied = is_applied_by_us(object) || is_applied_from_git(object);
+    is_of_chain(object, uid) && is_applied && !is_kept(object)
+}
+
+/// Whether the user asked to keep an object.
+pub(super) fn is_kept(object: &Value) -> bool {
+    annotation(object, KEEP) == "true"
 }
 
 async fn delete_one<H: Hooks>(

@@ -1,23 +1,26 @@
 //! `kubectl chain delete`: takes a chain down; keys and volumes stay unless they are purged.
 
-use std::collections::BTreeSet;
+mod targets;
+
 use std::time::Duration;
 
 use anyhow::bail;
 use clap::Args;
 
+use self::targets::Targets;
 use super::shared::chain_context::connect_clusters;
+use super::shared::change::DryRun;
 use super::shared::question;
 use super::shared::run_inputs::draw;
 use super::{Context, DistinctNotes, cluster_suffix, renew_lock};
 use crate::cluster::apply::{Hooks, Outcome};
-use crate::cluster::delete::{DeletePlan, delete_objects, purge_records};
+use crate::cluster::delete::{delete_objects, purge_records};
 use crate::cluster::stop_order::StopOrder;
-use crate::cluster::{ClusterError, ClusterStore, Clusters, Connection};
+use crate::cluster::{ClusterError, ClusterStore, Connection};
 use crate::pipeline::chain_update::acquire;
-use crate::state::home_reference::kinds_by_namespace;
 use crate::state::store::update_head;
-use crate::state::{Head, Inventory, ObjectId, Phase, Store, StoreError, SubjectRecord, lock};
+use crate::state::{Head, ObjectId, Phase, Store, StoreError, StoredHead, lock};
+use crate::suggestion::suggest;
 use crate::ui::Printer;
 
 /// Delete a chain
@@ -29,6 +32,9 @@ use crate::ui::Printer;
 #[command(after_help = "Examples:
   # Take a chain down, and keep its keys and volumes
   kubectl chain delete test-chain
+
+  # List what --purge would delete
+  kubectl chain delete test-chain --purge --dry-run
 
   # Remove everything for ever
   kubectl chain delete test-chain --purge")]
@@ -42,6 +48,9 @@ pub struct Delete {
     /// Delete volumes and keys too
     #[arg(long)]
     pub purge: bool,
+    /// Only show what would be deleted
+    #[arg(long, value_enum, value_name = "WHERE", default_value = "none", num_args = 0..=1, default_missing_value = "client", require_equals = true)]
+    pub dry_run: DryRun,
     /// Do not ask
     #[arg(short, long)]
     pub yes: bool,
@@ -51,142 +60,154 @@ pub struct Delete {
 }
 
 impl Delete {
-    /// Deletes it.
+    /// Deletes the chain.
     pub async fn run(self, context: &Context) -> anyhow::Result<bool> {
-        let printer = &context.printer;
+        let (name, printer) = (&self.name, &context.printer);
         if let Some(node) = self.nodes.first() {
-            let name = &self.name;
             bail!(
-                "delete takes down a whole chain: it cannot delete only `{node}` of `{name}`\nhint: kubectl chain stop {name} {node} stops a node; to remove it for good, apply a file without it, or a smaller number: kubectl chain apply {name} --nodes N"
+                "delete takes down a whole chain: it cannot delete only `{node}` of `{name}`\nhint: `{}` stops a node; to remove it for good, apply a file without it, or a smaller number: {}",
+                suggest!("stop", name, node),
+                suggest!("apply", name, "--nodes", "N")
             );
         }
         let connection = Connection::open(&context.connect).await?;
-        let namespace = connection.namespace.clone();
-        let store = ClusterStore::new(&connection, &self.name, "", &namespace);
-        let stored = store.load_head().await;
-        if let Err(StoreError::HomeElsewhere { home_reference, .. }) = &stored {
-            let (chain, home) = (&self.name, &home_reference.home);
-            let purge = if self.purge { " --purge" } else { "" };
-            bail!(
-                "chain `{chain}` has only a part of its objects in namespace `{namespace}`: it can be deleted only from its home, {home}\nhint: kubectl chain delete {chain}{purge} {}",
-                home.flags()
-            );
-        }
-        let Some(stored) = stored? else {
-            bail!(
-                "no chain `{}` in namespace `{namespace}`\nhint: kubectl chain get -A lists those of all namespaces",
-                self.name
-            );
-        };
-        let head = stored.head;
+        let namespace = &connection.namespace;
+        let store = ClusterStore::new(&connection, name, "", namespace);
+        let StoredHead { head, version } = self.load_head(&store, namespace).await?;
         if head.phase == Phase::Tombstone && !self.purge {
             printer.line(&format!(
-                "chain/{} unchanged (deleted before; keys and volumes are kept)",
-                self.name
+                "chain/{name} unchanged (deleted before; keys and volumes are kept)"
             ))?;
-            printer.note(&revival_hint(&head, &namespace));
+            printer.note(&next_steps(&head, namespace, version.is_from_git()));
             return Ok(true);
         }
-        self.confirm(&connection, &head, printer)?;
         let clusters = connect_clusters(context, &connection, &head).await?;
         let store = store.with_uid(&head.uid);
-        let entropy = draw()?;
-        let lock_request = entropy.lock_request("delete");
-        acquire(&store, &lock_request, entropy.now_ms).await?;
-        let hooks = DeleteReporter {
-            store: &store,
-            printer,
-            holder: lock_request.holder.clone(),
-            wait_notes: DistinctNotes::default(),
-        };
         // All pods of a stack that is not known here stop together.
         let stack = context.catalog.stack(&head.stack);
         let stop_order = stack.map_or_else(
             |_| StopOrder::default(),
             |it| StopOrder::new(it.descriptor.rollout.iter().map(|it| it.kinds.as_slice())),
         );
-        let result = self.delete(&clusters, &store, &head, &stop_order, &hooks);
-        let result = result.await;
+        let targets = Targets::find(&self, &clusters, &store, &head, stop_order).await?;
+        let outcomes = targets.outcomes().await?;
+        targets.check(&outcomes, version.is_from_git())?;
+        if self.dry_run != DryRun::None {
+            Box::pin(targets.preview(outcomes, printer)).await?;
+            return Ok(true);
+        }
+        self.confirm(&connection, &head, printer)?;
+        let entropy = draw()?;
+        let lock_request = entropy.lock_request("delete");
+        let locked = acquire(&store, &lock_request, entropy.now_ms).await?;
+        let from_git = locked.version.is_from_git();
+        let hooks = DeleteReporter {
+            store: &store,
+            printer,
+            holder: lock_request.holder.clone(),
+            wait_notes: DistinctNotes::default(),
+        };
+        // Another command may have changed the chain while this one waited for the confirmation.
+        let deleting = async {
+            let stop_order = targets.stop_order.clone();
+            let targets = Targets::find(&self, &clusters, &store, &head, stop_order).await?;
+            self.delete(&targets, from_git, &hooks).await
+        };
+        let result = Box::pin(deleting).await;
         if result.is_err() {
             lock::release(&store, &lock_request.holder).await.ok();
         }
         result?;
+        printer.line(&self.summary(&outcomes))?;
+        if !self.purge {
+            printer.note(&next_steps(&head, namespace, from_git));
+        }
         Ok(true)
+    }
+
+    /// Reads the chain's state. Fails unless `namespace` is the chain's primary namespace.
+    async fn load_head(&self, store: &ClusterStore, namespace: &str) -> anyhow::Result<StoredHead> {
+        let chain = &self.name;
+        match store.load_head().await {
+            Ok(Some(stored)) => Ok(stored),
+            Ok(None) => bail!(
+                "no chain `{chain}` in namespace `{namespace}`\nhint: to list the chains of all namespaces, run: {}",
+                suggest!("get", "-A")
+            ),
+            Err(StoreError::HomeElsewhere { home_reference, .. }) => {
+                let home = &home_reference.home;
+                let context = match home.context.as_deref() {
+                    // The primary namespace is in another cluster, whose context is unknown.
+                    Some("") => "CONTEXT",
+                    known => known.unwrap_or_default(),
+                };
+                let command = suggest!("delete", chain)
+                    .with(self.purge.then_some("--purge"))
+                    .with(match self.dry_run {
+                        DryRun::None => None,
+                        DryRun::Client => Some("--dry-run"),
+                        DryRun::Server => Some("--dry-run=server"),
+                    })
+                    .in_context(context)
+                    .in_namespace(&home.namespace);
+                bail!(
+                    "chain `{chain}` has only a part of its objects in namespace `{namespace}`: it can be deleted only from its home, {home}\nhint: {command}"
+                )
+            }
+            Err(error) => Err(error.into()),
+        }
     }
 
     /// Deletes the objects, and with `--purge` volumes, keys and records too.
     async fn delete<S: Store>(
         &self,
-        clusters: &Clusters,
-        store: &S,
-        head: &Head,
-        stop_order: &StopOrder,
+        targets: &Targets<'_>,
+        from_git: bool,
         hooks: &DeleteReporter<'_, S>,
     ) -> anyhow::Result<()> {
-        let mut inventory = Inventory::new();
-        for number in store.list_revisions().await? {
-            inventory.extend(store.read_revision(number).await?.inventory);
-        }
-        let all: Vec<_> = clusters
-            .all()
-            .map(|(name, connection)| {
-                let wanted = kinds_by_namespace(head, &inventory).into_keys();
-                // Subjects that were removed earlier have keys and volumes there, too.
-                let locations = wanted.chain(head.subjects.values().map(SubjectRecord::location));
-                let here = locations.filter(|location| location.cluster == name);
-                let mut namespaces: BTreeSet<String> =
-                    here.map(|location| location.namespace.to_owned()).collect();
-                namespaces.insert(connection.namespace.clone());
-                (name, connection, namespaces)
-            })
-            .collect();
-        for (name, connection, namespaces) in &all {
-            let plan = DeletePlan {
-                cluster: name,
-                chain: &self.name,
-                uid: &head.uid,
-                namespaces,
-                inventory: &inventory,
-                stop_order,
-                purge: self.purge,
-                timeout: self.timeout,
-            };
+        let store = hooks.store;
+        for (connection, plan) in targets.plans() {
             delete_objects(connection, &plan, hooks)
                 .await
-                .map_err(|error| error.of_cluster(name))?;
+                .map_err(|error| error.of_cluster(plan.cluster))?;
         }
         if !self.purge {
             update_head(store, |head: &mut Head| {
-                head.phase = Phase::Tombstone;
-                head.applied = 0;
+                // A sync brings a chain in Git back, and would not remove the tombstone.
+                if !from_git {
+                    head.phase = Phase::Tombstone;
+                    head.applied = 0;
+                }
                 head.lock = None;
-                Ok::<(), crate::state::StoreError>(())
+                Ok::<(), StoreError>(())
             })
             .await?;
-            hooks.printer.line(&format!(
-                "chain/{} deleted (keys and volumes kept)",
-                self.name
-            ))?;
-            hooks
-                .printer
-                .note(&revival_hint(head, &clusters.of("")?.namespace));
             return Ok(());
         }
-        // The home last: its records say where everything else is.
-        for (name, connection, namespaces) in all.iter().rev() {
-            let is_home = |it: &&String| name.is_empty() && **it == connection.namespace;
-            let others = namespaces.iter().filter(|it| !is_home(it));
-            for namespace in others.chain(namespaces.iter().filter(is_home)) {
-                purge_records(connection, name, &self.name, &head.uid, namespace, hooks)
-                    .await
-                    .map_err(|error| error.of_cluster(name))?;
-            }
+        let uid = &targets.head.uid;
+        for (cluster, connection, namespace) in targets.record_namespaces() {
+            purge_records(connection, cluster, &self.name, uid, namespace, hooks)
+                .await
+                .map_err(|error| error.of_cluster(cluster))?;
         }
         if let Some(stored) = store.load_head().await? {
             let _ = store.delete_head(&stored.version).await?;
         }
-        hooks.printer.line(&format!("chain/{} purged", self.name))?;
         Ok(())
+    }
+
+    /// The last line of the output. It names the objects that a purge leaves behind.
+    fn summary(&self, outcomes: &[(ObjectId, Outcome)]) -> String {
+        let name = &self.name;
+        let kept = outcomes.iter().filter(|(_, it)| *it == Outcome::Kept);
+        let kept: Vec<String> = kept.map(|(id, _)| id.to_string()).collect();
+        if !self.purge {
+            format!("chain/{name} deleted (keys and volumes kept)")
+        } else if kept.is_empty() {
+            format!("chain/{name} purged")
+        } else {
+            format!("chain/{name} purged, except for {}", kept.join(", "))
+        }
     }
 
     /// Asks the user to type the chain's name, unless `--yes` is set.
@@ -233,14 +254,20 @@ impl Delete {
     }
 }
 
-/// What can be done with a deleted chain.
-fn revival_hint(head: &Head, home: &str) -> String {
+/// Says how to recreate or purge a deleted chain.
+fn next_steps(head: &Head, home: &str, from_git: bool) -> String {
     if let Some(hint) = head.replaced_hint(home) {
         return hint;
     }
     let chain = &head.chain;
+    let recreate = if from_git {
+        "sync it with Argo CD or Flux".to_owned()
+    } else {
+        format!("run: {}", suggest!("create", chain).in_namespace(home))
+    };
+    let purge = suggest!("delete", chain, "--purge").in_namespace(home);
     format!(
-        "kubectl chain create {chain} revives it as it was; kubectl chain delete {chain} --purge removes keys and volumes for ever"
+        "to recreate the chain with its keys and volumes, {recreate}\nto delete its keys and volumes permanently, run: {purge}"
     )
 }
 

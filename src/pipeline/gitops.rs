@@ -8,6 +8,7 @@
 
 mod external_secrets;
 mod flux;
+mod previous;
 
 use std::collections::btree_map::Entry;
 use std::collections::{BTreeMap, BTreeSet};
@@ -18,26 +19,23 @@ use serde_json::{Value, json};
 use self::external_secrets::external_secret;
 use super::disruption::members;
 use super::output_dir::OutputFile;
+use crate::cluster::compare::git_managers::{FOLDER_ANNOTATION, KEEP_ANNOTATIONS};
 use crate::manifest::names::short_hash;
 use crate::manifest::object::{list, set, text};
 use crate::manifest::{Object, yaml};
 use crate::plugin::contract::Subject;
 use crate::state::labels::{HEAD, RECORD};
 
+pub use self::previous::PreviousFolder;
+
 /// The folder with one file for each Secret, beside the other secret files.
 pub const VAULTS: &str = "vaults";
 /// Longest value of a label, and so longest name of a step.
 const MAX_NAME: usize = 63;
-
-/// Annotations of what outlives the chain: volumes, namespaces, and the head with what only the cluster knows.
-const KEPT: [(&str, &str); 3] = [
-    (
-        "argocd.argoproj.io/sync-options",
-        "Prune=false,Delete=false",
-    ),
-    ("argocd.argoproj.io/compare-options", "IgnoreExtraneous"),
-    ("kustomize.toolkit.fluxcd.io/prune", "disabled"),
-];
+/// Annotation with the order in which Argo CD applies objects.
+const SYNC_WAVE: &str = "argocd.argoproj.io/sync-wave";
+/// The subfolder through which Flux applies the workloads of a new chain, see [`flux`].
+pub const FIRST_START: &str = "first-start";
 
 /// What the folder is made of. All objects are sorted by cluster.
 pub struct GitOpsSource<'a> {
@@ -86,14 +84,10 @@ impl GitOpsSource<'_> {
     }
 
     fn folder(&self, cluster: &str) -> Result<Vec<OutputFile>, yaml::Error> {
-        let folder = if cluster.is_empty() {
-            "gitops".to_owned()
-        } else {
-            format!("gitops.{cluster}")
-        };
+        let folder = folder_of(cluster);
         let here = || self.objects.iter().filter(|it| it.cluster == cluster);
         let workloads: BTreeMap<Place, &Object> = here()
-            .filter(|it| matches!(it.kind(), "StatefulSet" | "Deployment"))
+            .filter(|it| is_workload(it))
             .map(|it| (place(it), *it))
             .collect();
         let mut steps = self.steps(cluster, &workloads);
@@ -127,17 +121,13 @@ impl GitOpsSource<'_> {
         for step in &steps {
             let path = format!("workloads/{}/objects.yaml", step.name);
             files.push(file(format!("{folder}/{path}"), &step.objects)?);
+            if !self.is_running {
+                let entry = format!("{folder}/{FIRST_START}/{}", step.name);
+                files.push(kustomization_file(&entry, &[format!("../../{path}")])?);
+            }
             resources.push(path);
         }
-        let kustomization = plain(json!({
-            "apiVersion": "kustomize.config.k8s.io/v1beta1",
-            "kind": "Kustomization",
-            "resources": resources,
-        }));
-        files.push(file(
-            format!("{folder}/kustomization.yaml"),
-            &[kustomization],
-        )?);
+        files.push(kustomization_file(&folder, &resources)?);
         let flux = self.flux(cluster, &folder, &steps);
         files.push(file(format!("{folder}/flux/kustomizations.yaml"), &flux)?);
         let secrets = self.secrets.iter().filter(|it| it.cluster == cluster);
@@ -182,9 +172,17 @@ impl GitOpsSource<'_> {
     /// Has Argo CD apply an object in this wave.
     fn set_wave(&self, object: &mut Object, wave: usize) {
         if self.is_running {
-            let annotation = "argocd.argoproj.io/sync-wave";
-            set_annotation(object, annotation, &wave.to_string());
+            set_annotation(object, SYNC_WAVE, &wave.to_string());
         }
+    }
+}
+
+/// The name of the GitOps folder for a cluster.
+pub fn folder_of(cluster: &str) -> String {
+    if cluster.is_empty() {
+        "gitops".to_owned()
+    } else {
+        format!("gitops.{cluster}")
     }
 }
 
@@ -213,6 +211,19 @@ fn file(path: String, objects: &[Object]) -> Result<OutputFile, yaml::Error> {
         bytes: Some(yaml::documents(objects)?),
         ..OutputFile::default()
     })
+}
+
+fn kustomization_file(folder: &str, resources: &[String]) -> Result<OutputFile, yaml::Error> {
+    let kustomization = plain(json!({
+        "apiVersion": "kustomize.config.k8s.io/v1beta1",
+        "kind": "Kustomization",
+        "resources": resources,
+    }));
+    file(format!("{folder}/kustomization.yaml"), &[kustomization])
+}
+
+fn is_workload(object: &Object) -> bool {
+    matches!(object.kind(), "StatefulSet" | "Deployment")
 }
 
 /// An object that is written as it is.
@@ -256,7 +267,7 @@ fn step_name(namespace: &str, workload: &str) -> String {
 /// Tells the tools what they may do with an object.
 fn annotate(object: &mut Object) {
     // Scripts have variables of their own.
-    set_annotation(object, "kustomize.toolkit.fluxcd.io/substitute", "disabled");
+    set_annotation(object, FOLDER_ANNOTATION, "disabled");
     let is_head = text(&object.value, &["metadata", "labels", RECORD]) == HEAD;
     if is_head {
         // What commands write beside `head.json` stays.
@@ -268,7 +279,7 @@ fn annotate(object: &mut Object) {
             "PersistentVolumeClaim" | "Namespace" | "Secret"
         )
     {
-        for (name, value) in KEPT {
+        for (name, value) in KEEP_ANNOTATIONS {
             set_annotation(object, name, value);
         }
     }

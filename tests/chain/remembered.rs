@@ -27,7 +27,7 @@ async fn a_deleted_chain_comes_back_as_it_was_or_not_at_all() {
     let vaults = uids(&admin, "", "Secret").await;
     let (_, told) = said(&tool, "delete shop -y");
     assert!(
-        told.contains("kubectl chain create shop revives it"),
+        told.contains("run: kubectl chain create shop -n "),
         "{told}"
     );
 
@@ -47,7 +47,8 @@ async fn a_deleted_chain_comes_back_as_it_was_or_not_at_all() {
         for part in [
             differs,
             "keeps its keys and volumes",
-            "create shop revives it",
+            "kubectl chain create shop",
+            "revives it",
             "another name",
         ] {
             assert!(told.contains(part), "{line}: {part}\n{told}");
@@ -68,10 +69,7 @@ async fn a_deleted_chain_comes_back_as_it_was_or_not_at_all() {
     every_line_ends(&tool.run("create shop"), " unchanged");
     every_line_ends(&tool.run(&format!("create {SHOP}")), " unchanged");
     let told = tool.fails("create shop --nodes 3", 1);
-    assert!(
-        told.contains("kubectl chain apply shop changes it"),
-        "{told}"
-    );
+    assert!(told.contains("`kubectl chain apply shop -n "), "{told}");
 }
 
 #[tokio::test(flavor = "multi_thread")]

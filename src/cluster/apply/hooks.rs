@@ -24,6 +24,8 @@ pub enum Outcome {
     Deleted,
     /// It is no longer wanted and was left: it is not (only) ours, or it holds data.
     Kept,
+    /// It is missing or differs from Git. Only the tool that applies the chain may change it.
+    OutOfSync,
 }
 
 impl std::fmt::Display for Outcome {
@@ -36,6 +38,7 @@ impl std::fmt::Display for Outcome {
             Self::Pruned => "pruned",
             Self::Deleted => "deleted",
             Self::Kept => "kept",
+            Self::OutOfSync => "out of sync (left to Argo CD or Flux)",
         })
     }
 }

@@ -20,6 +20,7 @@ use crate::cluster::object_api::{ApiKind, show_object};
 use crate::cluster::request::ListQuery;
 use crate::cluster::{head_object, home_of, home_reference_object};
 use crate::state::{Head, Phase};
+use crate::suggestion::suggest;
 
 /// The chain that an object's labels name.
 #[derive(Debug, Clone)]
@@ -103,7 +104,7 @@ async fn describe_owner(
     chain: &str,
     record: &Value,
 ) -> Owner {
-    let of_head = |home: &str, head: &Head| {
+    let of_head = |home: &str, context: Option<&str>, head: &Head| {
         let deleted = head.phase == Phase::Tombstone;
         let how = if deleted {
             "which was deleted and keeps its keys and volumes; its home is"
@@ -112,16 +113,17 @@ async fn describe_owner(
         };
         Owner::Chain {
             description: format!("{how} namespace {home:?}"),
-            remedy: deleted.then(|| {
-                format!(
-                    "if nobody needs its keys and volumes: kubectl chain delete {chain} --purge -n {home}"
-                )
+            // Without the name of the other cluster's context, the command would target this cluster.
+            remedy: (deleted && context != Some("")).then(|| {
+                let purge = suggest!("delete", chain, "--purge").in_namespace(home);
+                let purge = purge.in_context(context.unwrap_or_default());
+                format!("if nobody needs its keys and volumes, run: {purge}")
             }),
         }
     };
     if label(record, RECORD) == HEAD {
         return match head_object::from_object(record) {
-            Ok(stored) => of_head(namespace, &stored.head),
+            Ok(stored) => of_head(namespace, None, &stored.head),
             Err(_) => Owner::Chain {
                 description: format!("whose head in namespace {namespace:?} cannot be read"),
                 remedy: None,
@@ -135,7 +137,7 @@ async fn describe_owner(
         };
     };
     match home_of(&connection.in_namespace(namespace), &reference).await {
-        Ok((home, head)) => of_head(&home.namespace, &head),
+        Ok((home, head)) => of_head(&home.namespace, reference.home.context.as_deref(), &head),
         // The home cannot be read from here; the home reference still tells where it is.
         Err(error) => Owner::Chain {
             description: format!("whose home is {}", reference.home),

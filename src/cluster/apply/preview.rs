@@ -9,7 +9,8 @@ use serde_json::Value;
 use super::items::{items, kinds_of, list_live};
 use super::pods::{PodSample, adds_pods, starts_pods, try_pods};
 use super::{Applier, ApplyPlan, Hooks, Item, NoHooks, Outcome};
-use crate::cluster::compare::is_ours_alone;
+use crate::cluster::compare::git_managers::is_applied_from_git;
+use crate::cluster::compare::{covers, is_ours_alone};
 use crate::cluster::connect::Connection;
 use crate::cluster::error::ClusterError;
 use crate::cluster::live::{is_of_chain, is_terminating};
@@ -84,7 +85,11 @@ pub async fn planned_outcomes(
             },
             Err(error) => return Err(error),
         };
-        outcomes.push((preview.id, outcome));
+        let is_left = plan.options.from_git && outcome != Outcome::Unchanged;
+        outcomes.push((
+            preview.id,
+            if is_left { Outcome::OutOfSync } else { outcome },
+        ));
     }
     Ok(outcomes)
 }
@@ -109,7 +114,8 @@ pub async fn compared_outcomes(
                 applier.check_owner(&item, there).await?;
                 // The name of an immutable object contains a hash of its content.
                 let immutable = item.object.get("immutable") == Some(&Value::Bool(true));
-                if immutable || applier.is_unchanged(&item) {
+                let is_synced = is_applied_from_git(there) && covers(there, item.object);
+                if immutable || is_synced || applier.is_unchanged(&item) {
                     Outcome::Unchanged
                 } else {
                     Outcome::Configured
@@ -237,13 +243,16 @@ async fn preview_matching(
 }
 
 impl<H: Hooks> Applier<'_, H> {
-    async fn preview_one(&self, item: &Item<'_>) -> Preview {
+    pub(super) async fn preview_one(&self, item: &Item<'_>) -> Preview {
         let mut live = item.live.cloned();
         let result = loop {
             match &live {
                 // It will be gone by then, and is created again.
                 Some(there) if is_terminating(there) => break Ok(item.object.clone()),
                 Some(there) => match self.check_owner(item, there).await {
+                    Ok(()) if self.plan.options.from_git || is_applied_from_git(there) => {
+                        break self.preview_sync(item, there).await;
+                    }
                     Ok(()) => break self.patch(item, false, true).await,
                     Err(error) => break Err(error),
                 },

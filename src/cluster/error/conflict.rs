@@ -3,6 +3,7 @@
 use std::fmt;
 
 use super::lines;
+use crate::suggestion::suggest;
 
 /// A field that another manager owns, as server-side apply reports it.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
@@ -39,9 +40,10 @@ pub(super) fn conflict_hint(conflicts: &[FieldConflict]) -> String {
          * to let the other manager give them up, undo its change (kubectl apply --server-side of an object without them)",
     );
     if conflicts.iter().any(|c| c.path == ".spec.replicas") {
-        text.push_str(
-            "\na node is scaled with `kubectl chain stop` and `kubectl chain start`, not with kubectl scale: \
-             they record what is wanted",
+        text = format!(
+            "{text}\na node is scaled with `{}` and `{}`, not with kubectl scale: they record what is wanted",
+            suggest!("stop", "NODE"),
+            suggest!("start", "NODE")
         );
     }
     text

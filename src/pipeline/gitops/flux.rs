@@ -1,10 +1,14 @@
 //! Kustomizations of Flux, one for each step, which wait for each other.
 //!
 //! Where the folder lies in the repository is for the user to say: the Kustomization that applies these replaces `${folder}`.
+//!
+//! The steps of a new chain do not wait for each other. On the next commit, Flux may reconcile them before it updates their
+//! `dependsOn`, and all nodes would restart together. So these steps read [`FIRST_START`], which the first change deletes. An
+//! outdated step then fails without applying or pruning anything, and the updated steps wait for it.
 
 use serde_json::{Value, json};
 
-use super::{GitOpsSource, Step, plain, step_name};
+use super::{FIRST_START, GitOpsSource, Step, plain, step_name};
 use crate::manifest::Object;
 
 impl GitOpsSource<'_> {
@@ -15,10 +19,15 @@ impl GitOpsSource<'_> {
         // What is outside of groups may need others to become healthy, so nobody waits for that.
         let first = kustomization(&common, &format!("{folder}/chain"), false, &[]);
         let mut all = vec![plain(first)];
+        let workloads = if self.is_running {
+            "workloads"
+        } else {
+            FIRST_START
+        };
         for step in steps {
             let mut after = vec![common.as_str()];
             after.extend(step.after.as_deref().filter(|_| self.is_running));
-            let path = format!("{folder}/workloads/{}", step.name);
+            let path = format!("{folder}/{workloads}/{}", step.name);
             all.push(plain(kustomization(&step.name, &path, true, &after)));
         }
         all

@@ -1,22 +1,32 @@
 //! The part of an output folder that Argo CD and Flux apply.
 
+use std::collections::BTreeSet;
+use std::io;
+use std::path::{Path, PathBuf};
+
+use anyhow::Context as _;
+use cap_std::ambient_authority;
+use cap_std::fs::Dir;
+
 use crate::cluster::record_manifests;
 use crate::manifest::Object;
 use crate::pipeline::Resolved;
 use crate::pipeline::chain_update::Prepared;
-use crate::pipeline::gitops::GitOpsSource;
-use crate::pipeline::output_dir::OutputFile;
+use crate::pipeline::gitops::{FIRST_START, GitOpsSource, PreviousFolder, folder_of};
+use crate::pipeline::output_dir::OutputDir;
 use crate::state::Store;
 
-/// The files of `gitops/`. The records are read from the folder, so that a run which changes nothing gives the same bytes.
-pub(super) async fn gitops_files<S: Store>(
+/// Writes `gitops/` below `folder`, and returns the paths that changed. The records are read from `store`, so that a run which
+/// changes nothing gives the same bytes.
+pub(super) async fn write_gitops<S: Store>(
+    folder: &Path,
     store: &S,
     resolved: &Resolved,
     prepared: &Prepared,
     namespaces: &[Object],
     objects: &[Object],
     secrets: &[Object],
-) -> anyhow::Result<Vec<OutputFile>> {
+) -> anyhow::Result<Vec<PathBuf>> {
     let Some(stored) = store.load_head().await? else {
         return Ok(Vec::new());
     };
@@ -29,15 +39,35 @@ pub(super) async fn gitops_files<S: Store>(
         .into_iter()
         .map(|(cluster, value)| Object { cluster, value })
         .collect();
-    let objects = namespaces.iter().chain(objects).chain(&records);
+    let mut objects: Vec<&Object> = namespaces.iter().chain(objects).chain(&records).collect();
+    let clusters: BTreeSet<&str> = objects.iter().map(|it| it.cluster.as_str()).collect();
+    let previous = PreviousFolder::read(folder, &clusters)?;
+    let is_running = head.revision > 1 || previous.needs_rollout(&objects);
+    let retained = previous.retained(&objects, head.revision);
+    objects.extend(&retained);
     let source = GitOpsSource {
         chain: &resolved.chain,
         namespace: &resolved.namespace,
-        objects: objects.collect(),
+        objects,
         secrets,
         rollout: &resolved.stack.plugin.descriptor.rollout,
         subjects: &prepared.outcome.subjects,
-        is_running: head.revision > 1,
+        is_running,
     };
-    Ok(source.files()?)
+    let written = OutputDir::new(folder, false).write(&source.files()?)?;
+    if is_running {
+        for cluster in clusters {
+            remove_first_start(folder, cluster)?;
+        }
+    }
+    Ok(written)
+}
+
+fn remove_first_start(folder: &Path, cluster: &str) -> anyhow::Result<()> {
+    let path = Path::new(&folder_of(cluster)).join(FIRST_START);
+    let root = Dir::open_ambient_dir(folder, ambient_authority());
+    match root.and_then(|root| root.remove_dir_all(&path)) {
+        Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(()),
+        result => result.with_context(|| format!("cannot remove {}", folder.join(&path).display())),
+    }
 }

@@ -34,6 +34,8 @@ pub(super) struct Part {
     pub namespaces: BTreeSet<String>,
     /// The live objects, and when they were listed.
     pub listed: Option<(LiveObjects, Instant)>,
+    /// Whether a tool applies the chain from Git.
+    pub from_git: bool,
 }
 
 impl Part {
@@ -50,7 +52,10 @@ impl Part {
             objects: &self.objects,
             groups: target.groups,
             clusters: Some(target.clusters),
-            options: options.clone(),
+            options: ApplyOptions {
+                from_git: self.from_git,
+                ..options.clone()
+            },
         }
     }
 }
@@ -62,6 +67,7 @@ pub(super) fn parts(prepared: &Prepared, clusters: &Clusters) -> Result<Vec<Part
     names.extend(prepared.previous.iter().map(|id| id.cluster.as_str()));
     names.extend(prepared.objects.iter().map(Finished::cluster));
     names.insert("");
+    let stored = prepared.stored.as_ref();
     let part = |name: &str| {
         let connection = clusters.of(name)?;
         let here = own().filter(|it| it.cluster == name);
@@ -74,6 +80,7 @@ pub(super) fn parts(prepared: &Prepared, clusters: &Clusters) -> Result<Vec<Part
             objects: parallel::map(objects, 64, |it| it.object().into_owned().value),
             namespaces,
             listed: None,
+            from_git: stored.is_some_and(|stored| stored.version.is_from_git()),
         })
     };
     names.into_iter().map(part).collect()

@@ -32,6 +32,7 @@ impl ClusterRun<'_> {
             self.printer.note(&format!("plan: file: {line}"));
         }
         let checks = [
+            self.prepared.check_not_from_git().map_err(Into::into),
             self.check_quorum().await,
             self.check_changed_options().await,
         ];

@@ -15,6 +15,7 @@ use crate::commands::shared::change::checks::kinds;
 use crate::commands::shared::change::part::Part;
 use crate::commands::shared::hooks;
 use crate::spec::changes;
+use crate::suggestion::suggest;
 
 /// Differences of one object that are named.
 const MAX_NAMED: usize = 3;
@@ -77,6 +78,13 @@ impl ClusterRun<'_> {
         // What the server refuses was found above.
         let changed = self.changed_objects(part).await.unwrap_or_default();
         let chain = &self.request.resolved.chain;
+        let diff = suggest!("diff", chain);
+        let hint = if part.from_git {
+            format!("`{diff}` shows it whole; to restore it, sync the chain with Argo CD or Flux")
+        } else {
+            let apply = suggest!("apply", chain);
+            format!("`{diff}` shows it whole, and `{apply}` sets it right")
+        };
         for change in changed {
             let (Some(live), Some(merged)) = (&change.live, &change.merged) else {
                 continue;
@@ -85,9 +93,7 @@ impl ClusterRun<'_> {
             findings.push(Finding {
                 severity: Severity::Warning,
                 message: format!("{} is not as apply would have it: {fields}", change.id),
-                hint: Some(format!(
-                    "kubectl chain diff {chain} shows it whole, and kubectl chain apply {chain} sets it right"
-                )),
+                hint: Some(hint.clone()),
                 claim: None,
             });
         }

@@ -7,6 +7,7 @@ use futures::future::join;
 use super::ClusterRun;
 use crate::cluster::apply;
 use crate::cluster::preflight::NamespaceState;
+use crate::commands::shared::change::Goal;
 use crate::commands::shared::change::checks::{HomeNamespaceTask, check};
 use crate::commands::shared::change::namespaces::{every_namespace, home_key, namespace_uid};
 use crate::state::StoreError;
@@ -15,6 +16,9 @@ impl ClusterRun<'_> {
     /// Checks all that can be known to fail before the first write, and finds out which namespaces are missing. A chain
     /// that stays as it is needs no such check.
     pub(super) async fn check_clusters(&mut self, home: HomeNamespaceTask) -> anyhow::Result<()> {
+        if matches!(self.change.goal, Goal::Apply) {
+            self.prepared.check_not_from_git()?;
+        }
         self.list_live_objects().await;
         let mut missing = every_namespace(&self.parts);
         let kinds_by_namespace = self.prepared.kinds_by_namespace();
