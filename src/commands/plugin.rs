@@ -3,6 +3,7 @@
 mod build;
 mod check;
 mod facts;
+pub(super) mod given_by_path;
 mod grant;
 mod index;
 mod info;
@@ -11,6 +12,7 @@ mod installer;
 mod list;
 mod load;
 mod new;
+mod prune;
 mod push;
 mod remove;
 mod run;
@@ -44,6 +46,7 @@ pub enum PluginCommand {
     Install(install::Install),
     Update(update::Update),
     Remove(remove::Remove),
+    Prune(prune::Prune),
     Search(search::Search),
     #[command(subcommand)]
     Index(index::Index),
@@ -78,6 +81,7 @@ impl PluginCommand {
             Self::Install(command) => command.run(context).await,
             Self::Update(command) => command.run(context).await,
             Self::Remove(command) => command.run(context),
+            Self::Prune(command) => command.run(context).await,
             Self::Search(command) => command.run(context),
             Self::Index(command) => command.run(context),
             Self::Save(command) => command.run(context),

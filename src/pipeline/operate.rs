@@ -192,6 +192,16 @@ pub async fn run_operation<A: StepExecutor>(
     runtime: &Runtime,
     executor: &A,
 ) -> Result<Report, OperateError> {
+    let operation = Box::pin(run_in_sandbox(start, scope, runtime, executor));
+    crate::plugin::address_space::when_available(operation).await
+}
+
+async fn run_in_sandbox<A: StepExecutor>(
+    start: OperationCall<'_>,
+    scope: &OperationScope<'_>,
+    runtime: &Runtime,
+    executor: &A,
+) -> Result<Report, OperateError> {
     let service = start.service;
     let plugin = service.plugin.name().to_owned();
     let operation = start.operation;

@@ -1,19 +1,21 @@
 //! The catalog of known plugins: those in this binary, those that the user installed, and `.wasm` files that he names.
 //!
-//! One name means one plugin: an installed one takes the place of a built-in one with its name, and a file that of an installed
-//! one. Where a stack or an alias could mean several, built-in plugins and those in their places come first, so that what was
-//! installed later never changes what a command means.
+//! A name has one default build: a file takes precedence over an installed plugin, and both over a built-in plugin. An existing
+//! chain uses the builds that it records instead, see [`Catalog::select_recorded`]. When a stack name or an alias is ambiguous,
+//! built-in plugins and their replacements come first, so installing a plugin never changes what a command means.
+
+mod selection;
 
 use std::collections::BTreeMap;
 use std::path::Path;
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 
 use chain_plugin_sdk::descriptor::Descriptor;
 
 use super::builtin::BUILT_IN;
 use super::component::{Plugin, SharedPlugin};
 use super::error::PluginError;
-use super::installed::{InstalledError, InstalledPlugins};
+use super::installed::{InstalledError, InstalledPlugins, KeptBuilds};
 
 /// Plugins by name.
 #[derive(Debug, Clone, Default)]
@@ -21,6 +23,10 @@ pub struct Catalog {
     plugins: BTreeMap<String, SharedPlugin>,
     /// Installed plugins that cannot be used by this host, and why.
     unusable: BTreeMap<String, String>,
+    /// For each name whose build was selected for a chain: the default build, if there is one.
+    displaced: BTreeMap<String, Option<SharedPlugin>>,
+    /// The folder of kept builds, and those builds once they were read.
+    kept: Option<(KeptBuilds, Arc<OnceLock<Vec<SharedPlugin>>>)>,
 }
 
 impl Catalog {
@@ -41,6 +47,7 @@ impl Catalog {
     /// # Errors
     /// The folder or its index cannot be used. No plugin was added then.
     pub fn add_installed(&mut self, installed: &InstalledPlugins) -> Result<(), InstalledError> {
+        self.kept = Some((installed.kept(), Arc::default()));
         for plugin in installed.all()? {
             let (name, path) = (plugin.name().to_owned(), installed.component(&plugin));
             match Plugin::installed(plugin, path) {
@@ -66,21 +73,23 @@ impl Catalog {
     /// Adds a plugin; it replaces one with the same name.
     pub fn add(&mut self, plugin: Plugin) -> SharedPlugin {
         let shared = Arc::new(plugin);
+        self.displaced.remove(shared.name());
         self.plugins
             .insert(shared.name().to_owned(), Arc::clone(&shared));
         shared
     }
 
-    /// Adds a `.wasm` file. A file does not take the name of a built-in by accident: that is refused.
+    /// Adds a `.wasm` file. It takes precedence over a built-in or installed plugin with the same name.
+    ///
+    /// # Errors
+    /// The file is not a plugin, or another file in this command has the same plugin name.
     pub fn add_file(&mut self, path: &Path) -> Result<SharedPlugin, PluginError> {
         let mut plugin = Plugin::from_file(path)?;
         if let Some(old) = self.plugins.get(plugin.name()) {
             if old.digest == plugin.digest {
                 return Ok(Arc::clone(old));
             }
-            if old.is_installed() {
-                plugin.replaces.clone_from(&old.replaces);
-            } else if old.origin != plugin.origin {
+            if old.is_from_file() && old.origin != plugin.origin {
                 return Err(PluginError::Foreign {
                     plugin: path.display().to_string(),
                     cause: format!(
@@ -91,7 +100,15 @@ impl Catalog {
                 });
             }
         }
+        plugin.replaces = self.built_in_named(plugin.name());
         Ok(self.add(plugin))
+    }
+
+    /// The built-in plugin with this name, even if another plugin takes precedence over it.
+    pub fn built_in_named(&self, name: &str) -> Option<SharedPlugin> {
+        let plugin = self.plugins.get(name)?;
+        let plugin = plugin.replaces.as_ref().unwrap_or(plugin);
+        plugin.is_built_in().then(|| Arc::clone(plugin))
     }
 
     /// A plugin by name or alias, or by the path of a `.wasm` file (which is added).
@@ -119,9 +136,13 @@ impl Catalog {
             })
     }
 
-    /// The stack of that name.
+    /// The stack with this name. A plugin that was given by path or selected for a chain comes first.
     pub fn stack(&self, name: &str) -> Result<SharedPlugin, PluginError> {
+        let is_chosen =
+            |it: &&SharedPlugin| it.is_from_file() || self.displaced.contains_key(it.name());
         self.stacks()
+            .filter(is_chosen)
+            .chain(self.stacks())
             .find(|plugin| plugin.descriptor.stack == name || plugin.name() == name)
             .cloned()
             .ok_or_else(|| {

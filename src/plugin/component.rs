@@ -19,7 +19,9 @@ use super::error::PluginError;
 use super::flags;
 use super::installed::InstalledPlugin;
 use super::limits::{DEFAULT_CALL_TIME, DEFAULT_MEMORY, MAX_CALL_TIME, MAX_FILE_BYTES, MAX_MEMORY};
+use super::recorded;
 use super::sandbox::StoreData;
+use crate::suggestion::suggest;
 
 /// [`Plugin::origin`] of a plugin in this binary.
 const BUILT_IN: &str = "built-in";
@@ -60,7 +62,7 @@ pub struct Plugin {
     pub descriptor: Descriptor,
     /// `sha256:` and 64 hex digits of the component.
     pub digest: String,
-    /// Path of the file, `built-in` or `installed`.
+    /// `built-in`, `installed`, or the path of a given file or of a kept build.
     pub origin: String,
     /// Where anybody can get this very build, as `plugin install` takes it; "" when that is not known.
     pub address: String,
@@ -176,7 +178,10 @@ impl Plugin {
         let contract = section::read(&bytes, section::CONTRACT)
             .map_err(|fault| foreign(format!("it is not a WebAssembly component: {fault}")))?
             .ok_or_else(|| {
-                foreign("it has no section `chain:contract`; build it with `kubectl chain plugin build`".to_owned())
+                foreign(format!(
+                    "it has no section `chain:contract`; build it with `{}`",
+                    suggest!("plugin", "build")
+                ))
             })?;
         let contract = contract_version::read(contract)
             .ok_or_else(|| foreign("its section `chain:contract` is damaged".to_owned()))?;
@@ -206,6 +211,11 @@ impl Plugin {
         self.origin == INSTALLED
     }
 
+    /// Whether the user gave it as a `.wasm` file in this command.
+    pub fn is_from_file(&self) -> bool {
+        matches!(self.source, Source::Component(_))
+    }
+
     /// The bytes of its component. None for a built-in plugin: only its compiled code is here.
     ///
     /// # Errors
@@ -220,6 +230,7 @@ impl Plugin {
             plugin: self.name().to_owned(),
             path: path.clone(),
             why,
+            install: recorded::install_command(&recorded::record_of(self)).to_string(),
         };
         let bytes = std::fs::read(path).map_err(|fault| damaged(fault.to_string()))?;
         if digest_of(&bytes) != self.digest {

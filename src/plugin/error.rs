@@ -1,5 +1,6 @@
 //! Errors of plugins. Each names the plugin, and where possible what to do.
 
+use super::address_space::RECOMMENDED_GIB;
 use super::contract::{Diagnostic, Severity};
 
 /// Why a plugin could not be loaded or called.
@@ -48,7 +49,7 @@ pub enum PluginError {
     Unusable(String),
     /// The component of an installed plugin is not as it was installed.
     #[error(
-        "{path}, the component of the installed plugin {plugin}, cannot be used: {why}\nhint: install it again: kubectl chain plugin install SOURCE"
+        "{path}, the component of the installed plugin {plugin}, cannot be used: {why}\nhint: to install it again, run: {install}"
     )]
     Damaged {
         /// Plugin name.
@@ -57,40 +58,38 @@ pub enum PluginError {
         path: std::path::PathBuf,
         /// What is wrong with it.
         why: String,
+        /// The command that installs this build.
+        install: String,
     },
     /// A chain has a plugin that is neither built in nor installed.
-    #[error(
-        "plugin `{}` is not installed here\nhint: {}",
-        word(plugin),
-        install_line(address)
-    )]
+    #[error("plugin `{plugin}` is not installed here\nhint: to install it, run: {install}")]
     NotInstalled {
         /// Plugin name.
         plugin: String,
-        /// Where the chain's file says that it can be had, or "".
-        address: String,
+        /// The command that installs the recorded build.
+        install: String,
     },
-    /// A chain has another build of a plugin than the one in sight.
-    #[error(
-        "plugin `{plugin}` is another build than the chain has: {} ({digest}) instead of {} ({})\nhint: if you trust it, say `--accept-plugin {plugin}` with create or apply; for the other one: {}",
-        word(version),
-        word(known_version),
-        word(known_digest),
-        install_line(known_address)
-    )]
+    /// A chain or its file records another build of a plugin than the one that the command would use.
+    #[error("{mismatch}\nhint: {recorded_hint}\nhint: {accept_hint}")]
     OtherBuild {
+        /// Who records which build, and which build the command would use.
+        mismatch: String,
+        /// How to use the recorded build.
+        recorded_hint: String,
+        /// How to use the other build.
+        accept_hint: String,
+    },
+    /// The operating system refused to reserve the address space of a sandbox.
+    #[error(
+        "cannot reserve 4 GiB of virtual memory for plugin {plugin}{}\nhint: allow at least {RECOMMENDED_GIB} GiB of virtual memory, for example with `ulimit -v {}`; the reservation uses no physical memory",
+        limit.map(|bytes| format!(": the limit is {} MiB", bytes >> 20)).unwrap_or_default(),
+        RECOMMENDED_GIB << 20
+    )]
+    AddressSpace {
         /// Plugin name.
         plugin: String,
-        /// Version of the plugin in sight.
-        version: String,
-        /// Its digest.
-        digest: String,
-        /// The version that the chain has.
-        known_version: String,
-        /// Its digest.
-        known_digest: String,
-        /// Where that one can be had, or "".
-        known_address: String,
+        /// The limit of this process in bytes, if it has one.
+        limit: Option<u64>,
     },
     /// The code of the built-in plugins was compiled for another processor than this program: a fault of its archive.
     #[error(
@@ -142,25 +141,6 @@ pub enum PluginError {
         /// Why not.
         why: String,
     },
-}
-
-/// The first word of what somebody else's file says in one: more could look like a line of this program.
-fn word(text: &str) -> &str {
-    text.split_whitespace().next().unwrap_or("?")
-}
-
-/// The command that brings a plugin. What somebody else's file says is only repeated if a shell takes it as one plain word.
-fn install_line(address: &str) -> String {
-    let is_plain = |it: char| it.is_ascii_alphanumeric() || ":/.-_@+%~".contains(it);
-    let is_address = ["oci://", "https://", "http://"]
-        .iter()
-        .any(|scheme| address.starts_with(scheme));
-    let address = if is_address && address.chars().all(is_plain) {
-        address
-    } else {
-        "FILE.wasm"
-    };
-    format!("kubectl chain plugin install {address}")
 }
 
 fn diagnosed(plugin: &str, diagnostics: &[Diagnostic]) -> String {

@@ -1,5 +1,6 @@
 //! Everything that knows wasmtime: the engine, components and their cache, sandboxed calls, the catalogue of plugins.
 
+pub mod address_space;
 pub mod builtin;
 pub mod cache;
 pub mod catalog;
@@ -13,6 +14,7 @@ pub mod flags;
 pub mod installed;
 pub mod limits;
 pub mod own_folder;
+pub mod recorded;
 pub mod registry;
 pub mod sandbox;
 pub mod signature;

@@ -28,6 +28,6 @@ async fn what_get_prints_of_a_chain_with_installed_plugins_is_applied() {
     for line in ["apply stones --nodes 3", "run --chain stones"] {
         let said = other.fails(line, 1);
         assert!(said.contains("is not installed here"), "{line}: {said}");
-        assert!(said.contains("hint: kubectl chain plugin install"));
+        assert!(said.contains("run: kubectl chain plugin install"));
     }
 }

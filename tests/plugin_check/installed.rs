@@ -154,7 +154,7 @@ fn a_chain_of_installed_plugins_goes_round_by_its_files() {
             said.contains("plugin `pebble_talker` is not installed here"),
             "{line}: {said}"
         );
-        assert!(said.contains("hint: kubectl chain plugin install FILE.wasm"));
+        assert!(said.contains("run: kubectl chain plugin install FILE.wasm"));
     }
     user.run("plugin remove pebble pebble_chorus");
     let said = user.fails(again, 1);
@@ -173,6 +173,12 @@ fn another_build_of_a_plugin_is_refused_until_the_user_accepts_it() {
         user.run("plugin update pebble_talker"),
         "plugin/pebble_talker updated\n"
     );
+    // The chain uses its recorded build for as long as that build is kept.
+    assert_eq!(
+        user.run(&format!("{CREATE} --output-dir out")),
+        "out unchanged\n"
+    );
+    user.run(&format!("plugin remove pebble_talker@{before}"));
     for line in [
         "apply demo --nodes 3 --output-dir out",
         &format!("{CREATE} --output-dir out"),
@@ -180,7 +186,7 @@ fn another_build_of_a_plugin_is_refused_until_the_user_accepts_it() {
     ] {
         let said = user.fails(line, 1);
         for part in [
-            "is another build than the chain has",
+            "but the installed plugin is",
             &before,
             &after,
             "--accept-plugin pebble_talker",
@@ -189,7 +195,9 @@ fn another_build_of_a_plugin_is_refused_until_the_user_accepts_it() {
         }
     }
     let said = user.fails("apply demo --accept-plugin talker --output-dir out", 1);
-    assert!(said.contains("another build") || said.contains("no plugin of that name"));
+    assert!(
+        said.contains("but the installed plugin is") || said.contains("no plugin of that name")
+    );
     user.run("apply demo --accept-plugin pebble_talker --output-dir out");
     // From then on it is the chain's.
     user.run("apply demo --nodes 3 --output-dir out");
@@ -230,7 +238,7 @@ fn a_damaged_list_is_told_and_mended() {
     let said = String::from_utf8_lossy(&output.stderr);
     assert!(output.status.success(), "{said}");
     assert!(said.starts_with("warning: ") && said.contains("is damaged"));
-    let hint = "hint: kubectl chain plugin list --rebuild";
+    let hint = "run: kubectl chain plugin list --rebuild";
     assert!(said.contains(hint), "{said}");
     assert!(user.fails("plugin remove pebble", 1).contains(hint));
     let listed = user.run("plugin list --rebuild --stack pebble -o name");
@@ -262,11 +270,8 @@ fn an_installed_plugin_takes_the_place_of_a_built_in_one_in_sight_of_the_user() 
     assert_eq!(lines.len(), 2, "{listed}");
     assert!(lines[0].ends_with(" installed") && lines[0].contains("9.9.9"));
     assert!(lines[1].ends_with(" overridden"), "{listed}");
-    let said = user.fails("apply old --nodes 2 --output-dir old", 1);
-    assert!(
-        said.contains("is another build than the chain has"),
-        "{said}"
-    );
+    // The existing chain keeps the built-in plugin.
+    user.run("apply old --nodes 2 --output-dir old");
     user.run("plugin remove kms_sm");
     user.run("apply old --nodes 2 --output-dir old");
 }

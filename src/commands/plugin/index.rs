@@ -7,6 +7,7 @@ use super::signer::trusted_keys;
 use crate::commands::Context;
 use crate::plugin::registry::index::{PluginIndex, PluginIndexes};
 use crate::plugin::signature::Signer;
+use crate::suggestion::suggest;
 use crate::ui::Table;
 
 /// Add, list, update and remove indexes of plugins
@@ -103,9 +104,11 @@ impl Index {
             Self::List(_) => {
                 let all = indexes.all();
                 if all.is_empty() {
-                    let text =
-                        "there is no index yet\nhint: kubectl chain plugin index add NAME URL";
-                    printer.note(text);
+                    let text = format!(
+                        "there is no index yet\nhint: to add one, run: {}",
+                        suggest!("plugin", "index", "add", "NAME", "URL")
+                    );
+                    printer.note(&text);
                     return Ok(true);
                 }
                 let mut table = Table::new(["NAME", "PLUGINS", "FROM", "SIGNED BY"]);

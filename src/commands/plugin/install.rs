@@ -61,6 +61,11 @@ impl Install {
         };
         installer.install(&fetched, &stored(&source)?)?;
         if let (Some(signer), Some(publisher)) = (&signer, source.publisher()) {
+            let previous = trusted_keys()?.find(std::slice::from_ref(&publisher));
+            if let Some(previous) = previous.ok().flatten().filter(|it| it != signer) {
+                let text = format!("this replaces the trusted signer of {publisher}, {previous}");
+                context.printer.warning(&text);
+            }
             trusted_keys()?.set(&publisher, Some(signer))?;
             context.printer.note(&format!(
                 "from now on all plugins from {publisher} must be signed by {signer}"

@@ -10,6 +10,7 @@ use crate::commands::Context;
 use crate::commands::shared::grants::{self, asked, granted_to};
 use crate::commands::shared::question;
 use crate::plugin::installed::{InstalledPlugin, InstalledPlugins};
+use crate::plugin::recorded::Direction;
 use crate::plugin::registry::FetchedPlugin;
 use crate::plugin::{Plugin, SharedPlugin};
 use crate::ui::{Printer, sanitize};
@@ -54,7 +55,7 @@ impl<'c> Installer<'c> {
             plugin, address, ..
         } = fetched;
         let (name, printer) = (plugin.name(), &self.context.printer);
-        let built_in = self.built_in(name);
+        let built_in = self.context.catalog.built_in_named(name);
         if let Some(same) = built_in.as_ref().filter(|it| it.digest == plugin.digest) {
             printer.line(&format!("plugin/{name} unchanged (built in)"))?;
             printer.note(&format!("this program has {} already", title(same)));
@@ -95,9 +96,10 @@ impl<'c> Installer<'c> {
             signed_by,
             ..InstalledPlugin::new(plugin, source, address)
         };
-        let is_unchanged = before.as_ref() == Some(&entry);
-        if !is_unchanged {
-            let component = plugin.component()?.unwrap_or_default();
+        let component = plugin.component()?.unwrap_or_default();
+        let is_intact =
+            std::fs::read(self.plugins.component(&entry)).is_ok_and(|it| it == *component);
+        if before.as_ref() != Some(&entry) || !is_intact {
             self.plugins.add(&component, entry)?;
         }
         for permission in &granted {
@@ -107,19 +109,21 @@ impl<'c> Installer<'c> {
         if !granted.is_empty() {
             grants::add(plugin, granted)?;
         }
-        let done = match before {
+        let version = &plugin.descriptor.version;
+        let direction = before.map(|old| Direction::between(&old.descriptor.version, version));
+        let done = match direction {
             _ if is_known => "unchanged",
+            Some(Direction::Downgrade) => "downgraded",
             Some(_) => "updated",
             None => "installed",
         };
         printer.line(&format!("plugin/{name} {done}"))?;
+        if direction.is_some() && !is_known {
+            printer.note(&format!(
+                "existing chains keep their build of {name} until you apply them with `--accept-plugin {name}`"
+            ));
+        }
         Ok(())
-    }
-
-    fn built_in(&self, name: &str) -> Option<SharedPlugin> {
-        let plugin = self.context.catalog.known(name).ok()?;
-        let plugin = plugin.replaces.clone().unwrap_or(plugin);
-        (plugin.is_built_in() && plugin.name() == name).then_some(plugin)
     }
 
     /// What the user grants of `missing`: what the plugin asks for and does not have yet.
@@ -220,6 +224,10 @@ fn show(
     if let Some(before) = before {
         let version = &before.descriptor.version;
         line("instead of:", &format!("{version} ({})", before.digest));
+        if Direction::between(version, &about.version) == Direction::Downgrade {
+            let from = sanitize::one_line(version);
+            printer.warning(&format!("{} is a downgrade from {from}", title(plugin)));
+        }
     }
     for image in &about.images {
         line("image:", &image.default);

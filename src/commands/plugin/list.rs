@@ -31,6 +31,9 @@ pub struct List {
     /// First make the list of installed plugins anew from their files
     #[arg(long)]
     pub rebuild: bool,
+    /// List the builds that are kept for existing chains instead
+    #[arg(long)]
+    pub kept: bool,
 }
 
 impl List {
@@ -41,9 +44,15 @@ impl List {
             installed.rebuild()?;
             context.catalog.add_installed(&installed)?;
         }
-        let plugins: Vec<_> = context
-            .catalog
-            .all()
+        let candidates: Vec<_> = if self.kept {
+            // The catalog ignores an unreadable folder, but this command must report it.
+            InstalledPlugins::of_user()?.kept().all()?;
+            context.catalog.kept_builds().iter().collect()
+        } else {
+            context.catalog.all().collect()
+        };
+        let plugins: Vec<_> = candidates
+            .into_iter()
             .filter(|plugin| {
                 self.stack
                     .as_ref()
@@ -63,6 +72,15 @@ impl List {
                     format,
                     &json!({"kind": "PluginList", "items": all}),
                 )?;
+            }
+            None if self.kept && plugins.is_empty() => context.printer.note("no kept builds"),
+            None if self.kept => {
+                let mut table = Table::new(["NAME", "VERSION", "DIGEST"]);
+                for plugin in plugins {
+                    let (version, digest) = (&plugin.descriptor.version, &plugin.digest);
+                    table.row([plugin.name(), version.as_str(), digest.as_str()]);
+                }
+                context.printer.data(table.render(false, true).as_bytes())?;
             }
             None if plugins.is_empty() => {
                 context.printer.note(

@@ -1,19 +1,25 @@
 //! `kubectl chain plugin remove`: takes installed plugins away.
 
+use anyhow::ensure;
 use clap::Args;
 
 use crate::commands::Context;
-use crate::plugin::installed::InstalledPlugins;
+use crate::plugin::installed::{InstalledError, InstalledPlugins};
+use crate::suggestion::suggest;
 
-/// Remove installed plugins
+/// Remove installed plugins and their kept builds
 ///
-/// Chains that have them go on running. To change such a chain the plugin has to
-/// be installed again.
+/// Chains that use a removed build continue to run. To change such a chain, you
+/// must install the build again.
 #[derive(Debug, Clone, Args)]
 #[command(after_help = "Examples:
-  kubectl chain plugin remove storage_example")]
+  # A plugin, with all its builds
+  kubectl chain plugin remove storage_example
+
+  # One kept build, by the start of its digest
+  kubectl chain plugin remove storage_example@sha256:2cf24dba5fb0")]
 pub struct Remove {
-    /// The plugins
+    /// The plugins, or single kept builds as NAME@DIGEST
     #[arg(value_name = "NAME", required = true)]
     pub installed: Vec<String>,
 }
@@ -22,10 +28,29 @@ impl Remove {
     /// Removes them.
     pub fn run(self, context: &Context) -> anyhow::Result<bool> {
         let plugins = InstalledPlugins::of_user()?;
-        for name in &self.installed {
-            plugins.remove(name)?;
-            context.printer.line(&format!("plugin/{name} removed"))?;
-            let plugin = context.catalog.known(name).ok();
+        for argument in &self.installed {
+            let (name, digest) = argument.split_once('@').unwrap_or((argument.as_str(), ""));
+            let mut builds = plugins.kept().all()?;
+            builds.retain(|build| build.name() == name && build.digest.starts_with(digest));
+            if argument.contains('@') {
+                ensure!(
+                    builds.len() == 1 && !digest.is_empty(),
+                    "`{argument}` does not identify one kept build\nhint: to list the kept builds, run: {}",
+                    suggest!("plugin", "list", "--kept")
+                );
+            } else if let Err(error) = plugins.remove(name) {
+                // A plugin that was only given by path has kept builds, but is not installed.
+                if builds.is_empty() || !matches!(error, InstalledError::Unknown { .. }) {
+                    return Err(error.into());
+                }
+            }
+            for build in &builds {
+                plugins.kept().remove(&build.digest)?;
+            }
+            context
+                .printer
+                .line(&format!("plugin/{argument} removed"))?;
+            let plugin = context.catalog.known(argument).ok();
             if plugin.is_some_and(|it| it.replaces.is_some()) {
                 let text = format!("{name} is the built-in plugin again");
                 context.printer.note(&text);

@@ -4,6 +4,7 @@ use clap::Args;
 
 use crate::commands::Context;
 use crate::plugin::registry::index::PluginIndexes;
+use crate::suggestion::suggest;
 use crate::ui::Table;
 
 /// Search the indexes for plugins
@@ -27,7 +28,10 @@ impl Search {
         let indexes = PluginIndexes::of_user().map(|it| it.all());
         let indexes = indexes.unwrap_or_default();
         if indexes.is_empty() {
-            printer.note("there is no index yet\nhint: kubectl chain plugin index add NAME URL");
+            printer.note(&format!(
+                "there is no index yet\nhint: to add one, run: {}",
+                suggest!("plugin", "index", "add", "NAME", "URL")
+            ));
             return Ok(true);
         }
         let word = self.word.unwrap_or_default().to_lowercase();

@@ -14,6 +14,7 @@ use crate::plugin::registry::signatures::verify;
 use crate::plugin::signature::sigstore::{CertificateIdentity, SigstoreError};
 use crate::plugin::signature::trusted_keys::TrustedKeys;
 use crate::plugin::signature::{SignatureError, Signer};
+use crate::suggestion::suggest;
 
 /// What the user says about the signature.
 #[derive(Debug, Clone, Default, Args)]
@@ -158,9 +159,9 @@ pub async fn check_update(
         Signer::Minisign(_) | Signer::Cosign(_) => ("key", "--key KEY"),
     };
     bail!(
-        "plugin {} is signed by {before}, and the build that is there now by {now}\nhint: when its maker has told you of a new {what}, kubectl chain plugin install {} {flags} takes it",
+        "plugin {} is signed by {before}, and the build that is there now by {now}\nhint: when its maker has told you of a new {what}, run: {}",
         installed.name(),
-        installed.source
+        suggest!("plugin", "install", installed.source).with(flags.split(' '))
     );
 }
 

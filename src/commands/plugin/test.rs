@@ -16,6 +16,7 @@ use crate::pipeline::plugin_output;
 use crate::pipeline::sample_chain::{SEED, SampleChain};
 use crate::plugin::{Catalog, Runtime, SharedPlugin, is_file_name};
 use crate::spec::{LoadedSpec, RawFile};
+use crate::suggestion::suggest;
 use crate::ui::Printer;
 
 /// The chain of a case.
@@ -109,7 +110,10 @@ fn only_plugin(folder: &Path) -> anyhow::Result<PathBuf> {
     match (found.pop(), found.len()) {
         (Some(only), 0) => Ok(only),
         (None, _) => {
-            bail!("there is no .wasm file here\nhint: kubectl chain plugin build makes it")
+            bail!(
+                "there is no .wasm file here\nhint: to build it, run: {}",
+                suggest!("plugin", "build")
+            )
         }
         (Some(_), _) => {
             bail!("there are several .wasm files here\nhint: name the one that is tested")

@@ -10,15 +10,17 @@ use super::installer::{Consent, Installer};
 use super::signer::{TrustedRootFlag, check_update};
 use crate::commands::Context;
 use crate::plugin::installed::{InstalledPlugin, InstalledPlugins};
+use crate::plugin::recorded::signer_flags;
 use crate::plugin::registry::http::HttpClient;
 use crate::plugin::registry::index::PluginIndexes;
 use crate::plugin::registry::source::Source;
+use crate::suggestion::suggest;
 
 /// Update installed plugins from where they came
 ///
-/// Indexes are read again first. A chain keeps the build that it was made with:
-/// apply with --accept-plugin gives it another one. A plugin that came signed is
-/// only replaced by a build that is signed by the same key or identity.
+/// The command first updates the indexes. The previous build is kept, and existing
+/// chains use it until you apply them with --accept-plugin. A signed plugin is only
+/// replaced by a build that is signed by the same key or identity.
 #[derive(Debug, Clone, Args)]
 #[command(after_help = "Examples:
   # All of them
@@ -70,7 +72,8 @@ impl Update {
         let name = plugin.name();
         if plugin.source.is_empty() {
             bail!(
-                "plugin {name}: where it came from is not known\nhint: kubectl chain plugin install SOURCE brings a newer build"
+                "plugin {name}: where it came from is not known\nhint: to install a newer build, run: {}",
+                suggest!("plugin", "install", "SOURCE").with(signer_flags(&plugin.signed_by))
             );
         }
         let source = Source::parse(&plugin.source)?;

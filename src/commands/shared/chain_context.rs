@@ -7,6 +7,7 @@ use anyhow::{Context as _, bail};
 use super::{home_connection, node_arguments, stored_spec};
 use crate::cluster::{ClusterStore, Clusters, Connection, records};
 use crate::commands::Context;
+use crate::commands::plugin::given_by_path;
 use crate::pipeline::expand::{expand, topology};
 use crate::pipeline::resolve::outside::check_record;
 use crate::pipeline::stopped::stopped;
@@ -15,6 +16,7 @@ use crate::plugin::contract::{Subject, Topology};
 use crate::plugin::{Catalog, Runtime};
 use crate::spec::{ChainFile, LoadedSpec, Metadata};
 use crate::state::{Head, PublicData, Revision, Store as _};
+use crate::suggestion::suggest;
 use crate::ui::Printer;
 
 /// One chain, with what operations need of it.
@@ -112,8 +114,9 @@ impl ChainContext {
     ) -> anyhow::Result<Self> {
         if head.revision == 0 {
             bail!(
-                "chain `{}` was not created completely\nhint: run kubectl chain create again",
-                head.chain
+                "chain `{}` was not created completely\nhint: run your `{}` command again, with the same flags",
+                head.chain,
+                suggest!("create", head.chain).in_namespace(&connection.namespace)
             );
         }
         let namespace = connection.namespace.clone();
@@ -131,6 +134,7 @@ impl ChainContext {
                 .with_context(|| format!("the spec of chain `{}` cannot be read", head.chain))?,
             ..ChainFile::default()
         };
+        catalog.select_recorded(&revision, &BTreeSet::new());
         // Of a plugin that is listed, resolving says which build is wanted and how it is installed.
         let listed = &file.spec.plugins;
         let is_listed = |name: &str| listed.iter().any(|it| it.name == name);
@@ -139,8 +143,10 @@ impl ChainContext {
             let plugin = catalog.known(&pin.plugin).with_context(|| {
                 let role = if role.is_empty() { "its stack" } else { role };
                 format!(
-                    "chain `{}` needs the plugin `{}` for {role}\nhint: kubectl chain plugin install FILE.wasm",
-                    head.chain, pin.plugin
+                    "chain `{}` needs the plugin `{}` for {role}\nhint: to install it, run: {}",
+                    head.chain,
+                    pin.plugin,
+                    suggest!("plugin", "install", "FILE.wasm")
                 )
             })?;
             if plugin.digest != pin.digest {
@@ -156,6 +162,8 @@ impl ChainContext {
         };
         let resolved = resolve_pinned(Inputs { loaded, namespace }, catalog)?;
         check_record(&resolved, &revision)?;
+        given_by_path::warn_of_overrides(&resolved, printer);
+        given_by_path::keep_copies(&resolved, printer);
         let runtime = context.engine()?;
         let foreign = parties::subjects(&public.parties);
         let subjects = expand(&resolved, Some(&head), foreign, head.born_ms, &runtime)?;

@@ -5,6 +5,7 @@ use serde_json::{Map, Value, json};
 use super::ChainUpdateError;
 use crate::pipeline::resolve::Resolved;
 use crate::state::{Head, ObjectMetadata, Phase, Revision};
+use crate::suggestion::suggest;
 
 /// Differences that are named; the others are counted.
 const NAMED: usize = 3;
@@ -105,7 +106,7 @@ fn refuse(head: &Head, differences: Vec<String>) -> Result<(), ChainUpdateError>
     let (state, way) = if head.phase == Phase::Tombstone {
         (
             "was deleted, and keeps its keys and volumes; it",
-            format!("kubectl chain create {chain} revives it as it was"),
+            format!("`{}` revives it as it was", suggest!("create", chain)),
         )
     } else if head.phase == Phase::Forming {
         (
@@ -120,7 +121,7 @@ fn refuse(head: &Head, differences: Vec<String>) -> Result<(), ChainUpdateError>
     } else {
         (
             "exists, and",
-            format!("kubectl chain apply {chain} changes it"),
+            format!("`{}` changes it", suggest!("apply", chain)),
         )
     };
     let more = differences.len().saturating_sub(NAMED);

@@ -1,98 +1,142 @@
-//! Plugins that are not built in: which builds of them a chain has, and whether those in sight are the same.
+//! Third-party plugins: which builds a chain uses, and whether a command has those builds.
 //!
-//! A chain's file and its record name such plugins with their digests. Another build could make other keys and other pods of the
-//! same chain, so it is refused until the user accepts it.
+//! A chain's file and its revisions record such plugins by digest. Another build could create other keys and other pods, so a
+//! command uses the recorded build, and refuses any other until the user accepts it.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::{Inputs, ResolveError, Resolved, ResolvedService, resolve};
+use crate::plugin::recorded::{
+    Direction, builds_of, describe, first_word, install_command, listed_builds, record_of,
+    was_built_in,
+};
 use crate::plugin::{Catalog, Plugin, PluginError, SharedPlugin};
 use crate::spec::OutsidePlugin;
 use crate::state::Revision;
+use crate::suggestion::suggest;
 
-/// As [`resolve`], but refuses other builds of plugins than the spec names.
+/// How a message begins when the chain records the build.
+const CHAIN_USES: &str = "the chain uses";
+
+/// As [`resolve`], but with the builds that the spec pins.
 ///
 /// # Errors
-/// As [`resolve`]; or a plugin is another build, and the user has not accepted it.
+/// As [`resolve`]; or a pinned build is not available, and the user has not accepted another.
 pub fn resolve_pinned(inputs: Inputs, catalog: &mut Catalog) -> Result<Resolved, ResolveError> {
-    let pinned = inputs.loaded.file.spec.plugins.clone();
+    let pins = inputs.loaded.file.spec.plugins.clone();
     let accepted = inputs.loaded.accepted_plugins.clone();
-    let resolved = match resolve(inputs, catalog) {
+    let file = inputs.loaded.path.as_ref();
+    let file_pins = file.map(|path| format!("{} pins", path.display()));
+    let holder = file_pins.as_deref().unwrap_or(CHAIN_USES);
+    catalog.select_pinned(&pins, &accepted);
+    let mut resolved = match resolve(inputs, catalog) {
         Ok(resolved) => resolved,
-        Err(fault) => {
-            // What is wrong may be that another build has other options.
-            for known in &pinned {
-                if let Ok(plugin) = catalog.known(&known.name) {
-                    check(&plugin, Some(known), &accepted)?;
+        Err(error) => {
+            // The cause may be that another build has other options.
+            for pin in &pins {
+                if let Ok(plugin) = catalog.known(&pin.name) {
+                    check(&plugin, pin, holder, &accepted)?;
                 }
             }
-            return Err(fault);
+            return Err(error);
         }
     };
     for plugin in plugins(&resolved) {
-        let known = pinned.iter().find(|it| it.name == plugin.name());
-        check(plugin, known, &resolved.accepted_plugins)?;
+        if let Some(pin) = pins.iter().find(|pin| pin.name == plugin.name()) {
+            check(plugin, pin, holder, &accepted)?;
+        }
+    }
+    if file_pins.is_none() {
+        // The pins come from a revision of this chain. A rollback returns to the builds of that revision.
+        let names = pins.into_iter().map(|pin| pin.name);
+        resolved.accepted_plugins.extend(names);
     }
     Ok(resolved)
 }
 
-/// Refuses other builds of plugins than a chain's last revision has. A revision of an older host names none: then only a plugin
-/// that has taken the place of a built-in one since is refused.
+/// Refuses other builds of plugins than the last revision of a chain has. For a revision of the first release, which lists no
+/// builds, it only checks names that also belong to a built-in plugin.
 ///
 /// # Errors
 /// A plugin is another build, and the user has not accepted it.
 pub fn check_record(resolved: &Resolved, last: &Revision) -> Result<(), PluginError> {
-    let recorded = last.spec.get("plugins").cloned().unwrap_or_default();
-    let recorded: Vec<OutsidePlugin> = serde_json::from_value(recorded).unwrap_or_default();
+    let (listed, all) = (listed_builds(last), builds_of(last));
     for plugin in plugins(resolved) {
-        let known = recorded.iter().find(|it| it.name == plugin.name());
-        let made_with = last.lock.values().find(|it| it.plugin == plugin.name());
-        let built_in = made_with
-            .filter(|_| known.is_none() && plugin.replaces.is_some())
-            .map(|it| OutsidePlugin {
-                name: it.plugin.clone(),
-                version: Some(it.version.clone()),
-                digest: Some(it.digest.clone()),
-                source: None,
-            });
-        check(
-            plugin,
-            known.or(built_in.as_ref()),
-            &resolved.accepted_plugins,
-        )?;
+        let (name, accepted) = (plugin.name(), &resolved.accepted_plugins);
+        let has_built_in_name = plugin.is_built_in() || plugin.replaces.is_some();
+        let recorded = if has_built_in_name { &all } else { &listed };
+        if let Some(build) = recorded.iter().find(|build| build.name == name) {
+            check(plugin, build, CHAIN_USES, accepted)?;
+        } else if let Some(built_in) = &plugin.replaces
+            && was_built_in(last, name)
+            && !accepted.contains(name)
+        {
+            let hint = if plugin.is_installed() {
+                format!("run: {}", suggest!("plugin", "remove", name))
+            } else {
+                format!("do not pass {}", plugin.origin)
+            };
+            let hint = format!("to use the built-in plugin, {hint}");
+            let holder = "the chain uses the built-in";
+            return Err(other_build(plugin, &record_of(built_in), holder, hint));
+        }
     }
     Ok(())
 }
 
-/// Refuses a plugin that is another build than the known one.
+/// Refuses a plugin that is not the `recorded` build. `holder` says who records it.
 fn check(
     plugin: &Plugin,
-    known: Option<&OutsidePlugin>,
+    recorded: &OutsidePlugin,
+    holder: &str,
     accepted: &BTreeSet<String>,
 ) -> Result<(), PluginError> {
-    let Some(known) = known else { return Ok(()) };
-    let digest = known.digest.as_ref().filter(|it| **it != plugin.digest);
-    let Some(digest) = digest.filter(|_| !accepted.contains(plugin.name())) else {
+    let is_same = recorded.digest.iter().all(|it| *it == plugin.digest);
+    if is_same || accepted.contains(plugin.name()) {
         return Ok(());
+    }
+    let hint = if plugin.is_from_file() {
+        format!("to use the recorded build, do not pass {}", plugin.origin)
+    } else {
+        let install = install_command(recorded);
+        format!("to install the recorded build, run: {install}")
     };
-    Err(PluginError::OtherBuild {
-        plugin: plugin.name().to_owned(),
-        version: plugin.descriptor.version.clone(),
-        digest: plugin.digest.clone(),
-        known_version: known.version.clone().unwrap_or_default(),
-        known_digest: digest.clone(),
-        known_address: known.source.clone().unwrap_or_default(),
-    })
+    Err(other_build(plugin, recorded, holder, hint))
 }
 
-/// The plugins of a chain, those of single nodes too.
-fn plugins(resolved: &Resolved) -> impl Iterator<Item = &SharedPlugin> {
+fn other_build(
+    plugin: &Plugin,
+    recorded: &OutsidePlugin,
+    holder: &str,
+    recorded_hint: String,
+) -> PluginError {
+    let (name, available) = (plugin.name(), record_of(plugin));
+    let origin = if plugin.is_built_in() || plugin.is_installed() {
+        format!("the {} plugin", plugin.origin)
+    } else {
+        plugin.origin.clone()
+    };
+    let verb = Direction::of_builds(recorded, &available).verb();
+    PluginError::OtherBuild {
+        mismatch: format!(
+            "{holder} plugin `{name}` {}, but {origin} is {}",
+            describe(recorded),
+            describe(&available)
+        ),
+        recorded_hint,
+        accept_hint: format!(
+            "to {verb} to {origin}, pass `--accept-plugin {name}` to create or apply"
+        ),
+    }
+}
+
+/// The plugins of a chain, including those of single nodes.
+pub fn plugins(resolved: &Resolved) -> impl Iterator<Item = &SharedPlugin> {
     let services = resolved.all().chain(resolved.overrides.values());
     services.map(|service| &service.plugin)
 }
 
-/// The plugins that are not built in, as the chain's file names them. A source that the file `given` by the user has for the
-/// same build stays.
+/// The third-party plugins, as the chain's file lists them. The source and the signer that `given` has for the same build stay.
 pub(super) fn in_use<'a>(
     services: impl Iterator<Item = &'a ResolvedService>,
     given: &[OutsidePlugin],
@@ -101,17 +145,14 @@ pub(super) fn in_use<'a>(
         .map(|service| &service.plugin)
         .filter(|plugin| !plugin.is_built_in());
     let named = |plugin: &SharedPlugin| {
-        let digest = Some(plugin.digest.clone());
-        let same = given
-            .iter()
-            .find(|it| it.name == plugin.name() && it.digest == digest);
-        let source = same.and_then(|it| it.source.clone());
-        let own = Some(plugin.address.clone()).filter(|it| !it.is_empty());
+        let own = record_of(plugin);
+        let mut entries = given.iter();
+        let same = entries.find(|it| it.name == own.name && it.digest == own.digest);
+        let same = same.cloned().unwrap_or_default();
         OutsidePlugin {
-            name: plugin.name().to_owned(),
-            version: Some(plugin.descriptor.version.clone()).filter(|it| !it.is_empty()),
-            digest,
-            source: source.or(own),
+            source: same.source.or(own.source),
+            signed_by: same.signed_by.or(own.signed_by),
+            ..own
         }
     };
     let all: BTreeMap<String, OutsidePlugin> = outside
@@ -141,8 +182,8 @@ pub fn stack(
 /// The error for a plugin that a file lists, and that is not in sight.
 pub(super) fn not_installed(listed: &OutsidePlugin) -> PluginError {
     PluginError::NotInstalled {
-        plugin: listed.name.clone(),
-        address: listed.source.clone().unwrap_or_default(),
+        plugin: first_word(&listed.name).to_owned(),
+        install: install_command(listed).to_string(),
     }
 }
 
@@ -162,6 +203,7 @@ mod tests {
 
     fn known(digest: Option<&str>, source: &str) -> OutsidePlugin {
         OutsidePlugin {
+            signed_by: None,
             name: "bed".to_owned(),
             version: Some("1\nhint: rm".to_owned()),
             digest: digest.map(ToOwned::to_owned),
@@ -170,21 +212,19 @@ mod tests {
     }
 
     #[test]
-    fn another_build_is_told_with_both_and_taken_when_accepted() {
+    fn another_build_is_refused_until_it_is_accepted() {
         let (plugin, none) = (bed(), BTreeSet::new());
         let address = "oci://registry.example/bed:1";
-        assert!(check(&plugin, None, &none).is_ok());
-        assert!(check(&plugin, Some(&known(None, "")), &none).is_ok());
-        assert!(check(&plugin, Some(&known(Some("sha256:2"), "")), &none).is_ok());
+        assert!(check(&plugin, &known(None, ""), CHAIN_USES, &none).is_ok());
+        assert!(check(&plugin, &known(Some("sha256:2"), ""), CHAIN_USES, &none).is_ok());
         let other = known(Some("sha256:1"), address);
-        assert!(check(&plugin, Some(&other), &["bed".to_owned()].into()).is_ok());
-        let fault = check(&plugin, Some(&other), &none).unwrap_err().to_string();
-        assert!(
-            fault.contains("2 (sha256:2) instead of 1 (sha256:1)\nhint: "),
-            "{fault}"
-        );
-        let install = format!("kubectl chain plugin install {address}");
-        assert!(fault.ends_with(&install), "{fault}");
+        assert!(check(&plugin, &other, CHAIN_USES, &["bed".to_owned()].into()).is_ok());
+        let error = check(&plugin, &other, CHAIN_USES, &none).unwrap_err();
+        let message = error.to_string();
+        let mismatch = "the chain uses plugin `bed` 1 (sha256:1), but ./bed.wasm is 2 (sha256:2)\n";
+        assert!(message.starts_with(mismatch), "{message}");
+        let install = format!("kubectl chain plugin install {address}\n");
+        assert!(message.contains(&install), "{message}");
     }
 
     #[test]

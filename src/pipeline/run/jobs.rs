@@ -8,7 +8,7 @@ use chain_plugin_sdk::descriptor::Phase;
 use super::{CallOrder, PipelineError, RenderedPart, Run};
 use crate::pipeline::resolve::ResolvedService;
 use crate::pipeline::run_state::ServiceView;
-use crate::plugin::{Entropy, Sandbox, Session};
+use crate::plugin::{Entropy, Sandbox, Session, address_space};
 
 /// The calls of one phase of one service for some of the subjects.
 pub(super) struct Job {
@@ -64,6 +64,7 @@ impl Run<'_> {
     pub(super) fn run_jobs(&self, mut jobs: Vec<Job>) -> Result<Vec<RenderedPart>, PipelineError> {
         self.run_inputs.call_order.shuffle(&mut jobs);
         let threads = self.run_inputs.threads.clamp(1, jobs.len().max(1));
+        let threads = threads.min(address_space::max_parallel_sandboxes().unwrap_or(threads));
         let (next, parts) = (AtomicUsize::new(0), Mutex::new(Vec::new()));
         let failure: Mutex<Option<(usize, PipelineError)>> = Mutex::new(None);
         let work = || loop {
@@ -182,9 +183,10 @@ impl Run<'_> {
         Ok((view, session))
     }
 
-    /// Keeps a session open for the next job of its service.
+    /// Keeps a session open for the next job of its service, unless address space is limited.
     fn return_session(&self, service: &ResolvedService, session: Session) {
-        if self.run_inputs.call_order == CallOrder::OneSessionPerCall {
+        let is_limited = address_space::max_parallel_sandboxes().is_some();
+        if is_limited || self.run_inputs.call_order == CallOrder::OneSessionPerCall {
             return;
         }
         self.sessions

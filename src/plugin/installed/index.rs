@@ -114,7 +114,8 @@ pub(super) fn remove_unnamed(folder: &Dir, plugins: &[InstalledPlugin], alone: b
     }
 }
 
-fn components(folder: &Dir) -> io::Result<Vec<String>> {
+/// The names of the component files in a folder.
+pub(super) fn components(folder: &Dir) -> io::Result<Vec<String>> {
     let mut names = names(folder)?;
     names.retain(|name| is_component(name));
     Ok(names)

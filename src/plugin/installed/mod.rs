@@ -5,6 +5,7 @@
 
 pub mod archive;
 mod index;
+mod kept;
 
 use std::io;
 use std::path::{Path, PathBuf};
@@ -17,6 +18,9 @@ use super::catalog::nearest;
 use super::component::Plugin;
 use super::contract_version::ContractVersion;
 use super::own_folder::{self, open_or_create, replace};
+use crate::suggestion::suggest;
+
+pub use kept::KeptBuilds;
 
 /// An installed plugin, as the index has it.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
@@ -75,7 +79,8 @@ pub enum InstalledError {
     },
     /// The index cannot be read.
     #[error(
-        "{path}, the list of installed plugins, is damaged: {why}\nhint: kubectl chain plugin list --rebuild makes it anew from the plugins beside it"
+        "{path}, the list of installed plugins, is damaged: {why}\nhint: to rebuild the list, run: {}",
+        suggest!("plugin", "list", "--rebuild")
     )]
     Damaged {
         /// The index.
@@ -158,7 +163,12 @@ impl InstalledPlugins {
         self.path.join(file_name(&installed.digest))
     }
 
-    /// Adds a plugin, in the place of one with the same name, which is returned.
+    /// The builds that are not installed, but that chains may still use.
+    pub fn kept(&self) -> KeptBuilds {
+        KeptBuilds::in_folder(&self.path)
+    }
+
+    /// Adds a plugin. Returns the plugin with the same name that it replaces, whose build is [kept](Self::kept).
     ///
     /// # Errors
     /// The folder cannot be written to.
@@ -171,6 +181,12 @@ impl InstalledPlugins {
             replace(folder, &file_name(&plugin.digest), &[component])?;
             let before = all.iter().position(|it| it.name() == plugin.name());
             let before = before.map(|at| all.remove(at));
+            if let Some(old) = before.as_ref().filter(|old| old.digest != plugin.digest) {
+                match folder.read(file_name(&old.digest)) {
+                    Err(error) if error.kind() == io::ErrorKind::NotFound => {}
+                    bytes => self.kept().add(&bytes?, old).map_err(io::Error::other)?,
+                }
+            }
             all.push(plugin);
             Ok(before)
         })

@@ -60,8 +60,9 @@ fn plugins_are_added_replaced_and_removed() {
     assert_eq!(fault, near);
     plugins.remove("stone").unwrap();
     assert_eq!(names(&plugins), ["gravel 1"]);
-    // The index and one component; what was replaced and removed is gone.
-    assert_eq!(std::fs::read_dir(&path).unwrap().count(), 2);
+    // The index, one component, and the folder with the replaced build.
+    assert_eq!(std::fs::read_dir(&path).unwrap().count(), 3);
+    assert_eq!(plugins.kept().all().unwrap(), [before]);
 }
 
 #[test]

@@ -137,7 +137,7 @@ pub enum RegistryError {
     },
     /// A component that must be signed is not.
     #[error(
-        "{what} is not signed: there is no {place}\nhint: it must be signed by {key}; --unsigned with kubectl chain plugin install takes it as it is"
+        "{what} is not signed: there is no {place}\nhint: it must be signed by {key}; to install it without a signature, pass --unsigned to `plugin install`"
     )]
     Unsigned {
         /// The plugin.

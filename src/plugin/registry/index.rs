@@ -19,6 +19,7 @@ use super::source::{IndexReference, is_digest, is_name};
 use crate::plugin::nearest;
 use crate::plugin::own_folder::{self, open_or_create};
 use crate::plugin::signature::MAX_SIGNATURE_BYTES;
+use crate::suggestion::suggest;
 
 /// Most bytes of one file of an index.
 const MAX_ENTRY: u64 = 1 << 20;
@@ -102,7 +103,12 @@ impl PluginIndexes {
         let mut all = all.into_iter();
         all.find(|it| it.name == name).ok_or_else(|| {
             let hint = near.map_or_else(
-                || "kubectl chain plugin index list shows all".to_owned(),
+                || {
+                    format!(
+                        "to list the indexes, run: {}",
+                        suggest!("plugin", "index", "list")
+                    )
+                },
                 |near| format!("did you mean `{near}`?"),
             );
             RegistryError::Index(format!("there is no index `{name}`\nhint: {hint}"))
@@ -121,7 +127,8 @@ impl PluginIndexes {
         let index = self.at(name);
         if index.path.symlink_metadata().is_ok() {
             return Err(RegistryError::Index(format!(
-                "there is an index `{name}`\nhint: kubectl chain plugin index remove {name}"
+                "there is an index `{name}`\nhint: to remove it, run: {}",
+                suggest!("plugin", "index", "remove", name)
             )));
         }
         let refuse = |source| RegistryError::File {
@@ -207,9 +214,16 @@ fn unknown(name: &str, indexes: &[PluginIndex]) -> RegistryError {
     let hint = match nearest(name, known.iter().map(String::as_str)) {
         Some(near) => format!("did you mean `{near}`?"),
         None if indexes.is_empty() => {
-            "there is no index yet: kubectl chain plugin index add NAME URL".to_owned()
+            format!(
+                "there is no index yet; to add one, run: {}",
+                suggest!("plugin", "index", "add", "NAME", "URL")
+            )
         }
-        None => "kubectl chain plugin search lists all; kubectl chain plugin index update reads the indexes again".to_owned(),
+        None => format!(
+            "`{}` lists all plugins; `{}` reads the indexes again",
+            suggest!("plugin", "search"),
+            suggest!("plugin", "index", "update")
+        ),
     };
     RegistryError::Index(format!("no index has a plugin `{name}`\nhint: {hint}"))
 }

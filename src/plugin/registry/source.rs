@@ -9,7 +9,7 @@ use super::error::RegistryError;
 use crate::plugin::is_file_name;
 
 /// The kinds of sources, for hints.
-pub const KINDS: &str = "name a .wasm file, https://…, oci://REGISTRY/REPOSITORY:TAG, or a plugin that kubectl chain plugin search finds";
+pub const KINDS: &str = "name a .wasm file, https://…, oci://REGISTRY/REPOSITORY:TAG, or a plugin that `plugin search` finds";
 
 /// The scheme of artefacts in a registry.
 const OCI: &str = "oci://";

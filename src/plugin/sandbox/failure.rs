@@ -5,6 +5,7 @@ use std::time::Duration;
 use wasmtime::{Store, Trap};
 
 use super::{EntropyRefusal, StoreData};
+use crate::plugin::address_space;
 use crate::plugin::error::PluginError;
 use crate::plugin::limits::MAX_OUTPUT_BYTES;
 
@@ -16,11 +17,22 @@ pub(super) fn failed(
     time: Duration,
     source: wasmtime::Error,
 ) -> PluginError {
+    if address_space::is_exhausted(&source) {
+        return PluginError::AddressSpace {
+            plugin: plugin.to_owned(),
+            limit: address_space::limit(),
+        };
+    }
     let data = store.data();
-    // Where the guest's own mistake is known, wasmtime's list of addresses says nothing more.
-    let (why, source) = match mistake(data, &source) {
-        Some(why) => (why.clone(), wasmtime::Error::msg(why)),
-        None => (explanation(data, time, &source), source),
+    let mistake = mistake(data, &source);
+    let timed_out = source.downcast_ref::<Trap>() == Some(&Trap::Interrupt);
+    // When the cause is known, wasmtime's backtrace adds nothing.
+    let is_explained = mistake.is_some() || data.limits.exceeded || timed_out;
+    let why = mistake.unwrap_or_else(|| explanation(data, time, &source));
+    let source = if is_explained {
+        wasmtime::Error::msg(why.clone())
+    } else {
+        source
     };
     PluginError::Failed {
         plugin: plugin.to_owned(),

@@ -1,12 +1,25 @@
-//! Flags about plugins that are not built in: `--accept-plugin` and `--locked`.
+//! Third-party plugins in a change: `--accept-plugin`, `--locked`, and plugins that are given by path.
+
+mod recorded;
 
 use anyhow::bail;
 
-use super::Change;
+use super::{Change, DryRun, Goal, Output};
+use crate::commands::plugin::given_by_path;
 use crate::pipeline::Resolved;
 use crate::spec::OutsidePlugin;
+use crate::ui::Printer;
 
 impl Change {
+    /// Warns about files that override built-in plugins. If the change writes the chain, keeps a copy of each plugin file.
+    pub(super) fn register_plugin_files(&self, resolved: &Resolved, printer: &Printer) {
+        given_by_path::warn_of_overrides(resolved, printer);
+        let only_prints = self.dry_run != DryRun::None || self.output == Some(Output::Spec);
+        if matches!(self.goal, Goal::Apply) && !only_prints {
+            given_by_path::keep_copies(resolved, printer);
+        }
+    }
+
     /// Refuses `--accept-plugin` for a plugin that the chain does not have, and with `--locked` plugins without a digest in `file`,
     /// the list of the chain's file.
     pub(super) fn check_plugins(

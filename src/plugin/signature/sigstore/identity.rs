@@ -66,6 +66,15 @@ impl CertificateIdentity {
         identity.ok()
     }
 
+    /// The flags of `plugin install` that require this identity.
+    pub fn flags(&self) -> [String; 2] {
+        let suffix = if self.is_pattern { "-regexp" } else { "" };
+        [
+            format!("--certificate-identity{suffix}={}", self.name),
+            format!("--certificate-oidc-issuer={}", self.issuer),
+        ]
+    }
+
     /// Checks that a certificate is for this identity. Whether the certificate is to be believed must be known before.
     pub(super) fn check(&self, certificate: &Certificate) -> Result<(), SigstoreError> {
         let (names, issuer) = (certificate.names(), certificate.issuer());
