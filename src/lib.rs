@@ -5,6 +5,7 @@
 //! Kubernetes, only `plugin` knows wasmtime.
 
 pub mod backup;
+mod certificate_error;
 pub mod cli;
 pub mod cluster;
 pub mod commands;

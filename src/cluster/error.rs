@@ -347,6 +347,8 @@ pub enum ClusterError {
     /// A workload was deleted while it was waited for.
     #[error("{what} was deleted while waiting for it")]
     DeletedWhileWaiting {
+        /// The workload's chain.
+        chain: String,
         /// The workload.
         what: String,
     },

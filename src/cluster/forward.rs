@@ -17,6 +17,7 @@ use kube::api::Portforwarder;
 use tokio::io::{AsyncRead, AsyncWrite, DuplexStream, ReadBuf};
 
 use super::error::ClientError;
+use crate::certificate_error;
 
 pub use http::{HttpRequest, HttpResponse, request, request_over};
 pub use pool::ConnectionPool;
@@ -73,7 +74,7 @@ pub enum ForwardError {
         message: String,
     },
     /// The handshake failed: a certificate of the wrong name or of another root, for one.
-    #[error("no TLS connection: {0}")]
+    #[error("no TLS connection: {}", certificate_error::describe(.0).unwrap_or_else(|| ToString::to_string(.0)))]
     Handshake(io::Error),
     /// The request is not well-formed.
     #[error("the request cannot be sent")]

@@ -139,6 +139,7 @@ pub async fn wait_ready(
         for id in expected {
             if seen.deleted.contains(id) {
                 return Err(ClusterError::DeletedWhileWaiting {
+                    chain: chain.to_owned(),
                     what: show_object(id),
                 });
             }

@@ -74,7 +74,14 @@ impl Client {
     /// Returns stderr, which must have no debug dump and no secret.
     fn errors(&self, line: &str, variables: &[(&str, &str)]) -> String {
         let errors = text(&self.command(line, variables).output().unwrap().stderr);
-        for forbidden in [" { ", "Some(", "ApiError", "ServiceError", "hunter2"] {
+        for forbidden in [
+            " { ",
+            "Some(",
+            "DnsName(",
+            "ApiError",
+            "ServiceError",
+            "hunter2",
+        ] {
             assert!(!errors.contains(forbidden), "{line}\n{errors}");
         }
         errors
@@ -249,6 +256,7 @@ async fn plugin_downloads_follow_the_same_proxy_rules() {
             !server.take_handshakes().is_empty(),
         );
         assert_eq!(used, (is_proxied, !is_proxied), "{line}\n{errors}");
+        assert!(errors.contains("invalid TLS certificate: "), "{errors}");
     }
 }
 
@@ -347,6 +355,12 @@ async fn errors_of_streams_have_no_debug_dump() {
     client.succeeds("create c --nodes 1 --controller-image nosuch:1", &[]);
     let errors = client.errors("logs node0 -c controller --as nobody", &[]);
     assert!(errors.contains("cannot list pods"), "{errors}");
+
+    let errors = client.errors("version --tls-server-name other.test", &[]);
+    assert!(
+        errors.contains("not valid for the name other.test"),
+        "{errors}"
+    );
 
     // The server has no reason to refuse the log before the pod is scheduled.
     let deadline = Instant::now() + Duration::from_mins(1);

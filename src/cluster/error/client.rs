@@ -8,7 +8,8 @@ use std::{fmt, io};
 
 use kube::client::{AuthError, OAuthError};
 use kube::core::Status;
-use tokio_rustls::rustls::{self, CertificateError};
+
+use crate::certificate_error;
 
 /// An error of the `kube` client. Its message includes all causes, so it has no source.
 #[derive(Debug)]
@@ -83,13 +84,8 @@ fn describe<'a>(error: &'a (dyn Error + 'static)) -> Description<'a> {
     if let Some(inner) = error.downcast_ref().and_then(io::Error::get_ref) {
         return (String::new(), Some(inner));
     }
-    if let Some(rustls::Error::InvalidCertificate(reason)) = error.downcast_ref() {
-        let text = match reason {
-            CertificateError::UnknownIssuer => "signed by an unknown authority".to_owned(),
-            CertificateError::Other(other) => other.to_string(),
-            other => other.to_string(),
-        };
-        return (format!("invalid TLS certificate: {text}"), None);
+    if let Some(text) = certificate_error::describe(error) {
+        return (text, None);
     }
     let is_wrapper = error.is::<kube::Error>()
         || error.is::<hyper_util::client::legacy::Error>()

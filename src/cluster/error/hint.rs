@@ -56,7 +56,7 @@ impl ClusterError {
             Self::NotReady { .. } | Self::ManyNotReady { .. } | Self::GroupStopped { .. } | Self::HealthGate { .. } => {
                 Some("once the cause is gone, run the same command again: it goes on where it stopped".into())
             }
-            Self::DeletedWhileWaiting { .. } => Some(format!("bring it back with: {}", suggest!("apply", "NAME"))),
+            Self::DeletedWhileWaiting { chain, .. } => Some(format!("bring it back with: {}", suggest!("apply", chain))),
             Self::Conflict { .. } | Self::ServerFailure { .. } => Some("run the same command again".into()),
             Self::Refused { .. } if self.is_about_node_ports() => {
                 Some("choose another first port with --expose-port".into())

@@ -23,6 +23,7 @@ use tower::service_fn;
 use url::{Host, Url};
 
 use super::error::{BoxError, RegistryError};
+use crate::certificate_error;
 use crate::proxy::{self, Connector, Proxy, Socket};
 
 /// How long a server may be silent.
@@ -113,7 +114,12 @@ impl HttpClient {
             .headers_mut()
             .insert(USER_AGENT, HeaderValue::from_static(program));
         match timeout(patience, self.client.request(request)).await {
-            Ok(answer) => answer.map_err(|it| unreachable(it.into())),
+            Ok(answer) => answer.map_err(|error| {
+                match std::error::Error::source(&error).and_then(certificate_error::describe) {
+                    Some(text) => unreachable(text.into()),
+                    None => unreachable(error.into()),
+                }
+            }),
             Err(_) => Err(RegistryError::Silent { host }),
         }
     }
