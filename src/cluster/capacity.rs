@@ -7,7 +7,7 @@ use serde_json::Value;
 
 use super::connect::Connection;
 use super::error::ClusterError;
-use super::labels::{UID, annotation, label, meta};
+use super::labels::{CHAIN, UID, annotation, label, meta};
 use super::object_api::{ApiKind, show_object};
 use super::preflight::Finding;
 use super::quota::{pod_amounts, quantity};
@@ -75,6 +75,12 @@ fn check_machines(
         Some((object, pod_amounts(spec), replicas.unwrap_or(1.0)))
     });
     let workloads: Vec<_> = workloads.filter(|(.., replicas)| *replicas > 0.0).collect();
+    // The pods of nodes have the chain's name as a label, but not its UID.
+    let own: BTreeSet<(&str, &str)> = objects
+        .iter()
+        .map(|object| (meta(object, "namespace"), label(object, CHAIN)))
+        .filter(|(_, chain)| !chain.is_empty())
+        .collect();
     let mut findings = Vec::new();
     for (resource, unit, size) in RESOURCES {
         let show = |amount: f64| format!("{:.1}{unit}", amount / size);
@@ -111,7 +117,9 @@ fn check_machines(
         let all: f64 = open.iter().map(of_machine).sum();
         let is_other = |pod: &&Value| {
             let phase = pod.pointer("/status/phase").and_then(Value::as_str);
-            label(pod, UID) != uid && !matches!(phase, Some("Succeeded" | "Failed"))
+            let is_own = label(pod, UID) == uid
+                || own.contains(&(meta(pod, "namespace"), label(pod, CHAIN)));
+            !is_own && !matches!(phase, Some("Succeeded" | "Failed"))
         };
         let others = pods.iter().filter(is_other).filter_map(|it| it.get("spec"));
         let used: f64 = others.map(|spec| wanted(&pod_amounts(spec))).sum();
@@ -196,7 +204,7 @@ mod tests {
     fn what_does_not_fit_is_told_with_numbers() {
         let node = |cpu: &str| json!({"status": {"allocatable": {"cpu": cpu, "memory": "8Gi"}}});
         let pod = |cpu: &str| json!({"containers": [{"resources": {"requests": {"cpu": cpu, "memory": "1Gi"}}}]});
-        let set = |cpu: &str| json!({"metadata": {"name": "c-0"}, "spec": {"replicas": 1, "template": {"spec": pod(cpu)}}});
+        let set = |cpu: &str| json!({"metadata": {"name": "c-0", "namespace": "n", "labels": {CHAIN: "c"}}, "spec": {"replicas": 1, "template": {"spec": pod(cpu)}}});
         let nodes = [node("2"), node("4")];
         let check = |pods: Option<&[Value]>, cpu: &str| {
             let findings = check_machines(&nodes, pods, &[set(cpu)], "u");
@@ -207,12 +215,14 @@ mod tests {
             check(None, "5"),
             "no machine has as much cpu as a pod of c-0 requests; the largest has 4.0"
         );
-        let others = [json!({"metadata": {}, "spec": pod("4")})];
+        let others =
+            [json!({"metadata": {"namespace": "other", "labels": {CHAIN: "c"}}, "spec": pod("4")})];
         assert_eq!(
             check(Some(&others), "3"),
             "the chain requests 3.0 cpu, and the machines have 2.0 left beside what others request"
         );
-        let own = [json!({"metadata": {"labels": {UID: "u"}}, "spec": pod("4")})];
+        let own =
+            [json!({"metadata": {"namespace": "n", "labels": {CHAIN: "c"}}, "spec": pod("4")})];
         assert_eq!(check(Some(&own), "3"), "");
     }
 

@@ -228,6 +228,17 @@ fn exceeded(namespace: &str, quota: &Value, added: &Amounts) -> Vec<Finding> {
     findings
 }
 
+/// Whether existing pods use more than a quota allows. A pod that stops then cannot be replaced.
+pub(super) fn is_exceeded_by_pods(quota: &Value) -> bool {
+    let amount = |part: &str, name: &str| quantity(quota.get("status")?.get(part)?.get(name)?);
+    let resources = pod_amounts(&Value::Null);
+    let names = resources.keys().map(String::as_str);
+    names.chain(["pods", "count/pods"]).any(|name| {
+        let amounts = amount("used", name).zip(amount("hard", name));
+        amounts.is_some_and(|(used, hard)| used > hard)
+    })
+}
+
 fn show(amount: f64) -> String {
     let rounded = (amount * 1000.0).round() / 1000.0;
     format!("{rounded}")

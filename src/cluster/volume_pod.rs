@@ -11,6 +11,7 @@ use super::error::ClusterError;
 use super::exec::ExecRequest;
 use super::labels::{MANAGED_BY, MANAGER, RECORD, UID, meta};
 use super::object_api::ApiKind;
+use super::quota;
 use super::request::{ListQuery, Preconditions};
 use super::wait::{WaitCondition, WaitError, WaitTarget, wait};
 
@@ -19,7 +20,7 @@ const CONTAINER: &str = "volumes";
 /// Value of [`RECORD`]: no command takes the pod for one of the chain's nodes.
 const VOLUMES: &str = "volumes";
 /// The container of a node that prepares its volumes, and so has a shell and the right to write to them.
-const INIT: &str = "chain-init";
+pub(super) const INIT: &str = "chain-init";
 /// If the command is killed, the pod ends by itself after this time.
 const LONGEST: Duration = Duration::from_hours(48);
 /// Pause between two looks at the pods of a node.
@@ -55,6 +56,36 @@ pub fn claims(workload: &Value) -> Vec<String> {
     let volumes = volumes.and_then(Value::as_array).into_iter().flatten();
     let names = volumes.filter_map(|it| it.pointer("/persistentVolumeClaim/claimName")?.as_str());
     names.map(ToOwned::to_owned).collect()
+}
+
+/// Asks the server in a dry run whether it would accept the pod. Call this before stopping a node. `stops_node` tells whether the
+/// node is stopped first, which frees its share of a quota.
+///
+/// # Errors
+/// The server refuses the pod, or does not answer.
+pub async fn check(
+    connection: &Connection,
+    volumes: VolumePod<'_>,
+    stops_node: bool,
+) -> Result<(), ClusterError> {
+    let Some(kind) = ApiKind::known("", "Pod") else {
+        return Ok(());
+    };
+    let namespace = &connection.namespace;
+    // A killed run may have left a pod with the real name.
+    let name = format!("{}-dry-run", meta(volumes.workload, "name"));
+    let object = manifest(&name, namespace, volumes);
+    let Err(error) = connection.try_create(&kind, namespace, &object).await else {
+        return Ok(());
+    };
+    let is_full = matches!(&error, ClusterError::Refused { message, .. } if message.contains("exceeded quota: "));
+    if stops_node && is_full {
+        let quotas = quota::quotas(connection, namespace).await?;
+        if !quotas.iter().any(quota::is_exceeded_by_pods) {
+            return Ok(());
+        }
+    }
+    Err(error)
 }
 
 /// Starts the pod in the connection's namespace, and waits until commands can run in it. `command` of the result is to
@@ -234,6 +265,9 @@ fn manifest(name: &str, namespace: &str, volumes: VolumePod<'_>) -> Value {
     for key in ["imagePullPolicy", "securityContext"] {
         add(&mut container, key, of_node(key));
     }
+    // A quota on limits accepts these as it accepts the node's. Without them it refuses this pod, and the node's next pod too.
+    let resources = of_node("resources").filter(|it| it.get("limits").is_some());
+    add(&mut container, "resources", resources);
     for key in SHARED {
         add(&mut spec, key, node.and_then(|it| it.get(key)).cloned());
     }

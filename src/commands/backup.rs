@@ -27,6 +27,7 @@ use crate::backup::contents::{FORMAT, HEIGHTS};
 use crate::backup::{ArchiveWriter, Contents, Lock, Records, TargetFile};
 use crate::cluster::Connection;
 use crate::state::Phase;
+use crate::suggestion::suggest;
 
 /// Save a chain with its keys and data in an encrypted file
 ///
@@ -137,6 +138,9 @@ impl Backup {
         let is_paused = |node: &&Node| node.way == Way::Pause;
         let pauses = Pauses::new(&self, context, &chain);
         pauses.check_last(&nodes.iter().filter(is_paused).collect::<Vec<_>>())?;
+        for node in &nodes {
+            copier.check(node).await?;
+        }
         for group in groups {
             let (stopping, others): (Vec<&Node>, Vec<&Node>) =
                 group.into_iter().partition(is_paused);
@@ -188,12 +192,14 @@ impl Backup {
         let name = &self.name;
         if chain.head.phase == Phase::Tombstone {
             bail!(
-                "chain `{name}` was deleted, and only its keys and volumes are here\nhint: kubectl chain create {name} revives it; then it can be saved"
+                "chain `{name}` was deleted, and only its keys and volumes are here\nhint: to revive it before the backup, run: {}",
+                suggest!("create", name)
             );
         }
         if chain.head.restored_backup().is_some() {
             bail!(
-                "chain `{name}` is being restored, and has not all of its data yet\nhint: if that was interrupted: kubectl chain restore FILE, with the same file, goes on"
+                "chain `{name}` is being restored, and has not all of its data yet\nhint: if the restore was interrupted, resume it with the same file: {}",
+                suggest!("restore", "FILE")
             );
         }
         Ok(())

@@ -2,6 +2,7 @@
 
 use super::allow_list::{self, FinalCheck, Origin};
 use super::finished::Finished;
+use super::init_limits;
 use super::input::ChainLayout;
 use super::labels::OwnershipLabels;
 use super::leak::Scanner;
@@ -16,6 +17,7 @@ pub struct Finisher<'a> {
     ownership: OwnershipLabels<'a>,
     allow_list: FinalCheck<'a>,
     secrets: &'a Scanner<'a>,
+    init_limits: bool,
 }
 
 impl<'a> Finisher<'a> {
@@ -40,6 +42,7 @@ impl<'a> Finisher<'a> {
             ownership: OwnershipLabels::new(layout, objects),
             allow_list: FinalCheck::new(layout, objects, origin, problems),
             secrets,
+            init_limits: layout.init_limits,
         }
     }
 
@@ -56,6 +59,10 @@ impl<'a> Finisher<'a> {
             required
         });
         self.patches.apply(id, &mut object.value, problems);
+        // After the patches, which may set the limits of any container.
+        if self.init_limits {
+            init_limits::inherit(&mut object.value);
+        }
         self.ownership.apply(&mut object);
         self.allow_list
             .check(id, &object, unpatched.as_deref(), problems);

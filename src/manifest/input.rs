@@ -233,4 +233,6 @@ pub struct ChainLayout {
     pub consents: BTreeSet<Consent>,
     /// Secrets that the user made and names in the spec (certificates of an Ingress), by namespace and name.
     pub secrets: BTreeSet<(String, String)>,
+    /// Whether init containers get the resource limits of their pod.
+    pub init_limits: bool,
 }

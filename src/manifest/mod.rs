@@ -25,6 +25,7 @@ mod finished;
 mod folders;
 mod fragments;
 mod init;
+mod init_limits;
 pub mod input;
 pub mod labels;
 pub mod leak;

@@ -5,6 +5,7 @@
 
 use std::collections::BTreeMap;
 
+use crate::suggestion::suggest;
 use thiserror::Error;
 
 /// One problem; all of them are reported together.
@@ -175,7 +176,7 @@ fn grant_hint(plugin: &str, permission: &str, files: &BTreeMap<String, String>) 
         )),
         name => {
             let name = files.get(name).map_or(name, String::as_str);
-            Some(format!("kubectl chain plugin grant {name} {permission}"))
+            Some(suggest!("plugin", "grant", name, permission).to_string())
         }
     }
 }

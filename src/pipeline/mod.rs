@@ -24,6 +24,7 @@ pub mod file_kind;
 pub mod gitops;
 pub mod graph;
 pub mod holder;
+mod init_limits;
 pub mod metrics;
 pub mod observe;
 pub mod offline;
@@ -44,6 +45,7 @@ pub mod secrets;
 pub mod shape;
 pub mod single_call;
 pub mod stopped;
+mod user_text;
 
 pub use resolve::outside::resolve_pinned;
 pub use resolve::{Inputs, ResolveError, Resolved, ResolvedService, resolve};

@@ -18,9 +18,13 @@ use serde_json::{Map, Value};
 
 use self::violations::violations;
 use crate::plugin::nearest;
+use crate::spec::redact::hide_attached_value;
 use crate::spec::text::decode_unicode;
 
 pub use violations::describe_violation;
+
+/// Maximum size of a file that an option names: that of a `ConfigMap` or Secret.
+const MAX_FILE_BYTES: u64 = 1 << 20;
 
 /// Text that is never shown.
 #[derive(Clone, PartialEq, Eq)]
@@ -172,7 +176,8 @@ fn defaults(schema: &Value) -> impl Iterator<Item = (String, Value)> {
     public.filter_map(|(name, property)| Some((name.clone(), property.get("default")?.clone())))
 }
 
-fn is_file(property: &Value) -> bool {
+/// Whether a property's schema says that its value is the path of a file.
+pub fn is_file(property: &Value) -> bool {
     property.get("format").and_then(Value::as_str) == Some("file")
 }
 
@@ -254,7 +259,7 @@ fn parse_option(
     };
     Err(OptionFault {
         pointer,
-        message: format!("unknown option `{name}`; {list}"),
+        message: format!("unknown option `{}`; {list}", hide_attached_value(name)),
         hint,
     })
 }
@@ -287,12 +292,17 @@ fn read_bytes(
 ) -> Result<Vec<u8>, OptionFault> {
     let mut bytes = Vec::new();
     let result = if path == "-" {
-        std::io::stdin().take(1 << 20).read_to_end(&mut bytes)
+        std::io::stdin()
+            .take(MAX_FILE_BYTES + 1)
+            .read_to_end(&mut bytes)
     } else {
         std::fs::File::open(folder.join(path))
-            .and_then(|file| file.take(1 << 20).read_to_end(&mut bytes))
+            .and_then(|file| file.take(MAX_FILE_BYTES + 1).read_to_end(&mut bytes))
     };
     result.map_err(|cause| cannot_read(path, name, pointer, &cause))?;
+    if bytes.len() as u64 > MAX_FILE_BYTES {
+        return Err(cannot_read(path, name, pointer, &"it is larger than 1 MiB"));
+    }
     Ok(bytes)
 }
 

@@ -5,6 +5,7 @@
 //! that run, and compares that with the numbers of the plugins.
 
 mod changes;
+mod recorded;
 mod shortfall;
 
 use std::collections::BTreeMap;
@@ -24,6 +25,7 @@ use crate::plugin::{PluginError, Runtime};
 use crate::state::{Head, PublicData};
 
 pub use changes::{NodeChanges, leaving};
+pub use recorded::broken_quorums;
 pub use shortfall::{Running, Shortfall, max_new_nodes, shortfall};
 
 /// The answers of all plugins.

@@ -5,6 +5,7 @@ mod given;
 mod inputs;
 mod jobs;
 mod new_items;
+mod url_passwords;
 
 use std::collections::{BTreeMap, HashMap};
 use std::sync::{Arc, Mutex, PoisonError};
@@ -103,6 +104,7 @@ pub fn run(
     run_inputs: &RunInputs,
     runtime: &Runtime,
 ) -> Result<Outcome, PipelineError> {
+    let password_warnings = url_passwords::check(resolved, known)?;
     let services: Vec<ResolvedService> = resolved.all().cloned().collect();
     let uid = known
         .head
@@ -123,7 +125,7 @@ pub fn run(
         run_state: Arc::clone(&run_state),
         new_items: Mutex::default(),
         configured: Mutex::default(),
-        notes: Mutex::default(),
+        notes: Mutex::new(password_warnings),
         sessions: Mutex::default(),
     };
     let depths = depths(&subjects);
@@ -195,6 +197,7 @@ pub fn run(
         configured,
         sealed: known.public.sealed.clone(),
         parties: known.public.parties.clone(),
+        init_limits: known.public.init_limits,
         ..PublicData::default()
     };
     for vault in known.vaults.iter().chain(&vaults) {

@@ -11,6 +11,7 @@ use super::disruption::groups;
 use super::options::properties;
 use super::resolve::{Resolved, ResolvedService, service_key};
 use super::run::{Outcome, node_of};
+use super::user_text::UserWords;
 use crate::manifest::input::{
     ChainLayout, Consent, Expose, KeptPlace, Owner, Part, Patch, RoleSettings, Service, Storage,
     SubjectSettings, VolumeDecl, VolumeMedium,
@@ -59,9 +60,12 @@ pub fn shape(
     identity: &Identity,
 ) -> (ChainLayout, Vec<Part>) {
     let owners: Vec<Owner> = outcome.services.iter().map(owner).collect();
+    let words = outcome.services.iter();
+    let words: Vec<UserWords<'_>> = words.map(|it| UserWords::of(resolved, it)).collect();
     let parts = std::mem::take(&mut outcome.parts)
         .into_iter()
-        .filter_map(|part| {
+        .filter_map(|mut part| {
+            words.get(part.service)?.escape(&mut part.rendered);
             let owner = owners.get(part.service)?.clone();
             Some(Part {
                 owner,
@@ -111,6 +115,7 @@ pub fn shape(
             })
             .collect(),
         secrets: named_secrets(resolved, outcome),
+        init_limits: outcome.public.init_limits,
         ..ChainLayout::default()
     };
     for (address, item) in &outcome.items {

@@ -247,6 +247,9 @@ pub struct OutsidePlugin {
     /// Where this build can be had, as `plugin install` takes it. Nothing is read from there without that command.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub source: Option<String>,
+    /// The public key or certificate identity that signed this build. Install hints repeat it.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub signed_by: Option<String>,
 }
 
 /// Volumes.

@@ -13,6 +13,7 @@ use super::names::{
     MAX_CHAIN_NAME, invalid_image, invalid_label, invalid_namespace, invalid_quantity,
     invalid_subdomain,
 };
+use super::redact::{hide_quoted_value, hide_url_passwords, is_sensitive_at};
 
 /// What is wrong with what the user wrote.
 #[derive(Debug, thiserror::Error)]
@@ -74,7 +75,7 @@ impl LoadedSpec {
                 cause: "the file is empty and holds no chain".to_owned(),
             });
         }
-        let file = tree.read().map_err(|fault| schema_error(&raw.path, &fault));
+        let file = tree.read().map_err(|fault| schema_error(&raw, &fault));
         let RawFile { path, text } = raw;
         let mut loaded = Self {
             file: file?,
@@ -124,7 +125,7 @@ impl LoadedSpec {
         };
         SpecError::Value {
             place,
-            message: message.into(),
+            message: hide_url_passwords(&message.into()),
             hint,
         }
     }
@@ -346,14 +347,18 @@ impl LoadedSpec {
 }
 
 /// An error about a value of the wrong type or an unknown field, with its line and an example.
-fn schema_error(path: &Path, fault: &DeserializeError) -> SpecError {
+fn schema_error(raw: &RawFile, fault: &DeserializeError) -> SpecError {
     let near = fault.near.as_ref();
     let hint = near.map(|near| format!("did you mean `{near}`?"));
     let hint = hint.or_else(|| belongs_under_spec(fault));
     let hint = hint.or_else(|| example(&fault.pointer).map(|like| format!("such as `{like}`")));
+    let mut message = fault.to_string();
+    if is_sensitive_at(&raw.text, fault.mark.line) {
+        message = hide_quoted_value(&message);
+    }
     SpecError::Value {
-        place: format!("{}:{}: ", path.display(), fault.mark.line),
-        message: fault.to_string(),
+        place: format!("{}:{}: ", raw.path.display(), fault.mark.line),
+        message,
         hint,
     }
 }

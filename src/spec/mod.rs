@@ -16,6 +16,7 @@ pub mod load;
 pub mod locate;
 pub mod names;
 mod raw;
+pub mod redact;
 pub mod schema;
 #[cfg(test)]
 mod spellings;

@@ -7,6 +7,7 @@ use std::path::{Path, PathBuf};
 use plugin_yaml::{Fault, Mark, Node, YamlError, look_alike, mend};
 
 use super::SpecError;
+use super::redact::{hide_value, is_sensitive, is_sensitive_at};
 use super::text::{self, DecodeError};
 
 /// Most bytes of a file.
@@ -150,9 +151,16 @@ impl RawFile {
             Fault::Documents => Some("put each document into a file of its own".to_owned()),
             _ => look_alike_hint(line_text),
         };
-        let mut message = error.fault.to_string();
-        if !line_text.trim().is_empty() {
-            message = format!("{message}: `{}`", line_excerpt(line_text));
+        let may_be_secret = is_sensitive_at(&self.text, line);
+        let mut message = match &error.fault {
+            Fault::Anchor(_) if may_be_secret => {
+                "unknown anchor; a value that begins with `*` must be in quotes".to_owned()
+            }
+            fault => fault.to_string(),
+        };
+        let excerpt = line_excerpt(line_text, may_be_secret);
+        if !line_text.trim().is_empty() && excerpt != "…" {
+            message = format!("{message}: `{excerpt}`");
         }
         SpecError::Value {
             place: format!("{}:{line}:{column}: ", self.path.display()),
@@ -210,14 +218,14 @@ impl OpenDocument {
     }
 }
 
-/// A line as errors show it: cut, and only the key of a line that may hold a secret.
-pub(super) fn line_excerpt(line: &str) -> String {
-    let key = line.split_once(':').map_or(line, |(key, _)| key);
-    let lower = key.to_ascii_lowercase();
-    let secret = ["password", "passwd", "secret", "token", "key", "credential"];
-    let is_secret = secret.iter().any(|word| lower.contains(word));
-    let line = if is_secret && key.len() < line.len() {
-        format!("{key}: …")
+/// A line as errors show it: cut, and without its value if that may be secret. `in_secret` tells whether the enclosing lines
+/// suggest a secret.
+pub(super) fn line_excerpt(line: &str, in_secret: bool) -> String {
+    let line = if is_sensitive(line) {
+        hide_value(line)
+    } else if in_secret {
+        // Even what looks like a key may be the rest of a secret that spans several lines.
+        "…".to_owned()
     } else {
         line.to_owned()
     };

@@ -136,6 +136,7 @@ fn plugin() -> Value {
         "version": key("nothing; it is for people", json!("0.1.0"), text()),
         "digest": key("which build the chain has; any when absent", json!("sha256:…"), text()),
         "source": key("nothing; it says from where `plugin install` takes the build", json!("registry.example/mine:0.1.0"), text()),
+        "signedBy": key("the public key or certificate identity that signed this build", json!("ann@acme.example (https://accounts.example)"), text()),
     }))
 }
 

@@ -9,6 +9,7 @@ use crate::cluster::apply::{PodSample, Samples};
 use crate::cluster::error::ClusterError;
 use crate::cluster::object_api::show_object;
 use crate::cluster::pod_security;
+use crate::cluster::volume_pod::INIT as INIT_CONTAINER;
 use crate::state::ObjectId;
 
 /// The label with the pod security level that a namespace enforces.
@@ -80,6 +81,8 @@ fn refusal_finding(
     }
     let hint = if says("violates PodSecurity") {
         pod_security::HINT
+    } else if says("failed quota: ") && why.ends_with(&format!(" for: {INIT_CONTAINER}")) {
+        "the init container inherits the limits of its pod when you change the limits of a service (services: {ROLE: {resources: {limits: …}}}); or add defaults to the namespace with a LimitRange"
     } else if says("failed quota: ") {
         "set it in the chain's file (services: {ROLE: {resources: {requests: …, limits: …}}}), or add defaults to the namespace with a LimitRange"
     } else if says("quota") || says(" usage per ") {

@@ -2,6 +2,8 @@
 
 use std::io::Write;
 
+use anyhow::Context as _;
+
 use super::Backup;
 use super::nodes::{Node, Way};
 use super::order::CopyOrder;
@@ -25,6 +27,26 @@ pub(super) struct Copier<'a, 'c, W> {
 }
 
 impl<W: Write> Copier<'_, '_, W> {
+    /// Checks that the server would accept the pod that copies a node.
+    pub(super) async fn check(&self, node: &Node) -> anyhow::Result<()> {
+        let own = &node.own;
+        let claims = own.volumes.iter().map(|volume| &volume.claim);
+        let claims: Vec<_> = claims.map(|claim| (claim.clone(), claim.clone())).collect();
+        let volumes = VolumePod {
+            workload: &own.workload,
+            uid: self.uid,
+            claims: &claims,
+            image: self.backup.image.as_deref(),
+        };
+        let checked = volume_pod::check(&own.connection, volumes, node.way == Way::Pause).await;
+        checked.with_context(|| {
+            format!(
+                "cannot create the pod that copies the data of {}; no node was stopped",
+                own.name
+            )
+        })
+    }
+
     /// Waits until it is safe to copy a node, and records its heights. The node must not have been stopped for the copy yet.
     pub(super) async fn prepare(&mut self, node: &Node) -> anyhow::Result<()> {
         self.interrupt.during(self.order.before_copy(node)).await

@@ -12,6 +12,7 @@ use tokio::time::Instant;
 use super::nodes::{Node, Way};
 use crate::commands::shared::chain_context::ChainContext;
 use crate::commands::shared::network_hooks::{Heights, NetworkHooks, lag, raise};
+use crate::suggestion::suggest;
 
 /// Pause between two requests for a node's height.
 const POLL_INTERVAL: Duration = Duration::from_millis(500);
@@ -49,8 +50,9 @@ impl<'a> CopyOrder<'a> {
         if !running.is_empty() && !rules.requires_stop.is_empty() {
             let (name, home) = (&chain.head.chain, &chain.resolved.namespace);
             bail!(
-                "chain `{name}` cannot be backed up while it runs: {}\nhint: stop it for the backup: kubectl chain stop {name} --all -n {home}",
-                rules.requires_stop
+                "chain `{name}` cannot be backed up while it runs: {}\nhint: stop it for the backup: {}",
+                rules.requires_stop,
+                suggest!("stop", name, "--all").in_namespace(home)
             );
         }
         let quorums = hooks.quorums(&running).await?.into_iter();
@@ -107,8 +109,9 @@ impl<'a> CopyOrder<'a> {
             if Instant::now() >= deadline {
                 let (name, home) = (&self.chain.head.chain, &self.chain.resolved.namespace);
                 bail!(
-                    "{} does not catch up with the other nodes ({lag}), so the backup would be inconsistent and was not written\nhint: kubectl chain doctor {name} -n {home}",
-                    node.own.name
+                    "{} does not catch up with the other nodes ({lag}), so the backup would be inconsistent and was not written\nhint: {}",
+                    node.own.name,
+                    suggest!("doctor", name).in_namespace(home)
                 );
             }
             tokio::time::sleep(POLL_INTERVAL).await;

@@ -142,13 +142,15 @@ impl NodeSteps<'_> {
         let Some(own) = own else {
             return Ok(());
         };
-        self.stop(chain).await?;
         let pod = VolumePod {
             workload: &own.workload,
             uid: &chain.head.uid,
             claims: &claims,
             image: self.command.image.as_deref(),
         };
+        let is_running = !chain.stopped()?.contains(&self.node.id);
+        volume_pod::check(&own.connection, pod, is_running).await?;
+        self.stop(chain).await?;
         let pod = volume_pod::start(&own.connection, pod, self.command.timeout).await?;
         let moving = async {
             for ((claim, _), paths) in claims.iter().zip(volumes.values()) {

@@ -15,6 +15,7 @@ use crate::pipeline::file_kind::{FileKind, recognise};
 use crate::plugin::Catalog;
 use crate::spec::{LoadedSpec, RawFile, SpecError};
 use crate::state::bundle::Bundle;
+use crate::suggestion::suggest;
 
 /// Reads the chain that the files describe.
 ///
@@ -26,7 +27,8 @@ pub fn chain(files: &[PathBuf], context: &Context) -> anyhow::Result<LoadedSpec>
         ConvertedFile::Bundle(_) => {
             let file = typed(files);
             bail!(
-                "{file} describes another party's nodes, not a chain\nhint: kubectl chain join -f {file}"
+                "{file} describes another party's nodes, not a chain\nhint: {}",
+                suggest!("join").with(file_flags(files))
             )
         }
     }
@@ -41,7 +43,8 @@ pub fn bundle(files: &[PathBuf], context: &Context) -> anyhow::Result<Bundle> {
     match read(files, None, context)? {
         ConvertedFile::Bundle(bundle) => Ok(*bundle),
         ConvertedFile::Chain(_) => bail!(
-            "{file} describes a chain, not another party's nodes\nhint: kubectl chain create -f {file}"
+            "{file} describes a chain, not another party's nodes\nhint: {}",
+            suggest!("create").with(file_flags(files))
         ),
     }
 }
@@ -50,6 +53,12 @@ pub fn bundle(files: &[PathBuf], context: &Context) -> anyhow::Result<Bundle> {
 fn typed(files: &[PathBuf]) -> String {
     let names: Vec<String> = files.iter().map(|it| it.display().to_string()).collect();
     names.join(" -f ")
+}
+
+/// The `-f` flags that name these files.
+fn file_flags(files: &[PathBuf]) -> impl Iterator<Item = String> {
+    let flag = |file: &PathBuf| ["-f".to_owned(), file.display().to_string()];
+    files.iter().flat_map(flag)
 }
 
 /// Documents by their kind.

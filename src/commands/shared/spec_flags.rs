@@ -9,8 +9,10 @@ mod counted;
 mod environment;
 mod plugin_flag;
 mod unused;
+mod working_directory;
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::path::{Path, PathBuf};
 
 use anyhow::bail;
 use chain_plugin_sdk::descriptor::Descriptor;
@@ -21,7 +23,7 @@ use self::chosen::{plugin_of, single_service, stack_of};
 use self::environment::{from_environment, variable};
 use self::plugin_flag::{CountedKind, FlagEffect, PluginFlag, plugin_flags};
 use super::number;
-use crate::pipeline::options::{from_text, is_secret, properties};
+use crate::pipeline::options::{from_text, is_file, is_secret, properties};
 use crate::plugin::flags::{RESERVED, kebab};
 use crate::plugin::{Catalog, is_file_name};
 use crate::spec::{ChainSpec, LoadedSpec};
@@ -116,6 +118,7 @@ impl SpecFlags {
         }
         let stack = stack_of(&loaded.file.spec, catalog)?;
         let mut warnings = unused::check(self, loaded, &stack)?;
+        let typed = TypedFlags::read(matches, loaded.folder());
         let LoadedSpec { file, flags, .. } = loaded;
         let spec = &mut file.spec;
         let mut note = |pointer: &str, flag: &str| {
@@ -155,7 +158,6 @@ impl SpecFlags {
             let removed = counted::nodes(&mut spec.nodes, count);
             warnings.extend(removal_warning("nodes", count, &removed));
         }
-        let typed = TypedFlags::read(matches);
         warnings.extend(typed.overlay_flags(spec, &stack, catalog, &mut note)?);
         Ok(warnings)
     }
@@ -170,17 +172,25 @@ fn removal_warning(
     (!removed.is_empty()).then(|| format!("--{flag} {value} removes {}", removed.join(", ")))
 }
 
-/// The values that were typed for flags of plugins, by the name of the flag.
-struct TypedFlags(BTreeMap<String, Vec<String>>);
+/// The values that were typed for flags of plugins.
+struct TypedFlags {
+    /// The values by the name of the flag.
+    values: BTreeMap<String, Vec<String>>,
+    /// The folder of the chain file.
+    folder: PathBuf,
+}
 
 impl TypedFlags {
-    fn read(matches: &ArgMatches) -> Self {
+    fn read(matches: &ArgMatches, folder: PathBuf) -> Self {
         let values = matches.ids().filter_map(|id| {
             let name = id.as_str().strip_prefix("spec:")?;
             let values = matches.get_many::<String>(id.as_str())?;
             Some((name.to_owned(), values.cloned().collect()))
         });
-        Self(values.collect())
+        Self {
+            values: values.collect(),
+            folder,
+        }
     }
 
     fn overlay_flags(
@@ -194,7 +204,7 @@ impl TypedFlags {
         let mut warnings = Vec::new();
         let mut options = Vec::new();
         // First the plugins of the roles, since options belong to them.
-        for (name, values) in &self.0 {
+        for (name, values) in &self.values {
             let Some(flag) = flags.get(name) else {
                 bail!("{}", wrong_stack(name, stack, catalog));
             };
@@ -224,7 +234,7 @@ impl TypedFlags {
                     let schema = properties(&stack.options).find(|(known, _)| *known == option);
                     if let Some((_, schema)) = schema {
                         spec.options
-                            .insert(option.clone(), from_text(schema, value));
+                            .insert(option.clone(), option_value(schema, value, &self.folder));
                         note(&format!("options/{option}"), name);
                     }
                 }
@@ -238,7 +248,15 @@ impl TypedFlags {
                         continue;
                     };
                     let pointer = format!("services/{role}");
-                    if set_option(spec, &plugin, role, option, value, name, &mut warnings)? {
+                    if set_option(
+                        spec,
+                        &plugin,
+                        role,
+                        option,
+                        (name, value),
+                        &self.folder,
+                        &mut warnings,
+                    )? {
                         note(&format!("{pointer}/options/{option}"), name);
                     } else {
                         note(&format!("{pointer}/image"), name);
@@ -281,8 +299,8 @@ fn set_option(
     plugin: &Descriptor,
     role: &str,
     option: &str,
-    value: &str,
-    name: &str,
+    (name, value): (&str, &str),
+    folder: &Path,
     warnings: &mut Vec<String>,
 ) -> anyhow::Result<bool> {
     let base = option.strip_suffix("File").unwrap_or(option);
@@ -315,12 +333,21 @@ fn set_option(
         ));
     }
     let value = if option == base {
-        from_text(&schema, value)
+        option_value(&schema, value, folder)
     } else {
-        json!(value)
+        working_directory::locate(value, folder)
     };
     service.options.insert(option.to_owned(), value);
     Ok(true)
+}
+
+/// The text of a flag as the value of an option. `folder` is that of the chain file.
+fn option_value(schema: &Value, text: &str, folder: &Path) -> Value {
+    if is_file(schema) && !is_secret(schema) {
+        working_directory::locate(text, folder)
+    } else {
+        from_text(schema, text)
+    }
 }
 
 /// The stacks that have a flag of this name, without those that only extend one of them.

@@ -82,6 +82,7 @@ fn full() -> ChainFile {
         version: word(),
         digest: word(),
         source: word(),
+        signed_by: word(),
     };
     let target = PatchTarget {
         kind: "word".to_owned(),

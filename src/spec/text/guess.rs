@@ -4,6 +4,7 @@ use chardetng::EncodingDetector;
 use encoding_rs::{Encoding, UTF_8};
 
 use crate::spec::raw::line_excerpt;
+use crate::spec::redact::is_sensitive_at;
 
 /// What bytes look like that are not UTF-8.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -43,10 +44,12 @@ impl Guess {
             .position(ends)
             .map_or(bytes.len(), |it| at + it);
         let line = bytes.get(from..to).unwrap_or_default();
+        let preceding = String::from_utf8_lossy(bytes.get(..to).unwrap_or_default());
+        let in_secret = is_sensitive_at(&preceding, usize::MAX);
         match encoding.decode_without_bom_handling_and_without_replacement(line) {
             Some(line) => Self::Like {
                 name: name(encoding),
-                line: line_excerpt(&line).trim_start().to_owned(),
+                line: line_excerpt(&line, in_secret).trim_start().to_owned(),
             },
             None => Self::Unknown,
         }

@@ -19,6 +19,10 @@ use crate::exposure::{self, ServiceType};
 use crate::options::{self, Options};
 use crate::{names, port_block, sync};
 
+/// Maximum number of nodes before release 6.7. Syncthing's configuration takes about 770 bytes per node, and must fit into a
+/// `ConfigMap` (1 MiB).
+const MAX_SYNCTHING_NODES: usize = 1360;
+
 /// All subjects of the chain.
 pub fn expand(
     spec: &ExpandSpec,
@@ -27,8 +31,16 @@ pub fn expand(
     now_ms: u64,
 ) -> Result<Vec<Subject>, Diagnostics> {
     let options = options(spec)?;
-    let mut places = places(spec, existing, next, now_ms)?;
     let is_current = spec.release == v6::RELEASE;
+    if !is_current && spec.nodes.len() > MAX_SYNCTHING_NODES {
+        let message = format!(
+            "too many nodes: {}; this release supports at most {MAX_SYNCTHING_NODES}",
+            spec.nodes.len()
+        );
+        let hint = format!("use fewer nodes, or `--release {}`", v6::RELEASE);
+        return Err(vec![error("limit", "/nodes", message).hint(hint)]);
+    }
+    let mut places = places(spec, existing, next, now_ms)?;
     // Later ones know nodes by their addresses.
     let counts_nodes = spec.release == RELEASE || spec.release.is_empty();
     if counts_nodes {

@@ -14,10 +14,15 @@ use std::collections::BTreeMap;
 
 use chain_plugin_sdk::spec::ExpandSpec;
 use chain_plugin_sdk::{Diagnostics, Subject};
-use fabric_service::CHAIN;
+use fabric_service::fault::refuse;
+use fabric_service::{CHAIN, extra, port, role};
 
 use self::new_subjects::NewSubjects;
+use crate::input::{self, key};
 use crate::options::Options;
+
+/// Maximum number of chaincode servers. The plugin has no memory for more.
+const MAX_SERVERS: usize = 100_000;
 
 /// All subjects of the chain.
 pub fn expand(
@@ -35,6 +40,7 @@ pub fn expand(
         subjects.extend(orgs::subjects(&mut new_subjects, org)?);
     }
     let channels = shared::channels(&mut new_subjects, &orgs)?;
+    check_server_count(spec, &channels)?;
     let chaincodes = shared::chaincodes(&mut new_subjects, &orgs, &channels)?;
     subjects.extend(channels);
     subjects.extend(chaincodes);
@@ -42,4 +48,36 @@ pub fn expand(
     check::names(&subjects)?;
     check::addresses(&subjects, existing)?;
     Ok(subjects)
+}
+
+/// Refuses too many chaincode servers before any is created. Each chaincode has one for each member of its channel.
+fn check_server_count(spec: &ExpandSpec, channels: &[Subject]) -> Result<(), Diagnostics> {
+    let builders = spec
+        .services
+        .iter()
+        .filter(|service| service.role == role::CHAINCODE);
+    let mut ports = builders.flat_map(|service| &service.ports);
+    if !ports.any(|declared| declared.name == port::CHAINCODE) {
+        return Ok(());
+    }
+    let chaincodes = input::list(spec, key::CHAINCODES, |_| input::Chaincode::default())?;
+    let mut servers = 0_usize;
+    for channel in channels {
+        let deployed = chaincodes.iter().flatten().filter(|chaincode| {
+            let named = chaincode.channel.as_ref();
+            named.map_or(channels.len() == 1, |name| *name == channel.name)
+        });
+        let deployed = deployed.count();
+        if deployed > 0 {
+            let members = extra::of::<extra::Channel>(channel)?.orgs.len();
+            servers = servers.saturating_add(deployed.saturating_mul(members));
+        }
+    }
+    if servers > MAX_SERVERS {
+        let message = format!(
+            "too many chaincode servers: {servers}; a chain has at most {MAX_SERVERS}, one for each chaincode and member of its channel"
+        );
+        return Err(refuse("limit", "/chaincodes", message));
+    }
+    Ok(())
 }

@@ -50,6 +50,39 @@ impl<'de, T: Deserialize<'de>> Deserialize<'de> for Several<T> {
     }
 }
 
+/// Maximum number of orderers, peers and users of a chain. Each takes about 56 bytes of the chain's compressed state, which must
+/// fit into a `ConfigMap` (1 MiB).
+const MAX_IDENTITIES: usize = 20_000;
+
+/// Counts orderers, peers and users, so that too many are refused before they are created.
+#[derive(Debug, Default)]
+pub struct IdentityCount(usize);
+
+impl IdentityCount {
+    /// Adds those under `key` of the organization at `path`, or `default` if it lists none. Fails if the total is too large.
+    pub fn add<T>(
+        &mut self,
+        entries: Option<&Several<T>>,
+        default: u32,
+        key: &str,
+        path: &str,
+    ) -> Result<(), Diagnostics> {
+        let widen = |count: u32| usize::try_from(count).unwrap_or(usize::MAX);
+        self.0 = self.0.saturating_add(match entries {
+            Some(Several::List(entries)) => entries.len(),
+            Some(Several::Count(count)) => widen(*count),
+            None => widen(default),
+        });
+        if self.0 > MAX_IDENTITIES {
+            let message = format!(
+                "too many {key}: a chain has at most {MAX_IDENTITIES} orderers, peers and users in total"
+            );
+            return Err(refuse("limit", &format!("{path}/{key}"), message));
+        }
+        Ok(())
+    }
+}
+
 /// An organisation.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", default, deny_unknown_fields)]

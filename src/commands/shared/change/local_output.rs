@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use anyhow::bail;
 use serde_json::json;
 
-use super::gitops_output::gitops_files;
+use super::gitops_output::write_gitops;
 use super::{
     Change, DryRun, Output, PrepareOptions, ResolvedRequest, print_objects, print_plugin_notes,
 };
@@ -16,11 +16,12 @@ use crate::pipeline::Resolved;
 use crate::pipeline::chain_update::{self, Prepared, Verb};
 use crate::pipeline::gitops::vault_files;
 use crate::pipeline::output_dir::{OutputDir, OutputFile, manifests_of, subject_files};
+use crate::pipeline::quorum::broken_quorums;
 use crate::pipeline::shape::vault_name;
 use crate::state::directory::DirectoryStore;
 use crate::state::memory::MemoryStore;
 use crate::state::{ClusterNamespace, Store, SubjectRecord, Vault};
-use crate::ui::Printer;
+use crate::ui::{Level, Message, Printer};
 
 impl Change {
     async fn prepare_without_cluster<S: Store>(
@@ -123,6 +124,9 @@ impl Change {
         };
         let mut prepared = self.prepare_without_cluster(&store, verb, request).await?;
         print_plugin_notes(&prepared, resolved, printer);
+        if !self.allow_quorum_loss {
+            warn_of_quorum_loss(request, &prepared, printer).await?;
+        }
         let lock_request = request.entropy.lock_request("create");
         // `.gitignore` comes before the first key.
         let ignored = output.ignore_secrets(&[])?;
@@ -152,9 +156,16 @@ impl Change {
         let mut written = output.write(&files)?;
         chain_update::finish(&store, &prepared.revision, &lock_request.holder, None).await?;
         // These hold the records, as they are in the end.
-        let gitops =
-            gitops_files(&store, resolved, &prepared, &namespaces, &objects, &secrets).await?;
-        written.extend(output.write(&gitops)?);
+        let gitops = write_gitops(
+            folder,
+            &store,
+            resolved,
+            &prepared,
+            &namespaces,
+            &objects,
+            &secrets,
+        );
+        written.extend(gitops.await?);
         if let Some(path) = &ignored {
             printer.line(&format!("{} written", path.display()))?;
             printer.note(&format!(
@@ -206,6 +217,24 @@ impl Change {
         }
         Ok(())
     }
+}
+
+/// Warns if the chain would halt when the folder is applied. This is no error, because the folder may never have been applied, and
+/// the voters may have changed in the cluster.
+async fn warn_of_quorum_loss(
+    request: &ResolvedRequest,
+    prepared: &Prepared,
+    printer: &Printer,
+) -> anyhow::Result<()> {
+    let chain = &request.resolved.chain;
+    for problem in broken_quorums(&request.resolved, prepared, &request.runtime).await? {
+        let text = format!(
+            "chain `{chain}` loses quorum and halts if you apply these manifests: {problem}"
+        );
+        let hint = "restore the nodes, or remove their votes from the running chain first; --allow-quorum-loss turns this warning off";
+        printer.message(&Message::new(Level::Warning, text).hint(Some(hint)));
+    }
+    Ok(())
 }
 
 /// The Secrets with the keys that were made in this run. With them the other objects make a complete manifest.

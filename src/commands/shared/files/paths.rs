@@ -7,6 +7,7 @@ use super::refused;
 use crate::pipeline::file_kind::endings;
 use crate::plugin::Catalog;
 use crate::spec::SpecError;
+use crate::suggestion::{quote, suggest};
 
 /// Most files of one command.
 const MOST_FILES: usize = 1000;
@@ -76,7 +77,9 @@ fn expand(path: &Path, catalog: &Catalog) -> Result<Vec<Place>, SpecError> {
     }
     if text.starts_with("http://") || text.starts_with("https://") {
         let cause = format!(
-            "files are not downloaded\nhint: curl -fsSL {text} | kubectl chain create -f -"
+            "files are not downloaded\nhint: curl -fsSL {} | {}",
+            quote(&text),
+            suggest!("create", "-f", "-")
         );
         return Err(refused(path, &cause));
     }

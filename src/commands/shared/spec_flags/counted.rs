@@ -4,13 +4,16 @@
 //! removed from the end. A list of names keeps the entries of these names as they are. The caller prints which entries
 //! are removed.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use anyhow::bail;
 use chain_plugin_sdk::descriptor::{Descriptor, Kind};
 use serde_json::{Map, Value, json};
 
 use crate::spec::{NodeEntry, Nodes};
+
+/// Maximum length to which a flag extends a list. A chain's state has room for fewer entries with keys.
+const MAX_ENTRIES: usize = 20_000;
 
 /// Merges the value of a kind's flag, a number or a list, into the spec. Returns the names of removed entries.
 ///
@@ -82,6 +85,9 @@ fn merge(entries: &mut Vec<Value>, kind: &Kind, value: &Value) -> anyhow::Result
         entries.push(entry);
     }
     if there < wanted {
+        if wanted > MAX_ENTRIES {
+            bail!("--{} {wanted}: expected at most {MAX_ENTRIES}", kind.flag);
+        }
         let Some(pattern) = NamePattern::parse(&kind.numbered) else {
             bail!(
                 "--{} {wanted}: the spec lists its {there} {}, and the stack has no names for more\nhint: name all of them, with commas between, or add them to the list in the file",
@@ -90,12 +96,13 @@ fn merge(entries: &mut Vec<Value>, kind: &Kind, value: &Value) -> anyhow::Result
             );
         };
         let plain = entries.iter().any(Value::is_string);
+        let mut taken: BTreeSet<String> = entries.iter().map(|it| name(it).to_owned()).collect();
         let mut next = there;
         for _ in there..wanted {
             let fresh = loop {
                 let fresh = pattern.name(next);
                 next += 1;
-                if entries.iter().all(|it| name(it) != fresh) {
+                if taken.insert(fresh.clone()) {
                     break fresh;
                 }
             };

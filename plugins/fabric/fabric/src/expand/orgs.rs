@@ -9,7 +9,7 @@ use fabric_service::{CHAIN, extra, kind, port, role};
 
 use super::new_subjects::{NewSubjects, with_extra};
 use crate::exposure::{Exposure, Outside};
-use crate::input::{self, Node, Several, key};
+use crate::input::{self, IdentityCount, Node, Several, key};
 use crate::names;
 use crate::options::{Namespaces, Options};
 
@@ -93,6 +93,7 @@ pub fn read(spec: &ExpandSpec, options: &Options) -> Result<Vec<Org>, Diagnostic
     };
     let listed = input::list(spec, key::ORGS, numbered)?;
     let entries = listed.unwrap_or_else(|| (0..ORGS).map(numbered).collect());
+    let mut identities = IdentityCount::default();
     let mut orgs = Vec::with_capacity(entries.len().saturating_add(1));
     if !entries.iter().any(|org| org.ordering) && ordering_elsewhere(spec).is_empty() {
         let path = "/options/ordererOrg";
@@ -108,11 +109,11 @@ pub fn read(spec: &ExpandSpec, options: &Options) -> Result<Vec<Org>, Diagnostic
             ordering: true,
             ..input::Org::default()
         };
-        orgs.push(resolve_org(spec, options, path, entry)?);
+        orgs.push(resolve_org(spec, options, path, entry, &mut identities)?);
     }
     for (index, entry) in entries.into_iter().enumerate() {
         let path = format!("/{}/{index}", key::ORGS);
-        orgs.push(resolve_org(spec, options, &path, entry)?);
+        orgs.push(resolve_org(spec, options, &path, entry, &mut identities)?);
     }
     let mut tenants: BTreeMap<String, usize> = BTreeMap::new();
     for org in &orgs {
@@ -131,6 +132,7 @@ fn resolve_org(
     options: &Options,
     path: &str,
     entry: input::Org,
+    identities: &mut IdentityCount,
 ) -> Result<Org, Diagnostics> {
     check_name(&entry.name, "organisation", &format!("{path}/name"))?;
     let namespace = match (&entry.namespace, options.namespaces) {
@@ -142,6 +144,7 @@ fn resolve_org(
     let orderers = if entry.ordering {
         let all = input::several(spec, key::ORDERERS)?;
         let said = entry.orderers.as_ref().or(all.as_ref());
+        identities.add(said, usual_orderers(spec), key::ORDERERS, path)?;
         nodes(said, usual_orderers(spec), "orderer", path)?
     } else {
         if entry.orderers.is_some() {
@@ -158,11 +161,14 @@ fn resolve_org(
     let all = input::several(spec, key::PEERS)?.filter(|_| !entry.ordering);
     let usual = if entry.ordering { 0 } else { PEERS };
     let said = entry.peers.as_ref().or(all.as_ref());
+    identities.add(said, usual, key::PEERS, path)?;
     let peers = nodes(said, usual, "peer", path)?;
     let all = input::several(spec, key::USERS)?.filter(|_| !entry.ordering);
     let usual = if entry.ordering { 0 } else { USERS };
     let numbered = |count: u32| (1..=count).map(|n| format!("User{n}")).collect();
-    let users = match entry.users.as_ref().or(all.as_ref()) {
+    let listed = entry.users.as_ref().or(all.as_ref());
+    identities.add(listed, usual, key::USERS, path)?;
+    let users = match listed {
         Some(Several::Count(count)) => numbered(*count),
         Some(Several::List(names)) => names.clone(),
         None => numbered(usual),

@@ -1,0 +1,121 @@
+//! Keeps passwords out of messages about a user's file.
+
+use std::sync::LazyLock;
+
+use regex::Regex;
+
+/// Parts of keys whose values may be secret, or may contain secrets at any depth.
+const SENSITIVE: [&str; 10] = [
+    "pass",
+    "pwd",
+    "secret",
+    "token",
+    "key",
+    "credential",
+    "datasource",
+    "options",
+    "env",
+    "patch",
+];
+
+/// A password in a URL: `//user:password@`, Oracle's `thin:user/password@`, or a parameter. One group has the text before it.
+static URL_PASSWORD: LazyLock<Option<Regex>> = LazyLock::new(|| {
+    let parameter = r"([?;&,(:]\w*(?i-u:password|passwd|pwd)=)[^&;\s`]+";
+    Regex::new(&format!(
+        r"(://[^/\s:@]*:|:thin:[^/\s:@]+/)[^/\s]+(@)|{parameter}"
+    ))
+    .ok()
+});
+
+/// The pattern of passwords in URLs, if `text` may have one. Most commands never compile it.
+fn url_password(text: &str) -> Option<&'static Regex> {
+    let is_candidate = text.contains("://") || text.contains("jdbc:");
+    if is_candidate && text.contains(['@', '=']) {
+        URL_PASSWORD.as_ref()
+    } else {
+        None
+    }
+}
+
+/// Whether `text` has a URL with a password.
+pub fn has_url_password(text: &str) -> bool {
+    url_password(text).is_some_and(|pattern| pattern.is_match(text))
+}
+
+/// Replaces the passwords of URLs in `text` by an ellipsis.
+pub fn hide_url_passwords(text: &str) -> String {
+    url_password(text).map_or_else(
+        || text.to_owned(),
+        |pattern| pattern.replace_all(text, "${1}${3}…${2}").into_owned(),
+    )
+}
+
+/// Whether one line of YAML may hold a secret.
+pub(super) fn is_sensitive(line: &str) -> bool {
+    let lowercase = line.to_ascii_lowercase();
+    SENSITIVE.iter().any(|word| lowercase.contains(word)) || has_url_password(line)
+}
+
+/// Whether line `number` (from 1) may hold a secret, judged by the line and by the less indented lines that enclose it. The text
+/// need not be valid YAML.
+pub(super) fn is_sensitive_at(text: &str, number: usize) -> bool {
+    let lines: Vec<&str> = text.lines().take(number).collect();
+    let mut lines = lines.into_iter().rev().filter(|line| {
+        let content = line.trim_start();
+        !content.is_empty() && !content.starts_with('#')
+    });
+    let Some(own) = lines.next() else {
+        return false;
+    };
+    let mut previous = lines.clone();
+    // The indentation of a broken line may be wrong, so the line may also continue the previous one.
+    let enclosed = |first: &str, above: &mut dyn Iterator<Item = &str>| {
+        let mut depth = indentation(first);
+        let mut enclosing = above.filter(|line| {
+            let encloses = indentation(line) < depth;
+            depth = depth.min(indentation(line));
+            encloses
+        });
+        is_sensitive(first) || enclosing.any(is_sensitive)
+    };
+    enclosed(own, &mut lines)
+        || previous
+            .next()
+            .is_some_and(|line| enclosed(line, &mut previous))
+}
+
+/// The column of a line's content. The dash of a list item counts as indentation.
+fn indentation(line: &str) -> usize {
+    line.len() - line.trim_start_matches([' ', '\t', '-']).len()
+}
+
+/// A line without its value: `  password: …`, or only the ellipsis if the line does not begin with a key.
+pub(super) fn hide_value(line: &str) -> String {
+    let is_name = |key: &str| {
+        let mut name = key.trim_start_matches([' ', '\t', '-']).chars();
+        name.all(|letter| letter.is_ascii_alphanumeric() || "_-.".contains(letter))
+    };
+    match line.split_once(':') {
+        Some((key, _)) if is_name(key) => format!("{key}: …"),
+        _ => "…".to_owned(),
+    }
+}
+
+/// Hides the value that a deserialization error quotes.
+pub(super) fn hide_quoted_value(message: &str) -> String {
+    if let Some((expectation, _)) = message.split_once(", found `") {
+        return expectation.to_owned();
+    }
+    if let Some((field, _)) = message.split_once("the tag `") {
+        return format!("{field}a value that begins with `!` must be in quotes");
+    }
+    message.to_owned()
+}
+
+/// An unknown key without the value that a missing space made part of it, as in `{password:value}`.
+pub fn hide_attached_value(key: &str) -> String {
+    match key.split_once([':', '=', '：', ' ']) {
+        Some((name, _)) => format!("{name}…"),
+        None => key.to_owned(),
+    }
+}
