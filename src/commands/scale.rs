@@ -56,7 +56,7 @@ pub struct Scale {
     pub plugins: Vec<std::path::PathBuf>,
 }
 
-/// Adds a flag for each kind of node that a stack counts. The flags have the same IDs as those of `apply`.
+/// Adds a flag for each kind of node that a stack counts. `apply` uses the same argument IDs.
 pub fn with_count_flags(mut command: Command, catalog: &Catalog) -> Command {
     for stack in catalog.stacks().map(|plugin| &plugin.descriptor) {
         let has_pods = |name: &String| stack.rollout.iter().any(|group| group.kinds.contains(name));
