@@ -19,6 +19,8 @@ mod gitops;
 #[allow(dead_code)]
 mod guests;
 mod habits;
+#[path = "../support/hints.rs"]
+mod hints;
 mod history;
 mod lifecycle;
 mod limits;
@@ -36,6 +38,7 @@ mod remembered;
 mod rights;
 mod rollback;
 mod status;
+mod targets;
 mod touch;
 
 use std::collections::BTreeMap;
