@@ -42,7 +42,7 @@ const MIN_CHECK_TIME: Duration = Duration::from_secs(10);
   kubectl chain wait chain/test-chain --for=condition=Ready --timeout=10m
 
   # Wait until three nodes are ready
-  kubectl chain wait test-chain --for='jsonpath={.ready}=3'")]
+  kubectl chain wait test-chain --for 'jsonpath={.ready}=3'")]
 pub struct Wait {
     /// The chain (default: all chains in the namespace)
     #[arg(value_name = "CHAIN")]
