@@ -65,7 +65,7 @@ async fn a_chain_is_created_watched_changed_deleted_revived_and_purged() {
     assert!(tool.run("get").contains("tombstone"));
     assert!(
         tool.fails(&format!("apply life --nodes 3 {options}"), 1)
-            .contains("revives it")
+            .contains("kubectl chain create life")
     );
     tool.run(&format!("create life --nodes 3 {options} --wait"));
     assert_eq!(uids(&admin, "", "Secret").await, all);

@@ -48,7 +48,6 @@ async fn a_deleted_chain_comes_back_as_it_was_or_not_at_all() {
             differs,
             "keeps its keys and volumes",
             "kubectl chain create shop",
-            "revives it",
             "another name",
         ] {
             assert!(told.contains(part), "{line}: {part}\n{told}");
