@@ -25,7 +25,7 @@ pub fn max_parallel_sandboxes() -> Option<usize> {
     *MAX
 }
 
-/// Leaves room for one more sandbox: that of the operation which started the parallel work.
+/// Leaves room for the sandbox of the operation that started the parallel work.
 fn parallel_sandboxes(limit: u64) -> usize {
     let total = limit.saturating_sub(HOST_BYTES) / SANDBOX_BYTES;
     usize::from(u16::try_from(total.saturating_sub(1).max(1)).unwrap_or(u16::MAX))
@@ -36,8 +36,8 @@ tokio::task_local! {
     static NESTED: Arc<Semaphore>;
 }
 
-/// Runs `operation`, which holds one sandbox, as soon as the limit allows it. Nested operations run one at a time, with a permit
-/// of their own, so they never wait for the operation that started them.
+/// Runs `operation`, which holds one sandbox, as soon as the limit allows it. Nested operations run one at a time, with a separate
+/// permit, so they never wait for the operation that started them.
 pub async fn when_available<T>(operation: impl Future<Output = T>) -> T {
     static TOP_LEVEL: LazyLock<Option<Arc<Semaphore>>> =
         LazyLock::new(|| max_parallel_sandboxes().map(|max| Arc::new(Semaphore::new(max))));
