@@ -1,7 +1,7 @@
 //! Decides when the init containers of a chain start to get resource limits.
 //!
 //! A `ResourceQuota` on limits refuses pods with a container that has none. Earlier releases set none for init containers, and
-//! adding them restarts pods. An existing chain therefore gets them only with a change of its own limits.
+//! adding them restarts pods. An existing chain therefore gets them only when the user changes its limits.
 
 use serde_json::{Value, json};
 
