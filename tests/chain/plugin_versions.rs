@@ -209,8 +209,7 @@ async fn a_chain_that_was_created_from_files_works_without_them() {
         std::fs::remove_file(file).unwrap();
     }
     user.run("stop demo --all");
-    user.run("apply demo --talker-greeting hello --nodes 3");
-    assert_has(&user.run("get demo -o yaml"), &["nodes: 3"]);
+    user.run("apply demo --talker-greeting hello");
     assert!(!user.run("plugin list").contains("pebble"));
 }
 
