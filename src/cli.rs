@@ -1,5 +1,7 @@
 //! The command line, parsed into one of the commands. Everything here is data, except for the flags that plugins add.
 
+mod groups;
+pub(crate) mod help;
 mod positionals;
 mod unknown;
 
@@ -8,14 +10,15 @@ use std::ffi::OsString;
 use clap::builder::StyledStr;
 use clap::{ArgMatches, CommandFactory as _, FromArgMatches as _, Parser, Subcommand};
 
+pub use self::groups::grouped;
 pub(crate) use self::positionals::CHAIN_FLAG;
 use crate::cluster::ConnectFlags;
 use crate::commands::shared::spec_flags;
 use crate::commands::{
     apply, backup, completion, convert, cp, create, dashboard, delete, describe, diff, doctor,
-    events, exec, export, get, graph, history, join, logs, manual, metrics, plugin, port_forward,
-    repair, restart, restore, rollback, run, scale, schema, set, status, stop, take_over, version,
-    wait,
+    events, exec, explain, export, get, graph, history, join, logs, manual, metrics, options,
+    plugin, port_forward, repair, restart, restore, rollback, run, scale, schema, set, status,
+    stop, take_over, version, wait,
 };
 use crate::plugin::flags::RESERVED;
 use crate::plugin::{Catalog, is_file_name};
@@ -23,8 +26,8 @@ use crate::ui::{ColorChoice, program};
 
 /// Create and operate blockchain networks on Kubernetes
 ///
-/// The host knows Kubernetes and runs plugins; each service of a blockchain is a
-/// sandboxed plugin that makes keys, configuration and manifests.
+/// Sandboxed plugins generate the keys, configuration and manifests of each kind
+/// of network. This program applies them to your cluster.
 #[derive(Debug, Parser)]
 #[command(
     name = "kubectl-chain",
@@ -32,15 +35,15 @@ use crate::ui::{ColorChoice, program};
     version,
     max_term_width = 80,
     after_help = "Examples:
-  # A chain of three nodes, with everything at its default
+  # Create a chain with the default settings, and wait until it is ready
   kubectl chain create --wait
 
-  # How it is, and what it says
+  # Show its status, and follow the logs of a node
   kubectl chain status
   kubectl chain logs node0 -f"
 )]
 pub struct Cli {
-    /// When to use colour: auto, always or never
+    /// When to use color: auto, always or never
     #[arg(
         long,
         value_enum,
@@ -93,6 +96,7 @@ pub enum Command {
     Export(export::Export),
     Join(join::Join),
     Convert(convert::Convert),
+    Explain(explain::Explain),
     Schema(schema::Schema),
     Backup(backup::Backup),
     Restore(restore::Restore),
@@ -102,6 +106,7 @@ pub enum Command {
     Completion(completion::Completion),
     #[command(hide = true)]
     Manual(manual::Manual),
+    Options(options::Options),
     Version(version::Version),
 }
 

@@ -7,6 +7,8 @@
     clippy::panic
 )]
 
+#[path = "create_offline/commands_page.rs"]
+mod commands_page;
 #[path = "create_offline/converted.rs"]
 mod converted;
 #[path = "create_offline/files.rs"]
@@ -14,8 +16,12 @@ mod file_forms;
 #[cfg(unix)]
 #[path = "create_offline/folder.rs"]
 mod folder;
+#[path = "support/generated.rs"]
+mod generated;
 #[path = "create_offline/gitops.rs"]
 mod gitops;
+#[path = "create_offline/help.rs"]
+mod help;
 #[path = "create_offline/msp_folders.rs"]
 mod msp_folders;
 #[path = "create_offline/own_identities.rs"]
@@ -448,7 +454,7 @@ fn a_password_file_that_is_empty_missing_or_odd_is_told() {
 #[test]
 fn help_fits_and_shows_what_plugins_add() {
     let place = Place::new();
-    let help = place.run("create --help");
+    let help = place.run("create --stack cita-cloud --help");
     for flag in [
         "--kms <PLUGIN>",
         "--kms-password-file",

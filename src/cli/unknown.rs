@@ -59,7 +59,7 @@ fn flag_of_other_stack(flag: &str, catalog: &Catalog) -> Option<String> {
     let stacks = spec_flags::stacks_with(flag, catalog);
     let first = stacks.first()?;
     Some(format!(
-        "--{flag} is a flag of stack '{}': it goes with --stack {first}",
+        "--{flag} is a flag of stack '{}': add --stack {first}",
         stacks.join("' and '")
     ))
 }

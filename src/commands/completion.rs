@@ -16,25 +16,25 @@ use crate::ui::program;
 
 pub use script::script;
 
-/// Complete commands, flags and names of chains with Tab
+/// Set up shell completion
 ///
-/// With install, kubectl completes kubectl chain as it completes its own
-/// commands, in each shell in which it does: see kubectl completion --help.
-/// With the name of a shell, a script for kubectl-chain alone is printed.
+/// The `install` subcommand enables completion through kubectl, in every shell
+/// that kubectl supports (see `kubectl completion --help`). With a shell name, the
+/// command prints a script that completes only `kubectl-chain`.
 #[derive(Debug, Clone, Args)]
 #[command(
     args_conflicts_with_subcommands = true,
     subcommand_negates_reqs = true,
     disable_help_subcommand = true,
     after_help = "Examples:
-  # Let kubectl complete this plugin, too
+  # Enable completion through kubectl
   kubectl chain completion install
 
-  # Complete `kubectl-chain` in this bash
+  # Complete `kubectl-chain` in the current Bash session
   source <(kubectl chain completion bash)"
 )]
 pub struct Completion {
-    /// The shell
+    /// The shell to print a script for
     #[arg(value_enum, required = true)]
     pub shell: Option<Shell>,
     #[command(subcommand)]
@@ -47,9 +47,9 @@ pub struct Completion {
 pub enum KubectlScript {
     #[allow(missing_docs)]
     Install(install::Install),
-    /// Print the script that install writes, for packages
+    /// Print the script that `install` writes, for packagers
     #[command(after_help = "Examples:
-  # In a package, beside the program
+  # Write the script next to the packaged executable
   kubectl chain completion script > kubectl_complete-chain")]
     Script,
 }
@@ -69,7 +69,7 @@ impl Completion {
                 clap_complete::generate(shell, &mut command, program::binary(), &mut text);
                 context.printer.data(&text)?;
             }
-            (None, None) => anyhow::bail!("completion needs a shell, or the word install"),
+            (None, None) => anyhow::bail!("expected a shell name or `install`"),
         }
         Ok(true)
     }

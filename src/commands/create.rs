@@ -10,35 +10,28 @@ use crate::pipeline::chain_update::Verb;
 
 /// Create a chain
 ///
-/// Without arguments it creates the chain test-chain with three nodes. The
-/// flags under "Role" and "Stack" come from the plugins in sight; a .wasm file
-/// named on the command line brings its own.
-///
-/// A chain that was deleted comes back as it was, with its keys and volumes.
-/// What flags or a file say of it, or of a chain that is there, must be so
-/// already: kubectl chain apply changes a chain.
+/// Without arguments, creates the chain test-chain with three nodes of the default
+/// stack. If the chain was deleted, the command recreates it with its keys and
+/// volumes. For a deleted or existing chain, flags and files must match the stored
+/// configuration. To change a chain, use the `apply` command.
 #[derive(Debug, Clone, Args)]
 #[command(after_help = "Examples:
-  # Three nodes, everything at its default, and wait until they are ready
-  kubectl chain create --wait
+  # Create a Besu network with four validators, and wait until it is ready
+  kubectl chain create demo --stack evm --nodes 4 --wait
 
-  # Four nodes by another name; see the objects first
-  kubectl chain create demo --nodes 4 --dry-run=client -o yaml
+  # Create a Fabric network with two organizations
+  kubectl chain create demo --stack fabric --orgs 2
 
-  # The file with every default filled in
-  kubectl chain create --dry-run=client -o spec > chain.yaml
+  # Print a chain.yaml that includes all defaults
+  kubectl chain create --stack evm --dry-run=client -o spec > chain.yaml
 
-  # Bring back a chain that was deleted, as it was
-  kubectl chain create demo
-
-  # Into a folder, without a cluster
-  kubectl chain create demo --output-dir ./demo")]
+  # Write the manifests to a directory instead of a cluster
+  kubectl chain create -f chain.yaml --output-dir ./demo")]
 pub struct Create {
-    /// Name of the chain (default test-chain)
+    /// Name of the chain (default: test-chain)
     #[arg(value_name = "NAME")]
     pub name: Option<String>,
-    /// The chain's file, or another tool's that a plugin reads; - is standard
-    /// input. May be a folder, and be repeated for files that belong together
+    /// A chain.yaml, a file of another tool that a plugin supports, a directory, or - for standard input; may be repeated
     #[arg(short, long, value_name = "FILE")]
     pub filename: Vec<PathBuf>,
     #[command(flatten)]

@@ -41,7 +41,7 @@ pub struct Describe {
     /// The chain (default: all chains in the namespace)
     #[arg(value_name = "CHAIN")]
     pub chain: Option<String>,
-    /// Look in all namespaces
+    /// Search all namespaces
     #[arg(short = 'A', long)]
     pub all_namespaces: bool,
     /// Only chains with these labels, e.g. env=prod

@@ -26,33 +26,33 @@ const POLL_INTERVAL: Duration = Duration::from_secs(2);
 
 /// List the events of a chain
 ///
-/// Those of its pods, volumes, Services and all else that was applied, of all its
-/// namespaces, the latest last. Kubernetes forgets them after an hour.
+/// Lists the events of the chain's pods, volumes, Services and other objects in
+/// all its namespaces, oldest first. By default, Kubernetes deletes events after
+/// one hour.
 #[derive(Debug, Clone, Args)]
 #[command(after_help = "Examples:
-  # What happened to the only chain in the namespace
+  # List the events of the only chain in the namespace
   kubectl chain events
 
-  # What goes wrong with two nodes, as it happens
+  # Watch the warnings of two nodes
   kubectl chain events node0 node1 --types Warning -w")]
 pub struct Events {
-    /// Nodes by name, or what nodes belong to, such as an organisation; the name
-    /// of the chain may stand first
+    /// Nodes, or groups of nodes such as organizations, optionally after the chain's name
     #[arg(value_name = "NODE")]
     pub nodes: Vec<String>,
-    /// The chain, when the namespace has several
+    /// The chain, if the namespace has several
     #[arg(long, value_name = "NAME")]
     pub chain: Option<String>,
-    /// Only events of these types, with commas
+    /// Only events of these types, separated by commas
     #[arg(long, value_enum, value_name = "TYPE", value_delimiter = ',')]
     pub types: Vec<EventType>,
-    /// Go on printing what happens
+    /// Keep running, and print new events
     #[arg(short, long)]
     pub watch: bool,
     /// Output format; with --watch, each event is a separate document
     #[arg(short, long, value_name = "FORMAT", value_parser = Formats::DOCUMENT)]
     pub output: Option<Format>,
-    /// No line of headers
+    /// Do not print headers
     #[arg(long)]
     pub no_headers: bool,
 }
@@ -60,10 +60,10 @@ pub struct Events {
 /// `--types`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
 pub enum EventType {
-    /// Something went as it should
+    /// Informational events
     #[value(name = "Normal")]
     Normal,
-    /// Something did not
+    /// Events that report a problem
     #[value(name = "Warning")]
     Warning,
 }

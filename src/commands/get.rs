@@ -24,23 +24,23 @@ use crate::ui::{Printer, Table, age};
 
 /// List chains, or show one
 ///
-/// A chain that has a part of it in the namespace and is at home elsewhere is
-/// listed with the way to its home.
+/// The list includes chains that only have some of their nodes in the namespace,
+/// and shows their primary namespace. Alias: `list`.
 #[derive(Debug, Clone, Default, Args)]
 #[command(after_help = "Examples:
-  # All chains of the namespace
+  # List the chains in the namespace
   kubectl chain get
 
-  # The file of one chain, with every default filled in
+  # Print the chain.yaml of a chain, including defaults
   kubectl chain get test-chain -o yaml
 
-  # The names of the chains with a label
+  # Print the names of the chains with a label
   kubectl chain get -l env=prod -o jsonpath='{.items[*].metadata.name}'")]
 pub struct Get {
-    /// The chain; none means all of the namespace
+    /// The chain (default: all chains in the namespace)
     #[arg(value_name = "CHAIN")]
     pub chain: Option<String>,
-    /// Look in all namespaces
+    /// Search all namespaces
     #[arg(short = 'A', long)]
     pub all_namespaces: bool,
     /// Only chains with these labels, e.g. env=prod
@@ -52,7 +52,7 @@ pub struct Get {
     /// Output format; JSON and YAML show the chain's file
     #[arg(short, long, value_name = "FORMAT", value_parser = Formats::LIST)]
     pub output: Option<Format>,
-    /// No line of headers
+    /// Do not print headers
     #[arg(long)]
     pub no_headers: bool,
 }

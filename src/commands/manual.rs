@@ -20,15 +20,15 @@ const SECTION: &str = "1";
 /// An empty argument in roff. A string without any characters would be left out, and the next argument be taken for the date.
 const NO_DATE: &str = "\"\"";
 
-/// Write the manual pages into a folder
+/// Write the man pages to a directory
 ///
-/// There is one page for each command, such as kubectl-chain-create.1. Flags of
-/// plugins are in it.
+/// Writes one page per command, such as kubectl-chain-create.1. The pages include
+/// the flags of plugins.
 #[derive(Debug, Clone, Args)]
 #[command(after_help = "Examples:
   kubectl chain manual ./man1")]
 pub struct Manual {
-    /// The folder; it is made when it is not there
+    /// Target directory; created if it does not exist
     #[arg(value_name = "DIR")]
     pub dir: PathBuf,
 }
@@ -37,7 +37,7 @@ impl Manual {
     /// Writes them.
     pub fn run(self, context: &Context) -> anyhow::Result<bool> {
         std::fs::create_dir_all(&self.dir)
-            .with_context(|| format!("cannot make {}", self.dir.display()))?;
+            .with_context(|| format!("cannot create {}", self.dir.display()))?;
         let mut command = cli::command(&context.catalog).disable_help_subcommand(true);
         command.build();
         self.write(&command, &context.printer)?;
@@ -114,7 +114,8 @@ mod tests {
             title.as_str(),
             ".SH SYNOPSIS\n\\fBkubectl chain plugin list\\fR [OPTIONS]\n",
             "\\fB\\-\\-stack\\fR",
-            ".SH EXAMPLES\n.nf\n  # All of them\n  kubectl chain plugin list\n",
+            ".SH EXAMPLES\n.nf\n  # ",
+            "\n  kubectl chain plugin list\n",
         ] {
             assert!(text.contains(part), "{part} in\n{text}");
         }

@@ -14,6 +14,7 @@ pub mod doctor;
 pub mod events;
 pub mod exec;
 mod exit;
+pub mod explain;
 pub mod export;
 pub mod get;
 pub mod graph;
@@ -22,6 +23,7 @@ pub mod join;
 pub mod logs;
 pub mod manual;
 pub mod metrics;
+pub mod options;
 pub mod plugin;
 pub mod port_forward;
 pub mod repair;
@@ -52,7 +54,7 @@ use clap::parser::ValueSource;
 use crate::cli::{self, Cli, Command};
 use crate::cluster::{ClusterError, Connection};
 use crate::pipeline::chain_update::{ChainUpdateError, LOCK_MS};
-use crate::pipeline::options;
+use crate::pipeline::options::prepare_validators;
 use crate::plugin::installed::{InstalledError, InstalledPlugins};
 use crate::plugin::{Catalog, PluginError, Runtime, SharedPlugin, is_file_name};
 use crate::state::lock::{self, LockError};
@@ -85,7 +87,7 @@ impl Context {
         }
         let made = Runtime::new()
             .map_err(anyhow::Error::from)
-            .context("the plugin engine does not start")?;
+            .context("cannot start the plugin engine")?;
         Ok(self.engine.get_or_init(|| made).clone())
     }
 
@@ -108,7 +110,7 @@ impl Context {
 /// Not generic: all commands would be compiled once more, in the crate that calls it.
 pub fn main(args: Vec<OsString>) -> ExitCode {
     if cli::may_take_plugin_flags(&args) {
-        options::prepare_validators();
+        prepare_validators();
     }
     if let Some(name) = args.first() {
         ui::program::init(name);
@@ -139,7 +141,7 @@ pub fn main(args: Vec<OsString>) -> ExitCode {
     }
     let (cli, matches) = match parsed {
         Ok(parsed) => parsed,
-        Err(fault) => return usage(&printer, &fault),
+        Err(fault) => return usage(&printer, &fault, &args, &catalog),
     };
     cli.connect.scope().install();
     let warnings = printer.clone();
@@ -210,6 +212,8 @@ async fn dispatch(cli: Cli, mut context: Context, failure: ExitCode) -> ExitCode
         Command::Restore(command) => Box::pin(command.run(&mut context)).await,
         Command::Schema(command) => command.run(&mut context),
         Command::Completion(command) => command.run(&context),
+        Command::Explain(command) => command.run(&mut context),
+        Command::Options(_) => options::Options::run(&context),
         Command::Manual(command) => command.run(&context),
         Command::Version(command) => command.run(&context).await,
     };
@@ -323,8 +327,7 @@ fn built_in(catalog: &Catalog) -> impl Iterator<Item = &SharedPlugin> {
 
 /// What a program that was built without plugins says.
 fn without_plugins(level: Level) -> Message {
-    let hint =
-        "`make build`, or `cargo install --locked --git URL kubectl-chain`, builds it with them";
+    let hint = "to include the plugins, build it with `make build` or `cargo install --locked --git URL kubectl-chain`";
     Message::new(level, "this program was built without plugins").hint(Some(hint))
 }
 
@@ -392,13 +395,20 @@ fn needs_plugins(command: &Command) -> bool {
         | Command::Delete(_)
         | Command::Schema(_)
         | Command::Completion(_)
+        | Command::Explain(_)
+        | Command::Options(_)
         | Command::Manual(_)
         | Command::Version(_) => false,
     }
 }
 
-fn usage(printer: &Printer, fault: &clap::Error) -> ExitCode {
-    let text = fault.render();
+fn usage(printer: &Printer, fault: &clap::Error, args: &[OsString], catalog: &Catalog) -> ExitCode {
+    let text = match fault.kind() {
+        ErrorKind::DisplayHelp | ErrorKind::DisplayHelpOnMissingArgumentOrSubcommand => {
+            cli::help::render(args, catalog)
+        }
+        _ => fault.render(),
+    };
     if matches!(
         fault.kind(),
         ErrorKind::DisplayHelp | ErrorKind::DisplayVersion

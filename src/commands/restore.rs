@@ -30,58 +30,57 @@ use crate::pipeline::stopped::stopped;
 use crate::spec::{ChainFile, Stopped};
 use crate::state::store::update_head;
 use crate::state::{ClusterNamespace, Head, HeadCreation, Store as _, StoreError};
+use crate::suggestion::suggest;
 
-/// Make a chain again of what kubectl chain backup saved
+/// Restore a chain from a backup
 ///
-/// The chain has the keys, the genesis block and the data that it had, in the
-/// namespace that it had or in the one that -n names, of whatever cluster. The
-/// whole file is read and checked before anything is written. An interrupted
-/// restore resumes when it is run again. The node with the newest data starts
-/// first, so that no block of the backup is replaced.
+/// Restores the keys, genesis block and data of a chain in any cluster. The chain
+/// returns to its original namespace unless you pass -n. The command verifies the
+/// whole backup before it writes anything. The node with the newest data starts
+/// first, so that no block of the backup is replaced. To resume an interrupted
+/// restore, run the command again.
 ///
-/// No key ever signs in two places: while the chain runs where it was saved, it
-/// is not restored. Stop it there first.
+/// Stop the original chain first. The command refuses to restore a chain that is
+/// still running, because the same keys must not sign in two places.
 #[derive(Debug, Clone, Args)]
 #[command(after_help = "Examples:
-  # Where it was
+  # Restore to the original namespace
   kubectl chain restore test-chain.age
 
-  # In another cluster, with the private key of age-keygen
+  # Restore to another cluster, using a private key from age-keygen
   kubectl chain restore test-chain.age -i key.txt --context west -n blocks")]
 pub struct Restore {
-    /// The backup
+    /// The backup file
     #[arg(value_name = "FILE")]
     pub file: PathBuf,
     /// Fail unless the file is a backup of this chain
     #[arg(long, value_name = "NAME")]
     pub chain: Option<String>,
-    /// A file with the private key of age that opens it; may be repeated
+    /// An age identity file that decrypts the backup; may be repeated
     #[arg(short, long, value_name = "FILE")]
     pub identity: Vec<PathBuf>,
-    /// Take the passphrase from the first line of this file
+    /// Read the passphrase from the first line of this file
     #[arg(long, value_name = "FILE", conflicts_with = "identity")]
     pub passphrase_file: Option<PathBuf>,
-    /// Storage class of all volumes (default: those that they had)
+    /// StorageClass for all volumes (default: their original classes)
     #[arg(long, value_name = "NAME")]
     pub storage_class: Option<String>,
-    /// The chain does not run any more where it was saved, and never will, though
-    /// that cannot be seen from here
+    /// Confirm that the original chain will never run again, if the command cannot check this
     #[arg(long)]
     pub original_is_gone: bool,
-    /// An image with sh and tar to fill volumes with (default: that of each node)
+    /// Image with sh and tar for copying data to volumes (default: each node's image)
     #[arg(long, value_name = "IMAGE")]
     pub image: Option<String>,
     /// Wait until all nodes are ready and the network can commit transactions
     #[arg(long)]
     pub wait: bool,
-    /// How long one step may take, e.g. 90s or 10m
+    /// Timeout for each step, e.g. 90s or 10m
     #[arg(long, value_name = "DURATION", default_value = "5m", value_parser = super::logs::parse_duration)]
     pub timeout: Duration,
-    /// Take the plugin that is here, though the chain has another build of it;
-    /// may be repeated
+    /// Switch the chain to the installed or given build of a plugin; may be repeated
     #[arg(long, value_name = "PLUGIN")]
     pub accept_plugin: Vec<String>,
-    /// A plugin that is not built in
+    /// Load a plugin from a file
     #[arg(long = "plugin", value_name = "FILE.wasm")]
     pub plugins: Vec<PathBuf>,
 }
@@ -136,14 +135,14 @@ impl Restore {
 
         let interrupt = Interrupt::listen(
             &context.printer,
-            "what was made for copying is removed first",
-            "run the same command again to go on",
+            "deleting temporary objects before exiting",
+            "run the same command again to resume",
         );
         if !is_begun {
             create_namespaces(context, &clusters, &head).await?;
             if let HeadCreation::Exists(_) = store.create_head(&head).await? {
                 bail!(
-                    "chain `{chain}` was created in namespace `{home}` by somebody else meanwhile"
+                    "chain `{chain}` was created in namespace `{home}` by another command during the restore"
                 );
             }
         }
@@ -183,9 +182,13 @@ impl Restore {
             .printer
             .line(&format!("chain/{chain} restored in namespace {home}"))?;
         for other in others {
+            let there = &other.connection;
+            let mut delete = suggest!("delete", chain, "--purge").in_namespace(&there.namespace);
+            if there.context_name != connection.context_name {
+                delete = delete.in_context(&there.context_name);
+            }
             context.printer.note(&format!(
-                "the other copy must not start again; to remove it with its data: kubectl chain delete {chain} --purge {}",
-                other.flags
+                "the other copy must not start again; to delete it and its data, run: {delete}"
             ));
         }
         Ok(true)
@@ -235,15 +238,14 @@ impl Restore {
             Ok::<(), StoreError>(())
         });
         resuming.await?;
-        let (name, flags) = (
-            &saved.chain,
-            context.connect.selecting(&chain.resolved.namespace),
-        );
+        let (name, namespace) = (&saved.chain, &chain.resolved.namespace);
+        let start = suggest!("start", name, "--all").in_namespace(namespace);
+        let doctor = suggest!("doctor", name).in_namespace(namespace);
         let is_stopped = named == Stopped::All(true);
         file.spec.stopped = Some(named);
         if is_stopped {
             context.printer.note(&format!(
-                "the chain was stopped when it was saved, and is stopped here; to start it: kubectl chain start {name} --all {flags}"
+                "the chain was stopped when it was backed up, and stays stopped; to start it, run: {start}"
             ));
         } else {
             Box::pin(run_stored(context, file.clone(), &self.change())).await?;
@@ -263,7 +265,7 @@ impl Restore {
             let checked = Box::pin(run_stored(context, file, &change)).await;
             if checked.is_err() {
                 context.printer.note(&format!(
-                    "the data is restored; kubectl chain doctor {name} {flags} shows which nodes need a repair"
+                    "the data is restored; to find the nodes that need a repair, run: {doctor}"
                 ));
             }
             checked?;
@@ -290,7 +292,7 @@ async fn warn_if_inconsistent(context: &Context, chain: &ChainContext) -> anyhow
         (reason, _) => reason,
     };
     context.printer.warning(&format!(
-        "an older release made this backup while the chain ran: {risk}; checking the network"
+        "an older release created this backup while the chain was running: {risk}; checking the network"
     ));
     Ok(true)
 }

@@ -1,7 +1,9 @@
 //! `kubectl chain run`: an operation of a plugin.
 
+pub(crate) mod help;
 mod offline;
 mod output;
+mod table;
 
 use std::borrow::Cow;
 use std::path::PathBuf;
@@ -22,7 +24,9 @@ use super::shared::{change, node_arguments};
 use crate::cluster::Connection;
 use crate::cluster::status::repair_command;
 use crate::pipeline::cluster_executor::{Amendment, blocking_amend};
-use crate::pipeline::operate::{OperationCall, OperationScope, REPAIR, about, run_operation};
+use crate::pipeline::operate::{
+    HEALTH, OperationCall, OperationScope, QUORUM, REPAIR, STATUS, about, run_operation,
+};
 use crate::pipeline::secrets::Secrets;
 use crate::plugin::contract::Blob;
 use crate::plugin::contract::operate::Report;
@@ -33,44 +37,45 @@ use crate::ui::{Printer, Table, program, sanitize};
 
 /// Run an operation of a plugin
 ///
-/// Without an operation it lists those that the chain's plugins have.
+/// Without an operation, lists the operations of the chain's plugins. Add --help
+/// after an operation to see its arguments.
 #[derive(Debug, Clone, Args)]
 #[command(after_help = "Examples:
-  # The operations of the only chain in the namespace
+  # List the operations of the only chain in the namespace
   kubectl chain run
 
-  # One of them, about one node
+  # Run an operation on one node
   kubectl chain run status node0 --chain test-chain
 
-  # One that needs an argument
+  # Show the arguments of an operation, then run it
+  kubectl chain run add-validator --help
   kubectl chain run add-validator node4
 
-  # Those that need no chain and no cluster
+  # List the operations that need no chain or cluster
   kubectl chain run --stack STACK")]
 pub struct Run {
-    /// The operation
+    /// The operation to run
     #[arg(value_name = "OPERATION")]
     pub operation: Option<String>,
-    /// The subject, if it is not about the chain; then NAME=VALUE words. An
-    /// argument that the operation cannot do without needs no name
+    /// The target, such as a node, if the operation needs one; then NAME=VALUE arguments
     #[arg(value_name = "ARGS")]
     pub args: Vec<String>,
-    /// The chain, when the namespace has several
+    /// The chain, if the namespace has several
     #[arg(long, value_name = "NAME")]
     pub chain: Option<String>,
     /// Output format; progress then goes to stderr
     #[arg(short, long, value_name = "FORMAT", value_parser = Formats::DOCUMENT)]
     pub output: Option<Format>,
-    /// A file for the operation; may be repeated
+    /// An input file for the operation; may be repeated
     #[arg(long = "file", value_name = "FILE")]
     pub files: Vec<PathBuf>,
-    /// A plugin that is not built in
+    /// Load a plugin from a file
     #[arg(long = "plugin", value_name = "FILE.wasm")]
     pub plugins: Vec<PathBuf>,
-    /// Without a chain: an operation of this stack that needs no cluster
+    /// Run an offline operation of this stack, without a chain or cluster
     #[arg(long, value_name = "NAME", conflicts_with = "chain")]
     pub stack: Option<String>,
-    /// The release of that stack (default: the stack's own)
+    /// Release of the stack (default: the stack's default release)
     #[arg(long, value_name = "NAME", requires = "stack")]
     pub release: Option<String>,
 }
@@ -120,7 +125,7 @@ impl Run {
                 return Ok(true);
             }
             let mut table = Table::new(["OPERATION", "PLUGIN", "ABOUT", "SUMMARY"]);
-            for (service, operation) in all() {
+            for (service, operation) in all().filter(|(_, it)| !is_internal(it)) {
                 table.row([
                     operation.name.as_str(),
                     service.plugin.name(),
@@ -169,7 +174,7 @@ impl Run {
         } else {
             let (first, rest) = words.split_first().with_context(|| {
                 format!(
-                    "operation `{name}` is about one {kind}: {}",
+                    "operation `{name}` needs a target {kind}\nhint: run: {}",
                     suggest!(
                         "run",
                         operation.name,
@@ -205,7 +210,7 @@ impl Run {
         if operation.hook == REPAIR {
             let (name, home) = (&chain.head.chain, &chain.resolved.namespace);
             bail!(
-                "operation `{}` is part of a repair\nhint: {}",
+                "operation `{}` is part of a repair\nhint: to repair the node, run: {}",
                 operation.name,
                 repair_command(&subject.name, name, home)
             );
@@ -272,6 +277,11 @@ fn input_files(paths: &[PathBuf]) -> anyhow::Result<Vec<Blob>> {
     paths.iter().map(read).collect()
 }
 
+/// Whether an operation is a hook that reports nothing to users. Such a hook can be run by name, but is not listed.
+pub(crate) fn is_internal(operation: &Operation) -> bool {
+    !["", STATUS, HEALTH, QUORUM].contains(&operation.hook.as_str())
+}
+
 /// Whether an operation asks for the addresses at which clients outside the cluster reach the chain.
 fn wants_addresses(operation: &Operation) -> bool {
     operation
@@ -300,7 +310,7 @@ pub(super) fn show(report: &Report, printer: &Printer) -> anyhow::Result<bool> {
     for file in &report.files {
         let name = std::path::Path::new(&file.name)
             .file_name()
-            .context("a file of the report has no name")?;
+            .context("the operation returned a file without a name")?;
         std::fs::OpenOptions::new()
             .write(true)
             .create_new(true)

@@ -21,7 +21,7 @@ const COUNTS: &str = "counts";
 
 /// Change the number of nodes of a chain
 ///
-/// This is apply with only the flags that count nodes. It runs the same quorum
+/// Works like `apply`, but accepts only node counts. It runs the same quorum
 /// checks, but it never creates a chain. The keys and volumes of removed nodes
 /// are kept.
 #[derive(Debug, Clone, Args)]
@@ -45,13 +45,13 @@ pub struct Scale {
     /// Wait until all nodes are ready and the network can commit transactions
     #[arg(long)]
     pub wait: bool,
-    /// How long each wait may take, e.g. 90s or 10m
+    /// Timeout for each wait, e.g. 90s or 10m
     #[arg(long, value_name = "DURATION", default_value = "5m", value_parser = super::logs::parse_duration)]
     pub timeout: Duration,
     /// Remove nodes even if the chain loses quorum
     #[arg(long)]
     pub allow_quorum_loss: bool,
-    /// A plugin that is not built in
+    /// Load a plugin from a file
     #[arg(long = "plugin", value_name = "FILE.wasm")]
     pub plugins: Vec<std::path::PathBuf>,
 }

@@ -13,10 +13,10 @@ use super::shared::node_arguments;
 use crate::cluster::Connection;
 use crate::pipeline::ResolvedService;
 
-/// Change one thing of a chain
+/// Change one setting of a chain
 #[derive(Debug, Clone, Subcommand)]
 #[command(after_help = "Examples:
-  # Another version of one service
+  # Change the image of one service
   kubectl chain set image consensus=registry.example/consensus:v2")]
 pub enum Set {
     /// Change the images of services
@@ -26,34 +26,33 @@ pub enum Set {
 
 /// Change the images of services
 ///
-/// A service is named by its role or by its container, as kubectl chain status
-/// -o yaml shows them. Pods are replaced one after the other, as by kubectl chain
-/// apply, which has a flag for each role: --consensus-image IMAGE.
+/// Identify a service by its role or container name, as shown by `status -o yaml`.
+/// Pods are replaced one at a time. The `apply` command does the same with one
+/// flag per role, such as --consensus-image.
 #[derive(Debug, Clone, Args)]
 #[command(after_help = "Examples:
-  # Another version of one service
+  # Change the image of one service
   kubectl chain set image consensus=registry.example/consensus:v2
 
-  # Two services of one of several chains
+  # Change two images of the chain demo
   kubectl chain set image demo kms=mirror/kms:v2 network=mirror/net:v2")]
 pub struct SetImage {
-    /// Services with their new images; the name of the chain may stand before
-    /// them
+    /// Services and their new images, optionally after the chain's name
     #[arg(value_name = "ROLE=IMAGE", required = true)]
     pub images: Vec<String>,
-    /// The chain, when the namespace has several
+    /// The chain, if the namespace has several
     #[arg(long, value_name = "NAME")]
     pub chain: Option<String>,
     /// Wait until all nodes are ready and the network can commit transactions
     #[arg(long)]
     pub wait: bool,
-    /// How long each wait may take, e.g. 90s or 10m
+    /// Timeout for each wait, e.g. 90s or 10m
     #[arg(long, value_name = "DURATION", default_value = "5m", value_parser = super::logs::parse_duration)]
     pub timeout: Duration,
-    /// Change nodes even if the chain then has too few voters to go on
+    /// Change nodes even if the chain loses quorum
     #[arg(long)]
     pub allow_quorum_loss: bool,
-    /// A plugin that is not built in
+    /// Load a plugin from a file
     #[arg(long = "plugin", value_name = "FILE.wasm")]
     pub plugins: Vec<std::path::PathBuf>,
 }
@@ -78,7 +77,10 @@ impl SetImage {
             ChainContext::read_for_arguments(context, &connection, chain, &self.images).await?;
         let words = node_arguments::without_chain(&self.images, &stored.head);
         if words.is_empty() {
-            bail!("which image?\nhint: {}", known(&stored.services));
+            bail!(
+                "missing argument: expected ROLE=IMAGE\nhint: {}",
+                known(&stored.services)
+            );
         }
         let mut file = stored.file().await?;
         let mut services: Map<String, Value> =
@@ -134,7 +136,7 @@ fn has_image(service: &ResolvedService) -> bool {
 fn known(services: &[ResolvedService]) -> String {
     let roles = services.iter().filter(|it| has_image(it));
     let roles: Vec<&str> = roles.map(|it| it.role.as_str()).collect();
-    format!("name one of {}", roles.join(", "))
+    format!("available roles: {}", roles.join(", "))
 }
 
 /// What a spec says of a role, with another image: of its only service, or of one instance in a list.

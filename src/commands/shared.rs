@@ -28,6 +28,7 @@ pub mod passphrase;
 pub mod question;
 pub mod revision_changes;
 pub mod run_inputs;
+pub mod schema_text;
 pub mod selector;
 pub mod spec_flags;
 pub mod stored_spec;

@@ -30,45 +30,45 @@ use crate::state::{Head, HomeReference, Phase};
 use crate::suggestion::suggest;
 use crate::ui::{self, Level, Message, Printer};
 
-/// Show how chains and their nodes are
+/// Show the status of chains and their nodes
 ///
-/// Compares what is stored of a chain with what is in the cluster. Exits with 1
-/// when a node is not ready, when something of the chain is missing, or when a
-/// change of it was interrupted; with --probe also when a node does not answer or
-/// the network cannot commit transactions.
+/// Compares the stored state of each chain with the cluster. Exits with 1 if a
+/// node is not ready, an object is missing, or a change was interrupted. With
+/// --probe, it also exits with 1 if a node does not respond or the network cannot
+/// commit transactions.
 #[derive(Debug, Clone, Default, Args)]
 #[command(after_help = "Examples:
-  # All chains of the namespace
+  # Show all chains in the namespace
   kubectl chain status
 
-  # One chain, with its addresses
+  # Show one chain with its addresses
   kubectl chain status test-chain -o wide
 
-  # All chains of all namespaces, again and again
+  # Watch the chains in all namespaces
   kubectl chain status -A -w")]
 pub struct Status {
-    /// The chain; none means all chains of the namespace
+    /// The chain (default: all chains in the namespace)
     #[arg(value_name = "CHAIN")]
     pub chain: Option<String>,
-    /// Look in all namespaces
+    /// Search all namespaces
     #[arg(short = 'A', long, conflicts_with = "probe")]
     pub all_namespaces: bool,
     /// Only chains with these labels, e.g. env=prod
     #[arg(short = 'l', long, value_name = "SELECTOR", value_parser = selector::parse, conflicts_with = "chain")]
     pub selector: Option<Selector>,
-    /// Go on, and show what changes
+    /// Keep running, and print changes
     #[arg(short, long)]
     pub watch: bool,
     /// Output format
     #[arg(short, long, value_name = "FORMAT", value_parser = Formats::TABLE)]
     pub output: Option<Format>,
-    /// No line of headers
+    /// Do not print headers
     #[arg(long)]
     pub no_headers: bool,
-    /// Ask the nodes for their heights, and check the health of the network
+    /// Query the nodes for their block heights, and check the health of the network
     #[arg(long)]
     pub probe: bool,
-    /// A plugin that is not built in
+    /// Load a plugin from a file
     #[arg(long = "plugin", value_name = "FILE.wasm")]
     pub plugins: Vec<std::path::PathBuf>,
 }
@@ -327,7 +327,7 @@ impl Status {
             }
             (_, []) if self.all_namespaces => anyhow::anyhow!("no chain in any namespace"),
             _ if self.all_namespaces => {
-                anyhow::anyhow!("no chain in any namespace but {names}, deleted")
+                anyhow::anyhow!("no chain in any namespace (deleted: {names})")
             }
             (Some(chain), _) => anyhow::anyhow!(
                 "no chain {chain:?} in namespace {namespace:?}\nhint: to list the chains in all namespaces, run: {}",
@@ -338,7 +338,7 @@ impl Status {
                 suggest!("create")
             ),
             (None, [one, ..]) => anyhow::anyhow!(
-                "no chain in namespace {namespace:?} but {names}, deleted with keys and volumes kept\nhint: to recreate it, run: {}",
+                "no chain in namespace {namespace:?} (deleted, with keys and volumes kept: {names})\nhint: to recreate it, run: {}",
                 suggest!("create", one).in_namespace(namespace)
             ),
         }
@@ -419,7 +419,7 @@ fn note_not_listed(chains: &[ChainStatus], printer: &Printer) {
     if !kinds.is_empty() {
         let kinds: Vec<&str> = kinds.into_iter().collect();
         printer.note(&format!(
-            "not looked at, since you may not list them: {}",
+            "skipped resources that you have no permission to list: {}",
             kinds.join(", ")
         ));
     }

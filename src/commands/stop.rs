@@ -23,19 +23,19 @@ use crate::state::store::update_head;
 use crate::state::{Head, StoreError};
 use crate::suggestion::suggest;
 
-/// Stop nodes, or a whole chain, and keep everything of theirs
+/// Stop nodes or a whole chain, and keep their data
 ///
-/// Their pods go; volumes, keys, Services and files stay, and kubectl chain
-/// apply does not bring the pods back: kubectl chain start does.
+/// Deletes the pods, and keeps volumes, keys, Services and configuration. The
+/// nodes stay stopped, even after an `apply`, until you run the `start` command.
 #[derive(Debug, Clone, Args)]
 #[command(after_help = "Examples:
-  # One node
+  # Stop one node
   kubectl chain stop node0
 
-  # Two nodes, when the namespace has several chains
+  # Stop two nodes of a specific chain
   kubectl chain stop test-chain node0 node1
 
-  # All pods of a chain
+  # Stop a whole chain
   kubectl chain stop test-chain --all")]
 pub struct Stop {
     #[command(flatten)]
@@ -47,21 +47,21 @@ pub struct Stop {
     /// Wait until the pods have terminated
     #[arg(long)]
     pub wait: bool,
-    /// How long each wait may take, e.g. 90s or 10m
+    /// Timeout for each wait, e.g. 90s or 10m
     #[arg(long, value_name = "DURATION", default_value = "5m", value_parser = super::logs::parse_duration)]
     pub timeout: Duration,
-    /// Stop them even if the chain then has too few voters to go on
+    /// Stop nodes even if the chain loses quorum
     #[arg(long)]
     pub allow_quorum_loss: bool,
 }
 
-/// Start nodes, or a whole chain, that were stopped
+/// Start stopped nodes or a stopped chain
 #[derive(Debug, Clone, Args)]
 #[command(after_help = "Examples:
-  # One node
+  # Start one node
   kubectl chain start node0
 
-  # Everything that was stopped
+  # Start all stopped nodes
   kubectl chain start test-chain --all")]
 pub struct Start {
     #[command(flatten)]
@@ -71,7 +71,7 @@ pub struct Start {
     /// network can commit transactions
     #[arg(long)]
     pub wait: bool,
-    /// How long each wait may take, e.g. 90s or 10m
+    /// Timeout for each wait, e.g. 90s or 10m
     #[arg(long, value_name = "DURATION", default_value = "5m", value_parser = super::logs::parse_duration)]
     pub timeout: Duration,
     /// Confirm that the copy which was restored from this chain will never run again
@@ -82,17 +82,16 @@ pub struct Start {
 /// Which nodes to stop or start.
 #[derive(Debug, Clone, Args)]
 pub struct Selection {
-    /// Nodes by name, or others by kind/name, each with what is below it; the
-    /// name of their chain may stand before them
+    /// Nodes, or KIND/NAME for a group of nodes, optionally after the chain's name
     #[arg(value_name = "NODE", required_unless_present = "all")]
     pub nodes: Vec<String>,
-    /// The whole chain
+    /// Select the whole chain
     #[arg(long)]
     pub all: bool,
-    /// The chain, when the namespace has several
+    /// The chain, if the namespace has several
     #[arg(long, value_name = "NAME")]
     pub chain: Option<String>,
-    /// A plugin that is not built in
+    /// Load a plugin from a file
     #[arg(long = "plugin", value_name = "FILE.wasm")]
     pub plugins: Vec<std::path::PathBuf>,
 }
@@ -146,7 +145,7 @@ impl Start {
             let status = status.in_namespace(&stored.resolved.namespace);
             context
                 .printer
-                .note(&format!("see how it comes up: {status}"));
+                .note(&format!("to check progress, run: {status}"));
         }
         Ok(true)
     }
@@ -193,7 +192,7 @@ impl Selection {
             // In a namespace with a part of the chain, `--all` may be meant for that part only.
             let home = &stored.resolved.namespace;
             bail!(
-                "--all would stop all of chain `{chain}`, not only what is in namespace `{place}`\nhint: if that is meant: {}",
+                "--all would stop all of chain `{chain}`, including nodes outside namespace `{place}`\nhint: to stop the whole chain, run: {}",
                 suggest!("stop", "--all", "--chain", chain).in_namespace(home)
             );
         }
@@ -213,7 +212,7 @@ impl Selection {
             let word = if stop { "stopped" } else { "started" };
             context
                 .printer
-                .line(&format!("{names} unchanged ({word} before)"))?;
+                .line(&format!("{names} unchanged (already {word})"))?;
             return Ok(wanted);
         }
         if !stop {
@@ -243,7 +242,7 @@ impl Selection {
         let chain = &stored.head.chain;
         if self.all && !whole {
             bail!(
-                "--all is the whole chain `{chain}`, and {} is a part of it\nhint: leave out one of them",
+                "--all selects the whole chain `{chain}` and cannot be combined with {}\nhint: pass either --all or node names",
                 nodes.join(", ")
             );
         }
@@ -254,7 +253,7 @@ impl Selection {
             let own = subjects.iter().filter(|it| !it.foreign);
             let pods = own.filter(|it| it.workload.is_some()).count();
             bail!(
-                "`{chain}` is the whole chain: all its {pods} pods would stop\nhint: if that is meant: {}",
+                "`{chain}` is the whole chain: all its {pods} pods would stop\nhint: to stop the whole chain, run: {}",
                 suggest!("stop", chain, "--all").in_namespace(&stored.resolved.namespace)
             );
         }
@@ -328,7 +327,7 @@ pub(super) fn changed(
         if let Some(still) = ids.iter().find(|id| left.contains(*id)) {
             let stopped: Vec<&str> = now.iter().map(String::as_str).collect();
             bail!(
-                "{still} cannot start alone, since what it belongs to is stopped: {}\nhint: start that instead",
+                "{still} cannot start alone because it belongs to a stopped group (stopped: {})\nhint: start the group instead",
                 stopped.join(", ")
             );
         }

@@ -60,7 +60,7 @@ pub struct Wait {
     /// How long to wait, e.g. 90s or 10m; 0 checks once
     #[arg(long, value_name = "DURATION", default_value = "5m", value_parser = parse_timeout)]
     pub timeout: Duration,
-    /// A plugin that is not built in
+    /// Load a plugin from a file
     #[arg(long = "plugin", value_name = "FILE.wasm")]
     pub plugins: Vec<std::path::PathBuf>,
 }

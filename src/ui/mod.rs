@@ -5,6 +5,7 @@
 
 pub mod age;
 pub mod color;
+pub mod definitions;
 pub mod diagnostic;
 pub mod jsonpath;
 pub mod log_lines;

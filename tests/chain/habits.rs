@@ -42,7 +42,7 @@ fn every_command_on_a_chain_accepts_the_chain_flag() {
     // `set` has the flag on its subcommand. The others do not work on a chain.
     assert_eq!(
         without.join(" "),
-        "completion convert manual plugin schema set version"
+        "completion convert explain manual options plugin schema set version"
     );
 }
 

@@ -85,7 +85,7 @@ async fn an_operation_amends_the_spec_and_the_whole_pipeline_runs_for_it() {
 
     let wrong = tool.fails(&with_plugins("run invite guests=none --chain brook"), 1);
     assert!(
-        wrong.contains("arguments:") && wrong.contains("hint: it takes\n  guests=\n"),
+        wrong.contains("arguments:") && wrong.contains("hint: the operation accepts:\n  guests=\n"),
         "{wrong}"
     );
 }

@@ -121,7 +121,7 @@ async fn keys_that_are_gone_are_named_and_nobody_starts_without_them() {
     let (_, shown, notes) = said(&tool, "status keys --as vera");
     assert!(!shown.contains(&name), "{shown}");
     assert!(
-        notes.contains("not looked at") && notes.contains("secrets"),
+        notes.contains("no permission to list") && notes.contains("secrets"),
         "{notes}"
     );
 

@@ -59,11 +59,11 @@ fn a_flag_whose_value_no_cluster_takes_is_named_with_what_is_expected() {
         ),
         (
             "--stack fabric --orgs -1",
-            "--orgs `-1`: expected how many, such as 3, or names with commas between",
+            "--orgs `-1`: expected a count, such as 3, or comma-separated names",
         ),
         (
             "--stack fabric --nodes 3",
-            "--nodes 3: stack `fabric` has no such nodes\nhint: its own flags say how many there are of each kind: --orderers, --peers",
+            "--nodes 3: stack `fabric` does not use this flag\nhint: set the count of each kind instead: --orderers, --peers",
         ),
         (
             "--controller-block-interval soon",
@@ -169,12 +169,12 @@ fn a_flag_of_another_stack_is_told_with_that_stack() {
     let line = "create x --dry-run=client -o name";
     let said = place.refused(&format!("{line} --client-image a:1"), 1);
     assert!(
-        said.contains("--client-image is a flag of stack `quorum`, and the chain is of stack `cita-cloud`\nhint: add --stack quorum"),
+        said.contains("--client-image is a flag of stack `quorum`, but the chain uses stack `cita-cloud`\nhint: add --stack quorum"),
         "{said}"
     );
     let said = place.refused(&format!("{line} --stack cita-cloud --client-image a:1"), 2);
     assert!(
-        said.contains("--client-image is a flag of stack 'quorum': it goes with --stack quorum")
+        said.contains("--client-image is a flag of stack 'quorum': add --stack quorum")
             && !said.contains("similar"),
         "{said}"
     );

@@ -147,8 +147,11 @@ fn calls_and_looks(one: &Operator, front: &Front, blocks: u64) {
     assert_eq!(front.ledger().blocks(), height);
     let said = one.run("run channel-list --chain live");
     for node in ["orderer2.lvo", "peer1.lvb"] {
-        let line = format!("mychannel  {node}  height {height}");
-        assert!(said.contains(&line), "{said}");
+        let height = height.to_string();
+        let row = ["mychannel", node, &height];
+        let is_row = |line: &str| line.split_whitespace().take(3).eq(row);
+        assert!(said.starts_with("CHANNEL "), "{said}");
+        assert!(said.lines().any(is_row), "{said}");
     }
     one.run("run channel-fetch mychannel --chain live block=newest json=true");
     let newest = one.home.path().join(format!("mychannel-{blocks}.json"));

@@ -118,7 +118,9 @@ async fn addresses_are_those_that_balancers_gave() {
         said.contains("port p2p of node/node0") && said.contains("balancer"),
         "{said}"
     );
-    assert!(one.run("run endpoints --chain scale").contains("\t-"));
+    let pending = one.run("run endpoints --chain scale");
+    assert!(pending.starts_with("NODE "), "{pending}");
+    assert!(pending.contains("   -\n"), "{pending}");
     let services = one.of_chain("", "Service").await;
     let outside: Vec<&String> = services
         .keys()
@@ -141,9 +143,10 @@ async fn addresses_are_those_that_balancers_gave() {
         assert!(told.contains(address), "{address}\n{told}");
     }
     let shown = one.run("run endpoints --chain scale");
+    let shown = shown.split_whitespace().collect::<Vec<_>>().join(" ");
     assert!(
         shown.contains(&format!(
-            "node0\tws\tscale-node0.{}.svc:8546\t203.0.113.7:8546",
+            "node0 ws scale-node0.{}.svc:8546 203.0.113.7:8546",
             one.admin.namespace
         )),
         "{shown}"
@@ -378,10 +381,10 @@ async fn parties_of_qbft_join_and_endpoints_tell_what_the_server_assigned() {
         let number = node_port(&alpha, "node1", port).await;
         let line = told
             .lines()
-            .find(|line| line.starts_with(&format!("node1\t{port}\t")));
+            .find(|line| line.split_whitespace().take(2).eq(["node1", port]));
         let line = line.unwrap_or_else(|| panic!("{port}: {told}"));
         assert!(
-            line.ends_with(&format!("\talpha.example:{number}")),
+            line.ends_with(&format!(" alpha.example:{number}")),
             "{line}"
         );
     }

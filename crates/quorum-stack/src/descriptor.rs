@@ -99,6 +99,7 @@ fn descriptor(profile: &StackProfile) -> Descriptor {
                 args: json!({
                     "type": "object", "additionalProperties": false, "properties": {},
                     "x-chain-addresses": true,
+                    "x-chain-columns": ["NODE", "PORT", "INTERNAL", "EXTERNAL"],
                 }),
                 ..Operation::default()
             },

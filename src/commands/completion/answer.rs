@@ -23,6 +23,7 @@ use self::candidates::Candidates;
 use self::command_line::{CommandLine, Last, is_repeatable};
 use self::plugins::Plugins;
 use crate::cli;
+use crate::commands::explain;
 use crate::plugin::Catalog;
 use crate::ui::Printer;
 
@@ -36,7 +37,14 @@ pub fn main(words: &[OsString], catalog: &Catalog, printer: &Printer) -> ExitCod
     let program = cli::command_for(catalog, stack.as_deref(), is_typed);
     let line = CommandLine::read(&program, words);
     let plugins = Plugins::of(catalog, stack.as_deref());
-    let answer = offered(&line, &plugins).answer(&line.typed);
+    let mut candidates = offered(&line, &plugins);
+    let is_first = matches!(line.last, Last::Argument) && line.arguments.is_empty();
+    if line.command.get_name() == "explain" && is_first && !line.is_help {
+        for (path, summary) in explain::completions(&line.typed, catalog) {
+            candidates.add(path, summary);
+        }
+    }
+    let answer = candidates.answer(&line.typed);
     // Nobody is there to read of a fault.
     let _ = printer
         .data(answer.as_bytes())
@@ -122,10 +130,10 @@ mod tests {
     fn commands_are_told_with_what_they_do() {
         assert_eq!(answer("crea"), "create\tCreate a chain\n:4\n");
         let all = answer("");
-        for line in ["logs\tPrint the logs of nodes\n", "help\t", "plugin\t"] {
+        for line in ["get\tList chains, or show one\n", "help\t", "plugin\t"] {
             assert!(all.contains(line), "{all}");
         }
-        assert!(answer("plugin ").contains("info\tShow what a plugin is"));
+        assert!(answer("plugin ").contains("\ninfo\t"));
         assert!(answer("completion ").contains("\ninstall\t"));
         assert!(answer("completion ").starts_with("bash\n"));
         assert_eq!(answer("unknown "), ":4\n");
@@ -135,7 +143,7 @@ mod tests {
 
     #[test]
     fn a_flag_is_told_until_it_is_given() {
-        let one = "--no-headers\tNo line of headers\n:4\n";
+        let one = "--no-headers\tDo not print headers\n:4\n";
         assert_eq!(answer("get --no"), one);
         assert_eq!(answer("get --no-headers --no"), ":4\n");
         assert!(answer("get -").contains("\n-A\t"));

@@ -17,19 +17,20 @@ use crate::ui::{Printer, program};
 /// Everybody may run the script, and its owner may change it.
 const MODE: u32 = 0o755;
 
-/// Let kubectl complete this plugin
+/// Enable completion through kubectl
 ///
-/// Writes a small script beside the program that is on PATH. kubectl runs it for
-/// what follows kubectl chain, once its own completion is switched on.
+/// Writes a small script next to the executable on PATH. kubectl runs the script
+/// to complete this plugin's arguments. You must also enable kubectl's own
+/// completion.
 #[derive(Debug, Clone, Args)]
 #[command(after_help = "Examples:
-  # Beside the program
+  # Install next to the executable
   kubectl chain completion install
 
-  # Into another folder of PATH
+  # Install in another directory on PATH
   kubectl chain completion install --dir ~/.local/bin")]
 pub struct Install {
-    /// The folder (default: that of the program on PATH)
+    /// Target directory (default: the directory of the executable on PATH)
     #[arg(long, value_name = "DIR")]
     pub dir: Option<PathBuf>,
 }
@@ -50,7 +51,7 @@ impl Install {
             Some(folder) => folder,
             None => folder_of(binary, &path).with_context(|| {
                 format!(
-                    "{binary} is not on PATH, where kubectl looks for it\nhint: put it there, or name a folder of PATH: {}",
+                    "{binary} is not on PATH, so kubectl cannot find it\nhint: add it to PATH, or choose a directory on PATH: {}",
  install_elsewhere()
                 )
             })?,
@@ -64,7 +65,7 @@ impl Install {
         if !is_on_path(&folder, &path) {
             let folder = std::path::absolute(&folder).unwrap_or(folder);
             printer.note(&format!(
-                "kubectl does not find it there: the folder is not on PATH\nhint: add it, in the file that your shell reads at its start: export PATH=\"$PATH:{}\"",
+                "kubectl cannot find the script: the directory is not on PATH\nhint: add this line to your shell profile: export PATH=\"$PATH:{}\"",
                 folder.display()
             ));
         }
@@ -105,7 +106,7 @@ fn write(file: &Path, text: &str) -> anyhow::Result<Outcome> {
         };
         if !is_ours(&content) {
             bail!(
-                "{} is there already, and kubectl chain did not write it\nhint: move it away, or name another folder of PATH: {}",
+                "{} already exists and was not written by this program\nhint: move it away, or choose another directory on PATH: {}",
                 file.display(),
                 install_elsewhere()
             );
@@ -138,7 +139,7 @@ fn install_elsewhere() -> Suggestion {
 
 fn cannot_write(file: &Path) -> String {
     format!(
-        "cannot write {}\nhint: name a folder of PATH that is yours: {}",
+        "cannot write {}\nhint: choose a writable directory on PATH: {}",
         file.display(),
         install_elsewhere()
     )
@@ -174,7 +175,7 @@ mod tests {
         for file in [&file, &link] {
             let fault = write(file, &script("kubectl-chain")).unwrap_err();
             let said = fault.to_string();
-            assert!(said.contains("is there already"), "{said}");
+            assert!(said.contains("already exists"), "{said}");
             assert!(said.contains("\nhint: move it away"), "{said}");
         }
         assert_eq!(std::fs::read_to_string(&file).unwrap(), "#!/bin/sh\n");

@@ -80,7 +80,7 @@ pub(super) async fn run(
             },
             |near| format!("did you mean `{near}`?"),
         );
-        bail!("stack `{stack}` has no operation `{name}` that needs no cluster\nhint: {hint}");
+        bail!("stack `{stack}` has no offline operation `{name}`\nhint: {hint}");
     };
     let drawn = draw()?;
     let call = OperationCall {
@@ -119,7 +119,7 @@ fn list(all: &[(&ResolvedService, &Operation)], printer: &Printer) -> anyhow::Re
         ]);
     }
     if table.is_empty() {
-        printer.note("the plugins of this stack have no operation that needs no cluster");
+        printer.note("this stack has no offline operations");
     } else {
         printer.data(table.render(false, true).as_bytes())?;
     }
@@ -132,7 +132,7 @@ fn write(files: &[Blob], printer: &Printer) -> anyhow::Result<bool> {
         let path = Path::new(&file.name);
         if path.symlink_metadata().is_ok() {
             bail!(
-                "{} is there already\nhint: move it, or call the command in another folder",
+                "{} already exists\nhint: move it, or run the command in another directory",
                 sanitize::one_line(&file.name)
             );
         }
@@ -148,7 +148,7 @@ fn write(files: &[Blob], printer: &Printer) -> anyhow::Result<bool> {
         .collect();
     let written = OutputDir::new(Path::new("."), false)
         .write(&files)
-        .context("the files of the operation")?;
+        .context("cannot write the files of the operation")?;
     for path in written {
         let path = path.strip_prefix(".").unwrap_or(&path);
         let path = path.display().to_string();

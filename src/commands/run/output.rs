@@ -5,7 +5,7 @@ use std::path::Path;
 use chain_plugin_sdk::descriptor::Operation;
 use serde_json::{Value, json};
 
-use super::{offline, show};
+use super::{offline, show, table};
 use crate::commands::Context;
 use crate::commands::shared::format::Format;
 use crate::pipeline::ResolvedService;
@@ -50,6 +50,7 @@ impl Output {
                 "name": operation.name,
                 "plugin": service.plugin.name(),
                 "about": about(operation),
+                "hook": operation.hook,
                 "summary": operation.summary,
                 "args": operation.args,
             })
@@ -73,6 +74,9 @@ impl Output {
             show
         };
         let Some(format) = &self.format else {
+            if let Some(text) = table::render(operation, &report) {
+                report.text = text;
+            }
             return print(&report, &self.printer);
         };
         let text = std::mem::take(&mut report.text);

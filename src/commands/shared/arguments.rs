@@ -23,7 +23,7 @@ pub fn arguments(schema: &Value, words: &[String]) -> anyhow::Result<Value> {
             (None, Some(name)) if !all.contains_key(name) => (name, word.as_str()),
             (None, Some(name)) => {
                 bail!(
-                    "argument `{word}`: `{name}` is given already; expected NAME=VALUE\n{}",
+                    "argument `{word}`: `{name}` is already set; expected NAME=VALUE\n{}",
                     arguments_hint(schema)
                 )
             }
@@ -39,7 +39,7 @@ pub fn arguments(schema: &Value, words: &[String]) -> anyhow::Result<Value> {
     let value = Value::Object(all);
     if !schema.is_null() {
         let validator = validator(schema)
-            .map_err(|fault| anyhow::anyhow!("the operation's schema is broken: {fault}"))?;
+            .map_err(|fault| anyhow::anyhow!("the operation's schema is invalid: {fault}"))?;
         if let Some(fault) = validator.iter_errors(&value).next() {
             let path = fault.instance_path().to_string();
             let name = path.trim_start_matches('/').replace('/', ".");
@@ -81,19 +81,19 @@ pub fn positional(schema: &Value) -> Option<&str> {
 fn arguments_hint(schema: &Value) -> String {
     let properties = schema.get("properties").and_then(Value::as_object);
     let Some(properties) = properties.filter(|all| !all.is_empty()) else {
-        return "hint: it takes no arguments".to_owned();
+        return "hint: the operation takes no arguments".to_owned();
     };
     let required = schema.get("required").and_then(Value::as_array);
     let is_required = |name: &str| required.is_some_and(|all| all.iter().any(|it| it == name));
     let widest = properties.keys().map(String::len).max().unwrap_or(0);
-    let mut text = "hint: it takes".to_owned();
+    let mut text = "hint: the operation accepts:".to_owned();
     for (name, property) in properties {
         let about = property.get("description").and_then(Value::as_str);
         let about = sanitize::one_line(about.unwrap_or_default());
         let must = match (is_required(name), positional(schema) == Some(name.as_str())) {
-            (true, true) => " (required; its name may be left out)",
+            (true, true) => " (required; the name may be omitted)",
             (true, false) => " (required)",
-            (false, true) => " (its name may be left out)",
+            (false, true) => " (the name may be omitted)",
             (false, false) => "",
         };
         let name = sanitize::one_line(name);
@@ -140,7 +140,7 @@ mod tests {
             json!({"call": list}),
             "`=` makes no name of it"
         );
-        let takes = "\nhint: it takes\n  call=   function and arguments (required; its name may be left out)\n  init=";
+        let takes = "\nhint: the operation accepts:\n  call=   function and arguments (required; the name may be omitted)\n  init=";
         for (words, said) in [
             (
                 &["cal=x"][..],
@@ -152,7 +152,7 @@ mod tests {
             ),
             (
                 &["call=x", "y"],
-                "argument `y`: `call` is given already; expected NAME=VALUE",
+                "argument `y`: `call` is already set; expected NAME=VALUE",
             ),
             (&[], "arguments: `call` is missing"),
         ] {
@@ -162,6 +162,6 @@ mod tests {
         let two = json!({"required": ["a", "b"], "properties": {"a": {}, "b": {}}});
         assert!(refused(&two, &["x"]).starts_with("argument `x`: expected NAME=VALUE"));
         let none = json!({"type": "object", "additionalProperties": false});
-        assert!(refused(&none, &["a=1"]).ends_with("hint: it takes no arguments"));
+        assert!(refused(&none, &["a=1"]).ends_with("hint: the operation takes no arguments"));
     }
 }

@@ -32,13 +32,13 @@ use crate::spec::{ChainSpec, LoadedSpec};
 #[derive(Debug, Clone, Default, Args)]
 #[command(next_help_heading = "Chain")]
 pub struct SpecFlags {
-    /// The stack, by name or as a .wasm file
+    /// Kind of network: a stack name or a .wasm file
     #[arg(long, value_name = "STACK")]
     pub stack: Option<String>,
     /// Release of the stack
     #[arg(long, value_name = "RELEASE")]
     pub release: Option<String>,
-    /// How many nodes (default 3)
+    /// Number of nodes (default: 3)
     #[arg(long, value_name = "N", value_parser = number::count)]
     pub nodes: Option<u64>,
     /// StorageClass of the volumes
@@ -47,19 +47,19 @@ pub struct SpecFlags {
     /// Size of each volume
     #[arg(long, value_name = "SIZE")]
     pub storage_size: Option<String>,
-    /// A claim that exists and that all nodes share
+    /// Existing PVC that all nodes share
     #[arg(long, value_name = "NAME")]
     pub storage_claim: Option<String>,
-    /// How the chain is reached: ClusterIP, NodePort, LoadBalancer
+    /// Service type: ClusterIP, NodePort or LoadBalancer
     #[arg(long, value_name = "TYPE")]
     pub expose_type: Option<String>,
-    /// First port of the block that faces outside
+    /// First port of the externally exposed range
     #[arg(long, value_name = "PORT", value_parser = number::port)]
     pub expose_port: Option<u16>,
-    /// Put before every image that is not named, e.g. mirror.example/
+    /// Prefix for all default images, e.g. mirror.example/
     #[arg(long, value_name = "PREFIX")]
     pub image_prefix: Option<String>,
-    /// Pull secret that exists in the namespace; may be repeated
+    /// Existing image pull Secret; may be repeated
     #[arg(long, value_name = "NAME")]
     pub image_pull_secret: Vec<String>,
     /// Image of the init container that seeds volumes
@@ -317,9 +317,9 @@ fn set_option(
             .map(|(name, _)| format!("--{}-{}", kebab(role), kebab(name)))
             .collect();
         let known = if known.is_empty() {
-            "it has none".to_owned()
+            "it has no options".to_owned()
         } else {
-            format!("it has: {}", known.join(" "))
+            format!("available options: {}", known.join(" "))
         };
         bail!(
             "--{name}: plugin `{}` has no such option; {known}",
@@ -328,7 +328,7 @@ fn set_option(
     };
     if is_secret(&schema) && option == base {
         warnings.push(format!(
-            "--{name} shows a secret to everybody who sees the command line; use --{name}-file, or ${}",
+            "--{name} exposes a secret on the command line; use --{name}-file or ${}",
             variable(role, option)
         ));
     }
@@ -368,7 +368,7 @@ pub fn stacks_with<'c>(name: &str, catalog: &'c Catalog) -> Vec<&'c str> {
 fn wrong_stack(name: &str, stack: &Descriptor, catalog: &Catalog) -> String {
     let others = stacks_with(name, catalog);
     format!(
-        "--{name} is a flag of stack `{}`, and the chain is of stack `{}`\nhint: add --stack {}, or leave --{name} out",
+        "--{name} is a flag of stack `{}`, but the chain uses stack `{}`\nhint: add --stack {}, or remove --{name}",
         others.join("` and `"),
         stack.stack,
         others.first().unwrap_or(&"NAME")
@@ -388,7 +388,7 @@ fn count_or_names(flag: &str, text: &str, key: &str) -> anyhow::Result<Value> {
         })
         .collect();
     if entries.is_empty() || text.parse::<f64>().is_ok() {
-        bail!("--{flag} `{text}`: expected how many, such as 3, or names with commas between");
+        bail!("--{flag} `{text}`: expected a count, such as 3, or comma-separated names");
     }
     Ok(Value::Array(entries))
 }
@@ -411,7 +411,7 @@ mod tests {
         );
         for wrong in ["-1", "1.5", "", ",", "99999999999999999999"] {
             let fault = count_or_names("orgs", wrong, "").unwrap_err().to_string();
-            let begins = format!("--orgs `{wrong}`: expected how many");
+            let begins = format!("--orgs `{wrong}`: expected a count");
             assert!(fault.starts_with(&begins), "{fault}");
         }
     }

@@ -99,7 +99,7 @@ const OPERATIONS: &[Operation] = &[
         name: "channel-list",
         summary: "which orderers and peers are in which channels, and how far",
         kind: "",
-        args: no_args,
+        args: channel_list_args,
         secrets: ADMIN_KEYS,
         start: |it| it.run(|it| async move { channel::list(&it.context).await }),
     },
@@ -389,6 +389,13 @@ const OPERATIONS: &[Operation] = &[
 
 fn no_args() -> Value {
     json!({"type": "object", "additionalProperties": false, "properties": {}})
+}
+
+fn channel_list_args() -> Value {
+    json!({
+        "type": "object", "additionalProperties": false, "properties": {},
+        "x-chain-columns": ["CHANNEL", "NODE", "HEIGHT", "ROLE", "STATUS"],
+    })
 }
 
 /// Whose secrets an operation reads: those of the whole chain, since administrators are no children of channels or

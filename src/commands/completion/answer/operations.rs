@@ -7,6 +7,7 @@ use super::candidates::Candidates;
 use super::chains::Chains;
 use super::command_line::CommandLine;
 use super::plugins::{Plugins, schema_values};
+use crate::commands::run::is_internal;
 use crate::commands::shared::arguments::positional;
 use crate::pipeline::operate::about;
 use crate::pipeline::options::properties;
@@ -19,6 +20,7 @@ pub(super) fn candidates(
 ) -> Candidates {
     let plugins = plugins.of_stacks(&chains.stacks());
     let operations = plugins.operations();
+    let listed_operations = || operations.iter().filter(|it| !is_internal(it));
     let find = |name: &str| {
         let mut all = operations.iter().copied();
         all.find(|it| it.name == name || it.alias == name)
@@ -29,7 +31,7 @@ pub(super) fn candidates(
     };
     let Some((name, rest)) = words.split_first() else {
         let mut all = Candidates::default();
-        for operation in &operations {
+        for operation in listed_operations() {
             all.add(&operation.name, &operation.summary);
         }
         if line.arguments.is_empty() {
@@ -43,7 +45,7 @@ pub(super) fn candidates(
     // A name of two words may be typed as such: `channel join` is `channel-join`.
     let Some((second, rest)) = rest.split_first() else {
         let mut all = Candidates::default();
-        for operation in &operations {
+        for operation in listed_operations() {
             let second = operation.name.strip_prefix(name.as_str());
             if let Some(second) = second.and_then(|it| it.strip_prefix('-')) {
                 all.add(second, &operation.summary);

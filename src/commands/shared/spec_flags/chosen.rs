@@ -29,7 +29,9 @@ pub(super) fn single_service<'a>(
     }
     match entry {
         Services::One(service) => Ok(service),
-        _ => bail!("role `{role}` has several services in the file; change them there"),
+        _ => bail!(
+            "role `{role}` has several services; edit them in the file instead of using flags"
+        ),
     }
 }
 
@@ -41,7 +43,7 @@ pub(super) fn stack_of(spec: &ChainSpec, catalog: &mut Catalog) -> anyhow::Resul
             .stacks()
             .next()
             .map(|plugin| plugin.descriptor.stack.clone())
-            .context("this build has no stack; name one: --stack ./stack.wasm")?,
+            .context("this build has no stack; pass one with --stack ./stack.wasm")?,
     };
     let plugin = if is_file_name(&name) {
         catalog.find(&name)?

@@ -90,7 +90,7 @@ fn merge(entries: &mut Vec<Value>, kind: &Kind, value: &Value) -> anyhow::Result
         }
         let Some(pattern) = NamePattern::parse(&kind.numbered) else {
             bail!(
-                "--{} {wanted}: the spec lists its {there} {}, and the stack has no names for more\nhint: name all of them, with commas between, or add them to the list in the file",
+                "--{} {wanted}: the spec lists {there} {}, and the stack cannot generate names for more\nhint: pass all names, separated by commas, or add them to the list in the file",
                 kind.flag,
                 kind.key
             );
@@ -144,7 +144,7 @@ impl<'a> NamePattern<'a> {
 /// The name of an entry, which is a string or a map with `name`.
 fn name(entry: &Value) -> &str {
     let named = entry.get("name").and_then(Value::as_str);
-    named.or(entry.as_str()).unwrap_or("one without a name")
+    named.or(entry.as_str()).unwrap_or("an unnamed entry")
 }
 
 /// An entry of the spec, with the fields of the flag's entry set in it.
@@ -302,7 +302,7 @@ mod tests {
         assert!(
             fault
                 .to_string()
-                .starts_with("--roads 2: the spec lists its 1 roads"),
+                .starts_with("--roads 2: the spec lists 1 roads"),
             "{fault}"
         );
     }

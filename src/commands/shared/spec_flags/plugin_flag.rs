@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use chain_plugin_sdk::descriptor::Descriptor;
 use serde_json::Value;
 
+use crate::commands::shared::schema_text;
 use crate::pipeline::options::{is_secret, properties};
 use crate::pipeline::resolve::STACK_ROLE;
 use crate::plugin::Catalog;
@@ -53,7 +54,7 @@ impl PluginFlag {
     pub(super) fn help(&self) -> String {
         match self.effect {
             FlagEffect::Role(_) if self.kind.is_some() => {
-                format!("{}; or its plugin: {}", self.help, self.plugins.join("; "))
+                format!("{}; or a plugin: {}", self.help, self.plugins.join("; "))
             }
             FlagEffect::Role(_) => format!("Plugin: {}", self.plugins.join("; ")),
             _ if self.plugins.is_empty() => self.help.clone(),
@@ -80,7 +81,9 @@ pub(super) fn plugin_flags(
                 kind: None,
                 is_switch: false,
             });
-            flag.plugins.extend(plugins);
+            // Each release of a stack lists its roles again.
+            let new = plugins.filter(|it| !flag.plugins.contains(it));
+            flag.plugins.extend(new);
         };
     let mut kinds = Vec::new();
     // By flag: whether all who have it take true or false.
@@ -182,7 +185,7 @@ pub(super) fn plugin_flags(
             image_flag(role),
             FlagEffect::RoleImage(role.to_owned()),
             &heading,
-            "Image of its container, e.g. registry.example/name:v1".to_owned(),
+            "Image of the main container, e.g. registry.example/name:v1".to_owned(),
             None,
         );
     }
@@ -214,22 +217,10 @@ pub(super) fn plugin_flags(
 
 /// The first sentence of a property's description, and its default.
 fn summary(schema: &Value) -> String {
-    let text = schema
-        .get("description")
-        .and_then(Value::as_str)
-        .unwrap_or_default();
-    let first = text
-        .split_once(". ")
-        .map_or(text, |(first, _)| first)
-        .trim_end_matches('.');
-    match schema.get("default") {
-        Some(Value::String(default)) if !default.is_empty() => {
-            format!("{first} (default {default})")
-        }
-        Some(default) if !default.is_null() && !default.is_string() => {
-            format!("{first} (default {default})")
-        }
-        _ => first.to_owned(),
+    let first = schema_text::first_sentence(schema_text::description(schema));
+    match schema_text::default(schema) {
+        Some(default) => format!("{first} (default {default})"),
+        None => first.to_owned(),
     }
 }
 

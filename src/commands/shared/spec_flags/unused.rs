@@ -17,7 +17,7 @@ pub(super) fn check(
     let name = &stack.stack;
     if let Some(count) = flags.nodes.filter(|_| is_unused("nodes")) {
         bail!(
-            "--nodes {count}: stack `{name}` has no such nodes\nhint: its own flags say how many there are of each kind: {}",
+            "--nodes {count}: stack `{name}` does not use this flag\nhint: set the count of each kind instead: {}",
             count_flags(stack).join(", ")
         );
     }
@@ -29,7 +29,7 @@ pub(super) fn check(
     let typed = exposed.map(|kind| format!("--expose-type {kind}")).or(port);
     if let Some(typed) = typed.filter(|_| is_unused("expose")) {
         bail!(
-            "{typed}: stack `{name}` does not expose nodes itself\nhint: leave it out, and set the `host` at which a node is reached in its entry in the file"
+            "{typed}: stack `{name}` does not expose nodes itself\nhint: remove the flag, and set `host` in each node's entry in the file"
         );
     }
     let spec = &loaded.file.spec;

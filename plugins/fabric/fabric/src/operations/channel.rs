@@ -311,7 +311,7 @@ pub async fn list(context: &OperationContext) -> Result<Report, Diagnostics> {
     let lines = rows.iter().map(|row| {
         let part = |key: &str| row[key].as_str().unwrap_or_default().to_owned();
         format!(
-            "{}  {}  height {}  {}  {}",
+            "{}\t{}\t{}\t{}\t{}",
             part("channel"),
             part("node"),
             row["height"],
