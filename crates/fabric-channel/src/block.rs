@@ -25,7 +25,7 @@ pub enum BlockError {
         len: usize,
     },
     /// A layer does not decode.
-    #[error("{layer} does not decode")]
+    #[error("cannot decode {layer}")]
     Decode {
         /// Name of the message.
         layer: &'static str,
@@ -40,13 +40,15 @@ pub enum BlockError {
         layer: &'static str,
     },
     /// The block has another number of transactions.
-    #[error("block of configuration has {count} transactions, expected 1")]
+    #[error("config block has {count} transactions, expected 1")]
     Transactions {
         /// How many.
         count: usize,
     },
     /// Envelopes are nested deeper than any channel has them.
-    #[error("envelopes are nested too deep, expected a change inside of a configuration at most")]
+    #[error(
+        "envelopes are nested too deeply: expected at most one config update inside a config envelope"
+    )]
     Nested,
     /// The payload is of another type.
     #[error("channel header has type {found}, expected {expected}")]

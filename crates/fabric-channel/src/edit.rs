@@ -36,13 +36,13 @@ pub enum EditError {
         path: String,
     },
     /// Something that the edit would add is there already.
-    #[error("{path} is in the configuration already")]
+    #[error("{path} is already in the configuration")]
     Present {
         /// Path of the group or value, or what it is.
         path: String,
     },
     /// A value does not decode.
-    #[error("value {path} does not decode as {kind}")]
+    #[error("cannot decode value {path} as {kind}")]
     Decode {
         /// Path of the value.
         path: String,
@@ -53,7 +53,7 @@ pub enum EditError {
         source: DecodeError,
     },
     /// The edit needs another kind of consensus.
-    #[error("channel has consensus `{found}`, expected `{expected}`")]
+    #[error("channel has consensus type `{found}`, expected `{expected}`")]
     Consensus {
         /// The type found.
         found: String,
@@ -274,7 +274,7 @@ pub fn set_batch_size(root: &mut ConfigGroup, size: BatchSize) -> Result<(), Edi
                 "{}, {}, {}",
                 size.max_message_count, size.absolute_max_bytes, size.preferred_max_bytes
             ),
-            expected: "positive numbers, and preferred bytes at most the absolute ones",
+            expected: "positive numbers, with the preferred size no larger than the absolute maximum",
         });
     }
     let message = fabric_proto::configuration::BatchSize {

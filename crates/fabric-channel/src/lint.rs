@@ -129,8 +129,8 @@ impl<'a> Linter<'a> {
                     Severity::Refused,
                     "value-undecodable",
                     format!("{path}/{name}"),
-                    format!("does not decode ({error}): nodes refuse the channel"),
-                    "create the value again",
+                    format!("cannot decode the value ({error}), so nodes reject the channel"),
+                    "regenerate the value",
                 );
                 None
             }

@@ -49,7 +49,7 @@ pub enum PolicyError {
         max: usize,
     },
     /// An encoded policy does not decode.
-    #[error("policy does not decode as {kind}")]
+    #[error("cannot decode the policy as {kind}")]
     Decode {
         /// The message expected.
         kind: &'static str,
@@ -64,7 +64,7 @@ pub enum PolicyError {
         what: &'static str,
     },
     /// The policy cannot be written as a text: it names a certificate, a unit or an unknown type.
-    #[error("policy has no text form: {what}")]
+    #[error("policy cannot be written as text: {what}")]
     NoText {
         /// What has none.
         what: String,

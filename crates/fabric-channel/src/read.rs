@@ -28,7 +28,7 @@ mod consensus;
 #[derive(Debug, thiserror::Error)]
 pub enum ReadError {
     /// A value does not decode.
-    #[error("value {path} does not decode as {kind}")]
+    #[error("cannot decode value {path} as {kind}")]
     Decode {
         /// Path of the value.
         path: String,
@@ -55,7 +55,7 @@ pub enum ReadError {
         expected: &'static str,
     },
     /// A policy has no text.
-    #[error("policy {path} cannot be read")]
+    #[error("cannot read policy {path}")]
     Policy {
         /// Path of the policy.
         path: String,
@@ -64,7 +64,9 @@ pub enum ReadError {
         source: PolicyError,
     },
     /// An organisation differs between the groups that it stands in.
-    #[error("organisation `{name}` has another {what} under Orderer than under Application")]
+    #[error(
+        "the {what} of organization `{name}` differs between the Orderer and Application groups"
+    )]
     Differs {
         /// Its name.
         name: String,
@@ -264,7 +266,7 @@ fn join(
         what,
     };
     if known.msp_id != found.msp_id || known.msp != found.msp {
-        return Err(differs("membership provider"));
+        return Err(differs("MSP"));
     }
     // The description has one set of policies for both groups.
     let other = root

@@ -52,7 +52,7 @@ pub enum TreeError {
         source: PolicyError,
     },
     /// Two organisations would get the same group.
-    #[error("group {path} has two organisations `{name}`, expected different names")]
+    #[error("group {path} has two organizations named `{name}`; names must be unique")]
     Duplicate {
         /// Path of the group.
         path: String,
@@ -60,7 +60,7 @@ pub enum TreeError {
         name: String,
     },
     /// The channel says nothing about orderers.
-    #[error("channel `{channel}` has no orderer section, expected one in a genesis block")]
+    #[error("channel `{channel}` has no orderer section, which a genesis block requires")]
     NoOrderer {
         /// Name of the channel.
         channel: String,

@@ -26,13 +26,13 @@ pub use sign::{merge, sign_update, signers, submission_envelope};
 #[derive(Debug, thiserror::Error)]
 pub enum UpdateError {
     /// Nothing differs.
-    #[error("configuration of channel `{channel}` is the same before and after, expected a change")]
+    #[error("the update does not change the configuration of channel `{channel}`")]
     NoDifference {
         /// Name of the channel.
         channel: String,
     },
     /// The description of the channel lacks a part that this change needs.
-    #[error("channel `{channel}` has no {what}, expected one")]
+    #[error("channel `{channel}` has no {what}")]
     Incomplete {
         /// Name of the channel.
         channel: String,
@@ -47,7 +47,7 @@ pub enum UpdateError {
     Block(#[from] BlockError),
     /// Files to merge hold different changes.
     #[error(
-        "file {index} holds another change than the first, expected signatures of the same one"
+        "file {index} contains a different update than the first file; all files must sign the same update"
     )]
     Different {
         /// Which file, from 0.
@@ -75,25 +75,27 @@ pub enum UpdateError {
         element: String,
     },
     /// The write set adds an element to a group whose version it does not raise.
-    #[error("{element} is new, but the version of its group is not raised")]
+    #[error("{element} is new, but the version of its group was not incremented")]
     Unlisted {
         /// Path of the element.
         element: String,
     },
     /// An element is written as it is, without being read.
-    #[error("{element} is in the write set with its old version, expected it in the read set too")]
+    #[error(
+        "{element} is in the write set with an unchanged version, but is missing from the read set"
+    )]
     Unread {
         /// Path of the element.
         element: String,
     },
     /// What is written has no modification policy.
-    #[error("{element} is written without a modification policy, expected one")]
+    #[error("{element} is in the write set without a modification policy")]
     Unguarded {
         /// Path of the element.
         element: String,
     },
     /// The read or write set is absent.
-    #[error("change of channel `{channel}` has no {set} set")]
+    #[error("the update of channel `{channel}` has no {set} set")]
     NoSet {
         /// Name of the channel.
         channel: String,

@@ -32,7 +32,7 @@ pub enum CertificateError {
     #[error("certificate: {0}")]
     Pem(#[from] pem::PemError),
     /// More than one block where one was expected.
-    #[error("certificate: expected one pem block, found {0}")]
+    #[error("certificate: expected one PEM block, found {0}")]
     Several(usize),
     /// Bytes that are no certificate.
     #[error("certificate: {field}: {fault}")]
@@ -50,10 +50,10 @@ fn in_field(field: &'static str) -> impl Fn(DerError) -> CertificateError {
         field,
         fault: match fault {
             DerError::Truncated => "truncated",
-            DerError::Length => "bad length",
+            DerError::Length => "invalid length",
             DerError::Tag => "unexpected element",
             DerError::Trailing => "trailing bytes",
-            DerError::Content => "bad content",
+            DerError::Content => "invalid content",
         },
     }
 }
@@ -62,7 +62,7 @@ fn in_field(field: &'static str) -> impl Fn(DerError) -> CertificateError {
 #[derive(Debug, Clone, PartialEq, Eq, Error)]
 pub enum IssuerError {
     /// The issuer is called otherwise.
-    #[error("certificate is issued by `{issuer}`, not by `{candidate}`")]
+    #[error("certificate was issued by `{issuer}`, not by `{candidate}`")]
     Name {
         /// The issuer by the certificate.
         issuer: String,
@@ -71,11 +71,11 @@ pub enum IssuerError {
     },
     /// The issuer may not sign certificates.
     #[error(
-        "`{0}` is no authority: expected basic constraint ca and, if any, key usage keyCertSign"
+        "`{0}` is not a CA: expected the CA basic constraint, and keyCertSign if key usage is set"
     )]
     NoAuthority(String),
     /// A signature that cannot be checked here: another algorithm, or another kind of key.
-    #[error("signature of algorithm {0} cannot be checked, expected ecdsa on p-256")]
+    #[error("cannot verify a signature with algorithm {0}: expected ECDSA P-256")]
     Unsupported(String),
     /// The signature is wrong.
     #[error("certificate is not signed by its issuer: {0}")]
@@ -158,7 +158,7 @@ impl Certificate {
         if inner != algorithm {
             return Err(CertificateError::Malformed {
                 field: "signature algorithm",
-                fault: "not the same inside and outside",
+                fault: "the inner and outer values differ",
             });
         }
         let issuer = read_name(&mut fields).map_err(in_field("issuer"))?;

@@ -56,12 +56,12 @@ impl fmt::Display for Role {
 pub enum RoleError {
     /// No unit is one of the four.
     #[error(
-        "certificate of `{0}` has no unit client, peer, admin or orderer, expected exactly one"
+        "certificate of `{0}` has no role OU: expected exactly one of client, peer, admin or orderer"
     )]
     None(String),
     /// Several are.
     #[error(
-        "certificate of `{subject}` has {count} units of client, peer, admin and orderer, expected exactly one"
+        "certificate of `{subject}` has {count} role OUs: expected exactly one of client, peer, admin or orderer"
     )]
     Several {
         /// Whose certificate.
@@ -97,10 +97,10 @@ pub fn role(certificate: &Certificate) -> Result<Role, RoleError> {
 #[derive(Debug, Clone, PartialEq, Eq, Error)]
 pub enum AuthorityError {
     /// Not marked as one.
-    #[error("certificate of `{0}` is no authority: expected basic constraint ca")]
+    #[error("certificate of `{0}` is not a CA certificate: expected the CA basic constraint")]
     NotMarked(String),
     /// No key identifier.
-    #[error("authority `{0}` has no subject key identifier")]
+    #[error("CA `{0}` has no subject key identifier")]
     NoKeyId(String),
 }
 
@@ -124,7 +124,7 @@ pub fn authority(certificate: &Certificate) -> Result<(), AuthorityError> {
 #[derive(Debug, Clone, PartialEq, Eq, Error)]
 pub enum ChainError {
     /// Nobody among the given authorities has the name of the issuer.
-    #[error("certificate of `{subject}` is issued by `{issuer}`, which is none of the authorities")]
+    #[error("certificate of `{subject}` was issued by `{issuer}`, which is not a trusted CA")]
     Unknown {
         /// Whose certificate.
         subject: String,
@@ -140,10 +140,10 @@ pub enum ChainError {
         source: IssuerError,
     },
     /// An authority stands higher than it may.
-    #[error("authority `{0}` has more authorities below it than it allows")]
+    #[error("CA `{0}` has more intermediate CAs than its path length constraint allows")]
     Depth(String),
     /// More authorities than any real chain has.
-    #[error("chain of `{0}` is too long")]
+    #[error("certificate chain of `{0}` is too long")]
     Length(String),
 }
 

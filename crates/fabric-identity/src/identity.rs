@@ -9,7 +9,7 @@ use crate::key::PrivateKey;
 #[derive(Debug, Clone, PartialEq, Eq, Error)]
 pub enum IdentityError {
     /// Membership providers have names.
-    #[error("identity has no msp id")]
+    #[error("identity has no MSP ID")]
     NoMspId,
     /// The certificate cannot be read.
     #[error("identity of `{msp_id}`: {source}")]
@@ -20,9 +20,7 @@ pub enum IdentityError {
         source: CertificateError,
     },
     /// Key and certificate do not belong together.
-    #[error(
-        "identity of `{msp_id}`: private key does not belong to the certificate of `{subject}`"
-    )]
+    #[error("identity of `{msp_id}`: private key does not match the certificate of `{subject}`")]
     ForeignKey {
         /// The membership provider.
         msp_id: String,

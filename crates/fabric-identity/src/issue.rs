@@ -39,7 +39,9 @@ pub enum IssueError {
     #[error("certificate has no common name")]
     NoCommonName,
     /// An alternative name that does not fit: only ASCII does.
-    #[error("certificate of `{common_name}`: alternative name `{name}` is no host and no address")]
+    #[error(
+        "certificate of `{common_name}`: subject alternative name `{name}` is not a valid host name or IP address"
+    )]
     AlternativeName {
         /// Whose certificate.
         common_name: String,
@@ -47,7 +49,7 @@ pub enum IssueError {
         name: String,
     },
     /// A time before the year 0 or after 9999, or an end before the beginning.
-    #[error("certificate cannot hold from {not_before} to {not_after} (seconds since 1970)")]
+    #[error("invalid certificate validity period: {not_before} to {not_after} (Unix time)")]
     Validity {
         /// Wanted first second.
         not_before: i64,
@@ -55,16 +57,16 @@ pub enum IssueError {
         not_after: i64,
     },
     /// Only zeros.
-    #[error("certificate has the serial number 0, expected 16 bytes of entropy")]
+    #[error("certificate serial number is 0, expected 16 random bytes")]
     Serial,
     /// The key that shall sign is not that of the authority's certificate.
-    #[error("private key does not belong to the authority `{0}`")]
+    #[error("private key does not match the certificate of CA `{0}`")]
     ForeignKey(String),
     /// The issuer's certificate has no basic constraint `CA`.
-    #[error("`{0}` is no authority: expected basic constraint ca")]
+    #[error("`{0}` is not a CA: expected the CA basic constraint")]
     NoAuthority(String),
     /// The issuer's certificate has no key identifier, without which no membership provider takes it.
-    #[error("authority `{0}` has no subject key identifier")]
+    #[error("CA `{0}` has no subject key identifier")]
     NoKeyId(String),
     /// What was made cannot be read back; does not happen with what an old certificate holds.
     #[error(transparent)]

@@ -31,22 +31,22 @@ pub enum KeyError {
     #[error("private key: {0}")]
     Pem(#[from] pem::PemError),
     /// A key that only a password opens.
-    #[error("private key is encrypted, expected it in clear")]
+    #[error("private key is encrypted, expected an unencrypted key")]
     Encrypted,
     /// DER that is no private key.
-    #[error("private key: expected the der of pkcs#8 or sec1")]
+    #[error("invalid private key: expected PKCS#8 or SEC1 DER")]
     Malformed,
     /// A key of another kind, by its object identifier.
-    #[error("key has algorithm or curve {0}, expected ecdsa on p-256")]
+    #[error("unsupported key algorithm or curve {0}: expected ECDSA P-256")]
     Unsupported(String),
     /// The scalar is zero, the order of the curve, or larger.
-    #[error("private key is no scalar of p-256")]
+    #[error("private key is not a valid P-256 scalar")]
     Scalar,
     /// The file holds the public half of another key.
-    #[error("private key holds a public half that is not its own")]
+    #[error("private key file contains a public key that does not match")]
     PublicHalf,
     /// Not the 65 bytes of a point of the curve.
-    #[error("public key is no uncompressed point of p-256")]
+    #[error("public key is not an uncompressed P-256 point")]
     Point,
 }
 

@@ -22,22 +22,24 @@ pub use units::{NodeOus, config_yaml};
 #[derive(Debug, Clone, PartialEq, Eq, Error)]
 pub enum MspError {
     /// A name that cannot be that of a file.
-    #[error("name `{0}` cannot be a file's: expected letters, digits and . _ - @, not a dot first")]
+    #[error(
+        "invalid file name `{0}`: expected letters, digits and `._-@`, not starting with a dot"
+    )]
     Name(String),
     /// Two files in the same place.
-    #[error("two files are called `{0}`")]
+    #[error("two files are named `{0}`")]
     Duplicate(String),
     /// No root authority.
-    #[error("membership provider has no root authority")]
+    #[error("MSP has no root CA")]
     NoRoot,
     /// No administrators, and no units that would tell who is one.
-    #[error("membership provider has neither an administrator's certificate nor node units")]
+    #[error("MSP has neither an admin certificate nor NodeOUs")]
     NoAdministrator,
     /// An authority that no node takes.
     #[error(transparent)]
     Authority(#[from] AuthorityError),
     /// A key that is not its certificate's.
-    #[error("private key does not belong to the certificate of `{0}`")]
+    #[error("private key does not match the certificate of `{0}`")]
     ForeignKey(String),
 }
 

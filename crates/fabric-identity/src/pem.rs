@@ -18,13 +18,13 @@ const DASHES: &str = "-----";
 #[derive(Debug, Clone, PartialEq, Eq, Error)]
 pub enum PemError {
     /// No block with a wanted label.
-    #[error("no pem block `{0}`")]
+    #[error("no PEM block `{0}` found")]
     Missing(&'static str),
     /// A block that does not end.
-    #[error("pem block `{0}` has no end line")]
+    #[error("PEM block `{0}` has no END line")]
     Open(String),
     /// A block whose digits are no base64.
-    #[error("pem block `{0}` is not base64")]
+    #[error("PEM block `{0}` is not valid base64")]
     Digits(String),
 }
 

@@ -15,16 +15,16 @@ const LABEL: &str = "CERTIFICATE REQUEST";
 #[derive(Debug, Clone, PartialEq, Eq, Error)]
 pub enum RequestError {
     /// The text is no PEM, or has no request in it.
-    #[error("request for a certificate: {0}")]
+    #[error("certificate signing request: {0}")]
     Pem(#[from] pem::PemError),
     /// DER that is none.
-    #[error("request for a certificate: malformed")]
+    #[error("malformed certificate signing request")]
     Malformed,
     /// A key of another kind than ours.
-    #[error("request for a certificate: {0}")]
+    #[error("certificate signing request: {0}")]
     Key(#[from] KeyError),
     /// It is not signed by the key that it names.
-    #[error("request for a certificate: {0}")]
+    #[error("certificate signing request: {0}")]
     Signature(#[from] SignatureError),
 }
 

@@ -26,10 +26,10 @@ pub enum RevocationError {
     #[error("revocation list: {0}")]
     Pem(#[from] pem::PemError),
     /// DER that is none, or that of something else.
-    #[error("revocation list: malformed")]
+    #[error("malformed revocation list")]
     Malformed,
     /// A list without the identifier of its authority's key, by which Fabric finds it.
-    #[error("revocation list: it has no authority key identifier")]
+    #[error("revocation list has no authority key identifier")]
     NoKeyId,
 }
 

@@ -16,13 +16,13 @@ use crate::key::{PrivateKey, PublicKey};
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Error)]
 pub enum SignatureError {
     /// Not the DER of two numbers of the curve.
-    #[error("signature is not the der of an ecdsa signature")]
+    #[error("signature is not a DER-encoded ECDSA signature")]
     Malformed,
     /// The higher of the two possible values of `s`.
-    #[error("signature has the higher s, which fabric refuses in messages")]
+    #[error("signature has a high S value, which Fabric rejects in messages")]
     HighS,
     /// Of another message or by another key.
-    #[error("signature does not verify")]
+    #[error("signature verification failed")]
     Mismatch,
 }
 

@@ -60,7 +60,8 @@ fn schema(options: Value) -> Value {
         "logging".to_owned(),
         json!({
             "type": "string", "minLength": 1,
-            "description": "what is logged, as FABRIC_LOGGING_SPEC takes it: `info`, `orderer.consensus=debug:info`; `info` when absent, from 3.1 on `info:grpc=error`",
+            "description": "log levels in FABRIC_LOGGING_SPEC format, such as `info` or `orderer.consensus=debug:info`; defaults to \
+             `info`, or `info:grpc=error` from Fabric 3.1",
         }),
     );
     json!({"type": "object", "additionalProperties": false, "properties": properties})

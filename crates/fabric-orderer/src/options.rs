@@ -11,7 +11,7 @@ use crate::duration;
 pub fn duration_option(default: &str, description: &str) -> Value {
     json!({
         "type": "string", "pattern": duration::PATTERN, "default": default,
-        "description": format!("{description}; for channels that are created later"),
+        "description": format!("{description}; applies only to new channels"),
     })
 }
 
@@ -19,7 +19,7 @@ pub fn duration_option(default: &str, description: &str) -> Value {
 pub fn integer_option(minimum: u32, default: u64, description: &str) -> Value {
     json!({
         "type": "integer", "minimum": minimum, "maximum": u32::MAX, "default": default,
-        "description": format!("{description}; for channels that are created later"),
+        "description": format!("{description}; applies only to new channels"),
     })
 }
 
@@ -27,7 +27,7 @@ pub fn integer_option(minimum: u32, default: u64, description: &str) -> Value {
 pub fn boolean_option(default: bool, description: &str) -> Value {
     json!({
         "type": "boolean", "default": default,
-        "description": format!("{description}; for channels that are created later"),
+        "description": format!("{description}; applies only to new channels"),
     })
 }
 
@@ -35,7 +35,7 @@ pub fn boolean_option(default: bool, description: &str) -> Value {
 pub fn positive_duration(name: &str, text: &str) -> Result<u64, Diagnostics> {
     match duration::nanoseconds(text) {
         Some(0) => {
-            let message = format!("option `{name}` is {text}, it must be above zero");
+            let message = format!("option `{name}` is {text}, but must be greater than zero");
             Err(refuse("option", &pointer(name), message))
         }
         Some(some) => Ok(some),
@@ -43,7 +43,7 @@ pub fn positive_duration(name: &str, text: &str) -> Result<u64, Diagnostics> {
             "option",
             &pointer(name),
             format!("option `{name}` is `{text}`, expected a duration"),
-            "write it as Go does: `500ms`, `2s`, `1m30s`",
+            "use a Go duration such as `500ms`, `2s` or `1m30s`",
         )),
     }
 }
@@ -51,7 +51,7 @@ pub fn positive_duration(name: &str, text: &str) -> Result<u64, Diagnostics> {
 /// The option `name` must be above zero.
 pub fn positive(name: &str, value: u64) -> Result<(), Diagnostics> {
     if value == 0 {
-        let message = format!("option `{name}` is 0, it must be above zero");
+        let message = format!("option `{name}` is 0, but must be greater than zero");
         return Err(refuse("option", &pointer(name), message));
     }
     Ok(())
@@ -61,7 +61,7 @@ pub fn positive(name: &str, value: u64) -> Result<(), Diagnostics> {
 pub fn not_above(less: (&str, u64, &str), more: (&str, u64, &str)) -> Result<(), Diagnostics> {
     if less.1 > more.1 {
         let message = format!(
-            "option `{}` is {}, more than option `{}` with {}",
+            "option `{}` ({}) must not be greater than option `{}` ({})",
             less.0, less.2, more.0, more.2
         );
         let hint = format!("lower `{}` or raise `{}`", less.0, more.0);

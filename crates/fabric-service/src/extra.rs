@@ -232,10 +232,7 @@ pub struct Server {
 /// The `extra` of a subject.
 pub fn of<T: DeserializeOwned>(subject: &Subject) -> Result<T, Diagnostics> {
     serde_json::from_str(&subject.extra).map_err(|fault| {
-        let message = format!(
-            "`extra` of {} is not what this plugin expects: {fault}",
-            subject.id
-        );
+        let message = format!("invalid `extra` field for {}: {fault}", subject.id);
         refuse("extra", "", message)
     })
 }

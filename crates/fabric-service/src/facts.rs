@@ -195,29 +195,29 @@ pub fn schema(of_role: &str, of_kind: &str) -> Value {
         (role::MSP, kind::ORG) => (
             json!(["mspId", "caCertificate", "tlsCaCertificate", "nodeOus"]),
             json!({
-                "mspId": named("its name in channels"),
-                "caCertificate": string("certificate of its CA, PEM"),
-                "tlsCaCertificate": string("certificate of its TLS CA, PEM"),
-                "nodeOus": boolean("whether roles stand in its certificates"),
-                "administrators": strings("certificates of its administrators, PEM, where roles do not stand in them"),
+                "mspId": named("MSP ID that identifies the organization in channels"),
+                "caCertificate": string("the organization's CA certificate (PEM)"),
+                "tlsCaCertificate": string("the organization's TLS CA certificate (PEM)"),
+                "nodeOus": boolean("whether certificates carry their role as an OU (NodeOUs)"),
+                "administrators": strings("admin certificates (PEM), used when NodeOUs are disabled"),
             }),
         ),
         (role::MSP, kind::ORDERER | kind::PEER | kind::USER) => (
             json!(["certificate", "tlsCertificate"]),
             json!({
-                "certificate": string("its certificate, PEM"),
-                "tlsCertificate": string("its TLS certificate, PEM"),
+                "certificate": string("identity certificate (PEM)"),
+                "tlsCertificate": string("TLS certificate (PEM)"),
             }),
         ),
         (role::ORDERER, CHAIN) => (
             json!(["kind", "consenters"]),
             json!({
-                "kind": one_of(&["etcdraft", "BFT", "solo", "kafka"], "consensus type, as a channel names it"),
+                "kind": one_of(&["etcdraft", "BFT", "solo", "kafka"], "consensus type, as written in the channel configuration"),
                 "settings": {
                     "type": "object",
-                    "description": "settings of the consensus, by the names of its metadata: tickInterval, electionTick",
+                    "description": "consensus settings, keyed by metadata field name, such as tickInterval and electionTick",
                 },
-                "consenters": boolean("whether each orderer stands in the channel by its TLS certificate"),
+                "consenters": boolean("whether the channel lists each orderer as a consenter with its TLS certificate"),
             }),
         ),
         (role::KAFKA, CHAIN) => (
@@ -230,16 +230,16 @@ pub fn schema(of_role: &str, of_kind: &str) -> Value {
         (role::STATE_DB, kind::PEER) => (
             json!(["kind"]),
             json!({
-                "kind": one_of(&["goleveldb", "CouchDB"], "database, as the peer names it"),
-                "address": string("host:port as the peer's own pod reaches it"),
-                "user": string("its user; the password is the item `password` of this role"),
+                "kind": one_of(&["goleveldb", "CouchDB"], "state database type, as written in the peer configuration"),
+                "address": string("host:port of the database, as seen from the peer's pod"),
+                "user": string("database user; the password is this role's `password` item"),
             }),
         ),
         (role::CA, kind::CA) => (
             json!(["tls"]),
             json!({
-                "tls": boolean("whether it speaks TLS"),
-                "tlsCa": string("name of its second CA, which issues TLS certificates"),
+                "tls": boolean("whether the server uses TLS"),
+                "tlsCa": string("name of the server's second CA, which issues TLS certificates"),
             }),
         ),
         (role::CHAINCODE, CHAIN) => (
@@ -247,7 +247,7 @@ pub fn schema(of_role: &str, of_kind: &str) -> Value {
             json!({
                 "kind": one_of(
                     &["ccaas", "k8s", "docker"],
-                    "how chaincode runs: as a server of its own, in pods that the peer starts, or in a docker daemon",
+                    "how chaincode runs: as a standalone server, in pods that the peer starts, or in a Docker daemon",
                 ),
                 "builder": builder(),
             }),
@@ -272,31 +272,31 @@ fn builder() -> Value {
         "required": ["name", "path"],
         "additionalProperties": false,
         "properties": {
-            "name": named("its name"),
+            "name": named("name of the builder"),
             "path": {
                 "type": "string", "pattern": "^/",
-                "description": "its folder in the peer's container, in which bin/ lies",
+                "description": "directory in the peer container that contains the builder's bin/",
             },
-            "volume": string("volume that the peer binds at the path; none where its image has the builder"),
+            "volume": string("volume that the peer mounts at the path; unset if the peer image includes the builder"),
             "environment": {
                 "type": "object", "additionalProperties": {"type": "string"},
-                "description": "variables for it",
+                "description": "environment variables for the builder",
             },
-            "passed": strings("names of further variables of the peer's container that it may see"),
+            "passed": strings("names of additional environment variables that the peer passes to the builder"),
         },
-        "description": "external builder that peers need beside that of ccaas",
+        "description": "external builder that peers need in addition to the ccaas builder",
     })
 }
 
 /// A chaincode's package.
 fn package() -> Value {
     json!({
-        "kind": one_of(&["ccaas", "k8s"], "type in the package"),
-        "label": string("label of the package"),
-        "address": string("what peers dial, for ccaas"),
-        "dialTimeout": string("how long they wait for an answer, where it is not the default"),
-        "rootCertificate": string("certificate of the TLS CA that certifies its server, PEM, where peers reach it over TLS"),
-        "image": string("image and digest, for k8s"),
+        "kind": one_of(&["ccaas", "k8s"], "package type"),
+        "label": string("package label"),
+        "address": string("address that peers connect to (ccaas only)"),
+        "dialTimeout": string("connection timeout for peers, if different from the default"),
+        "rootCertificate": string("certificate (PEM) of the TLS CA that issued the chaincode server's certificate, if peers connect over TLS"),
+        "image": string("image and digest (k8s only)"),
         "indexes": {
             "type": "array",
             "items": {
@@ -304,12 +304,12 @@ fn package() -> Value {
                 "required": ["name", "definition"],
                 "additionalProperties": false,
                 "properties": {
-                    "collection": string("collection of private data; none for the state of the channel"),
+                    "collection": string("private data collection; unset for the channel state"),
                     "name": string("name of the index"),
-                    "definition": {"type": "object", "description": "the index as CouchDB takes it"},
+                    "definition": {"type": "object", "description": "index definition in CouchDB format"},
                 },
             },
-            "description": "indexes of CouchDB in the package",
+            "description": "CouchDB indexes in the package",
         },
         "packageId": string("<label>:<hex SHA-256 of the package>"),
     })

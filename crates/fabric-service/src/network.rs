@@ -57,7 +57,7 @@ impl Network {
         self.places
             .get(id)
             .and_then(|place| self.topology.subjects.get(*place))
-            .ok_or_else(|| refuse("subject", "", format!("there is no subject {id}")))
+            .ok_or_else(|| refuse("subject", "", format!("subject {id} not found")))
     }
 
     /// The chain itself.
@@ -102,7 +102,7 @@ impl Network {
             }
             at = self.parent(at)?;
         }
-        let message = format!("{} belongs to no organisation", of.id);
+        let message = format!("{} does not belong to an organization", of.id);
         Err(refuse("subject", "", message))
     }
 
@@ -147,14 +147,14 @@ impl Network {
         }
         Self::outside(to, port).ok_or_else(|| {
             let message = format!(
-                "{} is in another cluster or of another party, and has no external address for port {port}",
+                "{} is in another cluster or belongs to another party, and has no external address for port {port}",
                 to.id
             );
             refuse_with(
                 "endpoint",
                 "",
                 message,
-                "its party must set an external address and export the chain again",
+                "the party that owns it must set an external address and export the chain again",
             )
         })
     }

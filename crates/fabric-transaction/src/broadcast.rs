@@ -16,13 +16,13 @@ use crate::grpc::{self, FrameError};
 #[derive(Debug, Error)]
 pub enum BroadcastError {
     /// The body is not one message of gRPC.
-    #[error("the orderer's answer to the broadcast is broken")]
+    #[error("the orderer's broadcast response is malformed")]
     Frame(#[source] FrameError),
     /// The message cannot be decoded.
-    #[error("the orderer's answer to the broadcast cannot be decoded")]
+    #[error("cannot decode the orderer's broadcast response")]
     Decode(#[source] fabric_proto::prost::DecodeError),
     /// The orderer says no.
-    #[error("the orderer does not take the envelope: {status} {info}")]
+    #[error("the orderer rejected the envelope: {status} {info}")]
     Refused {
         /// A [`Status`](fabric_proto::common::Status), as a number.
         status: i32,

@@ -83,45 +83,46 @@ pub fn name(code: i32) -> &'static str {
 pub fn explanation(code: i32) -> &'static str {
     use TxValidationCode as Code;
     let Ok(code) = Code::try_from(code) else {
-        return "a code of a newer release";
+        return "unknown validation code, from a newer Fabric release";
     };
     match code {
         Code::Valid => "it changed the state",
         Code::NilEnvelope => "its envelope is empty",
-        Code::BadPayload => "its payload cannot be read",
-        Code::BadCommonHeader => "its header is wrong",
+        Code::BadPayload => "its payload cannot be decoded",
+        Code::BadCommonHeader => "its header is invalid",
         Code::BadCreatorSignature => {
-            "its signature is wrong, or the signer is not known in the channel"
+            "its signature is invalid, or the signer is not a member of the channel"
         }
-        Code::InvalidEndorserTransaction => "it cannot be read as a transaction",
+        Code::InvalidEndorserTransaction => "it cannot be decoded as a transaction",
         Code::InvalidConfigTransaction => "its configuration cannot be applied",
-        Code::UnsupportedTxPayload => "its type is not one that peers process",
-        Code::BadProposalTxid => "its id is not the hash of nonce and creator",
-        Code::DuplicateTxid => "a transaction of this id is in a block already",
+        Code::UnsupportedTxPayload => "peers do not support its type",
+        Code::BadProposalTxid => "its ID is not the hash of its nonce and creator",
+        Code::DuplicateTxid => "a transaction with this ID is already in a block",
         Code::EndorsementPolicyFailure => {
-            "too few organisations have endorsed it, or others than the policy names; for a commit of the lifecycle: the channel's LifecycleEndorsement"
+            "too few organizations endorsed it, or not the organizations that the endorsement policy requires; a lifecycle \
+             commit uses the channel's LifecycleEndorsement policy"
         }
-        Code::MvccReadConflict => {
-            "what it read was changed by another transaction in the meantime: try again"
-        }
+        Code::MvccReadConflict => "another transaction changed a key that it read; try again",
         Code::PhantomReadConflict => {
-            "a range that it read was changed by another transaction in the meantime: try again"
+            "another transaction changed a key range that it read; try again"
         }
         Code::UnknownTxType => "its type is unknown",
         Code::TargetChainNotFound => "the peer does not know its channel",
-        Code::MarshalTxError => "it cannot be encoded again",
+        Code::MarshalTxError => "it cannot be re-encoded",
         Code::NilTxaction => "it has no action",
-        Code::ExpiredChaincode => "the chaincode was upgraded in the meantime: try again",
-        Code::ChaincodeVersionConflict => "another version of the chaincode is instantiated by now",
-        Code::BadHeaderExtension => "its header names no chaincode",
-        Code::BadChannelHeader => "its channel header is wrong",
-        Code::BadResponsePayload => "the endorsed outcome cannot be read",
-        Code::BadRwset => "the endorsed changes cannot be read",
-        Code::IllegalWriteset => "it writes where this chaincode may not",
-        Code::InvalidWriteset => "what it writes is malformed",
+        Code::ExpiredChaincode => "the chaincode was upgraded after the endorsement; try again",
+        Code::ChaincodeVersionConflict => {
+            "a different version of the chaincode is now instantiated"
+        }
+        Code::BadHeaderExtension => "its header does not specify a chaincode",
+        Code::BadChannelHeader => "its channel header is invalid",
+        Code::BadResponsePayload => "the endorsed response payload cannot be decoded",
+        Code::BadRwset => "the endorsed read-write set cannot be decoded",
+        Code::IllegalWriteset => "it writes data that this chaincode is not allowed to write",
+        Code::InvalidWriteset => "its write set is malformed",
         Code::InvalidChaincode => "the chaincode is not defined on the channel",
-        Code::NotValidated => "the peer has not looked at it yet",
-        Code::InvalidOtherReason => "the peer's log has the reason",
+        Code::NotValidated => "the peer has not validated it yet",
+        Code::InvalidOtherReason => "see the peer's log for the reason",
     }
 }
 

@@ -20,7 +20,7 @@ pub enum ConfigBlockError {
         slot: usize,
     },
     /// A slot cannot be decoded.
-    #[error("the metadata of block {block} in slot {slot} cannot be decoded")]
+    #[error("cannot decode metadata slot {slot} of block {block}")]
     Decode {
         /// Number of the block.
         block: u64,
@@ -31,7 +31,7 @@ pub enum ConfigBlockError {
         source: fabric_proto::prost::DecodeError,
     },
     /// The number lies ahead of the block.
-    #[error("block {block} names block {index} as the one that configures it, which is later")]
+    #[error("block {block} refers to a later block ({index}) as its last config block")]
     Later {
         /// Number of the block.
         block: u64,

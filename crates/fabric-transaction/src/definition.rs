@@ -124,7 +124,8 @@ pub struct Difference {
 pub enum InvalidDefinition {
     /// The name.
     #[error(
-        "chaincode name {0:?}: expected letters and digits, with single `-` or `_` between them, and no system chaincode's name"
+        "invalid chaincode name {0:?}: expected letters and digits, optionally separated by a single `-` or `_`, and \
+         not the name of a system chaincode"
     )]
     Name(String),
     /// The version.
@@ -208,7 +209,7 @@ impl Definition {
         let mut names = BTreeSet::new();
         let all = self.static_collections();
         if all.len() != self.collections.config.len() {
-            return Err(self.bad_collection("", "it has no content"));
+            return Err(self.bad_collection("", "the collection is empty"));
         }
         for collection in all {
             let bad = |reason| Err(self.bad_collection(&collection.name, reason));
@@ -218,27 +219,27 @@ impl Definition {
                 || !collection.name.bytes().all(plain)
             {
                 return bad(
-                    "expected a name of letters, digits, `-` and `_` that does not begin with `_`",
+                    "expected a name of letters, digits, `-` and `_` that does not start with `_`",
                 );
             }
             if !names.insert(&collection.name) {
-                return bad("it is there twice");
+                return bad("the collection is defined twice");
             }
             if collection.required_peer_count < 0 {
                 return bad("expected a required peer count of 0 or more");
             }
             if collection.maximum_peer_count < collection.required_peer_count {
-                return bad("expected a maximum peer count not below the required one");
+                return bad("the maximum peer count must be at least the required peer count");
             }
             let policy = collection.member_orgs_policy.as_ref();
             let Some(CollectionPolicyKind::SignaturePolicy(members)) =
                 policy.and_then(|policy| policy.payload.as_ref())
             else {
-                return bad("expected a policy that names the member organisations");
+                return bad("expected a policy that lists the member organizations");
             };
             if !members.rule.as_ref().is_none_or(is_any_of) {
                 return bad(
-                    "its policy says who holds the data, so each of them must be enough: expected OR alone, without AND and OutOf",
+                    "the policy lists the organizations that store the data, so it must use only OR, not AND or OutOf",
                 );
             }
         }
@@ -261,14 +262,14 @@ impl Definition {
                 None => {
                     return Err(self.bad_collection(
                         &collection.name,
-                        "it is committed and cannot be taken away",
+                        "a committed collection cannot be removed",
                     ));
                 }
                 Some(blocks) if *blocks != collection.block_to_live => {
                     return Err(self.bad_collection(
                         &collection.name,
                         &format!(
-                            "its blocks to live are committed as {} and cannot change",
+                            "blockToLive is committed as {} and cannot be changed",
                             collection.block_to_live
                         ),
                     ));
@@ -324,7 +325,7 @@ impl Definition {
                 EndorsementPolicy::Channel(path) => path.clone(),
                 EndorsementPolicy::Signature(policy) => {
                     format!(
-                        "a rule over {} signatures, {}",
+                        "a signature policy with {} principals, {}",
                         policy.identities.len(),
                         hex::encode(policy.encode_to_vec())
                     )

@@ -110,13 +110,13 @@ pub enum Delivered {
 #[derive(Debug, Error)]
 pub enum DeliverError {
     /// The message cannot be decoded.
-    #[error("an answer of the deliver service cannot be decoded")]
+    #[error("cannot decode a response from the deliver service")]
     Decode(#[source] fabric_proto::prost::DecodeError),
     /// Neither block nor status: something newer than this.
-    #[error("an answer of the deliver service has neither block nor status")]
+    #[error("a response from the deliver service contains neither a block nor a status")]
     Empty,
     /// The node says no.
-    #[error("the node does not deliver blocks: status {status} ({})", self.explanation())]
+    #[error("the node did not deliver blocks: status {status} ({})", self.explanation())]
     Refused {
         /// A [`Status`](fabric_proto::common::Status), as a number.
         status: i32,
@@ -139,15 +139,15 @@ impl DeliverError {
                 "the request is malformed, or the clocks differ by more than 15 minutes, or the channel has no Readers policy"
             }
             Self::Refused { status: 403 } => {
-                "the signer is not among the channel's Readers, or its certificate has expired"
+                "the signer does not satisfy the channel's Readers policy, or its certificate has expired"
             }
             Self::Refused { status: 404 } => {
-                "the node does not serve the channel (yet), or the block does not exist"
+                "the node does not serve the channel yet, or the block does not exist"
             }
             Self::Refused { status: 503 } => {
-                "the orderer has no leader at the moment, or is not a consenter of the channel"
+                "the orderer currently has no leader, or is not a consenter of the channel"
             }
-            _ => "an unknown answer",
+            _ => "unexpected response",
         }
     }
 
@@ -156,7 +156,7 @@ impl DeliverError {
     pub fn explanation_with(&self, consensus: &str) -> &'static str {
         match self {
             Self::Refused { status: 503 } if consensus == "kafka" => {
-                "the orderer does not reach Kafka (yet): its brokers are starting, or down"
+                "the orderer cannot reach Kafka: the brokers are starting or down"
             }
             _ => self.explanation(),
         }

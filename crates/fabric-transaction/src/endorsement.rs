@@ -33,10 +33,10 @@ pub struct Endorsed {
 #[derive(Debug, Error)]
 pub enum EndorsementError {
     /// Nobody was asked.
-    #[error("no endorsements: expected an answer of at least one peer")]
+    #[error("no endorsements: expected a response from at least one peer")]
     None,
     /// A peer or the chaincode says no.
-    #[error("peer {peer} does not endorse")]
+    #[error("peer {peer} did not endorse the proposal")]
     Refused {
         /// The peer.
         peer: String,
@@ -45,19 +45,19 @@ pub enum EndorsementError {
         source: AnswerError,
     },
     /// A success without a signature: the call named no channel.
-    #[error("peer {peer} answers without an endorsement: only calls on a channel are endorsed")]
+    #[error("peer {peer} responded without an endorsement: only calls on a channel are endorsed")]
     Unsigned {
         /// The peer.
         peer: String,
     },
     /// The answer belongs to another proposal.
-    #[error("peer {peer} endorses another proposal: its hash is not that of the one sent")]
+    #[error("peer {peer} endorsed a different proposal: the proposal hash does not match")]
     Hash {
         /// The peer.
         peer: String,
     },
     /// The outcome cannot be read.
-    #[error("the outcome that peer {peer} endorses cannot be decoded")]
+    #[error("cannot decode the result that peer {peer} endorsed")]
     Malformed {
         /// The peer.
         peer: String,
@@ -76,7 +76,7 @@ pub enum EndorsementError {
         parts: String,
     },
     /// A signature does not verify.
-    #[error("the signature of peer {peer} over its endorsement is wrong")]
+    #[error("the endorsement signature of peer {peer} is invalid")]
     Signature {
         /// The peer.
         peer: String,
@@ -183,16 +183,16 @@ fn differences(
     };
     let (a, b) = (action(first, theirs)?, action(peer, ours)?);
     let parts: Vec<&str> = [
-        (a.results != b.results, "what it reads and writes"),
-        (a.response != b.response, "the chaincode's response"),
-        (a.events != b.events, "the chaincode's event"),
-        (a.chaincode_id != b.chaincode_id, "the chaincode's version"),
+        (a.results != b.results, "the read-write set"),
+        (a.response != b.response, "the chaincode response"),
+        (a.events != b.events, "the chaincode event"),
+        (a.chaincode_id != b.chaincode_id, "the chaincode version"),
     ]
     .into_iter()
     .filter_map(|(differs, part)| differs.then_some(part))
     .collect();
     Ok(if parts.is_empty() {
-        "the encoding of the outcome".to_owned()
+        "the encoding of the result".to_owned()
     } else {
         parts.join(", ")
     })

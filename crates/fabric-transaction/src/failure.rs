@@ -64,12 +64,12 @@ const KNOWN_ERRORS: &[(&[&str], Verdict, &str)] = &[
     (
         &["chaincode already successfully installed"],
         Verdict::Done,
-        "the package is installed on this peer already",
+        "the package is already installed on this peer",
     ),
     (
         &["error installing chaincode code", " exists)"],
         Verdict::Done,
-        "a chaincode of this name and version is installed on this peer already, perhaps with other code",
+        "a chaincode with this name and version is already installed on this peer, possibly with different code",
     ),
     (
         &[
@@ -77,7 +77,7 @@ const KNOWN_ERRORS: &[(&[&str], Verdict, &str)] = &[
             "with unchanged content",
         ],
         Verdict::Done,
-        "the organisation has approved this definition already",
+        "the organization has already approved this definition",
     ),
     (
         &[
@@ -85,37 +85,37 @@ const KNOWN_ERRORS: &[(&[&str], Verdict, &str)] = &[
             "with different parameters",
         ],
         Verdict::GiveUp,
-        "this sequence is committed with another definition: take the next sequence",
+        "this sequence is already committed with a different definition; use the next sequence",
     ),
     (
         &["attempted to redefine the current committed sequence"],
         Verdict::Done,
-        "this definition is committed, and approved by the organisation with this package, already",
+        "this definition is already committed, and the organization has approved it with this package",
     ),
     (
         &["already exists with state [ACTIVE]"],
         Verdict::Done,
-        "the peer has joined the channel already",
+        "the peer has already joined the channel",
     ),
     (
         &["LedgerID already exists"],
         Verdict::Done,
-        "the peer has joined the channel already",
+        "the peer has already joined the channel",
     ),
     (
         &["version already exists for chaincode with name"],
         Verdict::Done,
-        "this version of the chaincode is instantiated already",
+        "this version of the chaincode is already instantiated",
     ),
     (
         &["chaincode with name '", "already exists"],
         Verdict::Done,
-        "a chaincode of this name is instantiated already: upgrade it to another version",
+        "a chaincode with this name is already instantiated; upgrade it to a new version",
     ),
     (
         &["duplicate transaction found"],
         Verdict::Done,
-        "the transaction is in a block already",
+        "the transaction is already in a block",
     ),
     // Not there.
     (
@@ -126,7 +126,7 @@ const KNOWN_ERRORS: &[(&[&str], Verdict, &str)] = &[
     (
         &["could not fetch approved chaincode definition"],
         Verdict::Absent,
-        "the organisation has not approved a definition of this chaincode",
+        "the organization has not approved a definition of this chaincode",
     ),
     (
         &["chaincode install package '", "' not found"],
@@ -141,23 +141,23 @@ const KNOWN_ERRORS: &[(&[&str], Verdict, &str)] = &[
     (
         &["could not find chaincode with name"],
         Verdict::Absent,
-        "no chaincode of this name is instantiated on the channel",
+        "no chaincode with this name is instantiated on the channel",
     ),
     (
         &["no such transaction ID"],
         Verdict::Absent,
-        "no block on this peer has the transaction (yet)",
+        "the transaction is not in any block on this peer yet",
     ),
     (
         &["Entry not found in index"],
         Verdict::Absent,
-        "no block on this peer has the transaction (yet)",
+        "the transaction is not in any block on this peer yet",
     ),
     // Later.
     (
         &["no Raft leader"],
         Verdict::TryAgain,
-        "the orderers of the channel have no leader at the moment; an election takes up to 10 s",
+        "the channel's orderers currently have no leader; an election takes up to 10s",
     ),
     (
         &["configuration will result in quorum loss"],
@@ -167,12 +167,12 @@ const KNOWN_ERRORS: &[(&[&str], Verdict, &str)] = &[
     (
         &["waiting on forwarding to"],
         Verdict::TryAgain,
-        "the orderer cannot reach the leader of the channel at the moment",
+        "the orderer cannot currently reach the channel's leader",
     ),
     (
         &["cannot enqueue"],
         Verdict::TryAgain,
-        "the orderer does not reach Kafka (yet): its brokers are starting, or down",
+        "the orderer cannot reach Kafka: the brokers are starting or down",
     ),
     (
         &["chain is not started"],
@@ -182,22 +182,23 @@ const KNOWN_ERRORS: &[(&[&str], Verdict, &str)] = &[
     (
         &["chain is stopped"],
         Verdict::TryAgain,
-        "the orderer is stopping, or has been taken out of the channel",
+        "the orderer is stopping, or was removed from the channel",
     ),
     (
         &["is not serviced by me"],
         Verdict::TryAgain,
-        "this orderer only follows the channel: ask another; is its TLS key that of the channel's consenter?",
+        "this orderer is only a follower of the channel; use another orderer, and check that this orderer's TLS key \
+         matches its consenter entry",
     ),
     (
         &["maintenance mode"],
         Verdict::GiveUp,
-        "the orderers are in maintenance mode: finish the migration of the consensus first",
+        "the orderers are in maintenance mode; finish the consensus migration first",
     ),
     (
         &["too many requests for", "exceeding concurrency limit"],
         Verdict::TryAgain,
-        "the peer has too many requests at the moment",
+        "the peer is handling too many requests",
     ),
     (
         &["could not get channelconfig for channel"],
@@ -207,32 +208,32 @@ const KNOWN_ERRORS: &[(&[&str], Verdict, &str)] = &[
     (
         &["could not get application config for channel"],
         Verdict::GiveUp,
-        "the channel has no group Application: peers cannot use it",
+        "the channel has no Application group, so peers cannot use it",
     ),
     (
         &["chaincode definition not agreed to by this org"],
         Verdict::TryAgain,
-        "the peer's organisation has not approved exactly this definition, or the peer has not got the block with the approval yet",
+        "the peer's organization has not approved this exact definition, or the peer has not yet received the block with the approval",
     ),
     (
         &["requested sequence is 0"],
         Verdict::GiveUp,
-        "sequences begin with 1",
+        "sequence numbers start at 1",
     ),
     (
         &["but new definition must be sequence"],
         Verdict::Done,
-        "another sequence is committed by now: query the committed definition",
+        "a different sequence is now committed; query the committed definition",
     ),
     (
         &["is larger than requested sequence"],
         Verdict::Done,
-        "a later sequence is committed by now: query the committed definition",
+        "a later sequence is now committed; query the committed definition",
     ),
     (
         &["is larger than the next available sequence number"],
         Verdict::GiveUp,
-        "sequences have no gaps: take one more than the committed sequence",
+        "sequence numbers must be consecutive; use the committed sequence plus 1",
     ),
     (
         &[
@@ -240,7 +241,7 @@ const KNOWN_ERRORS: &[(&[&str], Verdict, &str)] = &[
             "has been successfully instantiated",
         ],
         Verdict::TryAgain,
-        "no chaincode of this name is instantiated on the channel, or the peer has not got its block yet",
+        "no chaincode with this name is instantiated on the channel, or the peer has not received that block yet",
     ),
     (
         &[
@@ -248,7 +249,7 @@ const KNOWN_ERRORS: &[(&[&str], Verdict, &str)] = &[
             "has been successfully defined on channel",
         ],
         Verdict::TryAgain,
-        "no definition of this chaincode is committed on the channel, or the peer has not got its block yet",
+        "no definition of this chaincode is committed on the channel, or the peer has not received that block yet",
     ),
     (
         &[
@@ -256,68 +257,68 @@ const KNOWN_ERRORS: &[(&[&str], Verdict, &str)] = &[
             "exists, but chaincode is not installed",
         ],
         Verdict::GiveUp,
-        "the peer does not have the package that its organisation approved: install it on this peer",
+        "the peer does not have the package that its organization approved; install the package on this peer",
     ),
     (
         &["could not launch chaincode"],
         Verdict::TryAgain,
-        "the peer cannot reach the chaincode: are its pods ready, and is the address in the package theirs?",
+        "the peer cannot reach the chaincode; check that the chaincode pods are ready and that the package has their address",
     ),
     (
         &["connection to ", " terminated"],
         Verdict::TryAgain,
-        "the peer has lost the chaincode: are its pods ready?",
+        "the peer lost its connection to the chaincode; check that the chaincode pods are ready",
     ),
     (
         &["has not been initialized for this version, must call as init first"],
         Verdict::GiveUp,
-        "the definition has init-required: call its init first",
+        "the chaincode definition requires initialization; call its init function first",
     ),
     // Rights and clocks.
     (
         &["creator org unknown"],
         Verdict::GiveUp,
-        "the organisation of the signer is not in the channel (or not the peer's own, for calls without a channel)",
+        "the signer's organization is not a member of the channel (or, for calls without a channel, is not the peer's organization)",
     ),
     (
         &["Failed to authorize invocation due to failed ACL check"],
         Verdict::GiveUp,
-        "the signer has not the right: installing and approving take an administrator of the peer's organisation",
+        "the signer lacks permission: only an admin of the peer's organization can install and approve chaincode",
     ),
     (
         &["access denied"],
         Verdict::GiveUp,
-        "the signer has not the right, or its certificate is not valid for its organisation (expired, wrong authority, no role)",
+        "the signer lacks permission, or its certificate is not valid for its organization (expired, wrong CA or no role)",
     ),
     (
         &["implicit policy evaluation failed"],
         Verdict::GiveUp,
-        "too few signatures of the organisations that the policy names, or of the wrong role",
+        "too few of the organizations in the policy have signed, or the signers have the wrong role",
     ),
     (
         &["permission denied"],
         Verdict::GiveUp,
-        "the signer has not the right: the channel's Writers policy wants a member in another role or organisation",
+        "the signer lacks permission: the channel's Writers policy requires a different role or organization",
     ),
     (
         &["client identity expired"],
         Verdict::GiveUp,
-        "the certificate of the signer has expired",
+        "the signer's certificate has expired",
     ),
     (
         &["envelope timestamp", "apart from current server time"],
         Verdict::GiveUp,
-        "the clocks of this machine and of the node differ by more than 15 minutes",
+        "the local clock and the node's clock differ by more than 15 minutes",
     ),
     (
         &["request unauthorized due to incorrect timestamp"],
         Verdict::GiveUp,
-        "the clocks of this machine and of the peer differ by more than 15 minutes",
+        "the local clock and the peer's clock differ by more than 15 minutes",
     ),
     (
         &["TLS cert hash"],
         Verdict::GiveUp,
-        "the node wants mutual TLS: the request must name the client's TLS certificate",
+        "the node requires mutual TLS: the request must include the hash of the client's TLS certificate",
     ),
     // The channel and what it allows.
     (
@@ -338,12 +339,12 @@ const KNOWN_ERRORS: &[(&[&str], Verdict, &str)] = &[
     (
         &["channel does not exist"],
         Verdict::TryAgain,
-        "the orderer does not serve the channel (yet)",
+        "the orderer does not serve the channel yet",
     ),
     (
         &["cannot use new lifecycle for channel"],
         Verdict::GiveUp,
-        "the channel's application capability is below V2_0: use the lifecycle of 1.x, or raise it",
+        "the channel's application capability is below V2_0; use the 1.x lifecycle, or raise the capability",
     ),
     (
         &[
@@ -351,59 +352,59 @@ const KNOWN_ERRORS: &[(&[&str], Verdict, &str)] = &[
             "before chaincode operations can be attempted",
         ],
         Verdict::GiveUp,
-        "the channel has no policy Endorsement in its group Application",
+        "the channel's Application group has no Endorsement policy",
     ),
     (
         &["exceeds maximum allowed"],
         Verdict::GiveUp,
-        "the transaction is larger than AbsoluteMaxBytes of the channel",
+        "the transaction is larger than the channel's AbsoluteMaxBytes",
     ),
     (
         &["message larger than max"],
         Verdict::GiveUp,
-        "the message is larger than gRPC allows on this node (100 MB by default)",
+        "the message exceeds this node's gRPC size limit (100 MB by default)",
     ),
     // Packages.
     (
         &["read-only file system"],
         Verdict::GiveUp,
-        "the peer has no writable /tmp: its builders need one",
+        "the peer's chaincode builders need a writable /tmp",
     ),
     (
         &["could not parse as a chaincode install package"],
         Verdict::GiveUp,
-        "the package is not one that peers understand",
+        "the peer cannot parse the chaincode package",
     ),
     (
         &["docker build failed"],
         Verdict::GiveUp,
-        "no external builder of the peer took the package, and the peer has no docker: is the type of the package right?",
+        "no external builder accepted the package, and the peer has no Docker daemon; check the package type",
     ),
     (
         &["could not build chaincode"],
         Verdict::GiveUp,
-        "the peer cannot build the package: is there a builder for its type?",
+        "the peer cannot build the package; check that the peer has a builder for the package type",
     ),
     // The network.
     (
         &["connection refused"],
         Verdict::TryAgain,
-        "nothing listens at the address (yet)",
+        "nothing is listening at the address yet",
     ),
     (
         &["connection reset"],
         Verdict::TryAgain,
-        "the connection broke",
+        "the connection was interrupted",
     ),
     (
         &["no such host"],
         Verdict::TryAgain,
-        "the name is not in the DNS (yet)",
+        "the host name does not resolve in DNS yet",
     ),
     (
         &["context deadline exceeded"],
         Verdict::TryAgain,
-        "the node did not answer in time; a wrong TLS name looks the same",
+        "the node did not respond in time; a TLS host name mismatch causes the same error",
     ),
 ];
 

@@ -35,7 +35,7 @@ pub enum OpenError {
     #[error("its header has type {0}, expected 3 (ENDORSER_TRANSACTION)")]
     Type(i32),
     /// The id was changed, or the creator.
-    #[error("its id is {found}, expected {expected}: the hash of its nonce and creator")]
+    #[error("its ID is {found}, expected {expected} (the hash of its nonce and creator)")]
     Id {
         /// The id in the header.
         found: String,
@@ -43,7 +43,7 @@ pub enum OpenError {
         expected: String,
     },
     /// The header says something else than the input.
-    #[error("its header names chaincode `{header}`, its input `{input}`")]
+    #[error("its header specifies chaincode `{header}`, but its input specifies `{input}`")]
     Chaincode {
         /// In the header.
         header: String,
@@ -51,13 +51,13 @@ pub enum OpenError {
         input: String,
     },
     /// Private input would be read by everybody who holds the file.
-    #[error("it has private input (a transient map), which must not be in a file")]
+    #[error("it contains private data (a transient map), which must not be stored in a file")]
     Private,
     /// Transactions have one action.
     #[error("it has {0} actions, expected 1")]
     Actions(usize),
     /// Its parts are of two proposals.
-    #[error("its action is of another proposal than its header")]
+    #[error("its action and its header belong to different proposals")]
     Action,
 }
 

@@ -21,14 +21,16 @@ const PART: &str = "config-block";
 pub enum RequestError {
     /// Names of channels go into paths.
     #[error(
-        "channel name {0:?}: expected a lower-case letter, then lower-case letters, digits, dots and dashes, at most 249 in all"
+        "invalid channel name {0:?}: expected at most 249 lowercase letters, digits, dots and dashes, starting with a letter"
     )]
     Channel(String),
     /// What parts a form.
-    #[error("boundary {0:?} of the form: expected 1 to 70 letters, digits, dashes or underscores")]
+    #[error(
+        "invalid multipart boundary {0:?}: expected 1 to 70 letters, digits, dashes or underscores"
+    )]
     Boundary(String),
     /// It would end the part too early.
-    #[error("the block contains the boundary {0:?} of the form: expected another boundary")]
+    #[error("the block contains the multipart boundary {0:?}; use a different boundary")]
     BoundaryInBlock(String),
 }
 
@@ -150,16 +152,16 @@ pub struct Channels {
 #[derive(Clone, Debug, Error, PartialEq, Eq)]
 pub enum ParticipationError {
     /// 400: the block, or what it configures, is not valid.
-    #[error("the orderer refuses the block: {0}")]
+    #[error("the orderer rejected the block: {0}")]
     Invalid(String),
     /// 403: it has application channels and shall join a system channel.
-    #[error("the orderer may not join: {0}")]
+    #[error("the orderer is not allowed to join the channel: {0}")]
     Forbidden(String),
     /// 404: it has not joined the channel.
-    #[error("the orderer does not know the channel: {0}")]
+    #[error("the orderer has not joined the channel: {0}")]
     NotFound(String),
     /// 405: it has joined the channel already.
-    #[error("the orderer has joined the channel already: {0}")]
+    #[error("the orderer has already joined the channel: {0}")]
     Exists(String),
     /// 405: it has a system channel, through which channels are made.
     #[error("the orderer has a system channel: {0}")]
@@ -171,10 +173,10 @@ pub enum ParticipationError {
     #[error("the orderer failed: {0}")]
     Failed(String),
     /// 503: the interface is off, or something in front of the orderer has no orderer.
-    #[error("the orderer does not serve its channel participation interface: {0}")]
+    #[error("the orderer's channel participation API is unavailable: {0}")]
     Unavailable(String),
     /// Anything else.
-    #[error("the orderer answers HTTP {status}: {text}")]
+    #[error("the orderer returned HTTP {status}: {text}")]
     Other {
         /// Status of HTTP.
         status: u16,
@@ -182,7 +184,7 @@ pub enum ParticipationError {
         text: String,
     },
     /// A status that promises an answer, without the answer.
-    #[error("the orderer's answer is not the JSON that was expected: {0}")]
+    #[error("the orderer's response is not the expected JSON: {0}")]
     Malformed(String),
 }
 

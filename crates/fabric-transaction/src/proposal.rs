@@ -193,10 +193,10 @@ pub fn prepare(call: &Call, signer: &dyn Signer, stamp: &Stamp) -> PreparedPropo
 #[derive(Debug, Error)]
 pub enum AnswerError {
     /// The body is not one message of gRPC.
-    #[error("the peer's answer to the proposal is broken")]
+    #[error("the peer's proposal response is malformed")]
     Frame(#[source] FrameError),
     /// The message cannot be decoded.
-    #[error("the peer's {what} cannot be decoded")]
+    #[error("cannot decode the peer's {what}")]
     Decode {
         /// Name of the message.
         what: &'static str,
@@ -205,7 +205,9 @@ pub enum AnswerError {
         source: fabric_proto::prost::DecodeError,
     },
     /// The answer has no response in it.
-    #[error("the peer's answer has no response: is it a peer?")]
+    #[error(
+        "the proposal response has no `response` field; check that the address belongs to a peer"
+    )]
     Empty,
     /// The peer or the chaincode says no.
     #[error(transparent)]

@@ -17,10 +17,10 @@ use crate::proposal::PreparedProposal;
 #[derive(Clone, Debug, Error, PartialEq, Eq)]
 pub enum TransactionError {
     /// Peers refuse a transaction that another identity signed than the proposal.
-    #[error("the signer of transaction {0} is not the one of its proposal")]
+    #[error("transaction {0} and its proposal have different signers")]
     Signer(String),
     /// A call without a channel cannot be ordered.
-    #[error("proposal {0} names no channel: its outcome cannot become a transaction")]
+    #[error("proposal {0} has no channel, so its result cannot be submitted as a transaction")]
     NoChannel(String),
 }
 

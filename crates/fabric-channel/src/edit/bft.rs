@@ -104,7 +104,7 @@ pub fn change_bft_options(
         smartbft::Options::decode(consensus.metadata.as_slice()).map_err(|source| {
             EditError::Decode {
                 path: format!("{path}/ConsensusType"),
-                kind: "Options of BFT",
+                kind: "BFT Options",
                 source,
             }
         })?;

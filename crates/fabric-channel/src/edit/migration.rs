@@ -23,7 +23,7 @@ fn in_maintenance<'a>(
     }
     if consensus.state != ConsensusState::Maintenance as i32 {
         return Err(EditError::Value {
-            field: "state of the consensus",
+            field: "consensus state",
             found: "normal".to_owned(),
             expected: "maintenance",
         });

@@ -25,7 +25,7 @@ fn change_raft(
         etcdraft::ConfigMetadata::decode(consensus.metadata.as_slice()).map_err(|source| {
             EditError::Decode {
                 path: format!("{path}/ConsensusType"),
-                kind: "ConfigMetadata of etcdraft",
+                kind: "etcdraft ConfigMetadata",
                 source,
             }
         })?;

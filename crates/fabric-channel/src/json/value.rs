@@ -85,8 +85,8 @@ pub fn value_json(name: &str, encoded: &[u8]) -> Result<Value, BlockError> {
 fn consensus_json(value: &ConsensusType) -> Result<Value, BlockError> {
     let metadata = match value.r#type.as_str() {
         _ if value.metadata.is_empty() => Value::Null,
-        "etcdraft" => raft_json(&layer("ConfigMetadata of etcdraft", &value.metadata)?),
-        "BFT" => bft_json(&layer("Options of BFT", &value.metadata)?),
+        "etcdraft" => raft_json(&layer("etcdraft ConfigMetadata", &value.metadata)?),
+        "BFT" => bft_json(&layer("BFT Options", &value.metadata)?),
         _ => bytes(&value.metadata),
     };
     let state = match ConsensusState::try_from(value.state) {

@@ -25,8 +25,8 @@ impl Linter<'_> {
                 Severity::Refused,
                 "bft-capability",
                 path,
-                "is BFT, which needs nodes of 3.x and channel capability V3_0",
-                "raise both, or use etcdraft",
+                "BFT requires Fabric 3.x nodes and channel capability V3_0",
+                "upgrade the nodes and raise the capability, or use etcdraft",
             );
         }
         match smartbft::Options::decode(metadata) {
@@ -44,8 +44,8 @@ impl Linter<'_> {
                 Severity::Refused,
                 "bft-identifiers",
                 place.clone(),
-                "has consenters without a number of their own: orderers refuse it",
-                "number consenters from 1",
+                "consenter IDs are missing or not unique, so orderers reject the channel",
+                "give each consenter a unique ID, starting at 1",
             );
         }
         let known: BTreeSet<String> = group
@@ -61,13 +61,13 @@ impl Linter<'_> {
                     "bft-organization",
                     place.clone(),
                     format!(
-                        "has consenter {} of `{}`, which is no orderer organisation here",
+                        "consenter {} belongs to `{}`, which is not an orderer organization of this channel",
                         one.id, one.msp_id
                     ),
-                    "name the MSP ID of an orderer organisation",
+                    "use the MSP ID of an orderer organization",
                 );
             }
-            let what = format!("an identity of consenter {}", one.id);
+            let what = format!("the identity of consenter {}", one.id);
             if let Some(identity) = self.read_one(&place, &what, &one.identity) {
                 self.bft_identity(&place, one, &identity, group);
             }
@@ -78,10 +78,10 @@ impl Linter<'_> {
                 "bft-few",
                 place.clone(),
                 format!(
-                    "has {} consenters: they tolerate no fault",
+                    "with fewer than 4 consenters (found {}), BFT cannot tolerate any failure",
                     consenters.len()
                 ),
-                "use at least four consenters",
+                "use at least 4 consenters",
             );
         }
         self.bft_validation(&consenters, group);
@@ -113,21 +113,21 @@ impl Linter<'_> {
             intermediates: readable(&msp.intermediate_certs),
         };
         let fault = if identity.is_ca() {
-            Some("is an authority's".to_owned())
+            Some("is a CA certificate".to_owned())
         } else {
-            authorities.chain_error(identity).map(|error| {
-                format!(
-                    "is issued by no authority of `{}` ({error})",
-                    consenter.msp_id
-                )
-            })
+            authorities
+                .chain_error(identity)
+                .map(|error| format!("was not issued by a CA of `{}` ({error})", consenter.msp_id))
         };
         if let Some(fault) = fault {
             self.add(
                 Severity::Broken,
                 "bft-identity",
                 place,
-                format!("has an identity of consenter {} that {fault}: its signature counts under no block", consenter.id),
+                format!(
+                    "the identity of consenter {} {fault}, so its block signatures do not count",
+                    consenter.id
+                ),
                 "use the certificate that the orderer signs with",
             );
         }
@@ -138,12 +138,12 @@ impl Linter<'_> {
             let (severity, what) = if options.decisions_per_leader == 0 {
                 (
                     Severity::Refused,
-                    "has leader_rotation on with decisions_per_leader 0: orderers refuse it",
+                    "leader_rotation is on but decisions_per_leader is 0, so orderers reject the channel",
                 )
             } else {
                 (
                     Severity::Broken,
-                    "has leader_rotation on: orderers take it in block 0, and then no change of the channel",
+                    "leader_rotation is on: orderers accept this in block 0, but then reject every channel update",
                 )
             };
             self.add(
@@ -163,7 +163,7 @@ impl Linter<'_> {
             ("leader_heartbeat_count", options.leader_heartbeat_count),
         ] {
             if number == 0 {
-                self.bft_option(path, format!("has {name} 0, expected a positive number"));
+                self.bft_option(path, format!("{name} is 0, expected a positive number"));
             }
         }
         let mut lengths = BTreeMap::new();
@@ -198,7 +198,7 @@ impl Linter<'_> {
                 }
                 None => self.bft_option(
                     path,
-                    format!("has {name} `{text}`, expected a positive duration"),
+                    format!("{name} is `{text}`, expected a positive duration"),
                 ),
             }
         }
@@ -211,7 +211,7 @@ impl Linter<'_> {
             if let (Some(low), Some(high)) = (lengths.get(less), lengths.get(more))
                 && low > high
             {
-                self.bft_option(path, format!("has {less} above {more}"));
+                self.bft_option(path, format!("{less} is greater than {more}"));
             }
         }
     }
@@ -221,8 +221,8 @@ impl Linter<'_> {
             Severity::Refused,
             "bft-options",
             path,
-            format!("{fault}: orderers refuse it"),
-            "use the values of Fabric's sample",
+            format!("{fault}; orderers reject the channel"),
+            "use the values from Fabric's sample configuration",
         );
     }
 
@@ -268,11 +268,10 @@ impl Linter<'_> {
                 "bft-block-validation",
                 format!("{}/BlockValidation", path_of(ORDERER)),
                 format!(
-                    "is not {} of the identities of the consenters: blocks are signed by others, or \
-                     by too few",
+                    "the policy does not require {} of the consenter identities, so blocks can have the wrong signers or too few signatures",
                     bft_quorum(consenters.len())
                 ),
-                "make the policy again whenever a consenter changes",
+                "regenerate the policy whenever a consenter changes",
             );
         }
     }

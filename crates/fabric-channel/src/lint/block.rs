@@ -19,16 +19,16 @@ pub fn check_channel_id(id: &str) -> Result<(), &'static str> {
         return Err("the name is empty");
     }
     if id.len() > MAX_ID {
-        return Err("the name has more than 249 characters");
+        return Err("the name is longer than 249 characters");
     }
     if !id.starts_with(|c: char| c.is_ascii_lowercase()) {
-        return Err("the name does not start with a small letter");
+        return Err("the name must start with a lowercase letter");
     }
     let known = |c: char| c.is_ascii_lowercase() || c.is_ascii_digit() || c == '.' || c == '-';
     if id.chars().all(known) {
         Ok(())
     } else {
-        Err("the name has a character besides small letters, digits, `.` and `-`")
+        Err("the name may contain only lowercase letters, digits, `.` and `-`")
     }
 }
 
@@ -45,8 +45,8 @@ impl Linter<'_> {
                 Severity::Refused,
                 "channel-id",
                 "block",
-                format!("channel `{id}`: {fault}: nodes refuse it"),
-                "name the channel like `my-channel1`",
+                format!("nodes reject channel name `{id}`: {fault}"),
+                "use a name such as `my-channel1`",
             );
         }
     }
@@ -59,11 +59,11 @@ impl Linter<'_> {
                 "block-number",
                 "block",
                 format!(
-                    "is number {} with a previous hash of {} bytes, not a genesis block",
+                    "not a genesis block: its number is {} and its previous hash has {} bytes",
                     header.number,
                     header.previous_hash.len()
                 ),
-                "give the block with number 0; later ones need the blocks before",
+                "use block 0; a later block requires the blocks before it",
             );
         }
         self.metadata(block);
@@ -73,8 +73,8 @@ impl Linter<'_> {
                 Severity::Warning,
                 "data-hash-mismatch",
                 "block",
-                "data hash is not that of the data; nodes of 2.5 do not check it in block 0",
-                "make the block again: a copy with the right hash is another block",
+                "the data hash does not match the data; Fabric 2.5 nodes do not check this in block 0",
+                "regenerate the block; a copy with the correct hash is a different block",
             );
         }
         let signature_header = &block.envelope.signature_header;
@@ -86,8 +86,8 @@ impl Linter<'_> {
                 Severity::Warning,
                 "tx-id-mismatch",
                 "block",
-                "transaction identifier is not the hash of the nonce; nodes do not check it",
-                "create the block again",
+                "the transaction ID is not the hash of the nonce; nodes do not check this",
+                "regenerate the block",
             );
         }
     }
@@ -101,10 +101,10 @@ impl Linter<'_> {
                 "metadata-slots",
                 "block",
                 format!(
-                    "has {slots} slots of metadata, expected {METADATA_SLOTS}: an orderer drops the \
-                     connection, keeps the block and then dies on every start; a peer dies at once"
+                    "found {slots} metadata slots, expected {METADATA_SLOTS}: an orderer drops the connection, stores the block \
+                     and then crashes on every start; a peer crashes immediately"
                 ),
-                "never send this block; an orderer that has it needs its ledger of the channel deleted",
+                "do not send this block; if an orderer already has it, delete that orderer's ledger for the channel",
             );
         } else if found
             .metadata
@@ -115,16 +115,16 @@ impl Linter<'_> {
                 Severity::Refused,
                 "metadata-undecodable",
                 "block",
-                "has a slot of signatures that does not decode: an orderer fails to start the channel",
-                "create the block again",
+                "cannot decode the signatures metadata slot, so an orderer fails to start the channel",
+                "regenerate the block",
             );
         } else if found == metadata(MetadataFormat::V1_4) && self.target.release > Release::V1_4 {
             self.add(
                 Severity::Note,
                 "metadata-form",
                 "block",
-                "all slots of metadata are empty, as 1.4 has them; later releases take that",
-                "nothing to do",
+                "all metadata slots are empty, as in Fabric 1.4; later releases accept this",
+                "no action is needed",
             );
         }
     }

@@ -81,9 +81,9 @@ impl Linter<'_> {
                     "capability-unknown",
                     format!("{path}/Capabilities"),
                     format!(
-                        "asks for `{name}`, which these nodes do not know: they refuse the channel"
+                        "these nodes do not support capability `{name}`, so they reject the channel"
                     ),
-                    "use a capability of the oldest release among the nodes",
+                    "use a capability that the oldest node supports",
                 );
             }
         }
@@ -98,9 +98,8 @@ impl Linter<'_> {
                 Severity::Refused,
                 "channel-capabilities",
                 format!("{root_path}/Capabilities"),
-                "is missing: nodes then ask for OrdererAddresses, and ignore addresses and \
-                 administrators' units of organisations",
-                "add the capability that fits the oldest release among the nodes",
+                "missing, so nodes require OrdererAddresses and ignore each organization's endpoints and admin OU",
+                "add a capability that the oldest node supports",
             );
         }
         let orderer_path = path_of(ORDERER);
@@ -120,8 +119,8 @@ impl Linter<'_> {
                 Severity::Refused,
                 "orderer-capabilities",
                 format!("{orderer_path}/Capabilities"),
-                "is missing, but other groups have capabilities: nodes refuse that",
-                "add the capability of the orderers",
+                "missing while other groups have capabilities, so nodes reject the channel",
+                "add the orderer capability",
             );
         }
         if self.application().is_none() {
@@ -136,24 +135,24 @@ impl Linter<'_> {
                 Severity::Broken,
                 "application-capabilities",
                 path,
-                "is missing: the lifecycle of 2.0 is not available, chaincodes cannot be approved",
-                "add V2_0 or V2_5 (V1_4_2 with nodes of 1.4)",
+                "missing, so the 2.0 chaincode lifecycle is unavailable and chaincode cannot be approved",
+                "add V2_0 or V2_5 (V1_4_2 for Fabric 1.4 nodes)",
             );
         } else if self.target.release >= Release::V3_1 {
             self.add(
                 Severity::Broken,
                 "application-capabilities",
                 path,
-                "is below V2_0, but 3.x has only the lifecycle of 2.0: no chaincode would run",
-                "raise it to V2_0 or V2_5",
+                "the capability is below V2_0, but Fabric 3.x supports only the 2.0 lifecycle, so no chaincode can run",
+                "raise the capability to V2_0 or V2_5",
             );
         } else if self.target.release > Release::V1_4 {
             self.add(
                 Severity::Warning,
                 "application-capabilities",
                 path,
-                "is below V2_0: chaincodes follow the lifecycle of 1.4, which 3.x does not have",
-                "raise it to V2_0 or V2_5",
+                "the capability is below V2_0, so chaincode uses the 1.4 lifecycle, which Fabric 3.x does not support",
+                "raise the capability to V2_0 or V2_5",
             );
         }
     }

@@ -107,8 +107,8 @@ impl Linter<'_> {
                         Severity::Warning,
                         "certificate-several",
                         path,
-                        format!("has {what} with {others} more in the same text: nodes take the first one only"),
-                        "give each certificate an entry of its own",
+                        format!("{what} is followed by {others} more in the same entry; nodes use only the first certificate"),
+                        "put each certificate in a separate entry",
                     );
                 }
                 found.truncate(1);
@@ -119,8 +119,8 @@ impl Linter<'_> {
                     Severity::Refused,
                     "certificate-format",
                     path,
-                    format!("has {what} that nodes cannot read ({error}): they refuse the channel"),
-                    "put the whole PEM file in",
+                    format!("cannot parse {what} ({error}), so nodes reject the channel"),
+                    "use the complete PEM file",
                 );
                 None
             }
@@ -145,7 +145,7 @@ impl Linter<'_> {
                 &config.tls_intermediate_certs,
             ),
         };
-        let admins = self.read(path, "an administrator's certificate", &config.admins);
+        let admins = self.read(path, "an admin certificate", &config.admins);
         self.authorities(path, &own, false);
         self.authorities(path, &tls, true);
         for root in &own.roots {
@@ -164,7 +164,7 @@ impl Linter<'_> {
 
     /// What holds for authorities of identities and of TLS.
     fn authorities(&mut self, path: &str, all: &Authorities, tls: bool) {
-        let kind = if tls { "TLS authority" } else { "authority" };
+        let kind = if tls { "TLS CA" } else { "CA" };
         let mut known: BTreeSet<&[u8]> = BTreeSet::new();
         for one in all.all() {
             let name = name_of(one);
@@ -173,8 +173,8 @@ impl Linter<'_> {
                     Severity::Refused,
                     "authority-unfit",
                     path,
-                    format!("has a {kind} that is none ({error}): nodes refuse the channel"),
-                    "use the certificate of the authority itself: constraint CA, with a key identifier",
+                    format!("a {kind} certificate is invalid ({error}), so nodes reject the channel"),
+                    "use the CA's own certificate, with the CA basic constraint and a subject key identifier",
                 );
             } else if tls
                 && one
@@ -186,8 +186,8 @@ impl Linter<'_> {
                     Severity::Broken,
                     "authority-usage",
                     path,
-                    format!("has {kind} `{name}`, whose key usage lacks keyCertSign: no certificate under it is trusted"),
-                    "make the authority's certificate with keyCertSign",
+                    format!("{kind} `{name}` lacks the keyCertSign key usage, so no certificate that it issues is trusted"),
+                    "reissue the CA certificate with keyCertSign",
                 );
             }
             if !tls {
@@ -198,8 +198,8 @@ impl Linter<'_> {
                     Severity::Warning,
                     "certificate-duplicate",
                     path,
-                    format!("has {kind} `{name}` twice"),
-                    "list it once",
+                    format!("{kind} `{name}` is listed twice"),
+                    "remove the duplicate",
                 );
             }
             self.validity(path, kind, one, tls);
@@ -210,8 +210,8 @@ impl Linter<'_> {
                     Severity::Refused,
                     "authority-chain",
                     path,
-                    format!("has an intermediate {kind} under none of the roots ({error}): nodes refuse the channel"),
-                    "add the root that signed it, or leave it out",
+                    format!("an intermediate {kind} does not chain to any root certificate ({error}), so nodes reject the channel"),
+                    "add the root certificate that signed it, or remove the intermediate certificate",
                 );
             }
         }
@@ -226,22 +226,22 @@ impl Linter<'_> {
                 Severity::Warning,
                 "certificate-early",
                 path,
-                format!("has {kind} `{name}`, which is not valid yet: what it issues is not trusted until then"),
-                "wait, or set the clock of who made it",
+                format!("{kind} `{name}` is not valid yet, so the certificates that it issues are not trusted yet"),
+                "wait, or correct the clock of the system that issued the certificate",
             ),
             ValidityState::Expired if tls => self.add(
                 Severity::Broken,
                 "certificate-expired",
                 path,
-                format!("has {kind} `{name}`, which has expired: every connection to its nodes fails"),
-                "renew it over the same key",
+                format!("{kind} `{name}` has expired, so all connections to its nodes fail"),
+                "renew the certificate with the same key",
             ),
             ValidityState::Expired => self.add(
                 Severity::Warning,
                 "certificate-expired",
                 path,
-                format!("has {kind} `{name}`, which has expired: what it issues from now on is refused"),
-                "renew it over the same key",
+                format!("{kind} `{name}` has expired, so certificates that it issues from now on are rejected"),
+                "renew the certificate with the same key",
             ),
         }
     }
@@ -259,10 +259,10 @@ impl Linter<'_> {
                 "root-signature",
                 path,
                 format!(
-                    "has root certificate `{}`, which does not sign itself ({error}): nodes refuse the channel",
+                    "root certificate `{}` is not self-signed ({error}), so nodes reject the channel",
                     name_of(root)
                 ),
-                "use the root of the chain, and list authorities below it as intermediate ones",
+                "use the root of the certificate chain, and list the CAs below it as intermediate certificates",
             );
         }
     }
@@ -284,10 +284,10 @@ impl Linter<'_> {
                     "authority-twins",
                     path,
                     format!(
-                        "has two certificates of authority `{}` with one key: whoever is issued while both are valid has two chains and is refused",
+                        "CA `{}` has two certificates with the same key: an identity issued while both are valid has two certificate chains and is rejected",
                         name_of(one)
                     ),
-                    "list the one that identities in use were issued under",
+                    "list only the CA certificate that issued the identities in use",
                 );
             }
         }
@@ -301,26 +301,26 @@ impl Linter<'_> {
         let (severity, what) = match kind.as_str() {
             RSA if signs => (
                 Severity::Broken,
-                "of RSA: no message that it signs is taken",
+                "an RSA key, so every message that it signs is rejected",
             ),
             RSA => return,
             ED25519 if self.root_level() >= LEVEL_NO_GLOBAL => return,
             ED25519 => (
                 Severity::Refused,
-                "of Ed25519, which needs channel capability V3_0: nodes refuse the channel",
+                "an Ed25519 key, which requires channel capability V3_0, so nodes reject the channel",
             ),
             curve if CURVES.contains(&curve) => return,
             _ => (
                 Severity::Refused,
-                "of a kind that nodes do not know: they refuse the channel",
+                "an unsupported key type, so nodes reject the channel",
             ),
         };
         self.add(
             severity,
             "certificate-key",
             path,
-            format!("has {who} with a key {what}"),
-            "use a key of ECDSA, such as P-256",
+            format!("{who} has {what}"),
+            "use an ECDSA key, such as P-256",
         );
     }
 
@@ -341,15 +341,15 @@ impl Linter<'_> {
                         Severity::Refused,
                         "node-ous-units",
                         path,
-                        format!("has NodeOUs without a unit of {name}: below channel capability V1_4_3 nodes refuse it"),
-                        "name the units of clients and of peers",
+                        format!("NodeOUs has no OU for {name}; below channel capability V1_4_3, nodes reject the channel"),
+                        "define the client and peer OUs",
                     ),
                     _ => {}
                 }
             }
         }
         for (name, unit) in certifiers {
-            let what = format!("a certificate of unit `{name}`");
+            let what = format!("the certificate of OU `{name}`");
             let Some(certifier) = self.read_one(path, &what, &unit.certificate) else {
                 continue;
             };
@@ -358,8 +358,8 @@ impl Linter<'_> {
                     Severity::Refused,
                     "unit-certificate",
                     path,
-                    format!("has {what}, `{}`, that is no authority of this organisation: nodes refuse the channel", name_of(&certifier)),
-                    "name one of the organisation's authorities, or none",
+                    format!("{what} (`{}`) is not a CA of this organization, so nodes reject the channel", name_of(&certifier)),
+                    "use one of the organization's CA certificates, or omit the certificate",
                 );
             }
         }
@@ -375,15 +375,15 @@ impl Linter<'_> {
     ) {
         let name = name_of(admin);
         let level = self.root_level();
-        self.key_kind(path, &format!("administrator `{name}`"), admin, true);
+        self.key_kind(path, &format!("admin `{name}`"), admin, true);
         let enforced = config
             .fabric_node_ous
             .as_ref()
             .filter(|units| units.enable && level >= 0);
         let fault = if admin.is_ca() {
-            Some("is an authority".to_owned())
+            Some("is a CA".to_owned())
         } else if let Some(error) = own.chain_error(admin) {
-            Some(format!("is no member: {error}"))
+            Some(format!("is not a member of the organization ({error})"))
         } else if let Some(node_ous) = enforced {
             let mut roles = vec![node_ous.client_ou_identifier.as_ref()];
             if level >= LEVEL_NODE_OUS {
@@ -397,9 +397,9 @@ impl Linter<'_> {
             });
             (!is_one).then(|| {
                 if level >= LEVEL_NODE_OUS {
-                    "is neither of the unit of clients nor of that of administrators".to_owned()
+                    "has neither the client OU nor the admin OU".to_owned()
                 } else {
-                    "is not of the unit of clients".to_owned()
+                    "does not have the client OU".to_owned()
                 }
             })
         } else {
@@ -410,8 +410,8 @@ impl Linter<'_> {
                 Severity::Refused,
                 "administrator-unfit",
                 path,
-                format!("has administrator `{name}`, who {fault}: nodes refuse the channel"),
-                "list certificates of users that the organisation's authority issued",
+                format!("admin `{name}` {fault}, so nodes reject the channel"),
+                "list user certificates issued by the organization's CA",
             );
         }
         if self
@@ -423,7 +423,9 @@ impl Linter<'_> {
                 Severity::Warning,
                 "certificate-expired",
                 path,
-                format!("has administrator `{name}`, whose certificate has expired: nothing he signs counts"),
+                format!(
+                    "the certificate of admin `{name}` has expired, so its signatures do not count"
+                ),
                 "list the renewed certificate",
             );
         }
@@ -447,8 +449,8 @@ impl Linter<'_> {
                 Severity::Refused,
                 "revocation-list",
                 path,
-                "has a revocation list that is none: nodes refuse the channel",
-                "put the list in as the authority gave it: `X509 CRL` in PEM, or DER",
+                "a certificate revocation list is invalid, so nodes reject the channel",
+                "use the list exactly as the CA issued it: a PEM `X509 CRL` block, or DER",
             );
         }
     }

@@ -36,8 +36,8 @@ impl Linter<'_> {
                 Severity::Refused,
                 "system-channel-removed",
                 path_of(CONSORTIUMS),
-                "makes this a system channel, which 3.x does not have",
-                "make application channels and join orderers to them one by one",
+                "this group defines a system channel, which Fabric 3.x does not support",
+                "create application channels and join the orderers to each channel",
             );
         }
         let Some(group) = self.orderer() else { return };
@@ -54,8 +54,8 @@ impl Linter<'_> {
                 Severity::Refused,
                 "consensus-type",
                 place.clone(),
-                format!("is `{other}`, which no node knows"),
-                "use etcdraft, or BFT with 3.x",
+                format!("unknown consensus type `{other}`"),
+                "use etcdraft, or BFT with Fabric 3.x",
             ),
         }
         if consensus.state != ConsensusState::Normal as i32 {
@@ -63,8 +63,8 @@ impl Linter<'_> {
                 Severity::Warning,
                 "maintenance",
                 place,
-                "is under maintenance: transactions are refused until that ends",
-                "set the state to normal when the migration is done",
+                "the channel is in maintenance mode and rejects transactions",
+                "set the state to normal when the migration is complete",
             );
         }
     }
@@ -76,7 +76,9 @@ impl Linter<'_> {
                 Severity::Refused,
                 "consensus-removed",
                 path,
-                format!("is `{name}`, which 3.x (and capability V3_0) does not have"),
+                format!(
+                    "Fabric 3.x (and capability V3_0) does not support consensus type `{name}`"
+                ),
                 "use etcdraft or BFT",
             );
         } else if release > Release::V1_4 {
@@ -87,15 +89,17 @@ impl Linter<'_> {
                     Severity::Warning,
                     "consensus-deprecated",
                     path,
-                    format!("is `{name}`: deprecated since 2.0, and removed in 3.0"),
-                    "move to etcdraft",
+                    format!(
+                        "consensus type `{name}` is deprecated since Fabric 2.0 and removed in 3.0"
+                    ),
+                    "migrate to etcdraft",
                 );
             } else {
                 self.add(
                     Severity::Refused,
                     "consensus-participation",
                     path,
-                    format!("is `{name}`: an orderer without a system channel refuses to join"),
+                    format!("an orderer without a system channel cannot join a channel with consensus type `{name}`"),
                     "use etcdraft, or start the orderer with a system channel",
                 );
             }
@@ -116,7 +120,7 @@ impl Linter<'_> {
                 Severity::Refused,
                 "kafka-brokers",
                 format!("{}/KafkaBrokers", path_of(ORDERER)),
-                "names no broker, or one that is not `host:port`: orderers refuse it",
+                "the broker list is empty or has an entry that is not `host:port`, so orderers reject the channel",
                 "list the brokers as `host:port`",
             );
         }
@@ -134,11 +138,11 @@ impl Linter<'_> {
             options.max_inflight_blocks,
         ];
         let fault = if ticks.contains(&0) {
-            Some("has a zero among election_tick, heartbeat_tick and max_inflight_blocks")
+            Some("election_tick, heartbeat_tick and max_inflight_blocks must not be 0")
         } else if options.election_tick <= options.heartbeat_tick {
-            Some("has an election_tick that is not above heartbeat_tick")
+            Some("election_tick must be greater than heartbeat_tick")
         } else if duration::parse(&options.tick_interval).is_none_or(|length| length == 0) {
-            Some("has a tick_interval that is not a positive duration")
+            Some("tick_interval must be a positive duration")
         } else {
             None
         };
@@ -147,8 +151,8 @@ impl Linter<'_> {
                 Severity::Refused,
                 "raft-options",
                 path,
-                format!("{fault}: orderers refuse it"),
-                "use 500ms, 10, 1 and 5, which Fabric's sample has",
+                format!("{fault}; orderers reject the channel"),
+                "use Fabric's sample values: tick_interval 500ms, election_tick 10, heartbeat_tick 1, max_inflight_blocks 5",
             );
         }
         let members: Vec<ConsenterEntry> = metadata
@@ -166,16 +170,15 @@ impl Linter<'_> {
                 Severity::Warning,
                 "raft-single",
                 path,
-                "has one consenter: while it is down, the channel takes no transactions, and when its disk \
-                 is lost, it never does again",
-                "use three or five consenters",
+                "only one consenter: the channel halts while that orderer is down, and halts permanently if its disk is lost",
+                "use 3 or 5 consenters",
             ),
             count if count % 2 == 0 => self.add(
                 Severity::Warning,
                 "raft-even",
                 path,
                 format!(
-                    "has {count} consenters: they tolerate the loss of {}, as one fewer would",
+                    "{count} consenters tolerate the loss of {}, the same as with one consenter fewer",
                     (count - 1) / 2
                 ),
                 "use an odd number of consenters",
@@ -190,8 +193,8 @@ impl Linter<'_> {
             Severity::Refused,
             "value-undecodable",
             path,
-            format!("has metadata that do not decode ({error}): orderers refuse it"),
-            "create the value again",
+            format!("cannot decode the metadata ({error}), so orderers reject the channel"),
+            "regenerate the value",
         );
     }
 
@@ -202,7 +205,7 @@ impl Linter<'_> {
                 Severity::Refused,
                 "consenters-empty",
                 path,
-                "has no consenter: orderers refuse it",
+                "no consenters, so orderers reject the channel",
                 "add at least one consenter",
             );
             return;
@@ -213,17 +216,20 @@ impl Linter<'_> {
             let (severity, what) = if all_without {
                 (
                     Severity::Refused,
-                    "orderers refuse the consenters' certificates",
+                    "orderers reject the consenter certificates",
                 )
             } else {
-                (Severity::Warning, "its orderers cannot be consenters")
+                (
+                    Severity::Warning,
+                    "the organization's orderers cannot be consenters",
+                )
             };
             self.add(
                 severity,
                 "tls-roots-missing",
                 format!("{}/{organization}/MSP", path_of(ORDERER)),
-                format!("has no TLS root certificate: {what}"),
-                "add the certificate of the organisation's TLS authority",
+                format!("no TLS root certificate, so {what}"),
+                "add the certificate of the organization's TLS CA",
             );
         }
         let mut addresses = BTreeSet::new();
@@ -236,10 +242,8 @@ impl Linter<'_> {
                     Severity::Broken,
                     "consenter-address",
                     path,
-                    format!(
-                        "has a consenter at `{name}`, expected host and port: nobody reaches it"
-                    ),
-                    "set host and port that the other consenters dial",
+                    format!("consenter `{name}` is unreachable: expected a host and a port"),
+                    "set the host and port that the other consenters connect to",
                 );
             }
             if !addresses.insert(name.clone()) {
@@ -247,7 +251,9 @@ impl Linter<'_> {
                     Severity::Warning,
                     "consenter-duplicate",
                     path,
-                    format!("has two consenters at `{name}`: one of them is never reached"),
+                    format!(
+                        "two consenters have the address `{name}`, so one of them is unreachable"
+                    ),
                     "give each consenter its own address",
                 );
             }
@@ -265,7 +271,7 @@ impl Linter<'_> {
                         Severity::Refused,
                         "consenter-certificate-shared",
                         path,
-                        format!("has one TLS certificate for `{before}` and `{name}`: orderers refuse that"),
+                        format!("`{before}` and `{name}` share a TLS certificate, so orderers reject the channel"),
                         "give each consenter its own certificate",
                     );
                 }
@@ -290,22 +296,22 @@ impl Linter<'_> {
         }
         let fault = match authorities.chain_error(&read) {
             Some(ChainError::Unknown { .. }) => {
-                Some("chains to no TLS root of an orderer organisation".to_owned())
+                Some("does not chain to a TLS root of an orderer organization".to_owned())
             }
             Some(error) => Some(format!(
-                "chains to no TLS root of an orderer organisation ({error})"
+                "does not chain to a TLS root of an orderer organization ({error})"
             )),
             None => check::chain(&read, &authorities.roots, &authorities.intermediates)
                 .is_ok_and(|chain| !check::is_client_and_server(&chain))
-                .then(|| "is not for clients and servers".to_owned()),
+                .then(|| "is not valid for both client and server authentication".to_owned()),
         };
         if let Some(fault) = fault {
             self.add(
                 Severity::Refused,
                 "consenter-untrusted",
                 path,
-                format!("has {what} that {fault}: orderers refuse it"),
-                "issue it by the TLS authority of the orderer organisation, for both uses",
+                format!("{what} {fault}, so orderers reject the channel"),
+                "issue the certificate from the orderer organization's TLS CA, for both client and server authentication",
             );
         }
         if self
@@ -318,8 +324,8 @@ impl Linter<'_> {
                 Severity::Warning,
                 "consenter-expired",
                 path,
-                format!("has {what} that has expired: the orderer must serve a renewed one"),
-                "if it does not, renew it for the same key: kubectl chain run cert-renew",
+                format!("{what} has expired; the orderer must serve a renewed certificate"),
+                "if the orderer still serves the expired certificate, renew it with the same key: kubectl chain run cert-renew",
             );
         }
         Some(read)
@@ -342,7 +348,7 @@ impl Linter<'_> {
                 Severity::Broken,
                 "consenter-key-shared",
                 path,
-                format!("has one TLS key for `{before}` and `{name}`: neither orderer can tell which consenter it is"),
+                format!("`{before}` and `{name}` share a TLS key, so neither orderer can determine which consenter it is"),
                 "give each consenter its own key",
             );
         }
@@ -360,10 +366,10 @@ impl Linter<'_> {
                 "consenter-host",
                 path,
                 format!(
-                    "has consenter `{name}`, whose TLS certificate is not for `{}`: the others refuse the connection",
+                    "the TLS certificate of consenter `{name}` is not valid for `{}`, so the other consenters reject the connection",
                     member.host
                 ),
-                "make the certificate with this host among its names, or name the host that it has",
+                "reissue the certificate with this host as a subject alternative name, or use a host that the certificate lists",
             );
         }
         self.servers.push(certificate);

@@ -53,8 +53,8 @@ impl<'a> Linter<'a> {
                 Severity::Refused,
                 "orderer-organization",
                 path_of(ORDERER),
-                "has no organisation: no orderer can belong to the channel",
-                "add an organisation that runs orderers",
+                "no organizations, so no orderer can join the channel",
+                "add an organization that runs orderers",
             );
         }
         if self.application().is_none() && self.consortiums().is_none() {
@@ -62,8 +62,8 @@ impl<'a> Linter<'a> {
                 Severity::Refused,
                 "application-missing",
                 path_of(APPLICATION),
-                "is missing: orderers refuse a channel that is for nobody",
-                "add the group of the organisations that run peers",
+                "missing, so orderers reject the channel",
+                "add an Application group with the organizations that run peers",
             );
         }
         if self
@@ -74,8 +74,8 @@ impl<'a> Linter<'a> {
                 Severity::Broken,
                 "application-organization",
                 path_of(APPLICATION),
-                "has no organisation: no peer could join",
-                "add an organisation that runs peers",
+                "no organizations, so no peer can join the channel",
+                "add an organization that runs peers",
             );
         }
         let mut by_id: BTreeMap<String, (String, Vec<u8>)> = BTreeMap::new();
@@ -101,8 +101,8 @@ impl<'a> Linter<'a> {
                 Severity::Refused,
                 "msp-missing",
                 place,
-                "is missing: nodes refuse the channel",
-                "add the organisation's membership provider",
+                "missing, so nodes reject the channel",
+                "add the organization's MSP",
             );
             return None;
         }
@@ -113,7 +113,7 @@ impl<'a> Linter<'a> {
                     Severity::Refused,
                     "msp-type",
                     place,
-                    format!("has type {}, which no node knows", value.r#type),
+                    format!("unknown MSP type {}", value.r#type),
                     "use 0 (certificates)",
                 );
             }
@@ -129,8 +129,8 @@ impl<'a> Linter<'a> {
                     Severity::Refused,
                     "value-undecodable",
                     place,
-                    format!("does not decode ({error}): nodes refuse the channel"),
-                    "create the value again",
+                    format!("cannot decode the value ({error}), so nodes reject the channel"),
+                    "regenerate the value",
                 );
                 None
             }
@@ -145,16 +145,16 @@ impl<'a> Linter<'a> {
                 Severity::Refused,
                 "msp-id-duplicate",
                 format!("{path}/MSP"),
-                format!("has MSP ID `{id}` as {other} has, but another content: nodes refuse that"),
-                "give each organisation its own MSP ID, and the same certificates in all groups",
+                format!("{other} also uses MSP ID `{id}` but defines it differently, so nodes reject the channel"),
+                "give each organization its own MSP ID, and use the same certificates in all groups",
             );
         } else if name(path) != name(&other) {
             self.add(
                 Severity::Warning,
                 "msp-id-duplicate",
                 format!("{path}/MSP"),
-                format!("has MSP ID `{id}` as {other} has: one organisation counts twice"),
-                "give each organisation its own MSP ID",
+                format!("{other} also uses MSP ID `{id}`, so one organization counts twice"),
+                "give each organization its own MSP ID",
             );
         }
     }
@@ -164,9 +164,9 @@ impl<'a> Linter<'a> {
         let known = |c: char| c.is_ascii_alphanumeric() || c == '.' || c == '-';
         if config.name.is_empty() || !config.name.chars().all(known) {
             let (severity, what) = if config.name.is_empty() {
-                (Severity::Refused, "is empty: nodes refuse it")
+                (Severity::Refused, "is empty, so nodes reject the channel")
             } else {
-                (Severity::Warning, "cannot be written in a policy")
+                (Severity::Warning, "cannot be used in a policy")
             };
             self.add(
                 severity,
@@ -181,8 +181,8 @@ impl<'a> Linter<'a> {
                 Severity::Refused,
                 "msp-no-root",
                 path.clone(),
-                "has no root certificate: nodes refuse it",
-                "add the certificate of the organisation's authority",
+                "no root certificate, so nodes reject the channel",
+                "add the certificate of the organization's CA",
             );
         }
         self.certificates(&path, config);
@@ -191,8 +191,8 @@ impl<'a> Linter<'a> {
                 Severity::Warning,
                 "msp-signing-identity",
                 path.clone(),
-                "has a signing identity: a node's own provider, not one for a channel",
-                "leave the signing identity out; if a key was in it, replace the key",
+                "contains a signing identity, which belongs in a node's local MSP and not in a channel MSP",
+                "remove the signing identity; if it included a private key, rotate that key",
             );
         }
         if config.crypto_config.is_none() {
@@ -200,8 +200,8 @@ impl<'a> Linter<'a> {
                 Severity::Note,
                 "crypto-config",
                 path.clone(),
-                "has no hash functions; nodes take SHA-256",
-                "nothing to do",
+                "no hash functions are set; nodes default to SHA-256",
+                "no action is needed",
             );
         }
         self.administrators(path, config);
@@ -222,16 +222,15 @@ impl<'a> Linter<'a> {
                 Severity::Refused,
                 "msp-no-admins",
                 path,
-                "has neither administrators nor a unit of administrators: nodes refuse it",
-                "list administrators' certificates, or enable NodeOUs with an admin unit",
+                "no admin certificates and no admin OU, so nodes reject the channel",
+                "list admin certificates, or enable NodeOUs with an admin OU",
             ),
             Some(_) if low => self.add(
                 Severity::Broken,
                 "node-ous-capability",
                 path,
-                "has only a unit of administrators, which does not count below channel capability \
-                 V1_4_3: nobody is an administrator, and no channel can be made or changed",
-                "raise the channel capability to V1_4_3, or list administrators' certificates",
+                "admins are defined only by an admin OU, which is ignored below channel capability V1_4_3, so nobody can create or update a channel",
+                "raise the channel capability to V1_4_3, or list admin certificates",
             ),
             Some(_) => {}
         }
@@ -248,10 +247,10 @@ impl<'a> Linter<'a> {
                     "anchor-peer",
                     format!("{path}/AnchorPeers"),
                     format!(
-                        "has `{}:{}`, expected host and port: no other organisation finds it",
+                        "other organizations cannot reach anchor peer `{}:{}`: expected a host and a port",
                         peer.host, peer.port
                     ),
-                    "set host and port that other organisations dial",
+                    "set the host and port that other organizations connect to",
                 );
             }
         }
@@ -264,8 +263,8 @@ impl<'a> Linter<'a> {
                     Severity::Broken,
                     "address-format",
                     path.clone(),
-                    format!("has `{address}`, expected `host:port`: peers cannot dial it"),
-                    "write addresses as `host:port`, without a scheme; a part of a name has at most 63 letters",
+                    format!("peers cannot connect to `{address}`: expected `host:port`"),
+                    "write addresses as `host:port`, without a scheme and with at most 63 characters per DNS label",
                 );
                 continue;
             };
@@ -274,8 +273,8 @@ impl<'a> Linter<'a> {
                     Severity::Broken,
                     "address-certificate",
                     path.clone(),
-                    format!("has `{address}`, and no consenter's TLS certificate is for `{host}`: peers refuse the connection"),
-                    "make the certificate with this host among its names, or name the host that it has",
+                    format!("peers reject the connection to `{address}`: no consenter's TLS certificate is valid for `{host}`"),
+                    "reissue the certificate with this host as a subject alternative name, or use a host that the certificate lists",
                 );
             }
         }
@@ -301,7 +300,7 @@ impl<'a> Linter<'a> {
                     Severity::Refused,
                     "endpoints-capability",
                     format!("{path}/Endpoints"),
-                    "is not allowed below channel capability V1_4_2: nodes refuse the channel",
+                    "not allowed below channel capability V1_4_2, so nodes reject the channel",
                     "raise the channel capability, or use OrdererAddresses",
                 );
             }
@@ -314,8 +313,8 @@ impl<'a> Linter<'a> {
                 Severity::Refused,
                 "orderer-addresses-forbidden",
                 global_path.clone(),
-                "is forbidden with channel capability V3_0: nodes refuse it",
-                "move the addresses to the Endpoints of the orderer organisations",
+                "not allowed with channel capability V3_0, so nodes reject the channel",
+                "move the addresses to the Endpoints of the orderer organizations",
             );
         }
         if level >= LEVEL_NO_GLOBAL {
@@ -324,8 +323,8 @@ impl<'a> Linter<'a> {
                     Severity::Refused,
                     "endpoints-missing",
                     path,
-                    "is missing: with V3_0 each orderer organisation needs addresses",
-                    "add the addresses of the organisation's orderers",
+                    "missing, but capability V3_0 requires endpoints for each orderer organization",
+                    "add the addresses of the organization's orderers",
                 );
             }
         } else if level < LEVEL_ENDPOINTS && global.addresses.is_empty() {
@@ -333,7 +332,7 @@ impl<'a> Linter<'a> {
                 Severity::Refused,
                 "orderer-addresses",
                 global_path,
-                "is missing, and below capability V1_4_2 it must be there: nodes refuse the channel",
+                "missing but required below capability V1_4_2, so nodes reject the channel",
                 "add OrdererAddresses, or raise the channel capability",
             );
         } else if endpoints == 0 && global.addresses.is_empty() {
@@ -341,9 +340,8 @@ impl<'a> Linter<'a> {
                 Severity::Broken,
                 "endpoints-missing",
                 path_of(ORDERER),
-                "no organisation has Endpoints and there are no OrdererAddresses: peers join and \
-                 never get a block",
-                "add Endpoints to each orderer organisation",
+                "no organization has Endpoints and OrdererAddresses is missing, so peers can join but never receive a block",
+                "add Endpoints to each orderer organization",
             );
         } else if global.addresses.is_empty() {
             for path in without {
@@ -351,8 +349,8 @@ impl<'a> Linter<'a> {
                     Severity::Warning,
                     "endpoints-missing",
                     path,
-                    "is missing: peers use the orderers of the other organisations only",
-                    "add the addresses of the organisation's orderers",
+                    "missing, so peers use only the orderers of other organizations",
+                    "add the addresses of the organization's orderers",
                 );
             }
         }

@@ -56,17 +56,17 @@ impl Linter<'_> {
             }
             let follows = match *name {
                 "BlockValidation" => "peers reject every block",
-                "Endorsement" | "LifecycleEndorsement" => {
-                    "chaincodes cannot be approved, since the policy must be defined"
+                "Endorsement" | "LifecycleEndorsement" => "chaincode cannot be approved",
+                _ if path == format!("/{CHANNEL}") => {
+                    "nodes reject requests that require this policy"
                 }
-                _ if path == format!("/{CHANNEL}") => "nodes refuse requests without that policy",
-                _ => "blocks or transactions of the channel are refused",
+                _ => "the channel's blocks or transactions are rejected",
             };
             self.add(
                 Severity::Broken,
                 code,
                 format!("{path}/{name}"),
-                format!("is missing: {follows}"),
+                format!("missing, so {follows}"),
                 format!("add policy {name}"),
             );
         }
@@ -142,11 +142,10 @@ impl Linter<'_> {
                     "policy-unsatisfiable",
                     there,
                     format!(
-                        "is {}: all organisations together do not satisfy it",
+                        "the policy ({}) cannot be satisfied, even if all organizations sign",
                         shown(&encoded)
                     ),
-                    "ask for no more than the channel's organisations can sign, and see that the \
-                     groups below have the policy that it names",
+                    "require only signatures that the channel's organizations can provide, and check that the subgroups define the referenced policy",
                 );
             }
         }
@@ -164,7 +163,7 @@ impl Linter<'_> {
                 Severity::Warning,
                 "mod-policy-empty",
                 element,
-                "has no modification policy: nobody can ever change it",
+                "no modification policy, so this element can never be changed",
                 "set the modification policy to Admins",
             );
             return;
@@ -174,7 +173,7 @@ impl Linter<'_> {
                 Severity::Warning,
                 "mod-policy-unknown",
                 element,
-                format!("is guarded by `{reference}`, which is no policy: nobody can change it"),
+                format!("modification policy `{reference}` does not exist, so this element cannot be changed"),
                 "set the modification policy to Admins",
             );
         }
@@ -203,8 +202,8 @@ impl Linter<'_> {
                 Severity::Refused,
                 "policy-undecodable",
                 path,
-                "is neither a signature policy nor an implicit one: nodes refuse it",
-                "create the policy again",
+                "neither a signature policy nor an implicit meta policy, so nodes reject the channel",
+                "regenerate the policy",
             );
         }
         fine
@@ -229,8 +228,8 @@ impl Linter<'_> {
                 Severity::Warning,
                 "policy-stranger",
                 path,
-                format!("names `{stranger}`, which is not an organisation of the channel"),
-                "add the organisation, or remove it from the policy",
+                format!("refers to `{stranger}`, which is not an organization of the channel"),
+                "add the organization, or remove it from the policy",
             );
         }
         let level = self.root_level();
@@ -280,10 +279,10 @@ impl Linter<'_> {
             "policy-role",
             path,
             format!(
-                "asks for a role that no identity of {} has, since its units do not tell that role",
+                "requires a role that no identity of {} can have, because no NodeOU defines that role",
                 nobody.join(", ")
             ),
-            "enable NodeOUs of the organisation, or ask for members",
+            "enable NodeOUs for the organization, or require the member role",
         );
     }
 
@@ -301,8 +300,8 @@ impl Linter<'_> {
                 Severity::Refused,
                 "acl-capability",
                 format!("{path}/ACLs"),
-                "is not allowed below application capability V1_2: nodes refuse the channel",
-                "raise the application capability, or remove the rules",
+                "not allowed below application capability V1_2, so nodes reject the channel",
+                "raise the application capability, or remove the ACLs",
             );
         }
         for (call, resource) in acls.acls {
@@ -314,9 +313,9 @@ impl Linter<'_> {
                     "acl-policy",
                     format!("{path}/ACLs"),
                     format!(
-                        "guards `{call}` by `{reference}`, which is no policy: calls are refused"
+                        "the ACL for `{call}` refers to policy `{reference}`, which does not exist, so calls are rejected"
                     ),
-                    "name a policy of the channel, such as /Channel/Application/Writers",
+                    "use an existing channel policy, such as /Channel/Application/Writers",
                 );
             }
         }

@@ -71,8 +71,8 @@ impl<'a> Linter<'a> {
                     Severity::Refused,
                     "element-name",
                     format!("{here}/{name}"),
-                    "is no name of an element: nodes refuse the channel",
-                    "use letters, digits, `.` and `-`, at most 249 of them",
+                    "invalid element name, so nodes reject the channel",
+                    "use at most 249 characters: letters, digits, `.` and `-`",
                 );
             }
         }
@@ -83,8 +83,8 @@ impl<'a> Linter<'a> {
                     Severity::Refused,
                     "value-unknown",
                     format!("{here}/{name}"),
-                    "has no place here: nodes refuse the channel",
-                    "remove the value, or put it where it belongs",
+                    "not allowed in this group, so nodes reject the channel",
+                    "remove the value, or move it to the correct group",
                 );
             }
         }
@@ -96,8 +96,8 @@ impl<'a> Linter<'a> {
                     Severity::Refused,
                     "group-unknown",
                     format!("{here}/{name}"),
-                    "has no place here: nodes refuse the channel",
-                    "remove the group, or put it where it belongs",
+                    "not allowed in this group, so nodes reject the channel",
+                    "remove the group, or move it to the correct parent group",
                 );
                 continue;
             }

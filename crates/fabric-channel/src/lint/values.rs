@@ -17,7 +17,7 @@ impl Linter<'_> {
                 Severity::Refused,
                 code,
                 format!("{path}/{name}"),
-                "is missing: orderers and peers refuse the channel",
+                "missing, so orderers and peers reject the channel",
                 format!("add value {name}"),
             );
         }
@@ -40,7 +40,7 @@ impl Linter<'_> {
             self.wrong(
                 "hashing-algorithm",
                 format!("{path}/HashingAlgorithm"),
-                format!("names `{name}`, expected SHA256: nodes refuse the channel"),
+                format!("the algorithm is `{name}`, expected SHA256; nodes reject the channel"),
                 "set the name to SHA256",
             );
         }
@@ -53,7 +53,10 @@ impl Linter<'_> {
             self.wrong(
                 "hashing-structure",
                 format!("{path}/{name}"),
-                format!("has width {width}, expected {}: nodes refuse it", u32::MAX),
+                format!(
+                    "the width is {width}, expected {}; nodes reject the channel",
+                    u32::MAX
+                ),
                 "set the width to 4294967295",
             );
         }
@@ -66,8 +69,8 @@ impl Linter<'_> {
                 Severity::Refused,
                 "orderer-missing",
                 path,
-                "is missing: nobody could order transactions",
-                "add the group of the orderers",
+                "missing, so transactions cannot be ordered",
+                "add the Orderer group",
             );
             return;
         };
@@ -87,8 +90,8 @@ impl Linter<'_> {
                 Severity::Note,
                 "channel-restrictions",
                 format!("{path}/ChannelRestrictions"),
-                "is missing; nodes take that as no restriction",
-                "nothing to do",
+                "missing, so nodes apply no restrictions",
+                "no action is needed",
             );
         }
     }
@@ -99,15 +102,15 @@ impl Linter<'_> {
             None | Some(0) => self.wrong(
                 "batch-timeout",
                 path,
-                format!("is `{timeout}`, expected a positive duration: nodes refuse it"),
-                "set it to a Go duration such as `2s`",
+                format!("the timeout is `{timeout}`, expected a positive duration; nodes reject the channel"),
+                "set the timeout to a Go duration such as `2s`",
             ),
             Some(length) if length > 60_000_000_000 => self.add(
                 Severity::Warning,
                 "batch-timeout",
                 path,
-                format!("is {timeout}: a single transaction waits that long for its block"),
-                "set it to a few seconds",
+                format!("a single transaction waits {timeout} for its block"),
+                "set the timeout to a few seconds",
             ),
             Some(_) => {}
         }
@@ -125,8 +128,8 @@ impl Linter<'_> {
                 self.wrong(
                     "batch-size",
                     path.clone(),
-                    format!("has {name} 0: nodes refuse it"),
-                    "set all three to positive numbers",
+                    format!("{name} is 0, so nodes reject the channel"),
+                    "set max_message_count, absolute_max_bytes and preferred_max_bytes to positive numbers",
                 );
             }
         }
@@ -134,7 +137,7 @@ impl Linter<'_> {
             self.wrong(
                 "batch-size",
                 path.clone(),
-                "has preferred_max_bytes above absolute_max_bytes: nodes refuse it".to_owned(),
+                "preferred_max_bytes is greater than absolute_max_bytes, so nodes reject the channel".to_owned(),
                 "set preferred_max_bytes to at most absolute_max_bytes",
             );
         }
@@ -144,7 +147,7 @@ impl Linter<'_> {
                 Severity::Warning,
                 "batch-size",
                 path,
-                "has absolute_max_bytes above 99 MiB: such a block does not fit a message",
+                "absolute_max_bytes is greater than 99 MiB; a block of that size does not fit in a gRPC message",
                 "set absolute_max_bytes to at most 99 MiB",
             );
         }

@@ -17,9 +17,7 @@ pub fn parse_implicit(text: &str) -> Result<ImplicitMetaPolicy, PolicyError> {
     };
     let mut words = text.split_whitespace();
     let (Some(rule), Some(name), None) = (words.next(), words.next(), words.next()) else {
-        return Err(fault(
-            "a rule and the name of a policy, such as `ANY Readers`",
-        ));
+        return Err(fault("a rule and a policy name, such as `ANY Readers`"));
     };
     let rule = match rule {
         "ANY" => ImplicitMetaRule::Any,
@@ -49,7 +47,7 @@ pub fn parse_signature(text: &str) -> Result<SignaturePolicyEnvelope, PolicyErro
     let rule = parser.gate(0)?;
     parser.spaces();
     if !parser.rest().is_empty() {
-        return Err(parser.fault("the end"));
+        return Err(parser.fault("the end of the policy"));
     }
     Ok(SignaturePolicyEnvelope {
         version: 0,
@@ -109,7 +107,7 @@ impl<'a> Parser<'a> {
 
     fn gate(&mut self, depth: usize) -> Result<SignaturePolicy, PolicyError> {
         if depth >= MAX_DEPTH {
-            return Err(self.fault("fewer levels of rules"));
+            return Err(self.fault("fewer levels of nesting"));
         }
         self.spaces();
         let start = self.at;

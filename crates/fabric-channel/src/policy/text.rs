@@ -69,7 +69,7 @@ fn rule_text(rule: &SignaturePolicy, identities: &[MspPrincipal]) -> Result<Stri
                 .ok()
                 .and_then(|index| identities.get(index))
                 .ok_or(PolicyError::Malformed {
-                    what: "a rule for a principal that it does not name",
+                    what: "a rule that refers to an undefined principal",
                 })?;
             principal_text(principal)
         }

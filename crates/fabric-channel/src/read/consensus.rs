@@ -46,7 +46,7 @@ fn raft(metadata: &[u8], path: &str) -> Result<Consensus, ReadError> {
     let metadata =
         etcdraft::ConfigMetadata::decode(metadata).map_err(|source| ReadError::Decode {
             path: path.to_owned(),
-            kind: "ConfigMetadata of etcdraft",
+            kind: "etcdraft ConfigMetadata",
             source,
         })?;
     let options = metadata.options.unwrap_or_default();
@@ -77,7 +77,7 @@ fn raft(metadata: &[u8], path: &str) -> Result<Consensus, ReadError> {
 fn bft(metadata: &[u8], orderers: Orderers, path: &str) -> Result<Consensus, ReadError> {
     let options = smartbft::Options::decode(metadata).map_err(|source| ReadError::Decode {
         path: format!("{path}/ConsensusType"),
-        kind: "Options of BFT",
+        kind: "BFT Options",
         source,
     })?;
     let consenters = orderers

@@ -29,7 +29,7 @@ pub fn channel_creation(channel: &Channel) -> Result<ConfigUpdate, UpdateError> 
         .clone()
         .ok_or_else(|| incomplete(channel, "consortium"))?;
     if channel.application_organizations().next().is_none() {
-        return Err(incomplete(channel, "organisation with peers"));
+        return Err(incomplete(channel, "peer organization"));
     }
     let profile = channel_group(channel)?;
     // The orderer starts from the organisations alone: rules for the peers come from the change.
@@ -64,9 +64,9 @@ pub fn first_anchor_update(
     let found = channel
         .application_organizations()
         .find(|one| one.name == organization)
-        .ok_or_else(|| incomplete(channel, format!("organisation `{organization}` with peers")))?;
+        .ok_or_else(|| incomplete(channel, format!("peer organization `{organization}`")))?;
     if found.anchor_peers.is_empty() {
-        let what = format!("anchor peer of organisation `{organization}`");
+        let what = format!("anchor peer for organization `{organization}`");
         return Err(incomplete(channel, what));
     }
     let policies: BTreeMap<String, ConfigPolicy> =

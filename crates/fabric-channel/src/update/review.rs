@@ -82,7 +82,7 @@ impl Reviewer {
                 element,
                 set: "write",
                 found: write,
-                expected: format!("{current}, or one more to change it"),
+                expected: format!("{current}, or the next version to modify it"),
             });
         }
         guarded(&element, mod_policy)?;

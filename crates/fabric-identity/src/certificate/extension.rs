@@ -137,7 +137,7 @@ impl Extensions {
             if out.all.iter().any(|known| known.kind == kind) {
                 return Err(CertificateError::Malformed {
                     field: "extensions",
-                    fault: "the same one twice",
+                    fault: "duplicate extension",
                 });
             }
             out.parse_known(kind, value)?;

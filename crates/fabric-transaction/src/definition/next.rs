@@ -93,7 +93,7 @@ pub enum DefinitionError {
     Invalid(#[from] InvalidDefinition),
     /// A later one is committed.
     #[error(
-        "sequence {requested} of chaincode {name}: sequence {committed} is committed already; expected {} (or 0 for the next one)", .committed + 1
+        "sequence {requested} of chaincode {name}: sequence {committed} is already committed; expected {} (or 0 for the next one)", .committed + 1
     )]
     Old {
         /// Name of the chaincode.
@@ -105,7 +105,7 @@ pub enum DefinitionError {
     },
     /// Sequences have no gaps.
     #[error(
-        "sequence {requested} of chaincode {name}: expected {expected}, since sequences have no gaps"
+        "sequence {requested} of chaincode {name}: expected {expected}, because sequence numbers must be consecutive"
     )]
     Gap {
         /// Name of the chaincode.
@@ -117,7 +117,7 @@ pub enum DefinitionError {
     },
     /// This sequence is taken by other content.
     #[error(
-        "sequence {sequence} of chaincode {name} is committed with another {}: expected sequence {}",
+        "sequence {sequence} of chaincode {name} is already committed with a different {}: expected sequence {}",
         .differences.iter().map(|d| d.part).collect::<Vec<_>>().join(", "), .sequence + 1
     )]
     Taken {

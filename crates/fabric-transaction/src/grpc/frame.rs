@@ -9,7 +9,9 @@ const PREFIX: usize = 5;
 #[derive(Clone, Debug, Error, PartialEq, Eq)]
 pub enum FrameError {
     /// Compression was not offered, so nothing may be compressed.
-    #[error("message {0} of the gRPC body is compressed (or this is no gRPC): expected a byte 0")]
+    #[error(
+        "message {0} of the gRPC body is compressed, or the body is not gRPC: expected a compression flag of 0"
+    )]
     Compressed(usize),
     /// A length that nobody would hold in memory.
     #[error("message {number} of the gRPC body has {length} bytes: expected at most {limit}")]
@@ -22,7 +24,9 @@ pub enum FrameError {
         limit: usize,
     },
     /// The body ends within a message.
-    #[error("the gRPC body ends within message {number}, after {rest} bytes of it and its prefix")]
+    #[error(
+        "the gRPC body is truncated in message {number}, after {rest} bytes including the prefix"
+    )]
     Truncated {
         /// Number of the message, from 0.
         number: usize,

@@ -165,11 +165,11 @@ pub fn check<N: AsRef<str>, V: AsRef<str>>(
         }),
         None if http_status != 200 => Err(CallError {
             code: Code::from_http(http_status),
-            message: format!("the answer is HTTP {http_status} without a status of gRPC"),
+            message: format!("received HTTP {http_status} without a gRPC status"),
         }),
         None => Err(CallError {
             code: Code::Unavailable,
-            message: "the answer ended without a status of gRPC".to_owned(),
+            message: "the response ended without a gRPC status".to_owned(),
         }),
     }
 }

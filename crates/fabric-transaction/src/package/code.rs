@@ -123,7 +123,7 @@ impl Connection {
             return bad(
                 "dial_timeout",
                 &self.dial_timeout,
-                "a duration such as 10s (the peer cannot read an empty one)",
+                "a duration such as 10s (the peer rejects an empty value)",
             );
         }
         if !self.tls_required {
@@ -168,7 +168,7 @@ impl Image {
             return bad(
                 "name",
                 &self.name,
-                "registry and repository, without digest",
+                "a registry and repository, without a digest",
             );
         }
         let digits = self.digest.strip_prefix("sha256:").unwrap_or_default();
@@ -177,7 +177,7 @@ impl Image {
             return bad(
                 "digest",
                 &self.digest,
-                "sha256: and 64 lower-case hex digits (a tag is not enough)",
+                "sha256: followed by 64 lowercase hex digits (a tag is not enough)",
             );
         }
         Ok(())
@@ -222,16 +222,16 @@ impl Index {
         if let Some(collection) = &self.collection
             && (collection.is_empty() || !collection.chars().all(plain))
         {
-            return bad("expected a collection's name of letters, digits, `_` and `-`");
+            return bad("expected a collection name of letters, digits, `_` and `-`");
         }
         let Ok(definition) = serde_json::from_slice::<serde_json::Value>(&self.definition) else {
-            return bad("it is not JSON");
+            return bad("invalid JSON");
         };
         if !definition
             .get("index")
             .is_some_and(serde_json::Value::is_object)
         {
-            return bad("expected a JSON object whose key index is an object");
+            return bad("expected a JSON object whose `index` key is an object");
         }
         Ok(())
     }

@@ -7,16 +7,17 @@ use thiserror::Error;
 pub enum PackageError {
     /// The label would be refused by every peer.
     #[error(
-        "label {0:?} of the package: expected a letter or digit, then letters, digits and `_.+-`"
+        "invalid package label {0:?}: expected a letter or digit, followed by letters, digits and `_.+-`"
     )]
     Label(String),
     /// The label names Kubernetes objects, which allow less.
     #[error(
-        "label {0:?} of the package: type k8s needs a DNS label, at most 63 lower-case letters, digits and `-`, with a letter first and no `-` at the end"
+        "invalid package label {0:?}: type k8s requires a DNS label of at most 63 lowercase letters, digits and `-` \
+         that starts with a letter and does not end with `-`"
     )]
     KubernetesLabel(String),
     /// A field of `connection.json`.
-    #[error("connection.json, {field} {value:?}: expected {expected}")]
+    #[error("invalid {field} {value:?} in connection.json: expected {expected}")]
     Connection {
         /// The key in the file.
         field: &'static str,
@@ -26,7 +27,7 @@ pub enum PackageError {
         expected: &'static str,
     },
     /// A field of `image.json`.
-    #[error("image.json, {field} {value:?}: expected {expected}")]
+    #[error("invalid {field} {value:?} in image.json: expected {expected}")]
     Image {
         /// The key in the file.
         field: &'static str,
@@ -44,22 +45,24 @@ pub enum PackageError {
         reason: &'static str,
     },
     /// Two files of one name.
-    #[error("file {0:?} is in the archive twice")]
+    #[error("file {0:?} appears twice in the archive")]
     Duplicate(String),
     /// Indexes cannot be put into an archive that the caller has packed.
     #[error(
-        "indexes beside an archive of code: put them into the archive below META-INF/statedb/couchdb/indexes"
+        "cannot add indexes to a prebuilt code archive; put them in the archive under META-INF/statedb/couchdb/indexes"
     )]
     IndexesBesideArchive,
     /// A name too long for the tar format or, when read, for a file system.
-    #[error("file name {0:?} is too long: expected at most 100 bytes, or 255 that a slash parts")]
+    #[error(
+        "file name {0:?} is too long: expected at most 100 bytes, or 255 bytes if it can be split at a slash"
+    )]
     Name(String),
     /// JSON could not be written.
-    #[error("a file of the package cannot be written as JSON")]
+    #[error("cannot encode a package file as JSON")]
     Write(#[source] serde_json::Error),
 
     /// Not gzip, or broken.
-    #[error("{part} is not a whole gzip stream: {reason}")]
+    #[error("{part} is not a valid gzip stream: {reason}")]
     Gzip {
         /// The package or its `code.tar.gz`.
         part: &'static str,
@@ -75,7 +78,7 @@ pub enum PackageError {
         limit: usize,
     },
     /// Not a tar archive, or broken.
-    #[error("{part} is not a whole tar archive: {reason}")]
+    #[error("{part} is not a valid tar archive: {reason}")]
     Tar {
         /// The package or its `code.tar.gz`.
         part: &'static str,
@@ -91,7 +94,7 @@ pub enum PackageError {
         limit: usize,
     },
     /// An absolute name, one with `..`, or an empty one.
-    #[error("{part}: the name {name:?} of an entry is absolute, empty or leads out of the archive")]
+    #[error("{part}: entry name {name:?} is absolute, is empty or points outside the archive")]
     Path {
         /// The package or its `code.tar.gz`.
         part: &'static str,
@@ -99,7 +102,7 @@ pub enum PackageError {
         name: String,
     },
     /// A folder, a link, a device, or the global header that `git archive` writes.
-    #[error("{part}: entry {name:?} is {kind}, which a peer refuses: expected {expected}")]
+    #[error("{part}: entry {name:?} is {kind}, which peers reject: expected {expected}")]
     Entry {
         /// The package or its `code.tar.gz`.
         part: &'static str,
@@ -112,7 +115,8 @@ pub enum PackageError {
     },
     /// One of the two files is not there.
     #[error(
-        "the package has no file {missing:?} (it has {found}): the names must be exact, as `tar -czf package.tgz metadata.json code.tar.gz` writes them, without `./`"
+        "the package has no file {missing:?} (found {found}); names must match exactly, without `./`, as created by \
+         `tar -czf package.tgz metadata.json code.tar.gz`"
     )]
     Missing {
         /// The file.
@@ -121,7 +125,7 @@ pub enum PackageError {
         found: String,
     },
     /// The builder's file is not in the code.
-    #[error("code.tar.gz of a package of type {kind} has no file {missing:?} (it has {found})")]
+    #[error("code.tar.gz in the {kind} package has no file {missing:?} (found {found})")]
     MissingInCode {
         /// Type of the package.
         kind: &'static str,
@@ -131,7 +135,7 @@ pub enum PackageError {
         found: String,
     },
     /// A file that is no JSON object, or has a field of another type.
-    #[error("{file} is not the JSON object that was expected")]
+    #[error("{file} does not contain the expected JSON object")]
     Json {
         /// The file.
         file: &'static str,

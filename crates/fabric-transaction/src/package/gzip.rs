@@ -51,12 +51,12 @@ pub(super) fn unpack(
         let data = out.get(start..).unwrap_or_default();
         let (trailer, behind) = rest
             .split_first_chunk::<8>()
-            .ok_or_else(|| broken("it ends before its checksum"))?;
+            .ok_or_else(|| broken("the checksum is missing"))?;
         let [c0, c1, c2, c3, l0, l1, l2, l3] = *trailer;
         if u32::from_le_bytes([c0, c1, c2, c3]) != crc32fast::hash(data)
             || u32::from_le_bytes([l0, l1, l2, l3]) != isize_field(data.len())
         {
-            return Err(broken("its checksum is wrong"));
+            return Err(broken("checksum mismatch"));
         }
         rest = behind;
     }
@@ -73,16 +73,18 @@ fn isize_field(length: usize) -> u32 {
 
 /// Skips a member's header.
 fn header(bytes: &[u8]) -> Result<&[u8], &'static str> {
-    const SHORT: &str = "it ends within its header";
-    let (fixed, mut rest) = bytes.split_first_chunk::<10>().ok_or("it has no header")?;
+    const SHORT: &str = "the header is truncated";
+    let (fixed, mut rest) = bytes
+        .split_first_chunk::<10>()
+        .ok_or("the header is missing")?;
     let [0x1f, 0x8b, method, flags, ..] = *fixed else {
-        return Err("it does not begin with 1f 8b");
+        return Err("it does not start with the magic bytes 1f 8b");
     };
     if method != 8 {
-        return Err("its method is not deflate");
+        return Err("the compression method is not deflate");
     }
     if flags & 0xe0 != 0 {
-        return Err("it has reserved flags");
+        return Err("reserved flags are set");
     }
     if flags & 0x04 != 0 {
         let (length, behind) = rest.split_first_chunk::<2>().ok_or(SHORT)?;
@@ -123,8 +125,8 @@ fn member<'a>(
         match step.status {
             Ok(MZStatus::StreamEnd) => return Ok(rest),
             Ok(_) if step.bytes_consumed > 0 || step.bytes_written > 0 => {}
-            Ok(_) | Err(MZError::Buf) => return Err(broken("it ends too early")),
-            Err(_) => return Err(broken("its data is not deflate")),
+            Ok(_) | Err(MZError::Buf) => return Err(broken("the data is truncated")),
+            Err(_) => return Err(broken("invalid deflate data")),
         }
     }
 }

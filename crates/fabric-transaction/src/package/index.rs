@@ -10,7 +10,7 @@ use thiserror::Error;
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
 pub enum IndexFault {
     /// It cannot be parsed.
-    #[error("it is not JSON: {reason} at line {line}, column {column}")]
+    #[error("invalid JSON: {reason} at line {line}, column {column}")]
     Syntax {
         /// What the parser says.
         reason: String,
@@ -68,11 +68,11 @@ pub fn check(definition: &[u8]) -> Result<(), IndexFault> {
         match key.as_str() {
             "index" => {}
             "ddoc" | "name" if value.is_string() => {}
-            "ddoc" | "name" => return Err(fault(&pointer(key), "expected a text")),
+            "ddoc" | "name" => return Err(fault(&pointer(key), "expected a string")),
             "type" if value == "json" => {}
             "type" => return Err(fault(&pointer(key), "expected `json`")),
             _ => {
-                let expected = "no such key: there are index, ddoc, name and type";
+                let expected = "unknown key: expected index, ddoc, name or type";
                 return Err(fault(&pointer(key), expected));
             }
         }
@@ -101,7 +101,7 @@ fn check_content(index: &Map<String, Value>) -> Result<(), IndexFault> {
             ("fields", _) => return Err(fault(&at, "expected a list of fields")),
             ("partial_filter_selector", _) => {}
             _ => {
-                let expected = "no such key: there are fields and partial_filter_selector";
+                let expected = "unknown key: expected fields or partial_filter_selector";
                 return Err(fault(&at, expected));
             }
         }
@@ -115,7 +115,7 @@ fn check_field(field: &Value, at: &str) -> Result<(), IndexFault> {
         return if field.is_string() {
             Ok(())
         } else {
-            Err(fault(at, "expected a field's name, or {NAME: asc}"))
+            Err(fault(at, "expected a field name, or {NAME: asc}"))
         };
     };
     for (name, order) in sorted {

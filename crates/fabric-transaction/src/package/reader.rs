@@ -63,7 +63,7 @@ pub fn read(bytes: &[u8], limits: &Limits) -> Result<Contents, PackageError> {
     let names = names(&entries);
     for entry in entries {
         check_path(PACKAGE, &entry.name)?;
-        check_kind(PACKAGE, &entry, &[Kind::Regular], "nothing but files")?;
+        check_kind(PACKAGE, &entry, &[Kind::Regular], "only regular files")?;
         // The last one of a name counts, as on a peer.
         match entry.name.as_str() {
             METADATA => metadata = Some(entry.data),
@@ -89,7 +89,7 @@ pub fn read(bytes: &[u8], limits: &Limits) -> Result<Contents, PackageError> {
     for entry in &entries {
         check_path(CODE, &entry.name)?;
         let allowed = [Kind::Regular, Kind::Folder];
-        check_kind(CODE, entry, &allowed, "files and folders")?;
+        check_kind(CODE, entry, &allowed, "files and directories")?;
         if entry.kind == Kind::Regular {
             let name = entry.name.strip_prefix("./").unwrap_or(&entry.name);
             files.push((name.to_owned(), entry.data.len()));
@@ -209,10 +209,10 @@ fn check_kind(
         name: entry.name.clone(),
         kind: match entry.kind {
             Kind::Regular => "a file",
-            Kind::Folder => "a folder",
+            Kind::Folder => "a directory",
             Kind::Link => "a link",
-            Kind::Global => "a global header (of `git archive`)",
-            Kind::Other => "neither file nor folder",
+            Kind::Global => "a global header (from `git archive`)",
+            Kind::Other => "neither a file nor a directory",
         },
         expected,
     })

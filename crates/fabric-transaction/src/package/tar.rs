@@ -109,11 +109,12 @@ pub(super) fn read<'a>(
         check_sum(block).map_err(broken)?;
         let size = match long_size.take() {
             Some(size) => size,
-            None => number(field(block, 124, 12)).ok_or_else(|| broken("a size is no number"))?,
+            None => number(field(block, 124, 12))
+                .ok_or_else(|| broken("an entry size is not a number"))?,
         };
         let data = behind
             .get(..size)
-            .ok_or_else(|| broken("it ends within a file"))?;
+            .ok_or_else(|| broken("a file is truncated"))?;
         rest = behind
             .get(size.next_multiple_of(BLOCK)..)
             .unwrap_or_default();
@@ -123,7 +124,9 @@ pub(super) fn read<'a>(
                     match key {
                         "path" => long_name = Some(value.to_owned()),
                         "size" => {
-                            let size = value.parse().map_err(|_| broken("a size is no number"))?;
+                            let size = value
+                                .parse()
+                                .map_err(|_| broken("an entry size is not a number"))?;
                             long_size = Some(size);
                         }
                         _ => {}
@@ -132,7 +135,7 @@ pub(super) fn read<'a>(
                 continue;
             }
             Some(b'L') => {
-                long_name = Some(text(data).ok_or_else(|| broken("a name is not UTF-8"))?);
+                long_name = Some(text(data).ok_or_else(|| broken("an entry name is not UTF-8"))?);
                 continue;
             }
             Some(b'K') => continue,
@@ -151,7 +154,7 @@ pub(super) fn read<'a>(
         };
         let name = match long_name.take() {
             Some(name) => name,
-            None => short_name(block).ok_or_else(|| broken("a name is not UTF-8"))?,
+            None => short_name(block).ok_or_else(|| broken("an entry name is not UTF-8"))?,
         };
         if entries.len() == limit {
             return Err(PackageError::TooMany { part, limit });
@@ -162,7 +165,7 @@ pub(super) fn read<'a>(
         // The two empty blocks at the end are custom; Go does without.
         Ok(entries)
     } else {
-        Err(broken("it ends within a header"))
+        Err(broken("a header is truncated"))
     }
 }
 
@@ -213,7 +216,7 @@ fn number(bytes: &[u8]) -> Option<usize> {
 }
 
 fn check_sum(block: &[u8; BLOCK]) -> Result<(), &'static str> {
-    let wanted = number(field(block, 148, 8)).ok_or("a checksum is no number")?;
+    let wanted = number(field(block, 148, 8)).ok_or("a checksum is not a number")?;
     let sum: usize = block
         .iter()
         .enumerate()
@@ -228,13 +231,13 @@ fn check_sum(block: &[u8; BLOCK]) -> Result<(), &'static str> {
     if sum == wanted {
         Ok(())
     } else {
-        Err("the checksum of a header is wrong")
+        Err("header checksum mismatch")
     }
 }
 
 /// The records of a pax header: `<length> <key>=<value>\n`.
 fn records(mut data: &[u8]) -> Result<Vec<(&str, &str)>, &'static str> {
-    const BROKEN: &str = "a pax header is broken";
+    const BROKEN: &str = "a pax header is malformed";
     let mut records = Vec::new();
     while !data.is_empty() {
         let space = data.iter().position(|byte| *byte == b' ').ok_or(BROKEN)?;

@@ -25,14 +25,14 @@ pub enum ArgumentError {
     },
     /// Other keys than there are.
     #[error(
-        "arguments of the chaincode: expected the key Args, or Function and Args, and no other; found {0:?}"
+        "chaincode arguments: expected only the key Args, or the keys Function and Args; found {0:?}"
     )]
     Keys(Vec<String>),
     /// A value of another type.
-    #[error("arguments of the chaincode, {0}: expected {1}")]
+    #[error("chaincode arguments, {0}: expected {1}")]
     Type(&'static str, &'static str),
     /// A private value that is not base64.
-    #[error("transient map, {key:?}: expected a text in base64")]
+    #[error("transient map, {key:?}: expected a base64 string")]
     Base64 {
         /// Its key.
         key: String,
@@ -44,7 +44,7 @@ pub enum ArgumentError {
 /// # Errors
 /// Anything else.
 pub fn args(text: &str) -> Result<Vec<Vec<u8>>, ArgumentError> {
-    let what = "arguments of the chaincode";
+    let what = "chaincode arguments";
     let object: Map<String, Value> =
         serde_json::from_str(text).map_err(|source| ArgumentError::Json { what, source })?;
     let (mut function, mut args) = (None, None);
@@ -60,18 +60,18 @@ pub fn args(text: &str) -> Result<Vec<Vec<u8>>, ArgumentError> {
     if let Some(function) = function {
         let function = function
             .as_str()
-            .ok_or(ArgumentError::Type("Function", "a text"))?;
+            .ok_or(ArgumentError::Type("Function", "a string"))?;
         if !function.is_empty() {
             all.push(function.as_bytes().to_vec());
         }
     }
     let list = args
         .as_array()
-        .ok_or(ArgumentError::Type("Args", "a list of texts"))?;
+        .ok_or(ArgumentError::Type("Args", "a list of strings"))?;
     for arg in list {
         let arg = arg.as_str().ok_or(ArgumentError::Type(
             "Args",
-            "a list of texts (numbers in quotes too)",
+            "a list of strings (numbers must be quoted)",
         ))?;
         all.push(arg.as_bytes().to_vec());
     }

@@ -71,11 +71,11 @@ impl Plugin for Ccaas {
                     "dialTimeout": {
                         "type": "string", "pattern": "^([0-9]+(\\.[0-9]+)?(ms|s|m))+$", "default": "10s",
                         "x-chain-fixed": true,
-                        "description": "how long a peer waits for chaincode to answer its call; a part of the package",
+                        "description": "timeout for a peer to connect to the chaincode; stored in the chaincode package",
                     },
                     "readOnlyRoot": {
                         "type": "boolean", "default": false,
-                        "description": "mount the root of chaincode's image read-only; /tmp stays writable",
+                        "description": "mount the chaincode container's root filesystem read-only; /tmp stays writable",
                     },
                 },
             }),
@@ -100,7 +100,7 @@ impl Plugin for Ccaas {
             ..descriptor::plugin(
                 "ccaas",
                 role::CHAINCODE,
-                "chaincode as a service: a pod of its own for each organisation, which peers dial",
+                "chaincode as a service: one pod per organization, which peers connect to",
                 &[Release::V2_5, Release::V3_1],
             )
         }
@@ -142,7 +142,7 @@ impl Plugin for Ccaas {
         let server = self.server(at)?;
         if server.image.is_empty() {
             let message = format!("{} has no image to run", server.chaincode);
-            let hint = "give the chaincode an image that holds its server, such as registry.example/basic:1.0";
+            let hint = "set an image that contains the chaincode server, such as registry.example/basic:1.0";
             return Err(refuse_with("image", "", message, hint));
         }
         let root = self.tls_root(at, &server)?;
@@ -169,7 +169,7 @@ impl Plugin for Ccaas {
         let mut builder = RenderedBuilder::new();
         if let Some(why) = unpinned(&server.image) {
             let message = format!(
-                "image {} of {} {why}: later pulls may run other code under the same package id",
+                "image {} of {} {why}, so a later pull may run different code under the same package ID",
                 server.image, server.chaincode
             );
             builder = builder
@@ -239,7 +239,7 @@ impl Ccaas {
         let fits = |c: char| c.is_ascii_alphanumeric() || "-_.".contains(c);
         if subject.name.len() > LABEL_VALUE_MAX || !subject.name.chars().all(fits) {
             let message = format!(
-                "{} of {} characters cannot be the value of a label: at most {LABEL_VALUE_MAX} letters, digits and `-_.` are allowed",
+                "{} ({} characters) is not a valid label value: expected at most {LABEL_VALUE_MAX} letters, digits and `-_.`",
                 subject.id,
                 subject.name.len()
             );
@@ -247,7 +247,7 @@ impl Ccaas {
                 "name",
                 "",
                 message,
-                "use a shorter name for the chaincode or its organisation",
+                "use a shorter name for the chaincode or its organization",
             ));
         }
         extra::of(subject)
@@ -274,7 +274,8 @@ fn package_id(
             "label",
             "",
             format!("{}: {fault}", server.chaincode),
-            "the label consists of name and version of the chaincode: begin them with a letter or digit, followed by letters, digits and `_.+-`",
+            "the label is built from the chaincode name and version; both must start with a letter or digit, followed by \
+             letters, digits and `_.+-`",
         ),
         _ => fault_at("package", "")(fault),
     })?;
@@ -289,7 +290,7 @@ fn unpinned(image: &str) -> Option<&'static str> {
     let last = image.rsplit('/').next().unwrap_or_default();
     match last.split_once(':') {
         None => Some("has no tag"),
-        Some((_, "latest")) => Some("has the tag latest"),
+        Some((_, "latest")) => Some("uses the `latest` tag"),
         Some(_) => None,
     }
 }

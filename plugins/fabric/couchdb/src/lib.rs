@@ -71,12 +71,12 @@ impl Plugin for CouchDb {
                 "properties": {
                     "user": {
                         "type": "string", "pattern": "^[a-z][a-z0-9_]{0,31}$", "default": "admin", "x-chain-fixed": true,
-                        "description": "name of the administrator; its password is generated when the peer is created",
+                        "description": "admin user name; the password is generated when the peer is created",
                     },
                     "logging": {
                         "type": "string", "enum": ["debug", "info", "notice", "warning", "error", "none"],
                         "default": "warning",
-                        "description": "lowest level that is logged; `notice` logs every request",
+                        "description": "minimum log level; `notice` logs every request",
                     },
                 },
             }),
@@ -103,7 +103,7 @@ impl Plugin for CouchDb {
             ..plugin(
                 "couchdb",
                 role::STATE_DB,
-                "state database: CouchDB in the peer's pod, for queries of what is stored",
+                "state database: CouchDB in the peer's pod, with support for rich queries",
                 &Release::ALL,
             )
         }

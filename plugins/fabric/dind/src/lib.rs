@@ -99,14 +99,14 @@ impl Plugin for Dind {
             options: json!({
                 "type": "object", "additionalProperties": false,
                 "properties": {
-                    "registryMirrors": list("^https?://[^ ]+$", "mirrors of Docker Hub, as URLs, for images with which chaincode is built"),
-                    "insecureRegistries": list("^[A-Za-z0-9.:/_-]+$", "registries to speak with without a trusted certificate, HOST:PORT"),
-                    "dns": list("^[0-9A-Fa-f.:]+$", "name servers for chaincode; those of the daemon's pod, which are the cluster's, when empty"),
-                    "dnsSearch": list("^[A-Za-z0-9.-]+$", "domains in which chaincode looks for short names; those of the daemon's pod when empty"),
-                    "dnsOptions": list("^[a-z0-9-]+(:[0-9]+)?$", "options of chaincode's resolver, such as ndots:2"),
+                    "registryMirrors": list("^https?://[^ ]+$", "URLs of Docker Hub mirrors for the images that build chaincode"),
+                    "insecureRegistries": list("^[A-Za-z0-9.:/_-]+$", "registries to use without a trusted certificate, as HOST:PORT"),
+                    "dns": list("^[0-9A-Fa-f.:]+$", "DNS servers for chaincode; defaults to the cluster DNS servers that the daemon's pod uses"),
+                    "dnsSearch": list("^[A-Za-z0-9.-]+$", "DNS search domains for chaincode; defaults to the search domains of the daemon's pod"),
+                    "dnsOptions": list("^[a-z0-9-]+(:[0-9]+)?$", "DNS resolver options for chaincode, such as ndots:2"),
                     "mtu": {
                         "type": "integer", "minimum": 576, "maximum": 9216,
-                        "description": "packet size of the network of chaincode; not above that of the cluster's, or large packets are lost",
+                        "description": "MTU of the chaincode network; large packets are dropped if it exceeds the cluster's MTU",
                     },
                 },
             }),
@@ -130,7 +130,7 @@ impl Plugin for Dind {
             ..descriptor::plugin(
                 "dind",
                 role::CHAINCODE,
-                "chaincode that a docker daemon builds and runs, one for each organisation; privileged, for 1.4",
+                "chaincode built and run by one privileged Docker daemon per organization, for Fabric 1.4",
                 &[Release::V1_4, Release::V2_5],
             )
         }
@@ -162,7 +162,8 @@ impl Plugin for Dind {
             "network-policy",
             "",
             format!(
-                "the docker daemon of {} gives root on its node to whoever reaches port {PORT}: a NetworkPolicy admits its peers only, if the cluster enforces network policies",
+                "the Docker daemon of {} gives root access on its Kubernetes node to anyone who can reach port {PORT}; a \
+                 NetworkPolicy allows only the organization's peers, if the cluster enforces network policies",
                 here.id
             ),
         );
@@ -201,7 +202,7 @@ impl Plugin for Dind {
             .volume(CONTAINER, DATA_PATH, DATA, "docker")
             .bind(SUPERVISOR, SCRIPT_PATH, at.own(SCRIPT), Delivery::Mounted, Change::Roll)
             .bind(SUPERVISOR, PEERS_PATH, at.own(PEERS), Delivery::Live, Change::Wait)
-            .note(note.hint("use chaincode as a service (`--chaincode ccaas`) with 2.5 and later"))
+            .note(note.hint("with Fabric 2.5 and later, use chaincode as a service (`--chaincode ccaas`)"))
             .build())
     }
 }

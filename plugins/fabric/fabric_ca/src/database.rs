@@ -29,15 +29,15 @@ pub fn keep(
     }
     let Some(datasource) = options.datasource.as_deref().filter(|it| !it.is_empty()) else {
         let message = format!(
-            "{} keeps its registrations in {database}, and no address says where that is",
+            "{} stores its registrations in {database}, but no data source is set",
             here.name
         );
         let hint = match database.as_str() {
             "mysql" => {
-                "`--ca-datasource-file FILE` with a line such as user:password@tcp(db:3306)/{ca}?parseTime=true"
+                "pass `--ca-datasource-file FILE`, where FILE has a line such as user:password@tcp(db:3306)/{ca}?parseTime=true"
             }
             _ => {
-                "`--ca-datasource-file FILE` with a line such as host=db port=5432 user=ca password=... dbname={ca} sslmode=require"
+                "pass `--ca-datasource-file FILE`, where FILE has a line such as host=db port=5432 user=ca password=... dbname={ca} sslmode=require"
             }
         };
         return Err(refuse_with("datasource", "/datasource", message, hint));
@@ -45,9 +45,9 @@ pub fn keep(
     let servers = network.of_kind(kind::CA).filter(|it| !it.foreign).count();
     if servers > 1 && !datasource.contains(NAME) {
         let message = format!(
-            "{servers} CA servers would share one database, and none would take its own administrator"
+            "{servers} CA servers would share one database, so they would reject their own admins"
         );
-        let hint = "write {ca} where the name of the database stands: each server puts its own there, such as ca_org1";
+        let hint = "use {ca} as the database name; each server replaces it with its own name, such as ca_org1";
         return Err(refuse_with("datasource", "/datasource", message, hint));
     }
     let org = &network.org(here)?.name;

@@ -103,37 +103,39 @@ impl Plugin for FabricCa {
                 "properties": {
                     "name": {
                         "type": "string", "pattern": "^[A-Za-z0-9][A-Za-z0-9._-]{0,62}$",
-                        "description": "name of the CA, as clients name it; that of its subject, such as ca.org1, when empty",
+                        "description": "CA name that clients use; defaults to the server's name, such as ca.org1",
                     },
                     "admin": {
                         "type": "string", "pattern": "^[A-Za-z0-9][A-Za-z0-9._@-]{0,62}$", "default": "admin",
                         "x-chain-fixed": true,
-                        "description": "name of the first administrator, who registers all others",
+                        "description": "name of the bootstrap admin, who registers all other identities",
                     },
-                    "tls": {"type": "boolean", "default": true, "description": "listen with TLS"},
+                    "tls": {"type": "boolean", "default": true, "description": "serve over TLS"},
                     "expiry": {
                         "type": "string", "pattern": duration, "default": "8760h",
-                        "description": "how long certificates of identities are valid, in hours; never longer than the CA's own",
+                        "description": "validity of identity certificates, in hours; limited by the validity of the CA certificate",
                     },
                     "tlsExpiry": {
                         "type": "string", "pattern": duration, "default": "8760h",
-                        "description": "how long TLS certificates are valid, in hours",
+                        "description": "validity of TLS certificates, in hours",
                     },
                     "maxEnrollments": {
                         "type": "integer", "minimum": -1, "default": -1,
-                        "description": "how often one password can be used to enrol; -1 for no limit",
+                        "description": "maximum number of enrollments per password; -1 for no limit",
                     },
                     "tlsCa": {
                         "type": "boolean",
-                        "description": "a second CA in the same server, tlsca.org1, which issues TLS certificates under the organisation's TLS root; servers that are made without this option have it",
+                        "description": "run a second CA in the same server, such as tlsca.org1, that issues TLS certificates under the organization's \
+                         TLS root; enabled for new servers unless you set this option",
                     },
                     "database": {
                         "enum": ["postgres", "mysql"], "x-chain-fixed": true,
-                        "description": "database outside of the chain for registrations and certificates; a file on the server's volume when absent",
+                        "description": "external database for registrations and certificates; defaults to a SQLite file on the server's volume",
                     },
                     "datasource": {
                         "type": "string", "x-chain-secret": true,
-                        "description": "address of that database with user and password, as fabric-ca-server takes it; {ca} stands for a name that each server has for itself",
+                        "description": "data source of the external database, including user and password, in fabric-ca-server format; {ca} is \
+                         replaced with a unique name for each server",
                     },
                 },
             }),
@@ -175,7 +177,7 @@ impl Plugin for FabricCa {
             ..descriptor::plugin(
                 "fabric_ca",
                 role::CA,
-                "Fabric CA server of each organisation: registers and enrols under the network's own root",
+                "one Fabric CA server per organization, which registers and enrolls identities under the network's own root CA",
                 &Release::ALL,
             )
         }

@@ -72,7 +72,7 @@ impl Plugin for FabricCli {
                 "properties": {
                     "logging": {
                         "type": "string", "pattern": "^[A-Za-z0-9_.,:=-]+$", "default": "warning",
-                        "description": "what the programs log, as FABRIC_LOGGING_SPEC says it",
+                        "description": "log levels of the Fabric tools, in FABRIC_LOGGING_SPEC format",
                     },
                 },
             }),
@@ -97,7 +97,7 @@ impl Plugin for FabricCli {
             ..descriptor::plugin(
                 "fabric_cli",
                 role::CLI,
-                "a pod with Fabric's own command line, as administrator of an organisation",
+                "a pod with the Fabric CLI tools, configured as an organization's admin",
                 &SERIES,
             )
         }
@@ -161,14 +161,14 @@ impl FabricCli {
             return Ok(parent);
         }
         let message = format!(
-            "{} belongs to {}, expected a user: a command line gets its keys from the user that it belongs to",
+            "{} belongs to {}, but a CLI pod must belong to a user, whose keys it uses",
             here.id, parent.id
         );
         Err(refuse_with(
             "user",
             "",
             message,
-            "its parent must be an administrator of the organisation, as the stack `fabric` sets it",
+            "set its parent to an admin of the organization, as the `fabric` stack does",
         ))
     }
 

@@ -47,12 +47,12 @@ impl ChaincodeRuntime {
             "docker" => {
                 let daemon = network.children(&org.id, kind::DOCKER).next();
                 let daemon = daemon.ok_or_else(|| {
-                    let message = format!("{} has no docker daemon to run chaincode", org.id);
+                    let message = format!("{} has no Docker daemon to run chaincode", org.id);
                     refuse_with(
                         "chaincode",
                         "",
                         message,
-                        "each organisation with peers needs one, which the stack `fabric` adds",
+                        "each organization with peers needs a Docker daemon, which the `fabric` stack adds",
                     )
                 })?;
                 let (host, number) = network.address(daemon, port::DOCKER)?;

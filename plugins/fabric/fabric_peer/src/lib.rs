@@ -107,7 +107,7 @@ impl Plugin for Peer {
             ..plugin(
                 "fabric_peer",
                 role::PEER,
-                "peers: endorse, commit, and keep the ledger",
+                "peers: endorse and commit transactions, and store the ledger",
                 &Release::ALL,
             )
         }
@@ -182,7 +182,8 @@ impl Plugin for Peer {
             builder = builder.env(CONTAINER, variable, password);
         }
         if options.names_images() && !runtime.uses_docker() {
-            let why = "options `chaincodeBuilder`, `chaincodeGo`, `chaincodeJava` and `chaincodeNode` have no effect: no docker daemon builds chaincode here";
+            let why = "options `chaincodeBuilder`, `chaincodeGo`, `chaincodeJava` and `chaincodeNode` have no effect: this chain \
+             does not build chaincode with a Docker daemon";
             builder = builder.note(warning("option", "", why));
         }
         builder = overrides.mount(at, builder);

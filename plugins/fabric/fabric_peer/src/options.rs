@@ -43,7 +43,7 @@ pub fn schema() -> Value {
     let image = |of: &str, usual: &str| {
         json!({
             "type": "string", "minLength": 1,
-            "description": format!("image {of}, where a docker daemon builds chaincode; {usual} of the peer's release when absent"),
+            "description": format!("image {of} when a Docker daemon builds chaincode; defaults to {usual} for the peer's release"),
         })
     };
     json!({
@@ -51,12 +51,12 @@ pub fn schema() -> Value {
         "properties": {
             "logging": {
                 "type": "string", "minLength": 1,
-                "description": "what is logged, as FABRIC_LOGGING_SPEC takes it: `info`, `gossip=warning:info`; `info` when absent",
+                "description": "log levels in FABRIC_LOGGING_SPEC format, such as `info` or `gossip=warning:info`; defaults to `info`",
             },
-            "chaincodeBuilder": image("in which chaincode is built", "fabric-ccenv"),
-            "chaincodeGo": image("on which chaincode in Go runs", "fabric-baseos"),
-            "chaincodeJava": image("on which chaincode in Java runs", "fabric-javaenv"),
-            "chaincodeNode": image("on which chaincode in Node.js runs", "that for Node.js"),
+            "chaincodeBuilder": image("used as the build environment", "fabric-ccenv"),
+            "chaincodeGo": image("used as the Go runtime", "fabric-baseos"),
+            "chaincodeJava": image("used as the Java runtime", "fabric-javaenv"),
+            "chaincodeNode": image("used as the Node.js runtime", "the Node.js image"),
         },
     })
 }

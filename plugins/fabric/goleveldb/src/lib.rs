@@ -27,7 +27,7 @@ impl Plugin for LevelDb {
             ..plugin(
                 "goleveldb",
                 role::STATE_DB,
-                "state database: LevelDB within the peer",
+                "state database: LevelDB embedded in the peer",
                 &Release::ALL,
             )
         }

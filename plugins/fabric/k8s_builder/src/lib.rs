@@ -81,23 +81,23 @@ impl Plugin for K8sBuilder {
                 "properties": {
                     "startTimeout": {
                         "type": "string", "pattern": "^([0-9]+(\\.[0-9]+)?(ms|s|m|h))+$", "default": "3m",
-                        "description": "how long a peer waits for the pod of a chaincode to start",
+                        "description": "how long a peer waits for a chaincode pod to start",
                     },
                     "namePrefix": {
                         "type": "string", "pattern": "^[a-z]([-a-z0-9]{0,28}[a-z0-9])?$", "default": "hlfcc",
-                        "description": "how names of Jobs and Secrets of chaincode begin",
+                        "description": "name prefix for chaincode Jobs and Secrets",
                     },
                     "nodeRole": {
                         "type": "string", "pattern": "^[A-Za-z0-9]([-A-Za-z0-9_.]{0,61}[A-Za-z0-9])?$",
-                        "description": "run chaincode only on nodes with this value of label and taint fabric-builder-k8s-role",
+                        "description": "run chaincode only on Kubernetes nodes whose fabric-builder-k8s-role label and taint have this value",
                     },
                     "pullSecret": {
                         "type": "string", "pattern": "^[a-z0-9]([-a-z0-9.]{0,251}[a-z0-9])?$",
-                        "description": "pull Secret for images of chaincode, one of images.pullSecrets",
+                        "description": "image pull Secret for chaincode images; must be listed in images.pullSecrets",
                     },
                     "debug": {
                         "type": "boolean", "default": false,
-                        "description": "let the builder write more into the peer's log",
+                        "description": "write the builder's debug output to the peer's log",
                     },
                 },
             }),
@@ -120,7 +120,7 @@ impl Plugin for K8sBuilder {
             ..descriptor::plugin(
                 "k8s_builder",
                 role::CHAINCODE,
-                "chaincode in Jobs that peers start; needs rights at the API server",
+                "chaincode in Jobs that peers start; requires Kubernetes API permissions (RBAC)",
                 &[Release::V2_5, Release::V3_1],
             )
         }
@@ -158,7 +158,7 @@ impl Plugin for K8sBuilder {
             "restricted",
             "",
             format!(
-                "the Jobs of chaincode have no security context: namespace {} must not enforce the Pod Security Standard `restricted`",
+                "chaincode Jobs have no security context, so namespace {} must not enforce the `restricted` Pod Security Standard",
                 peer.namespace
             ),
         );
@@ -176,7 +176,7 @@ impl Plugin for K8sBuilder {
                 }],
             }}))
             .volume(CONTAINER, TARGET, VOLUME, "")
-            .note(note.hint("`baseline` admits them; or use `--chaincode ccaas`"))
+            .note(note.hint("use the `baseline` standard, or use `--chaincode ccaas`"))
             .build())
     }
 }
@@ -217,10 +217,11 @@ fn package(subject: &Subject) -> Result<Package, Diagnostics> {
     let chaincode: Chaincode = extra::of(subject)?;
     let Some((tagged, digest)) = chaincode.image.split_once('@') else {
         let message = format!(
-            "image {:?} of {} names no digest: peers start chaincode only by digest",
+            "image {:?} of {} has no digest; peers start chaincode only by digest",
             chaincode.image, subject.id
         );
-        let hint = "write it with its digest, registry.example/basic@sha256:<64 hex digits>, as `docker inspect --format '{{index .RepoDigests 0}}' IMAGE` shows it";
+        let hint = "use the form registry.example/basic@sha256:<64 hex digits>; to find the digest, run `docker inspect --format \
+         '{{index .RepoDigests 0}}' IMAGE`";
         return Err(refuse_with("digest", "", message, hint));
     };
     let image = Image {

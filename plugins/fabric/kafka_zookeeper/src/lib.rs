@@ -102,7 +102,7 @@ impl Plugin for KafkaZooKeeper {
         let heap = |default: &str, of: &str| {
             json!({
                 "type": "string", "pattern": "^[1-9][0-9]*[kKmMgG]$", "default": default,
-                "description": format!("largest heap of {of}, as Java takes it"),
+                "description": format!("maximum Java heap size of {of}, in -Xmx format"),
             })
         };
         let image = |name: &str, default: &str| Image {
@@ -116,10 +116,10 @@ impl Plugin for KafkaZooKeeper {
                     "maxMessageBytes": {
                         "type": "integer", "minimum": 1_048_576, "maximum": 1_073_741_824,
                         "default": config::MAX_MESSAGE_BYTES,
-                        "description": "largest message of a broker; above a channel's absolute limit of a block, with room for its envelope",
+                        "description": "maximum message size of a broker; must exceed a channel's absolute block size limit, with room for the envelope",
                     },
                     "kafkaHeap": heap("1G", "a broker"),
-                    "zookeeperHeap": heap("512M", "a member of the ensemble"),
+                    "zookeeperHeap": heap("512M", "a ZooKeeper server"),
                 },
             }),
             on: [
@@ -143,7 +143,7 @@ impl Plugin for KafkaZooKeeper {
             ..plugin(
                 "kafka_zookeeper",
                 role::KAFKA,
-                "brokers: Kafka and its ZooKeeper (legacy), for orderers of 1.4",
+                "brokers: Kafka and ZooKeeper (legacy), for Fabric 1.4 orderers",
                 &[Release::V1_4],
             )
         }
@@ -160,10 +160,10 @@ impl Plugin for KafkaZooKeeper {
         let members = self.network.of_kind(kind::ZOOKEEPER).count();
         if brokers.is_empty() || members == 0 {
             let message = format!(
-                "{} Kafka brokers and {members} ZooKeepers cannot order transactions",
+                "cannot order transactions with {} Kafka brokers and {members} ZooKeeper servers",
                 brokers.len()
             );
-            let hint = "at least one of each is needed; with 4 brokers and 3 ZooKeepers one of each may fail";
+            let hint = "use at least one of each; 4 brokers and 3 ZooKeeper servers tolerate one failure of each";
             return Err(refuse_with("brokers", "", message, hint));
         }
         Ok(Provisioned {
@@ -197,7 +197,7 @@ impl KafkaZooKeeper {
         let lives = at.call.now_ms > self.network.chain()?.born_ms;
         let grow = |flags: &str, how: &str| {
             if lives {
-                format!("kubectl chain apply {chain} {flags}; {how}")
+                format!("{how}; to scale up, run: kubectl chain apply {chain} {flags}")
             } else {
                 format!("`{flags}`")
             }
@@ -205,26 +205,30 @@ impl KafkaZooKeeper {
         let mut all = Vec::new();
         if brokers < 4 {
             let why = format!(
-                "{brokers} Kafka brokers: with fewer than 4, no channel can be created while one of them is down, since its topic needs 3 copies"
+                "with fewer than 4 Kafka brokers (found {brokers}), you cannot create a channel while a broker is down, \
+                 because its topic needs 3 replicas"
             );
-            let how = "channels keep working, and their topics get copies on the new brokers";
+            let how = "channels keep working while their topics are replicated to the new brokers";
             all.push(say(why, grow("--kafkas 4", how)));
         }
         if members < 3 {
             let why = format!(
-                "{members} ZooKeepers cannot lose one: the ensemble needs more than half of them running"
+                "a ZooKeeper ensemble of {members} cannot tolerate a failure: more than half of its servers must be running"
             );
-            let how = "each new one gets all data before it votes";
+            let how = "each new server syncs all data before it votes";
             all.push(say(why, grow("--zookeepers 3", how)));
         }
         let departed = ensemble::departed(&self.network, at.host);
         if !departed.is_empty() {
             let hosts: Vec<&str> = departed.iter().map(|it| it.host.as_str()).collect();
             let why = format!(
-                "the ZooKeepers still list {}, which is removed: they need as many votes as before",
+                "the ZooKeeper member list still includes {} after removal, so the quorum size is unchanged",
                 hosts.join(", ")
             );
-            let hint = format!("kubectl chain run {} --chain {chain}", work::FORGET);
+            let hint = format!(
+                "to update the member list, run: kubectl chain run {} --chain {chain}",
+                work::FORGET
+            );
             all.push(say(why, hint));
         }
         Ok(all)

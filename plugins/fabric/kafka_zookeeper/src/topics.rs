@@ -149,8 +149,8 @@ pub fn plan(topics: &[Topic], all: &BTreeSet<u32>, up: &BTreeSet<u32>) -> Plan {
                 .find(|id| up.contains(id) && !partition.in_sync.contains(id));
             let name = &topic.name;
             let why = match (partition.leader, missing) {
-                (None, _) => format!("no broker leads topic {name}"),
-                (Some(_), Some(id)) => format!("broker {id} has not all of topic {name} yet"),
+                (None, _) => format!("topic {name} has no leader"),
+                (Some(_), Some(id)) => format!("broker {id} has not caught up on topic {name}"),
                 _ => continue,
             };
             plan.not_in_sync.get_or_insert(why);
@@ -177,7 +177,7 @@ pub fn missing_on_broker(topics: &[Topic], broker: u32) -> Option<String> {
         it.replicas.contains(&broker) && (it.leader.is_none() || !it.in_sync.contains(&broker))
     };
     let topic = topics.iter().find(|it| it.partitions.iter().any(lacking))?;
-    Some(format!("it has not all of topic {}", topic.name))
+    Some(format!("it has not caught up on topic {}", topic.name))
 }
 
 /// Says which topic takes no messages, and why; `None` when ordering works.
@@ -189,7 +189,7 @@ pub fn unwritable_topic(topics: &[Topic]) -> Option<String> {
     topics.iter().find(short).map(|topic| {
         let fewest = topic.partitions.iter().map(|it| it.in_sync.len()).min();
         format!(
-            "topic {} takes no messages: {} of its copies are in sync, and min.insync.replicas is {}",
+            "topic {} is not writable: {} of its replicas are in sync, but min.insync.replicas is {}",
             topic.name,
             fewest.unwrap_or(0),
             topic.min_in_sync

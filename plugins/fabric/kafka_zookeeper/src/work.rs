@@ -56,56 +56,56 @@ pub fn operations() -> Vec<Operation> {
     vec![
         operation(
             REASSIGN,
-            "copy topics to as many brokers as they need",
+            "replicate topics to as many brokers as they need",
             "",
             "",
             &[],
         ),
         operation(
             FORGET,
-            "take removed ZooKeepers off the member list of the others",
+            "delete removed ZooKeeper servers from the member list",
             "",
             "",
             &[],
         ),
         operation(
             JOIN,
-            "let an added ZooKeeper start without a vote until it has all data",
+            "start a new ZooKeeper server as a non-voting member until it has synced all data",
             "before-add",
             kind::ZOOKEEPER,
             &[],
         ),
         operation(
             LEAVE,
-            "move topics away from brokers that are removed, and keep a majority of ZooKeepers",
+            "move topics off the brokers being removed, and preserve the ZooKeeper quorum",
             "before-remove",
             "",
             &[kind::KAFKA, kind::ZOOKEEPER],
         ),
         operation(
             SETTLE,
-            "wait for all ZooKeepers, then copy topics to new brokers",
+            "wait for all ZooKeeper servers, then replicate topics to new brokers",
             "after-ready",
             "",
             &[kind::KAFKA, kind::ZOOKEEPER, kind::CHANNEL],
         ),
         operation(
             READY,
-            "wait until brokers take messages for all channels",
+            "wait until the brokers accept messages for all channels",
             "ready",
             "",
             &[],
         ),
         operation(
             MEMBER_GATE,
-            "wait until a ZooKeeper that was restarted serves again",
+            "wait until a restarted ZooKeeper server is serving again",
             "gate",
             kind::ZOOKEEPER,
             &[],
         ),
         operation(
             BROKER_GATE,
-            "wait until a broker that was restarted has all messages",
+            "wait until a restarted broker has caught up",
             "gate",
             kind::KAFKA,
             &[],
@@ -180,7 +180,10 @@ async fn run_operation(
     match request.operation.as_str() {
         REASSIGN => brokers::replicate_topics(servers, runner).await,
         // Each topic was created with as many copies as the first brokers can hold.
-        SETTLE if !servers.have_grown => Ok(report("no broker or ZooKeeper was added", &json!({}))),
+        SETTLE if !servers.have_grown => Ok(report(
+            "no broker or ZooKeeper server was added",
+            &json!({}),
+        )),
         SETTLE => {
             members::wait_until_all_serve(servers, runner).await?;
             brokers::replicate_topics(servers, runner).await
@@ -200,7 +203,7 @@ async fn run_operation(
         other => Err(refuse(
             "operation",
             "",
-            format!("there is no operation {other}"),
+            format!("unknown operation {other}"),
         )),
     }
 }

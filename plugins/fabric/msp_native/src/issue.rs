@@ -43,11 +43,11 @@ impl Authorities {
         let read = |name: &str| {
             let bytes = at.host.kept(&at.own_of(org, name)).ok_or_else(|| {
                 let message = format!("{org} has no {name} that this plugin can read");
-                let hint = "its vault is missing, or belongs to another host: restore it";
+                let hint = "restore the organization's key Secret, which is missing or belongs to another host";
                 refuse_with("kept", "", message, hint)
             })?;
             String::from_utf8(bytes)
-                .map_err(|_| refuse("kept", "", format!("{name} of {org} is no text")))
+                .map_err(|_| refuse("kept", "", format!("{name} of {org} is not valid UTF-8")))
         };
         let authority = Authority {
             certificate: Certificate::parse_pem(&read(certificate)?).map_err(fault_at("ca", ""))?,
@@ -96,7 +96,7 @@ fn not_before(at_ms: u64) -> i64 {
 fn validity_from(at_ms: u64, days: i64) -> Result<Validity, Diagnostics> {
     Validity::days(not_before(at_ms), days).ok_or_else(|| {
         let message = format!(
-            "a validity of {days} days from second {} on is too long",
+            "a validity of {days} days starting at Unix time {} is too long",
             not_before(at_ms)
         );
         refuse("validity", "/days", message)

@@ -66,7 +66,8 @@ impl Options {
         let options: Self =
             serde_json::from_str(&at.call.options).map_err(fault_at("options", ""))?;
         let identity_seconds = options.validity.map(|text| {
-            let message = format!("validity {text:?}: expected a duration such as 90s, 30m or 12h");
+            let message =
+                format!("invalid validity {text:?}: expected a duration such as 90s, 30m or 12h");
             seconds(&text).ok_or_else(|| refuse("options", "/validity", message))
         });
         Ok(ValidityDays {
@@ -108,7 +109,7 @@ impl Plugin for Msp {
         let days = |least: u32, of: &str| {
             json!({
                 "type": "integer", "minimum": least, "maximum": 36500, "default": DAYS,
-                "description": format!("days for which {of} are valid, from the day on which they are issued"),
+                "description": format!("validity of {of}, in days from the date of issue"),
             })
         };
         let mut provision = vec![kind::ORG];
@@ -118,11 +119,11 @@ impl Plugin for Msp {
                 "type": "object",
                 "additionalProperties": false,
                 "properties": {
-                    "days": days(1, "certificates of orderers, peers and users"),
-                    "authorityDays": days(1, "certificates of authorities"),
+                    "days": days(1, "orderer, peer and user certificates"),
+                    "authorityDays": days(1, "CA certificates"),
                     "validity": {
                         "type": "string", "pattern": "^[1-9][0-9]{0,5}[smh]$",
-                        "description": "lifetime of new certificates of nodes and users, such as 90s or 12h; overrides days",
+                        "description": "validity of new node and user certificates, such as 90s or 12h; overrides days",
                     },
                 },
             }),
@@ -147,7 +148,7 @@ impl Plugin for Msp {
             ..plugin(
                 "msp_native",
                 role::MSP,
-                "msp: authorities and certificates of all organisations, made here",
+                "MSP: generates the CAs and certificates of all organizations locally",
                 &Release::ALL,
             )
         }
@@ -265,13 +266,13 @@ fn missing_names_warning(
         return Ok(None);
     }
     let message = format!(
-        "the TLS certificate of {} is not for {}: it was issued before the spec had that name, and connections to it fail",
+        "the TLS certificate of {} is not valid for {}, so connections fail; it was issued before that name was added to the spec",
         subject.name,
         missing.join(", ")
     );
     let short = subject.name.strip_suffix(&format!(".{}", org.name));
     let hint = format!(
-        "`kubectl chain run cert-renew {} only={}` renews it for the same key, with all names of the spec",
+        "to renew the certificate with the same key and all names in the spec, run: kubectl chain run cert-renew {} only={}",
         org.name,
         short.unwrap_or(&subject.name)
     );

@@ -41,7 +41,7 @@ fn orderer_count_warning(orderers: usize) -> Option<Diagnostic> {
     }
     let plural = if orderers == 1 { "" } else { "s" };
     let why = format!(
-        "{orderers} BFT orderer{plural} cannot tolerate any failure: at least four are needed, of which one may fail"
+        "{orderers} BFT orderer{plural} cannot tolerate any failure: at least 4 are needed to tolerate one"
     );
     Some(warning("orderers", "", why).hint("use 4 orderers, or 7 to tolerate two failures"))
 }
@@ -56,7 +56,7 @@ impl Plugin for Bft {
     fn descriptor() -> Descriptor {
         let mut all = descriptor::descriptor(
             "orderer_bft",
-            "orderers: SmartBFT, which tolerates malicious or failed orderers, less than a third",
+            "orderers: SmartBFT, which works while fewer than a third of the orderers are faulty or malicious",
             &SERIES,
             settings::schema(),
         );

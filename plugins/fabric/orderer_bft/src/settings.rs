@@ -91,28 +91,29 @@ impl Default for Options {
 /// The properties of their schema.
 pub fn schema() -> Value {
     json!({
-        "requestBatchMaxInterval": duration_option("50ms", "longest wait until a batch is full"),
-        "incomingMessageBufferSize": integer_option(1, 200, "messages that wait to be processed"),
+        "requestBatchMaxInterval": duration_option("50ms", "maximum time to wait for a batch to fill"),
+        "incomingMessageBufferSize": integer_option(1, 200, "maximum number of incoming messages waiting to be processed"),
         "requestPoolSize": {
             "type": "integer", "minimum": 1, "maximum": u32::MAX,
-            "description": "requests that wait to be ordered, not fewer than a block may have; four blocks of them when absent; for channels that are created later",
+            "description": "maximum number of requests waiting to be ordered; must hold at least one full block and defaults to four \
+             blocks; applies only to new channels",
         },
-        "requestForwardTimeout": duration_option("2s", "wait before a request is forwarded to the leader"),
-        "requestComplainTimeout": duration_option("20s", "wait before a complaint about the leader; not below requestForwardTimeout"),
-        "requestAutoRemoveTimeout": duration_option("3m0s", "wait before a request is dropped; not below requestComplainTimeout"),
-        "requestMaxBytes": integer_option(0, 0, "bytes of a request; 0 for those of a batch"),
-        "viewChangeResendInterval": duration_option("5s", "interval at which messages of a change of leader are repeated"),
-        "viewChangeTimeout": duration_option("20s", "longest change of leader; not below viewChangeResendInterval"),
-        "leaderHeartbeatTimeout": duration_option("1m0s", "silence after which the leader counts as failed"),
-        "leaderHeartbeatCount": integer_option(1, 10, "heartbeats of the leader in that time"),
-        "collectTimeout": duration_option("1s", "wait for the states of the others"),
-        "syncOnStart": boolean_option(false, "whether an orderer fetches blocks before it takes part"),
-        "speedUpViewChange": boolean_option(false, "whether an orderer joins a change of leader before a quorum asks for it"),
+        "requestForwardTimeout": duration_option("2s", "time before a request is forwarded to the leader"),
+        "requestComplainTimeout": duration_option("20s", "time before an orderer complains about the leader; must be at least requestForwardTimeout"),
+        "requestAutoRemoveTimeout": duration_option("3m0s", "time before a request is dropped; must be at least requestComplainTimeout"),
+        "requestMaxBytes": integer_option(0, 0, "maximum request size in bytes; 0 uses the batch size limit"),
+        "viewChangeResendInterval": duration_option("5s", "interval for resending view change (leader change) messages"),
+        "viewChangeTimeout": duration_option("20s", "timeout for a view change (leader change); must be at least viewChangeResendInterval"),
+        "leaderHeartbeatTimeout": duration_option("1m0s", "time without a heartbeat after which the leader is considered failed"),
+        "leaderHeartbeatCount": integer_option(1, 10, "number of heartbeats that the leader sends per leaderHeartbeatTimeout"),
+        "collectTimeout": duration_option("1s", "timeout for collecting the state of the other orderers"),
+        "syncOnStart": boolean_option(false, "whether an orderer syncs blocks on startup before it joins consensus"),
+        "speedUpViewChange": boolean_option(false, "whether an orderer joins a view change before a quorum requests it"),
         "leaderRotation": {
             "type": "string", "enum": ["unspecified", "off", "on"], "default": "unspecified",
-            "description": "whether the leader changes regularly, also without a failure; for channels that are created later",
+            "description": "whether the leader rotates regularly, even without a failure; applies only to new channels",
         },
-        "decisionsPerLeader": integer_option(0, 0, "blocks after which the leader changes, with leaderRotation on"),
+        "decisionsPerLeader": integer_option(0, 0, "number of blocks after which the leader changes, if leaderRotation is on"),
     })
 }
 
@@ -160,10 +161,10 @@ impl Options {
         let decisions = self.decisions_per_leader;
         if (self.leader_rotation == Rotation::On) != (decisions > 0) {
             let message = format!(
-                "option `decisionsPerLeader` is {decisions}, and `leaderRotation` is {}",
+                "option `decisionsPerLeader` is {decisions}, but `leaderRotation` is {}",
                 if decisions > 0 { "not on" } else { "on" }
             );
-            let hint = "with `leaderRotation: on` set `decisionsPerLeader` to a number of blocks, such as 3; otherwise to 0";
+            let hint = "with `leaderRotation: on`, set `decisionsPerLeader` to a number of blocks, such as 3; otherwise set it to 0";
             return Err(refuse_with("option", "/decisionsPerLeader", message, hint));
         }
         Ok(())

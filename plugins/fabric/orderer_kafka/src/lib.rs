@@ -105,18 +105,18 @@ impl Plugin for Kafka {
         };
         let mut all = descriptor::descriptor(
             "orderer_kafka",
-            "orderers: Kafka (legacy), which orders for them",
+            "orderers: Kafka-based ordering (legacy)",
             &SERIES,
             json!({
                 "kafkaVersion": {
                     "type": "string", "pattern": r"^[0-9]+(\.[0-9]+){2,3}$",
-                    "description": "version of the Kafka protocol; 0.10.2.0 when absent, which later brokers understand",
+                    "description": "Kafka protocol version; defaults to 0.10.2.0, which newer brokers also support",
                 },
                 "verbose": {
-                    "type": "boolean", "default": false, "description": "whether the Kafka client logs its actions",
+                    "type": "boolean", "default": false, "description": "enable verbose logging in the Kafka client",
                 },
-                "retryInterval": length("5s", "wait between two attempts to reach a broker"),
-                "retryTotal": length("10m", "time for which retryInterval holds; after that it retries every 5 minutes for 12 hours"),
+                "retryInterval": length("5s", "interval between attempts to reach a broker"),
+                "retryTotal": length("10m", "how long to retry at retryInterval; after that, the orderer retries every 5 minutes for 12 hours"),
             }),
         );
         for phase in [Phase::Provision, Phase::Render] {

@@ -78,7 +78,7 @@ impl Options {
         }
         if self.election_tick <= self.heartbeat_tick {
             let message = format!(
-                "option `electionTick` is {}, it must be above `heartbeatTick` with {}",
+                "option `electionTick` ({}) must be greater than `heartbeatTick` ({})",
                 self.election_tick, self.heartbeat_tick
             );
             let hint = "the defaults are 10 and 1: an election starts after ten missed heartbeats";
@@ -111,12 +111,12 @@ fn orderer_count_warning(orderers: usize) -> Option<Diagnostic> {
     let (why, hint) = match orderers {
         0 => return None,
         1 => (
-            "1 orderer: while it is down, also during an update, nothing is ordered".to_owned(),
-            "use 3 orderers, of which one may fail".to_owned(),
+            "with 1 orderer, ordering halts whenever that orderer is down, including during updates".to_owned(),
+            "use 3 orderers to tolerate one failure".to_owned(),
         ),
         even if even.is_multiple_of(2) => (
             format!(
-                "{even} orderers tolerate the loss of {}, the same as {}: Raft needs more than half of them",
+                "{even} orderers tolerate the loss of {}, the same as {}: Raft needs a majority for quorum",
                 (even - 1) / 2,
                 even - 1
             ),
@@ -135,11 +135,12 @@ const CHANNELS_IN_DEFAULT_VOLUME: usize = 10;
 fn log_volume_warning(channels: usize) -> Option<Diagnostic> {
     (channels > CHANNELS_IN_DEFAULT_VOLUME).then(|| {
         let why = format!(
-            "{channels} channels take {} MB of each orderer's volume `{}` at once, and more over time; it has 2Gi unless `storage` sets another size",
+            "{channels} channels immediately use {} MB of each orderer's `{}` volume, and more over time; the volume is \
+             2Gi unless `storage` sets another size",
             channels * 128,
             LOG.volume
         );
-        let hint = "`storage: {byKind: {orderer: {size: 10Gi}}}` sets both volumes of an orderer";
+        let hint = "to set the size of both orderer volumes, use `storage: {byKind: {orderer: {size: 10Gi}}}`";
         warning("storage", "", why).hint(hint)
     })
 }
@@ -154,14 +155,14 @@ impl Plugin for Raft {
     fn descriptor() -> Descriptor {
         let mut all = descriptor::descriptor(
             "orderer_raft",
-            "orderers: Raft, which works while more than half of them run",
+            "orderers: Raft, which works while a majority of the orderers is running",
             &SERIES,
             json!({
-                "tickInterval": options::duration_option(TICK_INTERVAL, "length of a tick of Raft's clock"),
-                "electionTick": options::integer_option(1, 10, "ticks without a leader before an election; above heartbeatTick"),
-                "heartbeatTick": options::integer_option(1, 1, "ticks between a leader's heartbeats"),
-                "maxInflightBlocks": options::integer_option(1, 5, "blocks on their way to followers at once"),
-                "snapshotIntervalSize": options::integer_option(1, 16 * 1024 * 1024, "bytes of log after which a snapshot is taken"),
+                "tickInterval": options::duration_option(TICK_INTERVAL, "duration of one Raft tick"),
+                "electionTick": options::integer_option(1, 10, "ticks without a leader before an election starts; must be greater than heartbeatTick"),
+                "heartbeatTick": options::integer_option(1, 1, "ticks between leader heartbeats"),
+                "maxInflightBlocks": options::integer_option(1, 5, "maximum number of blocks in flight to followers"),
+                "snapshotIntervalSize": options::integer_option(1, 16 * 1024 * 1024, "log size in bytes that triggers a snapshot"),
             }),
         );
         all.volumes.push(disk(LOG.volume, "2Gi", kind::ORDERER));

@@ -41,7 +41,7 @@ impl Plugin for Solo {
     fn descriptor() -> Descriptor {
         descriptor::descriptor(
             "orderer_solo",
-            "orderer: solo (legacy), a single one for tests",
+            "orderer: solo (legacy), a single orderer for testing",
             &SERIES,
             json!({}),
         )
@@ -57,7 +57,7 @@ impl Plugin for Solo {
         let orderers = pod::count(&self.network);
         if orderers > 1 {
             let message = format!(
-                "solo works with one orderer, found {orderers} orderers: each would create its own blocks"
+                "solo supports only one orderer, found {orderers} orderers: each would create its own blocks"
             );
             let hint = "use one orderer, or `--orderer orderer_raft`";
             return Err(refuse_with("orderers", "", message, hint));

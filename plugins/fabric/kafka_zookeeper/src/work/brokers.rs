@@ -27,7 +27,7 @@ pub async fn replicate_topics(
 ) -> Result<Report, Diagnostics> {
     let up = servers.running_brokers(runner).await?;
     if up.is_empty() {
-        return Ok(report("no broker runs", &json!([])));
+        return Ok(report("no broker is running", &json!([])));
     }
     let mut retry = Retry::new(runner);
     loop {
@@ -43,9 +43,9 @@ pub async fn replicate_topics(
             }
         };
         if !retry.wait(runner, &why, limit).await {
-            let message = format!("after {} s {why}", retry.seconds(runner));
+            let message = format!("timed out after {}s: {why}", retry.seconds(runner));
             let hint = format!(
-                "the brokers keep copying; to check again: kubectl chain run {} --chain {}",
+                "replication continues in the background; to check again, run: kubectl chain run {} --chain {}",
                 super::REASSIGN,
                 servers.chain
             );
@@ -67,7 +67,7 @@ async fn apply_plan(
     }
     if !plan.reassigned.is_empty() {
         let count = plan.reassigned.len();
-        let why = format!("{count} partitions are being copied to other brokers");
+        let why = format!("reassigning {count} partitions to other brokers");
         runner.sleep(CHAIN, &why, 1).await;
         let file = plan.file().to_string();
         servers.reassign(runner, up, file.as_bytes()).await?;
@@ -98,7 +98,7 @@ fn topics_report(topics: &[Topic]) -> Report {
         .map(|(name, brokers)| format!("topic {name}: on brokers {brokers}"))
         .collect();
     let text = if text.is_empty() {
-        "there is no topic yet".to_owned()
+        "no topics exist yet".to_owned()
     } else {
         text.join("\n")
     };
@@ -109,9 +109,11 @@ fn topics_report(topics: &[Topic]) -> Report {
 pub async fn prepare_removal(servers: &Servers, runner: &StepRunner) -> Result<(), Diagnostics> {
     let up = servers.running_brokers(runner).await?;
     if up.is_empty() {
-        let message =
-            "none of the remaining brokers runs, so it is unknown where topics have their copies";
-        let hint = format!("kubectl chain start --all --chain {}", servers.chain);
+        let message = "cannot locate the topic replicas: none of the remaining brokers is running";
+        let hint = format!(
+            "to start the brokers, run: kubectl chain start --all --chain {}",
+            servers.chain
+        );
         return Err(refuse_with("topics", "", message, hint));
     }
     let all = servers.ids();
@@ -129,8 +131,11 @@ pub async fn prepare_removal(servers: &Servers, runner: &StepRunner) -> Result<(
             Err(why) => why,
         };
         if !retry.wait(runner, &why, STALL_LIMIT_MS).await {
-            let message = format!("no remaining broker says where topics have their copies: {why}");
-            let hint = format!("kubectl chain status {}", servers.chain);
+            let message = format!("cannot get the topic replicas from any remaining broker: {why}");
+            let hint = format!(
+                "to check the brokers, run: kubectl chain status {}",
+                servers.chain
+            );
             return Err(refuse_with("topics", "", message, hint));
         }
     }
@@ -157,11 +162,11 @@ pub async fn gate(
         };
         if !retry.wait(runner, &why, limit).await {
             let message = format!(
-                "{} is ready again, but after {} s {why}",
+                "{} is ready again, but its health check timed out after {}s: {why}",
                 own.name,
                 retry.seconds(runner)
             );
-            let hint = format!("see why: kubectl chain logs {}", own.name);
+            let hint = format!("to find the cause, run: kubectl chain logs {}", own.name);
             return Err(refuse_with("topics", "", message, hint));
         }
     }
@@ -174,7 +179,7 @@ pub async fn wait_until_writable(
 ) -> Result<Report, Diagnostics> {
     let up = servers.running_brokers(runner).await?;
     if up.is_empty() {
-        return Ok(report("no broker runs", &json!({})));
+        return Ok(report("no broker is running", &json!({})));
     }
     let mut retry = Retry::new(runner);
     loop {
@@ -193,11 +198,11 @@ pub async fn wait_until_writable(
         };
         if !retry.wait(runner, &why, limit).await {
             let message = format!(
-                "ordering does not work: after {} s {why}",
+                "ordering is still unavailable after {}s: {why}",
                 retry.seconds(runner)
             );
             let hint = format!(
-                "kubectl chain run {} --chain {}",
+                "to replicate the topics, run: kubectl chain run {} --chain {}",
                 super::REASSIGN,
                 servers.chain
             );
@@ -207,16 +212,16 @@ pub async fn wait_until_writable(
 }
 
 fn writable_report(servers: &Servers, plan: &Plan) -> Report {
-    let mut report = report("the brokers take messages for all channels", &json!({}));
+    let mut report = report("the brokers accept messages for all channels", &json!({}));
     if !plan.reassigned.is_empty() {
         let topics: BTreeSet<&str> = plan.reassigned.iter().map(|it| it.0.as_str()).collect();
         let topics: Vec<&str> = topics.into_iter().collect();
         let message = format!(
-            "topics have fewer copies than the brokers could hold: {}",
+            "topics have fewer replicas than the brokers allow: {}",
             topics.join(", ")
         );
         let hint = format!(
-            "kubectl chain run {} --chain {}",
+            "to replicate the topics, run: kubectl chain run {} --chain {}",
             super::REASSIGN,
             servers.chain
         );

@@ -46,10 +46,10 @@ pub async fn wait_until_all_serve(
         let Some(first) = silent.first() else {
             return Ok(());
         };
-        let why = format!("{} is no part of the ensemble yet", names(&silent));
+        let why = format!("the ensemble does not include {} yet", names(&silent));
         if !retry.wait(runner, &why, STALL_LIMIT_MS).await {
-            let message = format!("after {} s {why}", retry.seconds(runner));
-            let hint = format!("see why: kubectl chain logs {}", first.name);
+            let message = format!("timed out after {}s: {why}", retry.seconds(runner));
+            let hint = format!("to find the cause, run: kubectl chain logs {}", first.name);
             return Err(refuse_with("zookeeper", "", message, hint));
         }
     }
@@ -73,20 +73,21 @@ pub async fn gate(
         match own.map(|(_, state)| state) {
             Some(MemberState::Silent) if others_know_less => {
                 let text = format!(
-                    "{name} serves once the others have restarted with its list of members"
+                    "{name} will start serving after the other servers restart with the new member list"
                 );
                 return Ok(report(text, &json!({})));
             }
             Some(MemberState::Silent) => {}
-            _ => return Ok(report(format!("{name} serves"), &json!({}))),
+            _ => return Ok(report(format!("{name} is serving"), &json!({}))),
         }
         if !retry
-            .wait(runner, "it does not serve yet", STALL_LIMIT_MS)
+            .wait(runner, "the server is not serving yet", STALL_LIMIT_MS)
             .await
         {
             let seconds = retry.seconds(runner);
-            let message = format!("{name} is ready again, but after {seconds} s it does not serve");
-            let hint = format!("see why: kubectl chain logs {name}");
+            let message =
+                format!("{name} is ready again, but is still not serving after {seconds}s");
+            let hint = format!("to find the cause, run: kubectl chain logs {name}");
             return Err(refuse_with("zookeeper", "", message, hint));
         }
     }
@@ -102,13 +103,13 @@ pub async fn join(
     let name = subject.rsplit('/').next().unwrap_or(subject);
     let state = servers.member_state(runner, subject).await;
     if state.map_err(|it| servers.unreachable(&it))? != MemberState::Absent {
-        return Ok(report(format!("{name} exists already"), &json!({})));
+        return Ok(report(format!("{name} already exists"), &json!({})));
     }
     let joined = AddedMember {
         times: joined.times.saturating_add(1),
     };
     remember(runner, subject, json!(joined).to_string()).await?;
-    let text = format!("{name} votes when it has all data");
+    let text = format!("{name} will vote after it has synced all data");
     Ok(report(text, &json!({})))
 }
 
@@ -120,9 +121,9 @@ pub async fn prepare_removal(
 ) -> Result<Report, Diagnostics> {
     let chain = &servers.chain;
     let Some(listed) = servers.listed_members(runner).await else {
-        let message = "none of the remaining ZooKeepers answers with its list of members";
+        let message = "cannot get the member list from any remaining ZooKeeper server";
         let hint = format!(
-            "kubectl chain status {chain}; start those that are stopped: kubectl chain start"
+            "check the servers with `kubectl chain status {chain}`; to start stopped servers, run: kubectl chain start --all --chain {chain}"
         );
         return Err(refuse_with("zookeeper", "", message, hint));
     };
@@ -130,19 +131,20 @@ pub async fn prepare_removal(
     let departed: Vec<Member> = listed.iter().filter(|it| !stays(it)).cloned().collect();
     let (before, after) = (listed.len(), servers.members.len());
     if departed.is_empty() {
-        return Ok(report("all ZooKeepers stay", &json!({})));
+        return Ok(report("no ZooKeeper server is being removed", &json!({})));
     }
     // Of two each has all data, and none serves alone: the first can go on by itself at once.
     if before == 2 {
-        return Ok(report("one ZooKeeper stays", &json!({})));
+        return Ok(report("one ZooKeeper server remains", &json!({})));
     }
     let majority = before / 2 + 1;
     if after < majority {
         let message = format!(
-            "{after} of {before} ZooKeepers are no majority: they may lack data of the others, and could not serve without them"
+            "{after} of {before} ZooKeeper servers are not a quorum: they may be missing data and cannot serve without the others"
         );
         let hint = format!(
-            "in steps, first: kubectl chain apply {chain} --zookeepers {majority}; then: kubectl chain run {} --chain {chain}",
+            "scale down in steps: first run `kubectl chain apply {chain} --zookeepers {majority}`, then run: kubectl chain \
+             run {} --chain {chain}",
             super::FORGET
         );
         return Err(refuse_with("zookeeper", "", message, hint));
@@ -153,11 +155,15 @@ pub async fn prepare_removal(
         if serve >= majority {
             break;
         }
-        let why = format!("{serve} of the ZooKeepers that stay serve, and {majority} must");
+        let why = format!(
+            "too few of the remaining ZooKeeper servers are serving: {serve} of the {majority} required"
+        );
         if !retry.wait(runner, &why, SHORT_LIMIT_MS).await {
             let hint = match silent.first() {
-                Some(first) => format!("see why: kubectl chain logs {}", first.name),
-                None => format!("kubectl chain start --all --chain {chain}"),
+                Some(first) => format!("to find the cause, run: kubectl chain logs {}", first.name),
+                None => {
+                    format!("to start the servers, run: kubectl chain start --all --chain {chain}")
+                }
             };
             return Err(refuse_with("zookeeper", "", why, hint));
         }
@@ -168,9 +174,10 @@ pub async fn prepare_removal(
         json!(DepartedMembers { members: departed }).to_string(),
     )
     .await?;
-    let text = format!("the {after} remaining ZooKeepers still need {majority} votes");
+    let text =
+        format!("the {after} remaining ZooKeeper servers still need {majority} votes for quorum");
     let hint = format!(
-        "once the others are removed: kubectl chain run {} --chain {chain}",
+        "after the other servers are removed, run: kubectl chain run {} --chain {chain}",
         super::FORGET
     );
     Ok(report_with(&text, &hint))
@@ -180,7 +187,7 @@ pub async fn prepare_removal(
 pub async fn forget(servers: &Servers, runner: &StepRunner) -> Result<Report, Diagnostics> {
     if servers.departed.is_empty() {
         return Ok(report(
-            "the list of members names no removed ZooKeeper",
+            "the member list has no removed ZooKeeper servers",
             &json!([]),
         ));
     }
@@ -189,11 +196,14 @@ pub async fn forget(servers: &Servers, runner: &StepRunner) -> Result<Report, Di
     loop {
         let why = match servers.listening_hosts(runner, &servers.departed).await {
             Ok(hosts) if hosts.is_empty() => break,
-            Ok(hosts) => format!("{} still runs", hosts.replace('\n', ", ")),
+            Ok(hosts) => format!("{} is still running", hosts.replace('\n', ", ")),
             Err(failure) => failure.message,
         };
         if !retry.wait(runner, &why, SHORT_LIMIT_MS).await {
-            let hint = format!("first: kubectl chain apply {}", servers.chain);
+            let hint = format!(
+                "to finish the removal first, run: kubectl chain apply {}",
+                servers.chain
+            );
             return Err(refuse_with("zookeeper", "", why, hint));
         }
     }
@@ -201,7 +211,10 @@ pub async fn forget(servers: &Servers, runner: &StepRunner) -> Result<Report, Di
     // An empty change of the spec makes the host render again, with the state that was just stored.
     act(runner, CHAIN, Act::Amend("{}".to_owned())).await?;
     let hosts: Vec<&str> = servers.departed.iter().map(|it| it.host.as_str()).collect();
-    let text = format!("no ZooKeeper lists {} any more", hosts.join(", "));
+    let text = format!(
+        "removed {} from the ZooKeeper member list",
+        hosts.join(", ")
+    );
     Ok(report(text, &json!(hosts)))
 }
 

@@ -165,7 +165,7 @@ impl Servers {
         let why = lines.rfind(|it| !it.trim().is_empty());
         Err(Failure {
             kind: "failed".to_owned(),
-            message: why.unwrap_or("it did not say why").to_owned(),
+            message: why.unwrap_or("no reason was reported").to_owned(),
         })
     }
 
@@ -217,14 +217,14 @@ impl Servers {
     /// The error of an operation that may not run programs in pods.
     pub fn unreachable(&self, failure: &Failure) -> Diagnostics {
         let message = format!(
-            "the brokers and ZooKeepers of chain {} cannot be asked: {}",
+            "cannot query the brokers and ZooKeeper servers of chain {}: {}",
             self.chain, failure.message
         );
         refuse_with(
             UNREACHABLE,
             "",
             message,
-            "a Role with `create` on `pods/exec` allows it",
+            "you need a Role that allows `create` on `pods/exec`",
         )
     }
 
@@ -270,7 +270,7 @@ impl Servers {
         }
         Err(last.unwrap_or(Failure {
             kind: "not-found".to_owned(),
-            message: "no ZooKeeper has a pod".to_owned(),
+            message: "no ZooKeeper server has a pod".to_owned(),
         }))
     }
 
