@@ -214,7 +214,7 @@ mod tests {
         assert!(
             unavailable
                 .explanation_with("kafka")
-                .contains("does not reach Kafka")
+                .contains("cannot reach Kafka")
         );
         let forbidden = DeliverError::Refused { status: 403 };
         assert_eq!(forbidden.explanation_with("kafka"), forbidden.explanation());

@@ -293,7 +293,7 @@ const KNOWN_ERRORS: &[(&[&str], Verdict, &str)] = &[
     (
         &["implicit policy evaluation failed"],
         Verdict::GiveUp,
-        "too few of the organizations in the policy have signed, or the signers have the wrong role",
+        "too few signatures from the organizations in the policy, or the signers have the wrong role",
     ),
     (
         &["permission denied"],

@@ -242,7 +242,7 @@ fn sequences_fit_what_is_committed() {
     let error = target(3, "2.0").unwrap_err();
     assert_eq!(
         error.to_string(),
-        "sequence 3 of chaincode kv is committed with another version: expected sequence 4"
+        "sequence 3 of chaincode kv is already committed with a different version: expected sequence 4"
     );
     let first = super::target(&Definition::new("kv", "1"), None).unwrap();
     assert_eq!(first.sequence, 1);
@@ -380,7 +380,7 @@ fn members_of_a_collection_are_an_or() {
         of(1, vec![or(), of(2, vec![signed(), signed()])]),
     ] {
         let why = checked(bad).unwrap_err().to_string();
-        assert!(why.contains("expected OR alone"), "{why}");
+        assert!(why.contains("must use only OR"), "{why}");
     }
 }
 

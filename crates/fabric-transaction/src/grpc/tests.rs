@@ -100,7 +100,12 @@ fn the_text_of_a_peer_outweighs_its_code() {
     )
     .unwrap_err();
     assert_eq!(error.verdict(), Verdict::GiveUp);
-    assert!(error.explanation().unwrap().contains("not in the channel"));
+    assert!(
+        error
+            .explanation()
+            .unwrap()
+            .contains("not a member of the channel")
+    );
 }
 
 #[test]

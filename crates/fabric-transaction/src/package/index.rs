@@ -159,16 +159,16 @@ mod tests {
                 r#"{"index": [], "name": "n"}"#,
                 "/index: expected a JSON object",
             ),
-            (r#"{"index": {}, "ddoc": 1}"#, "/ddoc: expected a text"),
+            (r#"{"index": {}, "ddoc": 1}"#, "/ddoc: expected a string"),
             (r#"{"index": {}, "type": "text"}"#, "/type: expected `json`"),
-            (r#"{"index": {}, "indexes": {}}"#, "/indexes: no such key"),
+            (r#"{"index": {}, "indexes": {}}"#, "/indexes: unknown key"),
             (
                 r#"{"index": {"fields": "owner"}}"#,
                 "/index/fields: expected a list",
             ),
             (
                 r#"{"index": {"field": ["a"]}}"#,
-                "/index/field: no such key",
+                "/index/field: unknown key",
             ),
             (
                 r#"{"index": {"fields": ["a", 7]}}"#,

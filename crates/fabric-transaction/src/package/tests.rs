@@ -243,23 +243,23 @@ fn a_foreign_package_is_explained() {
         ("./metadata.json", b'0', json),
         ("./code.tar.gz", b'0', code),
     ]);
-    assert!(error(&dotted).contains("it has ./code.tar.gz, ./metadata.json"));
+    assert!(error(&dotted).contains("found ./code.tar.gz, ./metadata.json"));
     let folder = pack(&[("./", b'5', b""), ("metadata.json", b'0', json)]);
-    assert!(error(&folder).contains("is a folder, which a peer refuses"));
+    assert!(error(&folder).contains("is a directory, which peers reject"));
     let git = pack(&[("pax_global_header", b'g', b"")]);
     assert!(error(&git).contains("git archive"));
     let link = pack(&[("metadata.json", b'2', b"")]);
     assert!(error(&link).contains("is a link"));
     let escape = pack(&[("../metadata.json", b'0', json)]);
-    assert!(error(&escape).contains("leads out"));
+    assert!(error(&escape).contains("points outside"));
     let label: &[u8] = br#"{"type":"ccaas","label":"kv:1"}"#;
     let label = pack(&[("metadata.json", b'0', label), ("code.tar.gz", b'0', code)]);
     assert!(error(&label).contains("label \"kv:1\""));
     let image: &[u8] = br#"{"Type":"K8S","Label":"kv"}"#;
     let image = pack(&[("metadata.json", b'0', image), ("code.tar.gz", b'0', code)]);
-    assert!(error(&image).contains("no file \"image.json\" (it has connection.json)"));
+    assert!(error(&image).contains("no file \"image.json\" (found connection.json)"));
     let raw = pack(&[("metadata.json", b'0', json), ("code.tar.gz", b'0', b"tar")]);
-    assert!(error(&raw).starts_with("code.tar.gz is not a whole gzip stream"));
+    assert!(error(&raw).starts_with("code.tar.gz is not a valid gzip stream"));
     let more = pack(&[
         ("README", b'0', b""),
         ("metadata.json", b'0', json),
@@ -268,7 +268,7 @@ fn a_foreign_package_is_explained() {
     assert_eq!(read(&more, &Limits::default()).unwrap().ignored, ["README"]);
     let inner = pack(&[("../../connection.json", b'0', b"{}")]);
     let inner = pack(&[("metadata.json", b'0', json), ("code.tar.gz", b'0', &inner)]);
-    assert!(error(&inner).starts_with("code.tar.gz: the name"));
+    assert!(error(&inner).starts_with("code.tar.gz: entry name"));
     let inner = pack(&[
         ("./", b'5', b""),
         (

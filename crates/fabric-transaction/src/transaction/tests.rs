@@ -108,7 +108,7 @@ fn the_endorser_that_differs_is_named_with_the_part() {
     ]);
     assert_eq!(
         error.to_string(),
-        "peer peer0.org4 differs from peer peer0.org2 in what it reads and writes"
+        "peer peer0.org4 differs from peer peer0.org2 in the read-write set"
     );
     assert_eq!(error.verdict(), Verdict::TryAgain);
 }

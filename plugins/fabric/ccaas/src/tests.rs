@@ -172,7 +172,7 @@ fn labels_that_a_peer_would_refuse_and_names_that_are_too_long_are_told_with_a_h
     assert!(
         fault[0]
             .message
-            .starts_with("chaincode/basic: label \"-basic\""),
+            .starts_with("chaincode/basic: invalid package label \"-basic\""),
         "{}",
         fault[0].message
     );

@@ -141,7 +141,11 @@ fn only_the_daemon_is_privileged_and_all_of_it_must_be_granted() {
         json!({"readOnlyRootFilesystem": true})
     );
     assert_eq!(beside["image"], "docker:1");
-    assert!(rendered.notes[0].message.contains("root on its node"));
+    assert!(
+        rendered.notes[0]
+            .message
+            .contains("root access on its Kubernetes node")
+    );
 }
 
 #[test]

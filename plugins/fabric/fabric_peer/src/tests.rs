@@ -339,7 +339,7 @@ fn in_1_4_without_a_daemon_only_its_listening_counts() {
 fn a_daemon_that_is_not_there_is_missed() {
     let host = runs(&json!({"kind": "docker"}));
     let fault = rendered(topology(Release::V1_4, 2), &host, &json!({})).unwrap_err();
-    assert!(fault[0].message.contains("org/org1 has no docker daemon"));
+    assert!(fault[0].message.contains("org/org1 has no Docker daemon"));
 }
 
 #[test]

@@ -106,7 +106,7 @@ fn indexes_lie_in_the_package() {
 fn an_image_without_its_digest_is_refused_with_a_hint() {
     let fault = provision(image("registry.example/basic:1.0"), CHAINCODE, &json!({})).unwrap_err();
     assert!(
-        fault[0].message.contains("chaincode/basic names no digest"),
+        fault[0].message.contains("chaincode/basic has no digest"),
         "{}",
         fault[0].message
     );
@@ -118,7 +118,7 @@ fn an_image_without_its_digest_is_refused_with_a_hint() {
     )
     .unwrap_err();
     assert!(
-        fault[0].message.contains("64 lower-case hex digits"),
+        fault[0].message.contains("64 lowercase hex digits"),
         "{}",
         fault[0].message
     );

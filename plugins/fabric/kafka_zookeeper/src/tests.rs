@@ -197,7 +197,10 @@ fn others_learn_of_the_brokers_and_the_user_of_numbers_that_are_too_small() {
         .into_iter()
         .map(|note| note.message)
         .collect();
-    assert!(two[0].starts_with("2 Kafka brokers") && two[1].starts_with("2 ZooKeepers"));
+    assert!(
+        two[0].starts_with("with fewer than 4 Kafka brokers (found 2)")
+            && two[1].starts_with("a ZooKeeper ensemble of 2")
+    );
     let fault = provisioned(0).unwrap_err();
     assert!(fault[0].message.contains("0 Kafka brokers"));
 }

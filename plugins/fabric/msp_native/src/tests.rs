@@ -150,7 +150,7 @@ fn names_that_came_later_are_told_and_come_with_a_renewal() {
     let note = &told.notes[0];
     assert!(
         note.message
-            .contains("peer1.org1 is not for peer1.example.com, 192.0.2.7"),
+            .contains("peer1.org1 is not valid for peer1.example.com, 192.0.2.7"),
         "{note:?}"
     );
     let hint = note.hint.as_deref().unwrap();

@@ -114,27 +114,27 @@ fn what_the_library_refuses_is_refused_here() {
         (
             json!({"collectTimeout": "0s"}),
             "/collectTimeout",
-            "above zero",
+            "greater than zero",
         ),
         (
             json!({"requestPoolSize": 0}),
             "/requestPoolSize",
-            "above zero",
+            "greater than zero",
         ),
         (
             json!({"requestForwardTimeout": "21s"}),
             "/requestForwardTimeout",
-            "more than option `requestComplainTimeout` with 20s",
+            "greater than option `requestComplainTimeout` (20s)",
         ),
         (
             json!({"requestComplainTimeout": "4m"}),
             "/requestComplainTimeout",
-            "more than option `requestAutoRemoveTimeout` with 3m0s",
+            "greater than option `requestAutoRemoveTimeout` (3m0s)",
         ),
         (
             json!({"viewChangeTimeout": "1s"}),
             "/viewChangeResendInterval",
-            "more than option `viewChangeTimeout` with 1s",
+            "greater than option `viewChangeTimeout` (1s)",
         ),
         (
             json!({"leaderRotation": "on"}),

@@ -203,22 +203,30 @@ fn its_settings_are_those_of_a_channel() {
 #[test]
 fn what_every_orderer_of_the_channel_would_refuse_is_refused_here() {
     for (options, path, word) in [
-        (json!({"tickInterval": "0s"}), "/tickInterval", "above zero"),
+        (
+            json!({"tickInterval": "0s"}),
+            "/tickInterval",
+            "greater than zero",
+        ),
         (
             json!({"tickInterval": "soon"}),
             "/tickInterval",
             "a duration",
         ),
-        (json!({"heartbeatTick": 0}), "/heartbeatTick", "above zero"),
+        (
+            json!({"heartbeatTick": 0}),
+            "/heartbeatTick",
+            "greater than zero",
+        ),
         (
             json!({"electionTick": 3, "heartbeatTick": 3}),
             "/electionTick",
-            "above `heartbeatTick`",
+            "greater than `heartbeatTick`",
         ),
         (
             json!({"maxInflightBlocks": 0}),
             "/maxInflightBlocks",
-            "above zero",
+            "greater than zero",
         ),
     ] {
         let fault = provisioned(3, &options).unwrap_err();
@@ -233,7 +241,7 @@ fn a_number_that_gives_nothing_is_remarked_upon() {
         let notes = provisioned(orderers, &json!({})).unwrap().notes;
         notes.into_iter().map(|note| note.message).collect()
     };
-    assert!(said(1)[0].contains("nothing is ordered"));
+    assert!(said(1)[0].contains("ordering halts"));
     assert!(said(4)[0].contains("tolerate the loss of 1, the same as 3"));
     assert!(said(3).is_empty() && said(5).is_empty());
 }

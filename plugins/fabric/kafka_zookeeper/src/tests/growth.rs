@@ -43,12 +43,15 @@ fn a_topic_with_one_copy_takes_nothing_when_two_are_asked_for() {
     pods.look();
     assert_eq!(pods.refused.len(), 1);
     let (why, hint) = fault(pods.run("brokers-ready", CHAIN));
-    assert!(why.contains("ordering does not work"), "{why}");
+    assert!(why.contains("ordering is still unavailable"), "{why}");
     assert!(
-        why.contains("1 of its copies are in sync, and min.insync.replicas is 2"),
+        why.contains("1 of its replicas are in sync, but min.insync.replicas is 2"),
         "{why}"
     );
-    assert_eq!(hint, "kubectl chain run topics-reassign --chain demo");
+    assert_eq!(
+        hint,
+        "to replicate the topics, run: kubectl chain run topics-reassign --chain demo"
+    );
     // A chain that stands still so is brought back by that.
     pods.run("topics-reassign", CHAIN).unwrap();
     assert_eq!(copies(&pods, "mychannel"), (vec![0, 1, 2], None));
@@ -96,7 +99,7 @@ fn copies_that_never_come_are_told_with_what_to_type() {
     pods.is_slow = true;
     let (why, hint) = fault(pods.run("brokers-settle", CHAIN));
     assert!(
-        why.contains("broker 1 has not all of topic mychannel yet"),
+        why.contains("broker 1 has not caught up on topic mychannel"),
         "{why}"
     );
     assert!(
@@ -113,16 +116,19 @@ fn restarted_ones_are_waited_for() {
     pods.topics.get_mut("a").unwrap().in_sync.remove(&1);
     pods.run("kafka-gate", "kafka/kafka3").unwrap();
     let (why, _) = fault(pods.run("kafka-gate", "kafka/kafka1"));
-    assert!(why.contains("it has not all of topic a"), "{why}");
+    assert!(why.contains("it has not caught up on topic a"), "{why}");
     let member = "zookeeper/zookeeper1";
     pods.run("zookeeper-gate", member).unwrap();
     pods.members.insert(member.to_owned(), Shown::Silent);
     let (why, hint) = fault(pods.run("zookeeper-gate", member));
-    assert!(why.contains("it does not serve"), "{why}");
-    assert_eq!(hint, "see why: kubectl chain logs zookeeper1");
+    assert!(why.contains("is still not serving"), "{why}");
+    assert_eq!(
+        hint,
+        "to find the cause, run: kubectl chain logs zookeeper1"
+    );
     let (why, _) = fault(pods.run("brokers-ready", CHAIN));
     assert!(
-        why.contains("zookeeper1 is no part of the ensemble"),
+        why.contains("the ensemble does not include zookeeper1 yet"),
         "{why}"
     );
     // One with a longer list cannot follow the others before they have it.
@@ -142,14 +148,22 @@ fn who_may_not_look_is_told_so_where_nothing_hangs_on_it() {
         ("zookeeper-gate", "zookeeper/zookeeper0"),
     ] {
         let notes = pods.run(operation, about).unwrap().notes;
-        assert!(notes[0].message.contains("cannot be asked"), "{notes:?}");
+        assert!(
+            notes[0]
+                .message
+                .contains("cannot query the brokers and ZooKeeper servers"),
+            "{notes:?}"
+        );
         assert!(
             notes[0].hint.as_ref().unwrap().contains("pods/exec"),
             "{notes:?}"
         );
     }
     let (why, _) = fault(pods.run("zookeeper-join", "zookeeper/zookeeper2"));
-    assert!(why.contains("cannot be asked"), "{why}");
+    assert!(
+        why.contains("cannot query the brokers and ZooKeeper servers"),
+        "{why}"
+    );
 }
 
 #[test]
@@ -188,16 +202,22 @@ fn members_go_while_those_that_stay_are_a_majority() {
     let mut pods = Pods::of(topology((3, 3), (1, 1)), &[]);
     pods.topology = topology((1, 1), (1, 1));
     let (why, hint) = fault(pods.run("brokers-leave", CHAIN));
-    assert!(why.contains("1 of 3 ZooKeepers are no majority"), "{why}");
     assert!(
-        hint.contains("kubectl chain apply demo --zookeepers 2;"),
+        why.contains("1 of 3 ZooKeeper servers are not a quorum"),
+        "{why}"
+    );
+    assert!(
+        hint.contains("`kubectl chain apply demo --zookeepers 2`"),
         "{hint}"
     );
     pods.topology = topology((2, 2), (1, 1));
     pods.members
         .insert("zookeeper/zookeeper1".to_owned(), Shown::Silent);
     let (why, _) = fault(pods.run("brokers-leave", CHAIN));
-    assert!(why.contains("1 of the ZooKeepers that stay serve"), "{why}");
+    assert!(
+        why.contains("ZooKeeper servers are serving: 1 of the 2 required"),
+        "{why}"
+    );
     assert!(pods.state.is_empty());
     let serves = Shown::Serves(Some(10));
     pods.members
@@ -221,7 +241,7 @@ fn members_go_while_those_that_stay_are_a_majority() {
     let gone = "demo-zookeeper2.home";
     pods.strangers.insert(gone.to_owned());
     let (why, _) = fault(pods.run("zookeeper-forget", CHAIN));
-    assert_eq!(why, format!("{gone} still runs"));
+    assert_eq!(why, format!("{gone} is still running"));
     pods.strangers.clear();
     pods.run("zookeeper-forget", CHAIN).unwrap();
     assert_eq!(pods.amended, ["{}"]);
