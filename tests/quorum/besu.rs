@@ -65,12 +65,12 @@ fn what_besu_does_not_know_is_refused_with_what_is_possible() {
     for (line, said) in [
         (
             "--consensus clique",
-            "besu knows qbft and ibft2, not clique",
+            "besu supports qbft and ibft2, not clique",
         ),
-        ("--consensus raft", "besu knows qbft and ibft2, not raft"),
+        ("--consensus raft", "besu supports qbft and ibft2, not raft"),
         ("--consensus istanbul", "not istanbul"),
-        ("--privacy tessera", "Paladin takes their place"),
-        ("--explorer cakeshop", "the client keeps none"),
+        ("--privacy tessera", "run Paladin with Besu"),
+        ("--explorer cakeshop", "this client has no accounts"),
         ("--ingress one-to-many", "--ingress one-to-one"),
     ] {
         let output = create(home.path(), &format!("--stack evm {line}"));
@@ -89,7 +89,7 @@ fn a_chain_of_goquorum_says_in_one_line_that_its_support_has_ended() {
         let output = create(home.path(), line);
         let stderr = String::from_utf8(output.stderr).unwrap();
         stderr
-            .matches("docs/quorum.md shows the way to Besu")
+            .matches("to migrate to Besu, see docs/quorum.md")
             .count()
     };
     assert_eq!(told("--stack quorum --nodes 4"), 1);

@@ -168,7 +168,7 @@ fn folders_of_keys_that_are_there_are_kept() {
     ] {
         let keys = Keys::new(&file, &folders, account);
         let (made, said) = keys.create("qubernetes.yaml");
-        assert!(said.contains("opened with the empty password"), "{said}");
+        assert!(said.contains("unlocked with an empty password"), "{said}");
         assert_eq!(keys.kept(&made), [true, true], "{account}");
         let chain = keys.command("convert qubernetes.yaml").stdout;
         std::fs::write(keys.home.path().join("chain.yaml"), chain).unwrap();
@@ -179,8 +179,8 @@ fn folders_of_keys_that_are_there_are_kept() {
 #[test]
 fn nodes_without_a_folder_of_keys_are_new_and_told() {
     for (file, said) in [
-        (plain(), "there are no keys in out/config"),
-        (naming("made/later"), "there are no keys in made/later"),
+        (plain(), "no keys found in out/config"),
+        (naming("made/later"), "no keys found in made/later"),
     ] {
         let (made, told) = Keys::new(&file, &[], "").create("qubernetes.yaml");
         assert!(made.contains("net-quorum-node2"));
@@ -190,7 +190,7 @@ fn nodes_without_a_folder_of_keys_are_new_and_told() {
     let (made, said) = keys.create("qubernetes.yaml");
     assert_eq!(keys.kept(&made), [true, false]);
     assert!(
-        said.contains("quorum-node2 gets new keys: there are none in out/config/key2"),
+        said.contains("quorum-node2 gets new keys: none found in out/config/key2"),
         "{said}"
     );
 }

@@ -39,15 +39,18 @@ async fn a_transition_ahead_restarts_the_nodes_and_one_in_the_past_is_refused() 
     let ahead = chain("transitions: [{block: 5000, blockPeriod: 2}]");
     one.write_file("chain.yaml", &ahead);
     let said = one.fails("apply -f chain.yaml");
-    assert!(said.contains("no node says at which block"), "{said}");
+    assert!(
+        said.contains("cannot get the block height from any node"),
+        "{said}"
+    );
 
     // It is at block 1000. What leads there goes with the pod.
     let port = serve(|| json!("0x3e8"));
     let tell = || lead(&pods, &one.admin.namespace, "later-node0-0", port);
     tell();
     for (block, why) in [
-        (1000, "cannot change any more: the chain is at block 1000"),
-        (1010, "before all 4 nodes have restarted"),
+        (1000, ": the chain is already at block 1000"),
+        (1010, "before all 4 nodes can restart"),
     ] {
         let early = chain(&format!(
             "transitions: [{{block: {block}, blockPeriod: 2}}]"
@@ -55,13 +58,13 @@ async fn a_transition_ahead_restarts_the_nodes_and_one_in_the_past_is_refused() 
         one.write_file("early.yaml", &early);
         let said = one.fails("apply -f early.yaml");
         assert!(said.contains(why), "{said}");
-        assert!(said.contains("block 1049 is the first"), "{said}");
+        assert!(said.contains("use block 1049 or later"), "{said}");
     }
     assert_eq!(one.of_chain("apps", "StatefulSet").await.len(), 4);
 
     let (code, out, told) = one.output("apply -f chain.yaml --dry-run=server");
     assert_eq!(code, Some(0), "{out}\n{told}");
-    let plan = "plan: from block 5000 on: a block every 2 s; the chain is at 1000";
+    let plan = "plan: from block 5000: a block every 2 s (current block 1000";
     assert!(told.contains(plan), "{told}");
     let (code, out, told) = one.output("apply -f chain.yaml");
     assert_eq!(code, Some(0), "{out}\n{told}");
@@ -78,7 +81,7 @@ async fn a_transition_ahead_restarts_the_nodes_and_one_in_the_past_is_refused() 
     // Once more: nothing changes, and nobody is asked.
     let (code, _, told) = one.output("apply -f chain.yaml");
     assert_eq!(code, Some(0), "{told}");
-    assert!(!told.contains("from block 5000 on"), "{told}");
+    assert!(!told.contains("from block 5000: "), "{told}");
 
     // What is still to come is taken back by an empty list, and not by silence.
     one.write_file("chain.yaml", &chain(""));

@@ -19,10 +19,10 @@ pub struct Address([u8; 20]);
 #[derive(Debug, Clone, PartialEq, Eq, Error)]
 pub enum AddressError {
     /// Not 40 hex digits.
-    #[error("address {0:?} is not 40 hex digits after an optional 0x")]
+    #[error("invalid address {0:?}: expected 40 hex digits with an optional 0x prefix")]
     Malformed(String),
     /// In mixed case, but not in that of EIP-55: a digit is mistyped.
-    #[error("address {0:?} has a wrong checksum: its mixed case should be {1}")]
+    #[error("address {0:?} has an invalid EIP-55 checksum: expected {1}")]
     Checksum(String, Address),
 }
 

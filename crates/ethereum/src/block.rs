@@ -29,16 +29,16 @@ const DEFAULT_GAS_LIMIT: u64 = 800_000_000;
 #[derive(Debug, Error)]
 pub enum BlockError {
     /// Not a JSON object.
-    #[error("genesis is not a JSON object")]
+    #[error("the genesis file is not a JSON object")]
     Json(#[source] serde_json::Error),
     /// A key that the client insists on.
-    #[error("genesis has no {0}")]
+    #[error("the genesis file has no {0}")]
     Missing(&'static str),
     /// Two keys that differ in their case.
-    #[error("genesis has {0} twice, in different case")]
+    #[error("the genesis file has {0} twice, with different capitalization")]
     Ambiguous(&'static str),
     /// A value of another form.
-    #[error("genesis has no valid {key}: {value}")]
+    #[error("the genesis file has an invalid {key}: {value}")]
     Invalid {
         /// The key.
         key: &'static str,

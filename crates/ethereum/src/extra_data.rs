@@ -29,13 +29,13 @@ pub enum ExtraDataError {
     #[error("extra data has {0} bytes, too few for its vanity and seal")]
     TooShort(usize),
     /// Not the RLP that the consensus wants.
-    #[error("extra data is not the RLP of {0}")]
+    #[error("extra data is not valid RLP for {0}")]
     Rlp(&'static str, #[source] RlpError),
     /// A Clique block whose signers are cut.
     #[error("extra data has {0} bytes of signers, not a multiple of 20")]
     Signers(usize),
     /// A vanity that is no hex, or over 32 bytes.
-    #[error("vanity {0:?} is not hex of at most 32 bytes")]
+    #[error("invalid vanity {0:?}: expected at most 32 bytes of hex")]
     Vanity(String),
 }
 

@@ -72,6 +72,6 @@ mod tests {
     fn what_is_no_genesis_file_is_refused() {
         assert!(genesis_hash("[]").is_err());
         let fault = genesis_hash(r#"{"difficulty": "0x1", "gasLimit": "0x1"}"#).unwrap_err();
-        assert_eq!(fault.to_string(), "genesis has no alloc");
+        assert_eq!(fault.to_string(), "the genesis file has no alloc");
     }
 }

@@ -14,7 +14,7 @@ pub struct Quantity([u8; 32]);
 
 /// A text that is no such number.
 #[derive(Debug, Clone, PartialEq, Eq, Error)]
-#[error("{0:?} is not a number below 2^256, decimal or hexadecimal after 0x")]
+#[error("invalid quantity {0:?}: expected a decimal or 0x-prefixed hex number below 2^256")]
 pub struct QuantityError(String);
 
 impl Quantity {

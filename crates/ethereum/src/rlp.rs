@@ -12,19 +12,19 @@ const MAX_DEPTH: u8 = 16;
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Error)]
 pub enum RlpError {
     /// The bytes end within an item.
-    #[error("rlp data ends within an item")]
+    #[error("RLP data is truncated")]
     Truncated,
     /// Bytes follow the item.
-    #[error("rlp data has {0} bytes after its item")]
+    #[error("RLP data has {0} trailing bytes")]
     Trailing(usize),
     /// A length, or a single byte, is not in its shortest form.
-    #[error("rlp data is not in its shortest form")]
+    #[error("RLP data is not in canonical form")]
     NotCanonical,
     /// Lists in lists in lists.
-    #[error("rlp data nests too deep")]
+    #[error("RLP data is nested too deeply")]
     TooDeep,
     /// A list stands where a string was expected, or the other way round, or of another length.
-    #[error("rlp data is not a {0}")]
+    #[error("RLP data is not a {0}")]
     Shape(&'static str),
 }
 
@@ -133,7 +133,8 @@ impl Item {
     /// # Errors
     /// When it is a list or of another length.
     pub fn as_array<const N: usize>(&self) -> Result<[u8; N], RlpError> {
-        <[u8; N]>::try_from(self.as_bytes()?).map_err(|_| RlpError::Shape("string of that length"))
+        <[u8; N]>::try_from(self.as_bytes()?)
+            .map_err(|_| RlpError::Shape("string of the expected length"))
     }
 
     /// The list.

@@ -36,7 +36,7 @@ pub fn quorum(name: &str, summary: &str, covers: &[&str]) -> Operation {
             "type": "object", "additionalProperties": false,
             "properties": {"ready": {
                 "type": "array", "items": {"type": "string"},
-                "description": "ids of the nodes that may be asked; all when absent",
+                "description": "IDs of the nodes that can be queried (default: all)",
             }},
         }),
         ..Operation::default()
@@ -67,11 +67,11 @@ pub fn observe(summary: &str, covers: &[&str]) -> Operation {
             "properties": {
                 "ready": {
                     "type": "array", "items": {"type": "string"},
-                    "description": "ids of the nodes to ask; all when absent",
+                    "description": "IDs of the nodes to query (default: all)",
                 },
                 "peers": {
                     "type": "boolean",
-                    "description": "whether to find out who is connected with whom",
+                    "description": "also report the peer connections of each node",
                 },
             },
         }),
@@ -89,7 +89,7 @@ pub fn health(summary: &str) -> Operation {
             "type": "object", "additionalProperties": false,
             "properties": {"running": {
                 "type": "array", "items": {"type": "string"},
-                "description": "ids of the nodes to ask; all when absent",
+                "description": "IDs of the nodes to query (default: all)",
             }},
         }),
         ..Operation::default()

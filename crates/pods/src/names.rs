@@ -19,24 +19,24 @@ pub fn workload_of(subject: &Subject) -> &str {
 /// Why a name is not valid for a Service, which needs a DNS label of RFC 1035; none when it is valid.
 pub fn dns_label_error(name: &str) -> Option<String> {
     if !name.starts_with(|c: char| c.is_ascii_lowercase()) {
-        return Some("it must begin with a lower-case letter".to_owned());
+        return Some("must start with a lowercase letter".to_owned());
     }
     if name.ends_with('-') {
-        return Some("it must not end with `-`".to_owned());
+        return Some("must not end with `-`".to_owned());
     }
     name.chars()
         .find(|c| !(c.is_ascii_lowercase() || c.is_ascii_digit() || *c == '-'))
-        .map(|c| format!("`{c}` is not a lower-case letter, digit or `-`"))
+        .map(|c| format!("`{c}` is not a lowercase letter, digit or `-`"))
 }
 
 /// Why a node cannot have this name, or its `StatefulSet` the name `workload`; none when both are valid.
 pub fn node_name_error(name: &str, workload: &str) -> Option<String> {
     if let Some(why) = dns_label_error(name) {
-        return Some(format!("node name {name:?}: {why}"));
+        return Some(format!("invalid node name {name:?}: {why}"));
     }
     (workload.len() > MAX_STATEFULSET_NAME).then(|| {
         format!(
-            "{workload} has {} characters, a StatefulSet may have {MAX_STATEFULSET_NAME}",
+            "StatefulSet name {workload} has {} characters; the limit is {MAX_STATEFULSET_NAME}",
             workload.len()
         )
     })

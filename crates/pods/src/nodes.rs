@@ -74,7 +74,7 @@ impl Nodes {
             .binary_search_by(|place| at(place).map(|it| it.id.as_str()).cmp(&Some(id)))
             .ok()
             .and_then(|found| at(self.by_id.get(found)?))
-            .ok_or_else(|| vec![error("subject", "", format!("there is no subject {id}"))])
+            .ok_or_else(|| vec![error("subject", "", format!("subject {id} not found"))])
     }
 
     /// The chain itself.
@@ -87,7 +87,7 @@ impl Nodes {
         self.all()
             .position(|node| node.id == id)
             .and_then(|number| u32::try_from(number).ok())
-            .ok_or_else(|| vec![error("subject", "", format!("there is no node {id}"))])
+            .ok_or_else(|| vec![error("subject", "", format!("node {id} not found"))])
     }
 
     /// The clusters in which this party has nodes, by their names in the spec; "" is the home cluster of the chain.
@@ -131,10 +131,10 @@ impl Nodes {
         }
         outside(endpoint).ok_or_else(|| {
             let message = format!(
-                "{} is in another cluster and has no outside address for port {port}",
+                "{} is in another cluster and has no external address for port {port}",
                 to.id
             );
-            vec![error("endpoint", "", message).hint("give the node a `host`")]
+            vec![error("endpoint", "", message).hint("set `host` for the node")]
         })
     }
 

@@ -57,6 +57,6 @@ pub fn step_result(outcome: Option<&Outcome>) -> Result<(), String> {
     match outcome.map(|outcome| &outcome.answer) {
         Some(Ok(_)) => Ok(()),
         Some(Err(failure)) => Err(failure.message.clone()),
-        None => Err("the host gave no answer".to_owned()),
+        None => Err("the host returned no result".to_owned()),
     }
 }

@@ -57,7 +57,9 @@ impl From<KeyPair> for Account {
 
 /// A text that cannot be a password in a password file.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Error)]
-#[error("an account password must be one line: a password file has one password a line")]
+#[error(
+    "an account password must be a single line, because a password file has one password per line"
+)]
 pub struct PasswordError;
 
 /// The password of an account. Wiped on drop and never shown by `Debug`.

@@ -11,7 +11,7 @@ pub const PORT: u16 = 8080;
 
 /// The JSON could not be written, which no value of these types causes.
 #[derive(Debug, Error)]
-#[error("the explorer's list of nodes cannot be written as JSON")]
+#[error("cannot serialize the explorer's node list as JSON")]
 pub struct RenderError(#[source] serde_json::Error);
 
 /// A node as the explorer reaches it.

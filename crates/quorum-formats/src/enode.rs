@@ -24,13 +24,13 @@ pub enum EnodeError {
     #[error("{0:?} is not an enode URL: expected enode://<128 hex digits>@<host>:<port>")]
     Malformed(String),
     /// 128 hex digits that are no point of the curve, or another number of digits.
-    #[error("{0:?} is not a node id: expected the 128 hex digits of a secp256k1 public key")]
+    #[error("{0:?} is not a node ID: expected a secp256k1 public key as 128 hex digits")]
     Id(String),
     /// A host that is neither an address nor a name.
-    #[error("host {0:?} of an enode URL is neither an IP address nor a host name")]
+    #[error("invalid host {0:?} in enode URL: expected an IP address or a host name")]
     Host(String),
     /// A port that is no number up to 65535.
-    #[error("{name} {value:?} of an enode URL is not a port number")]
+    #[error("invalid {name} {value:?} in enode URL: expected a port number")]
     Port {
         /// `port`, `discport` or `raftport`.
         name: &'static str,

@@ -36,7 +36,7 @@ pub const RAFT_MIX_HASH: [u8; 32] = *b"\0\0\0\0\0\0\0\0\0\0\0\0\0\0\0\0\0\0\0dur
 
 /// The JSON could not be written, which no value of these types causes.
 #[derive(Debug, Error)]
-#[error("genesis cannot be written as JSON")]
+#[error("cannot serialize the genesis file as JSON")]
 pub struct RenderError(#[source] serde_json::Error);
 
 /// A genesis block, and what its file says beside it.

@@ -16,7 +16,7 @@ use crate::entropy::{EntropyError, EntropySource, draw};
 
 /// A scalar that is no private key.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Error)]
-#[error("not a secp256k1 private key: the scalar is zero or too large")]
+#[error("invalid secp256k1 private key: the scalar is zero or too large")]
 pub struct InvalidPrivateKey;
 
 /// A key pair. The private half is wiped on drop and never shown by `Debug`.

@@ -31,10 +31,10 @@ const MAX_WORK: u64 = 1 << 24;
 #[derive(Debug, Error)]
 pub enum KeystoreError {
     /// Not the JSON of a keystore.
-    #[error("keystore is not the JSON of web3 secret storage")]
+    #[error("invalid keystore: expected Web3 Secret Storage JSON")]
     Json(#[source] serde_json::Error),
     /// Another version, cipher or key derivation than version 3 knows.
-    #[error("keystore has {field} {value:?}, which is not supported")]
+    #[error("unsupported keystore {field} {value:?}")]
     Unsupported {
         /// The field.
         field: &'static str,
@@ -42,19 +42,19 @@ pub enum KeystoreError {
         value: String,
     },
     /// A field that is missing, no hex, or of another length.
-    #[error("keystore has no valid {0}")]
+    #[error("keystore field {0} is missing or invalid")]
     Field(&'static str),
     /// Parameters of the key derivation that are invalid, or ask for more than is sane.
-    #[error("keystore asks for an invalid or excessive key derivation")]
+    #[error("the keystore has invalid or excessive key derivation parameters")]
     Derivation,
     /// The password is not that of the file, or the file is damaged.
-    #[error("the password does not open the keystore")]
+    #[error("cannot decrypt the keystore: wrong password or corrupt file")]
     Password,
     /// What was decrypted is no private key.
-    #[error("keystore holds no private key")]
+    #[error("the keystore does not contain a valid private key")]
     Key(#[from] InvalidPrivateKey),
     /// The private key is that of another account than the file says.
-    #[error("keystore says account {stated} but holds the key of {held}")]
+    #[error("the keystore declares account {stated} but contains the key of {held}")]
     Address {
         /// The address in the file.
         stated: Address,

@@ -18,7 +18,7 @@ use crate::key_pair::{InvalidPrivateKey, KeyPair};
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Error)]
 pub enum NodeKeyError {
     /// Not 64 hex digits. The text itself is a secret and is not shown.
-    #[error("nodekey is not 64 hex digits")]
+    #[error("invalid node key: expected 64 hex digits")]
     Malformed,
     /// Digits, but no scalar of the curve.
     #[error(transparent)]

@@ -13,10 +13,10 @@ use crate::enode::{Enode, EnodeError, NodeId};
 #[derive(Debug, Error)]
 pub enum NodeListError {
     /// Not an array of strings.
-    #[error("node list is not a JSON array of enode URLs")]
+    #[error("the node list is not a JSON array of enode URLs")]
     Json(#[source] serde_json::Error),
     /// An entry that is no enode URL.
-    #[error("entry {index} of the node list is no enode")]
+    #[error("entry {index} of the node list is not a valid enode URL")]
     Entry {
         /// Its place, from 0.
         index: usize,
@@ -25,7 +25,7 @@ pub enum NodeListError {
         source: EnodeError,
     },
     /// Two entries for one node: the second would never be dialled.
-    #[error("node {id} stands in the node list twice, as entries {first} and {second}")]
+    #[error("node {id} appears twice in the node list, as entries {first} and {second}")]
     Duplicate {
         /// The node.
         id: NodeId,
@@ -152,7 +152,10 @@ mod tests {
         let twice = NodeList::parse(&format!("[\"{url}\", \"{url}\"]")).unwrap_err();
         assert!(twice.to_string().ends_with("as entries 0 and 1"), "{twice}");
         let wrong = NodeList::parse(&format!("[\"{url}\", \"enode://\"]")).unwrap_err();
-        assert_eq!(wrong.to_string(), "entry 1 of the node list is no enode");
+        assert_eq!(
+            wrong.to_string(),
+            "entry 1 of the node list is not a valid enode URL"
+        );
         assert!(NodeList::parse("{}").is_err());
     }
 }

@@ -15,7 +15,7 @@ const UPGRADABLE: (&str, &str) = ("upgrdableAddress", "upgradableAddress");
 #[derive(Debug, Error)]
 pub enum PermissionConfigError {
     /// Not a JSON object.
-    #[error("the permission file is no JSON object")]
+    #[error("the permission file is not a JSON object")]
     Json(#[source] serde_json::Error),
     /// A value that is missing, or none that the client takes.
     #[error("the permission file has no valid {key}: expected {expected}")]
@@ -65,8 +65,8 @@ impl PermissionConfig {
             (read, "an address", &is_address),
             ("interfaceAddress", "an address", &is_address),
             ("accounts", "a list of addresses", &accounts),
-            ("subOrgDepth", "a number from 1 on", &depth),
-            ("subOrgBreadth", "a number from 1 on", &depth),
+            ("subOrgDepth", "a positive integer", &depth),
+            ("subOrgBreadth", "a positive integer", &depth),
         ];
         for (key, expected, fits) in checks {
             if !file.get(key).is_some_and(fits) {

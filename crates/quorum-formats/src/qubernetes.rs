@@ -50,7 +50,7 @@ pub enum QubernetesError {
         expected: &'static str,
     },
     /// An external node whose URL is none.
-    #[error("line {line}: {path} is no enode URL")]
+    #[error("line {line}: {path} is not a valid enode URL")]
     Enode {
         /// The line.
         line: usize,
@@ -61,7 +61,7 @@ pub enum QubernetesError {
         source: EnodeError,
     },
     /// An external node whose address is none.
-    #[error("line {line}: {path} is no address")]
+    #[error("line {line}: {path} is not a valid address")]
     Address {
         /// The line.
         line: usize,

@@ -22,10 +22,10 @@ pub const FOLDER: &str = "/etc/quorum/qdata/tm";
 #[derive(Debug, Error)]
 pub enum TesseraConfigError {
     /// An inline key that is no JSON.
-    #[error("the inline key of the privacy manager is not JSON")]
+    #[error("the inline key of the privacy manager is not valid JSON")]
     Key(#[source] serde_json::Error),
     /// The file could not be written, which no value of these types causes.
-    #[error("the privacy manager's configuration cannot be written as JSON")]
+    #[error("cannot serialize the privacy manager's configuration as JSON")]
     Render(#[source] serde_json::Error),
 }
 

@@ -20,13 +20,13 @@ use crate::entropy::{EntropyError, EntropySource, draw};
 #[derive(Debug, Error)]
 pub enum TesseraKeyError {
     /// A public key that is not 32 bytes of base64.
-    #[error("{0:?} is not a privacy manager's public key: expected 44 characters of base64")]
+    #[error("invalid privacy manager public key {0:?}: expected 44 base64 characters")]
     Public(String),
     /// Not the JSON of a key file. The text is a secret and is not shown.
     #[error("the key file is not an unlocked privacy manager key")]
     Json(#[source] serde_json::Error),
     /// A type of key file that this reader does not know.
-    #[error("the key file is of type {0:?}, not unlocked")]
+    #[error("the key file has type {0:?}, expected unlocked")]
     Type(String),
     /// A private key that is not 32 bytes of base64.
     #[error("the private key in the key file is not 32 bytes of base64")]
@@ -213,7 +213,7 @@ mod tests {
             ("", "the key file is not an unlocked privacy manager key"),
             (
                 "{\"type\":\"argon2sbox\",\"data\":{}}",
-                "the key file is of type \"argon2sbox\", not unlocked",
+                "the key file has type \"argon2sbox\", expected unlocked",
             ),
             (
                 "{\"type\":\"unlocked\",\"data\":{\"bytes\":\"AAAA\"}}",

@@ -24,16 +24,16 @@ pub enum LockedKeyError {
     #[error("the key file is not a locked privacy manager key")]
     Json(#[source] serde_json::Error),
     /// Another type of file.
-    #[error("the key file is of type {0:?}, not argon2sbox")]
+    #[error("the key file has type {0:?}, expected argon2sbox")]
     Type(String),
     /// A field that is no base64 of the right length.
     #[error("the locked key has no valid {0}")]
     Field(&'static str),
     /// A variant that Argon2 does not have.
-    #[error("the locked key asks for argon2{0}, which does not exist")]
+    #[error("the locked key uses the unknown variant argon2{0}")]
     Variant(String),
     /// More memory than the caller grants.
-    #[error("the locked key takes {asked} KiB of memory to open, {granted} KiB are granted")]
+    #[error("decrypting the locked key requires {asked} KiB of memory; the limit is {granted} KiB")]
     Memory {
         /// KiB that the file asks for.
         asked: u32,
@@ -41,10 +41,10 @@ pub enum LockedKeyError {
         granted: u32,
     },
     /// Options that Argon2 refuses.
-    #[error("the locked key has options that argon2 refuses: {0}")]
+    #[error("the locked key has invalid Argon2 options: {0}")]
     Options(argon2::Error),
     /// The password is not that of the file, or the file is damaged.
-    #[error("the password does not open the locked key")]
+    #[error("cannot decrypt the locked key: wrong password or corrupt file")]
     Password,
 }
 
@@ -297,7 +297,7 @@ mod tests {
         let error = LockedKey::parse(&unlocked).unwrap_err();
         assert_eq!(
             error.to_string(),
-            "the key file is of type \"unlocked\", not argon2sbox"
+            "the key file has type \"unlocked\", expected argon2sbox"
         );
         let (case, _) = published();
         let cut = case["file"]

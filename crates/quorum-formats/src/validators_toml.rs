@@ -19,7 +19,7 @@ pub enum ValidatorsTomlError {
     #[error(transparent)]
     Vanity(#[from] ExtraDataError),
     /// A validator that is no address.
-    #[error("validator {index} is no address")]
+    #[error("validator {index} is not a valid address")]
     Validator {
         /// Its place, from 0.
         index: usize,
@@ -120,6 +120,6 @@ mod tests {
     fn other_files_are_refused() {
         assert!(ValidatorsToml::parse("").is_err());
         let error = ValidatorsToml::parse("validators = [\"0x1\"]").unwrap_err();
-        assert_eq!(error.to_string(), "validator 0 is no address");
+        assert_eq!(error.to_string(), "validator 0 is not a valid address");
     }
 }

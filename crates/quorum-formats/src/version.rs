@@ -20,7 +20,7 @@ pub struct Version {
 
 /// A tag that names no version, as `latest` or `develop`.
 #[derive(Debug, Clone, PartialEq, Eq, Error)]
-#[error("{0:?} names no version: expected numbers as in 22.7.1")]
+#[error("{0:?} is not a version: expected a number such as 22.7.1")]
 pub struct VersionError(String);
 
 impl Version {

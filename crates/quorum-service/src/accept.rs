@@ -11,7 +11,7 @@ use crate::contract::Contract;
 use crate::facts::{ClientChain, ClientFacts, PrivacyNode, known};
 use crate::fault::{at as fault_at, refuse};
 use crate::operation::{done, failed, pause, step};
-use crate::voting::patience;
+use crate::timeout;
 use crate::{CHAIN, CLIENT, Nodes, PRIVACY, rpc};
 
 /// Milliseconds between two rounds of checks.
@@ -44,12 +44,15 @@ enum Stage {
 #[derive(Deserialize)]
 #[serde(default)]
 struct Args {
-    patience: u64,
+    #[serde(alias = "patience")]
+    timeout: u64,
 }
 
 impl Default for Args {
     fn default() -> Self {
-        Self { patience: 180 }
+        Self {
+            timeout: timeout::DEFAULT_SECONDS,
+        }
     }
 }
 
@@ -59,7 +62,8 @@ pub fn operation(summary: &str) -> Operation {
         name: "accept".to_owned(),
         summary: summary.to_owned(),
         args: json!({
-            "type": "object", "additionalProperties": false, "properties": {"patience": patience()},
+            "type": "object", "additionalProperties": false,
+            "properties": {"timeout": timeout::schema(), "patience": timeout::alias_schema()},
         }),
         ..Operation::default()
     }
@@ -73,10 +77,10 @@ impl Accept {
         let ids: Vec<String> = nodes.own().map(|node| node.id.clone()).collect();
         let first = ids
             .first()
-            .ok_or_else(|| refuse("nodes", "", "there is no node"))?;
+            .ok_or_else(|| refuse("nodes", "", "the chain has no nodes"))?;
         let ends_ms = what
             .now_ms
-            .saturating_add(args.patience.saturating_mul(1000));
+            .saturating_add(args.timeout.saturating_mul(1000));
         let private = ids.len() > 1 && known::<PrivacyNode>(host, first, PRIVACY).is_some();
         let mut contracts = Vec::new();
         if private {
@@ -121,7 +125,7 @@ impl Accept {
             Stage::Compared(height) => match self.compare_blocks(outcomes, height) {
                 Ok(hash) => {
                     self.passed.push(format!(
-                        "{} nodes have block {height}, {hash}",
+                        "{} nodes agree on block {height} ({hash})",
                         self.nodes.len()
                     ));
                     self.stage = Stage::Contract;
@@ -138,7 +142,12 @@ impl Accept {
             asks.iter()
                 .map(|(method, params)| {
                     let act = rpc::request(&self.port, method, params);
-                    step(id, format!("asks {method}"), rpc::REQUEST_TIMEOUT_MS, act)
+                    step(
+                        id,
+                        format!("calling {method}"),
+                        rpc::REQUEST_TIMEOUT_MS,
+                        act,
+                    )
                 })
                 .collect::<Vec<_>>()
         };
@@ -155,7 +164,7 @@ impl Accept {
             let mut next = || {
                 answers
                     .next()
-                    .unwrap_or_else(|| Err(format!("{id} is silent")))
+                    .unwrap_or_else(|| Err(format!("{id} does not respond")))
             };
             let peers = rpc::quantity(&next()?).unwrap_or_default();
             if peers == 0 && self.nodes.len() > 1 {
@@ -166,7 +175,7 @@ impl Accept {
             if self.genesis.is_some() && hash != self.genesis.as_deref() {
                 let found = hash.unwrap_or("none");
                 return Err(format!(
-                    "{id} has the genesis block {found}, which is another chain's"
+                    "{id} has the genesis block of another chain: {found}"
                 ));
             }
             lowest = lowest.min(rpc::quantity(&next()?).unwrap_or_default());
@@ -179,11 +188,11 @@ impl Accept {
             let block = rpc::result(Some(outcome)).map_err(|fault| fault.message().to_owned());
             let hash = block.map(|block| block.get("hash")?.as_str().map(str::to_owned))?;
             hash.map(|hash| (id, hash))
-                .ok_or_else(|| format!("{id} has no block {height}"))
+                .ok_or_else(|| format!("{id} does not have block {height}"))
         });
         let (first, hash) = hashes
             .next()
-            .unwrap_or_else(|| Err("there is no node".to_owned()))?;
+            .unwrap_or_else(|| Err("the chain has no nodes".to_owned()))?;
         for other in hashes {
             let (id, found) = other?;
             if found != hash {
@@ -215,10 +224,23 @@ impl Accept {
             return failed(
                 "accept",
                 why,
-                "see `kubectl chain status --probe` and `kubectl chain logs`",
+                "check the nodes with `kubectl chain status --probe` and `kubectl chain logs`",
             );
         }
         self.stage = Stage::NextRound;
-        pause(CHAIN, format!("waits: {why}"), POLL_INTERVAL_MS)
+        pause(CHAIN, format!("waiting: {why}"), POLL_INTERVAL_MS)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::Args;
+
+    #[test]
+    fn patience_is_an_alias_of_timeout() {
+        let seconds = |text: &str| serde_json::from_str::<Args>(text).unwrap().timeout;
+        assert_eq!(seconds("{}"), 180);
+        assert_eq!(seconds(r#"{"timeout": 7}"#), 7);
+        assert_eq!(seconds(r#"{"patience": 7}"#), 7);
     }
 }

@@ -46,16 +46,16 @@ pub fn schema() -> Value {
     json!({
         "type": "object", "additionalProperties": false,
         "properties": {
-            "blockPeriod": member::seconds_schema(5, 1, "seconds between two blocks"),
+            "blockPeriod": member::seconds_schema(5, 1, "seconds between blocks"),
             "emptyBlockPeriod": {
                 "type": "integer", "minimum": 1, "maximum": 86400, "x-chain-fixed": true,
-                "description": "seconds between two blocks of which the second is empty; the block period when absent",
+                "description": "seconds before an empty block is produced (default: the block period)",
             },
-            "requestTimeout": member::seconds_schema(10, 1, "seconds until a round without a block is given up"),
+            "requestTimeout": member::seconds_schema(10, 1, "seconds before a consensus round times out"),
             "epochLength": member::epoch_schema(),
             "proposerPolicy": {
                 "type": "string", "enum": ["round-robin", "sticky"], "default": "round-robin", "x-chain-fixed": true,
-                "description": "who proposes the next block: each in turn, or the same one until it fails",
+                "description": "how the proposer is chosen: round-robin rotates with each block, sticky keeps the proposer until it fails",
             },
         },
     })

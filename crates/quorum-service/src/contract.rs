@@ -17,7 +17,7 @@ use serde_json::{Value, json};
 use crate::facts::{PrivacyNode, known};
 use crate::fault::{at as fault_at, refuse_with};
 use crate::operation::{done, failed, pause, step, step_result};
-use crate::{Nodes, PRIVACY, rpc};
+use crate::{Nodes, PRIVACY, rpc, timeout};
 
 /// The value that is written after the deployment.
 const SECOND_VALUE: u64 = INITIAL_VALUE + 1;
@@ -87,14 +87,15 @@ enum Stage {
 #[serde(default)]
 struct Args {
     private: bool,
-    patience: u64,
+    #[serde(alias = "patience")]
+    timeout: u64,
 }
 
 impl Default for Args {
     fn default() -> Self {
         Self {
             private: false,
-            patience: 180,
+            timeout: timeout::DEFAULT_SECONDS,
         }
     }
 }
@@ -105,7 +106,7 @@ impl Contract {
         let args: Args = serde_json::from_str(&what.args).map_err(fault_at("args", ""))?;
         let ends_ms = what
             .now_ms
-            .saturating_add(args.patience.saturating_mul(1000));
+            .saturating_add(args.timeout.saturating_mul(1000));
         Self::new(all, &what.subject, host, args.private, ends_ms)
     }
 
@@ -132,8 +133,8 @@ impl Contract {
                 refuse_with(
                     "private",
                     "/private",
-                    "a private contract needs a privacy manager, and a second node",
-                    "`--privacy tessera` when the chain is created",
+                    "a private contract requires a privacy manager and at least two nodes",
+                    "create the chain with `--privacy tessera`",
                 )
             })?;
             private_for.push(key.public_key.parse().map_err(fault_at("public-key", ""))?);
@@ -168,7 +169,7 @@ impl Contract {
         match &self.stage {
             Stage::Begun => {
                 self.stage = Stage::Account;
-                self.ask("asks for its account", "eth_accounts", &json!([]))
+                self.ask("looking up the account", "eth_accounts", &json!([]))
             }
             Stage::Account => {
                 let account = rpc::result(outcome)
@@ -178,17 +179,29 @@ impl Contract {
                         self.from = account;
                         self.stage = Stage::Counted;
                         let params = json!([account.to_string(), "pending"]);
-                        let says = "asks how many transactions it sent";
+                        let says = "reading the account nonce";
                         self.ask(says, "eth_getTransactionCount", &params)
                     }
-                    Ok(None) => failed("contract", "the node has no account", "`--client-unlock`"),
-                    Err(fault) => failed("contract", fault.message(), "see that the node runs"),
+                    Ok(None) => failed(
+                        "contract",
+                        "the node has no account",
+                        "enable the account with `--client-unlock`",
+                    ),
+                    Err(fault) => failed(
+                        "contract",
+                        fault.message(),
+                        "check that the node is running",
+                    ),
                 }
             }
             Stage::Counted => match rpc::result(outcome).map(|count| rpc::quantity(&count)) {
                 Ok(Some(count)) => self.counted(count),
-                Ok(None) => failed("contract", "the node counts no transactions", ""),
-                Err(fault) => failed("contract", fault.message(), "see that the node runs"),
+                Ok(None) => failed("contract", "the node returned no transaction count", ""),
+                Err(fault) => failed(
+                    "contract",
+                    fault.message(),
+                    "check that the node is running",
+                ),
             },
             // A user who may not write the chain's records can test it all the same.
             Stage::Stored => {
@@ -199,7 +212,7 @@ impl Contract {
                 Ok(Value::String(hash)) => self.receipt(*deploys, hash),
                 Ok(other) => failed(
                     "contract",
-                    format!("{other} is no hash of a transaction"),
+                    format!("the node returned an invalid transaction hash: {other}"),
                     "",
                 ),
                 Err(fault) if late => self.fail(fault.message()),
@@ -210,22 +223,26 @@ impl Contract {
                     } else {
                         Stage::Waited(true)
                     };
-                    pause(&self.node, "checks whether it was sent", POLL_INTERVAL_MS)
+                    pause(
+                        &self.node,
+                        "checking whether the transaction was sent",
+                        POLL_INTERVAL_MS,
+                    )
                 }
                 Err(fault) => failed(
                     "contract",
                     fault.message(),
-                    "the account must be unlocked (`--client-unlock`), and the privacy manager must run",
+                    "check that the account is unlocked (`--client-unlock`) and that the privacy manager is running",
                 ),
             },
             Stage::Receipt(deploys, hash) => {
                 let (deploys, hash) = (*deploys, hash.clone());
                 match rpc::result(outcome) {
                     Ok(Value::Object(receipt)) => self.mined(deploys, &receipt),
-                    _ if late => self.fail("the transaction is in no block"),
+                    _ if late => self.fail("the transaction was not included in a block"),
                     _ => {
                         self.stage = Stage::Paused(deploys, hash);
-                        pause(&self.node, "waits for a block", POLL_INTERVAL_MS)
+                        pause(&self.node, "waiting for a block", POLL_INTERVAL_MS)
                     }
                 }
             }
@@ -246,14 +263,18 @@ impl Contract {
                     Err(why) if late => self.fail(&why),
                     Err(_) => {
                         self.stage = Stage::Waited(first);
-                        pause(&self.node, "waits for the nodes to agree", POLL_INTERVAL_MS)
+                        pause(
+                            &self.node,
+                            "waiting for the nodes to agree",
+                            POLL_INTERVAL_MS,
+                        )
                     }
                 }
             }
             Stage::Cleared(Err(why)) => failed(
                 "contract",
                 why.clone(),
-                "see `kubectl chain status --probe`: blocks must be made",
+                "to check that the chain is producing blocks, run: kubectl chain status --probe",
             ),
             Stage::Cleared(Ok(())) => match step_result(outcome) {
                 // Clearing it twice does no harm.
@@ -318,7 +339,7 @@ impl Contract {
             .collect();
         done(
             format!(
-                "{kind} contract {} of {}: deployed, written, read by {}",
+                "{kind} contract {}: deployed and updated by {}, read by {}",
                 self.contract,
                 self.node,
                 readers.join(", ")
@@ -342,9 +363,9 @@ impl Contract {
         let transaction = transaction(self.from, nonce, to, data, &self.private_for);
         self.stage = Stage::Sent(deploys);
         let says = if deploys {
-            "deploys the contract"
+            "deploying the contract"
         } else {
-            "writes it"
+            "writing to the contract"
         };
         self.ask(says, "eth_sendTransaction", &json!([transaction]))
     }
@@ -352,22 +373,18 @@ impl Contract {
     fn receipt(&mut self, deploys: bool, hash: String) -> Turn {
         let params = json!([hash]);
         self.stage = Stage::Receipt(deploys, hash);
-        self.ask("asks for the receipt", "eth_getTransactionReceipt", &params)
+        self.ask("fetching the receipt", "eth_getTransactionReceipt", &params)
     }
 
     fn mined(&mut self, deploys: bool, receipt: &serde_json::Map<String, Value>) -> Turn {
         if receipt.get("status").and_then(Value::as_str) == Some("0x0") {
-            return failed(
-                "contract",
-                "the transaction failed when it was carried out",
-                "",
-            );
+            return failed("contract", "the transaction failed during execution", "");
         }
         if deploys {
             let address = receipt.get("contractAddress").and_then(Value::as_str);
             match address.and_then(|address| address.parse().ok()) {
                 Some(address) => self.contract = address,
-                None => return failed("contract", "the receipt names no contract", ""),
+                None => return failed("contract", "the receipt has no contract address", ""),
             }
         }
         self.read(deploys)
@@ -379,7 +396,7 @@ impl Contract {
         let ask = |(id, _): &(String, bool)| {
             step(
                 id,
-                "reads the contract",
+                "reading the contract",
                 rpc::REQUEST_TIMEOUT_MS,
                 rpc::request(&self.port, "eth_call", &call),
             )
@@ -399,11 +416,13 @@ impl Contract {
             match (answer, can_read) {
                 (None, false) => {}
                 (Some(found), true) if found == Quantity::from(wanted) => {}
-                (Some(found), true) => return Err(format!("{id} reads {found}, not {wanted}")),
-                (None, true) => return Err(format!("{id} sees no contract {}", self.contract)),
+                (Some(found), true) => {
+                    return Err(format!("{id} reads {found}, expected {wanted}"));
+                }
+                (None, true) => return Err(format!("{id} cannot find contract {}", self.contract)),
                 (Some(found), false) => {
                     return Err(format!(
-                        "{id} reads {found} of a contract that is private to others"
+                        "{id} reads {found} from a private contract that it is not a party to"
                     ));
                 }
             }
@@ -413,5 +432,18 @@ impl Contract {
 
     fn fail(&mut self, why: &str) -> Turn {
         self.clear_pending(Err(why.to_owned()))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::Args;
+
+    #[test]
+    fn patience_is_an_alias_of_timeout() {
+        let seconds = |text: &str| serde_json::from_str::<Args>(text).unwrap().timeout;
+        assert_eq!(seconds("{}"), 180);
+        assert_eq!(seconds(r#"{"timeout": 7}"#), 7);
+        assert_eq!(seconds(r#"{"patience": 7}"#), 7);
     }
 }

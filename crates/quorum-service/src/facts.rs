@@ -253,26 +253,26 @@ pub fn schema(role: &str, kind: &str) -> Value {
     let (properties, required) = match (role, kind) {
         (crate::CLIENT, "node") => (
             json!({
-                "nodeId": string("^[0-9a-f]{128}$", "public key by which peers know it: 128 hex digits"),
-                "nodeAddress": address("address of its node key: its name as a validator"),
-                "accountAddress": address("address of its account: has a balance in the genesis block, and signs for clique"),
-                "enode": string("^enode://[0-9a-f]{128}@.+$", "URL at which the other nodes reach it"),
-                "consensus": words("kinds of consensus that the client knows; any when absent"),
-                "roles": words("other roles that the client works with, but for the consensus; all when absent"),
+                "nodeId": string("^[0-9a-f]{128}$", "public key that identifies the node to its peers: 128 hex digits"),
+                "nodeAddress": address("address of the node key, which identifies the node as a validator"),
+                "accountAddress": address("address of the node's account, which is funded in the genesis block and signs Clique blocks"),
+                "enode": string("^enode://[0-9a-f]{128}@.+$", "URL that other nodes use to connect to the node"),
+                "consensus": words("consensus protocols that the client supports (default: any)"),
+                "roles": words("roles other than consensus that the client supports (default: all)"),
                 "longestPeriodMs": number(1, "longest time between two blocks that transitions or an imported genesis file set, in milliseconds"),
-                "blockPeriodMs": number(0, "the same for blocks with transactions; 0 if only transactions trigger a block"),
+                "blockPeriodMs": number(0, "longest time between blocks with transactions, in milliseconds; 0 if only transactions trigger a block"),
                 "requestTimeoutMs": number(1, "longest request timeout that an imported genesis file sets, in milliseconds"),
             }),
             json!(["enode", "nodeAddress", "nodeId"]),
         ),
         (crate::CLIENT, CHAIN) => (
             json!({
-                "chainId": number(1, "number that transactions are signed for"),
-                "networkId": number(1, "number by which peers know the network"),
+                "chainId": number(1, "chain ID used to sign transactions"),
+                "networkId": number(1, "network ID that peers must share"),
                 "genesisHash": hex("{64}", "hash of block 0: 0x and 64 hex digits"),
-                "periodInGenesis": boolean("whether an existing genesis file has the block period"),
-                "privacyEnhancements": boolean("whether the genesis block has privacy enhancements"),
-                "membersMethod": {"type": "string", "description": "JSON-RPC method that lists the members of the consensus"},
+                "periodInGenesis": boolean("whether an existing genesis file sets the block period"),
+                "privacyEnhancements": boolean("whether the genesis block enables privacy enhancements"),
+                "membersMethod": {"type": "string", "description": "JSON-RPC method that lists the consensus members"},
                 "votes": votes(),
             }),
             json!(["chainId", "genesisHash", "networkId"]),
@@ -283,11 +283,11 @@ pub fn schema(role: &str, kind: &str) -> Value {
         ),
         (CONSENSUS, "node") => (
             json!({
-                "kind": {"type": "string", "description": "consensus of the node; that of the chain"},
-                "founder": boolean("whether the genesis block, or the first list of members, names it"),
+                "kind": {"type": "string", "description": "consensus protocol of the node; must match the chain's"},
+                "founder": boolean("whether the node is in the genesis block or the initial member list"),
                 "memberNumber": {
                     "type": "integer", "minimum": 1, "maximum": 65535,
-                    "description": "number that the members gave to a node that came later",
+                    "description": "member ID assigned to a node that joined later",
                 },
             }),
             json!(["founder", "kind"]),
@@ -298,8 +298,8 @@ pub fn schema(role: &str, kind: &str) -> Value {
         ),
         (PRIVACY, "node") => (
             json!({
-                "publicKey": string("^[0-9A-Za-z+/]{43}=$", "key to which private payloads are addressed: 32 bytes in base64"),
-                "socket": string("^[a-z][a-z.]*$", "name of its socket on the volume that the stack declares for it, if it has one"),
+                "publicKey": string("^[0-9A-Za-z+/]{43}=$", "public key that private payloads are addressed to: 32 bytes in base64"),
+                "socket": string("^[a-z][a-z.]*$", "name of the privacy manager's socket, if any, on the volume that the stack declares"),
             }),
             json!(["publicKey"]),
         ),
@@ -314,50 +314,50 @@ fn votes() -> Value {
     json!({
         "type": "object", "required": ["discard", "list", "pending", "propose"],
         "properties": {
-            "list": method("takes a block, lists the addresses of the members"),
-            "pending": method("the node's votes that are not cast yet, by address"),
-            "propose": method("takes an address, and whether it is to become a member"),
-            "discard": method("takes the address whose pending vote is dropped"),
-            "activity": method("how many of the last blocks each member made"),
+            "list": method("returns the member addresses at a given block"),
+            "pending": method("returns the node's pending votes, by address"),
+            "propose": method("proposes to add or remove an address"),
+            "discard": method("discards the pending vote for an address"),
+            "activity": method("returns how many recent blocks each member produced"),
         },
-        "description": "JSON-RPC methods by which members are voted on; those of GoQuorum when absent",
+        "description": "JSON-RPC methods for voting on members (default: the GoQuorum methods)",
     })
 }
 
 /// What the consensus says about the chain.
 fn consensus() -> Value {
     json!({
-        "kind": string("^[a-z][a-z0-9]*$", "which one: istanbul, qbft, ibft2, raft, clique"),
-        "blockPeriodMs": number(0, "milliseconds between two blocks; 0 for blocks only when there are transactions"),
-        "emptyBlockPeriodMs": number(0, "milliseconds until a block without transactions"),
-        "requestTimeoutMs": number(0, "milliseconds until a round without a block is given up"),
-        "epochLength": number(1, "blocks after which pending votes are dropped"),
-        "qbftFromBlock": number(1, "first block under QBFT, where the chain changes to it"),
+        "kind": string("^[a-z][a-z0-9]*$", "consensus protocol: istanbul, qbft, ibft2, raft or clique"),
+        "blockPeriodMs": number(0, "milliseconds between blocks; 0 if only transactions trigger a block"),
+        "emptyBlockPeriodMs": number(0, "milliseconds before an empty block is produced"),
+        "requestTimeoutMs": number(0, "milliseconds before a consensus round times out"),
+        "epochLength": number(1, "number of blocks after which pending votes are discarded"),
+        "qbftFromBlock": number(1, "first QBFT block, if the chain switches to QBFT"),
         "proposerPolicy": {
             "enum": ["round-robin", "sticky"],
-            "description": "who proposes the next block: each in turn, or the same one until it fails",
+            "description": "how the proposer is chosen: round-robin rotates with each block, sticky keeps the proposer until it fails",
         },
         "identity": {
             "enum": ["node", "account", "number"],
-            "description": "with what a member takes part: node key, account, or a number that it is given",
+            "description": "what identifies a member: its node key, its account, or an assigned number",
         },
         "members": {
             "type": "array", "items": {"type": "string", "pattern": "^0x[0-9a-fA-F]{40}$"},
-            "description": "addresses of the first members, in the order of the extra data",
+            "description": "addresses of the initial members, in extra data order",
         },
         "numbers": {
             "type": "object",
             "additionalProperties": {"type": "integer", "minimum": 1, "maximum": 65535},
-            "description": "numbers of the founders by the public keys of their nodes",
+            "description": "member IDs of the initial members, by node public key",
         },
         "genesis": {
             "type": "object", "required": ["difficulty", "extraData", "mixHash"],
             "properties": {
                 "difficulty": hex("+", "difficulty of block 0"),
                 "mixHash": hex("{64}", "mix hash of block 0"),
-                "extraData": hex("*", "extra data of block 0: who the first members are"),
+                "extraData": hex("*", "extra data of block 0, which lists the initial members"),
             },
-            "description": "the consensus' own fields of the genesis block",
+            "description": "consensus-specific fields of the genesis block",
         },
     })
 }

@@ -39,6 +39,7 @@ pub mod report;
 pub mod restart_validators;
 pub mod resync;
 pub mod rpc;
+pub mod timeout;
 pub mod topology_extra;
 pub mod transition_check;
 pub mod transitions;

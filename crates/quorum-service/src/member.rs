@@ -70,12 +70,12 @@ pub fn check_client(nodes: &Nodes, at: &CallContext<'_>, kind: &str) -> Result<(
         if !known.iter().any(|it| it == kind) {
             let client = nodes.extra.service(CLIENT).map(|it| it.plugin.as_str());
             let message = format!(
-                "the client {} knows {}, not {kind}",
+                "client {} supports {}, not {kind}",
                 client.unwrap_or(&node.name),
                 known.join(" and ")
             );
             let hint = format!(
-                "`--consensus {}`",
+                "use `--consensus {}`",
                 known.first().map_or("PLUGIN", String::as_str)
             );
             return Err(refuse_with("consensus", "", message, hint));
@@ -103,8 +103,8 @@ pub fn addresses(
         return Err(refuse_with(
             "members",
             "",
-            "every node has `validator: false`, so none could make a block",
-            "leave out `validator: false` for at least one node",
+            "every node has `validator: false`, so no node can produce blocks",
+            "remove `validator: false` from at least one node",
         ));
     }
     members
@@ -112,8 +112,8 @@ pub fn addresses(
         .map(|node| {
             let facts: ClientFacts = at.fact(&node.id, CLIENT).map_err(|faults| {
                 if node.foreign {
-                    let message = format!("{} of another party has no address", node.id);
-                    let hint = "the bundle of its party names it; ask for a complete one";
+                    let message = format!("{} belongs to another party and has no address", node.id);
+                    let hint = "ask that party for a complete bundle, which includes the address";
                     return refuse_with("members", "", message, hint);
                 }
                 faults
@@ -121,15 +121,15 @@ pub fn addresses(
             let text = match identity {
                 Identity::Account if facts.account_address.is_none() && !node.foreign => {
                     let message = format!(
-                        "{} has no account, and members take part with their accounts",
+                        "{} has no account, but this consensus identifies members by account",
                         node.id
                     );
-                    let hint = "the client has none: `--consensus qbft` knows members by their node keys";
+                    let hint = "the client has no accounts; use `--consensus qbft`, which identifies members by node key";
                     return Err(refuse_with("members", "", message, hint));
                 }
                 Identity::Account => facts.account_address.ok_or_else(|| {
-                    let message = format!("{} of another party has no account address", node.id);
-                    let hint = "ask for what `kubectl chain export` prints: the files of other tools do not say it";
+                    let message = format!("{} belongs to another party and has no account address", node.id);
+                    let hint = "files from other tools do not include it; ask that party for the output of: kubectl chain export -n NAMESPACE";
                     refuse_with("members", "", message, hint)
                 })?,
                 Identity::Node | Identity::Number => facts.node_address,
@@ -169,11 +169,11 @@ pub fn configured(facts: &ConsensusFacts, notes: Vec<Diagnostic>) -> Configured 
 pub fn fault_tolerance_warning(count: usize) -> Option<Diagnostic> {
     let message = match count {
         0 | 4.. => return None,
-        3 => "3 validators tolerate one that is down, but none that is malicious; 4 tolerate one"
+        3 => "3 validators tolerate one crash, but no Byzantine fault; use 4 to tolerate either"
             .to_owned(),
-        1 => "1 validator makes no block while it is down; 4 tolerate the loss of one".to_owned(),
+        1 => "the chain halts if its only validator is down; use 4 validators to tolerate one failure".to_owned(),
         _ => format!(
-            "{count} validators make no block when one of them is down; 4 tolerate the loss of one"
+            "the chain halts if one of its {count} validators is down; use 4 validators to tolerate one failure"
         ),
     };
     Some(warning("few-validators", "/nodes", message))
@@ -192,6 +192,6 @@ pub fn epoch_schema() -> Value {
     serde_json::json!({
         "type": "integer", "minimum": 1, "maximum": 4_294_967_295_u64, "x-chain-fixed": true,
         "default": quorum_formats::genesis::consensus::EPOCH,
-        "description": "blocks after which votes that did not come to a result are dropped",
+        "description": "number of blocks after which pending votes are discarded",
     })
 }

@@ -18,7 +18,7 @@ pub const NAME: &str = "metrics";
 pub const USUAL_PATH: &str = "/debug/metrics/prometheus";
 
 /// What it tells, in one line.
-const SUMMARY: &str = "heights, peers and transactions of each client";
+const SUMMARY: &str = "show the block height, peers and transactions of each client";
 
 /// Blocks that may be missing before somebody is told.
 const MISSING_BLOCKS: u64 = 20;
@@ -52,7 +52,7 @@ impl Metrics {
         let is_served = nodes.extra.service(MONITOR).is_some()
             || options.get("metrics") == Some(&Value::Bool(true));
         let missing = (!is_served).then(|| {
-            let message = "the clients serve no metrics: apply the chain with --client-metrics";
+            let message = "client metrics are disabled; to enable them, run: kubectl chain apply --client-metrics";
             warning("metrics", "", message)
         });
         let port = nodes.extra.port(CLIENT, "metrics");

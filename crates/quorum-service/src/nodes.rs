@@ -80,8 +80,9 @@ fn address(nodes: &Nodes, node: &Subject, port: &str) -> Result<(String, u16), D
         return nodes.address(None, node, port);
     }
     nodes.address_outside(node, port).ok_or_else(|| {
-        let message = format!("{} has no address outside for {port}, and `peersOutside` is set", node.id);
-        let hint = "a `host` for the node, and `--expose-type LoadBalancer`, or NodePort with `--expose-port`: the address must be known before the chain is made";
+        let message = format!("{} has no external address for {port}, which `peersOutside` requires", node.id);
+        let hint = "the address must be known before the chain is created: set `host` for the node, and use `--expose-type \
+         LoadBalancer`, or NodePort with `--expose-port`";
         refuse_with("endpoint", "/options/peersOutside", message, hint)
     })
 }

@@ -69,7 +69,7 @@ struct ImportedKey {
 pub fn key_schema() -> Value {
     serde_json::json!({
         "type": "string", "x-chain-secret": true,
-        "description": "a key that is there already, as an unlocked tm.key; made when absent",
+        "description": "existing key, as an unlocked tm.key (default: generated)",
     })
 }
 

@@ -55,8 +55,9 @@ impl Operate for PrivateData {
             let nodes = Nodes::new(topology);
             let name = nodes.name(&request.subject);
             plan.losses.push(format!(
-                "all private transactions and private contracts of {name}: they were on the lost volume, and the blocks do not contain them. \
-                 To recover them, restore a backup, or have the other parties to them resend their copies; see \"Private data\" in docs/quorum-recovery.md"
+                "all private transactions and private contracts of {name}: they were on the lost volume, and the blocks do not \
+                 contain them. To recover them, restore a backup, or ask the other participants to resend their copies; see \
+                 \"Private data\" in docs/quorum-recovery.md"
             ));
         }
         Ok(Self {

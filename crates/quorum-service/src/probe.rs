@@ -240,7 +240,7 @@ impl ChainProbe {
     pub fn quorum_error(&self, attendance: &Attendance, stopped: bool) -> Diagnostic {
         let down = self.nodes.names(&attendance.down);
         let message = format!(
-            "the chain has no quorum: {} of {} voters must run, and these do not answer: {down}",
+            "the chain has no quorum: {} of {} voters must run, and these do not respond: {down}",
             attendance.needed, attendance.voters
         );
         let hint = if stopped {

@@ -72,7 +72,7 @@ async fn restart(
     let states = probe.states(runner, probe.own_ids()).await;
     let Some(top) = states.first() else {
         let hint = nodes.chain_command("status");
-        return Err(refuse_with("nodes", "", "no node answers", hint));
+        return Err(refuse_with("nodes", "", "no node responds", hint));
     };
     let attendance = probe.attendance(&states);
     if !attendance.has_quorum() {

@@ -68,7 +68,7 @@ fn post(port: &str, body: &Value) -> Act {
 /// The result in the answer to a [`request`].
 pub fn result(outcome: Option<&Outcome>) -> Result<Value, RpcError> {
     let unreachable = |why: String| RpcError::Unreachable(why);
-    let outcome = outcome.ok_or_else(|| unreachable("the host gave no answer".to_owned()))?;
+    let outcome = outcome.ok_or_else(|| unreachable("the host returned no result".to_owned()))?;
     let response = outcome
         .answer
         .as_ref()
@@ -76,7 +76,7 @@ pub fn result(outcome: Option<&Outcome>) -> Result<Value, RpcError> {
     let body: Option<Value> = serde_json::from_slice(&response.body).ok();
     let Some(Value::Object(mut body)) = body else {
         return Err(unreachable(format!(
-            "HTTP status {} without JSON-RPC",
+            "HTTP status {} without a JSON-RPC response",
             response.code
         )));
     };
@@ -86,8 +86,9 @@ pub fn result(outcome: Option<&Outcome>) -> Result<Value, RpcError> {
             words.map_or_else(|| error.to_string(), str::to_owned),
         ));
     }
-    body.remove("result")
-        .ok_or_else(|| unreachable("an answer without result and error".to_owned()))
+    body.remove("result").ok_or_else(|| {
+        unreachable("the JSON-RPC response has neither a result nor an error".to_owned())
+    })
 }
 
 /// The results in the answer to a [`batch`], by method. Calls that the node refused are not there.
@@ -99,7 +100,11 @@ pub fn results(outcome: &Outcome) -> Result<BTreeMap<String, Value>, RpcError> {
     let Ok(Value::Array(answers)) = serde_json::from_slice(&response.body) else {
         // A client that takes no batch, or is none, says so in a single answer.
         let why = result(Some(outcome)).err();
-        let unknown = || RpcError::Unreachable("an answer to one call of several".to_owned());
+        let unknown = || {
+            RpcError::Unreachable(
+                "the node returned a single response to a batch request".to_owned(),
+            )
+        };
         return Err(why.unwrap_or_else(unknown));
     };
     let answers = answers.into_iter().filter_map(|mut answer| {

@@ -48,7 +48,7 @@ pub struct TransitionCheck(AsyncOperation);
 pub fn operation() -> Operation {
     Operation {
         name: NAME.to_owned(),
-        summary: "whether changed transitions lie far enough ahead".to_owned(),
+        summary: "check that changed transitions are far enough in the future".to_owned(),
         hook: "before-change".to_owned(),
         ..Operation::default()
     }
@@ -148,14 +148,14 @@ impl Query {
             return Err(refuse_with(
                 "transitions",
                 PATH,
-                "the option `transitions` is not set any more, and nodes would keep what they know of it",
-                "leave those in the list that hold already; `transitions: []` takes back all that are still to come",
+                "option `transitions` was removed, but the nodes would keep their stored transitions",
+                "keep the transitions that are already active in the list; `transitions: []` cancels all future transitions",
             ));
         }
         let height = match self.height(&runner).await {
             Ok(height) => height,
             Err(why) if self.allow_quorum_loss => {
-                let message = format!("whether transitions lie ahead is not checked: {why}");
+                let message = format!("cannot check that the transitions are in the future: {why}");
                 let notes = vec![warning("transitions", PATH, message)];
                 return Ok(report(String::new(), notes));
             }
@@ -163,8 +163,8 @@ impl Query {
                 return Err(refuse_with(
                     "transitions",
                     PATH,
-                    format!("no node says at which block the chain is: {why}"),
-                    "start the chain first; where its nodes cannot start, --allow-quorum-loss changes transitions without asking them",
+                    format!("cannot get the block height from any node: {why}"),
+                    "start the chain first; if its nodes cannot start, use --allow-quorum-loss to skip this check",
                 ));
             }
         };
@@ -175,7 +175,7 @@ impl Query {
             }
         }
         if self.has_others {
-            let message = "nodes of other parties need the same transitions before the first of these blocks: without them they part from the chain";
+            let message = "other parties must apply the same transitions before the first of these blocks, or their nodes will fork";
             notes.push(warning("transitions", PATH, message));
         }
         let lines: Vec<String> = self
@@ -196,16 +196,16 @@ impl Query {
             return Ok(Vec::new());
         };
         let hint = format!(
-            "block {first} is the first that leaves time for all nodes to restart; transitions that hold already stay in the list as they are"
+            "use block {first} or later, so that all nodes have time to restart; do not change transitions that are already active"
         );
         if block <= height {
             let message = format!(
-                "the transition at block {block} cannot change any more: the chain is at block {height}"
+                "cannot change the transition at block {block}: the chain is already at block {height}"
             );
             return Err(refuse_with("transitions", PATH, message, hint));
         }
         let message = format!(
-            "the transition at block {block} comes in {}, before all {} nodes have restarted: those that do not know it then part from the chain",
+            "the transition at block {block} activates in {}, before all {} nodes can restart; nodes that have not restarted would fork",
             self.time_until(block, height),
             self.restarting,
         );
@@ -220,13 +220,12 @@ impl Query {
         let params = json!([{"to": contract, "data": GET_VALIDATORS}, "latest"]);
         let answer = self.ask(runner, "eth_call", &params).await;
         let answer = answer.map_err(|why| {
-            let message =
-                format!("the contract {contract} does not say who the validators are: {why}");
+            let message = format!("cannot read the validators from contract {contract}: {why}");
             refuse_with(
                 "transitions",
                 PATH,
                 message,
-                "it needs a function `getValidators()`",
+                "the contract must implement `getValidators()`",
             )
         })?;
         let named = addresses(answer.as_str().unwrap_or_default());
@@ -239,8 +238,8 @@ impl Query {
             return Err(refuse_with(
                 "transitions",
                 PATH,
-                format!("the contract {contract} names no validator, so nobody could make a block"),
-                "deploy it, and let it name the nodes of this chain, before the transition is added",
+                format!("contract {contract} lists no validators, so the chain would halt"),
+                "deploy the contract and register this chain's nodes in it before you add the transition",
             ));
         }
         if present < needed && !self.allow_quorum_loss {
@@ -248,10 +247,10 @@ impl Query {
                 "transitions",
                 PATH,
                 format!(
-                    "the contract {contract} names {} validators, {needed} must run, and {present} of them are nodes of this chain",
+                    "contract {contract} lists {} validators and quorum requires {needed}, but this chain has only {present} of them",
                     named.len()
                 ),
-                "let it name more of them: `kubectl chain run validators` shows who votes",
+                "register more of this chain's nodes in the contract; to list the current validators, run: kubectl chain run validators",
             ));
         }
         Ok(())
@@ -260,7 +259,7 @@ impl Query {
     /// The height of the chain, or why nobody says it.
     async fn height(&self, runner: &StepRunner) -> Result<u64, String> {
         let answer = self.ask(runner, "eth_blockNumber", &json!([])).await?;
-        rpc::quantity(&answer).ok_or_else(|| format!("{answer} is no block"))
+        rpc::quantity(&answer).ok_or_else(|| format!("invalid block number {answer}"))
     }
 
     /// The answer of the first node that gives one.
@@ -270,7 +269,7 @@ impl Query {
         method: &str,
         params: &Value,
     ) -> Result<Value, String> {
-        let mut last = "none is ready".to_owned();
+        let mut last = "no node is ready".to_owned();
         for node in &self.ready {
             let act = rpc::request(&self.port, method, params);
             let outcome = runner.act(step(node, "", REQUEST_TIMEOUT_MS, act)).await;
@@ -289,10 +288,10 @@ impl Query {
                 let rules: Vec<String> = transition.rules().into_iter().map(|it| it.1).collect();
                 rules.join(", ")
             }
-            None => "no change any more".to_owned(),
+            None => "transition canceled".to_owned(),
         };
         format!(
-            "from block {block} on: {rules}; the chain is at {height}, so in about {}",
+            "from block {block}: {rules} (current block {height}, in about {})",
             self.time_until(block, height)
         )
     }

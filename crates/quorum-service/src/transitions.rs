@@ -62,7 +62,7 @@ impl Transition {
             (
                 "emptyBlockPeriod",
                 self.empty_block_period.map(|it| match it {
-                    0 => "empty blocks as often as others".to_owned(),
+                    0 => "empty blocks at the normal block period".to_owned(),
                     seconds => format!("an empty block every {seconds} s"),
                 }),
             ),
@@ -84,7 +84,7 @@ impl Transition {
                 "validatorContract",
                 self.validator_contract
                     .as_ref()
-                    .map(|it| format!("validators by the contract {it}")),
+                    .map(|it| format!("validators from contract {it}")),
             ),
         ];
         all.into_iter()
@@ -102,19 +102,19 @@ pub fn schema() -> Value {
         "items": {
             "type": "object", "additionalProperties": false, "required": ["block"], "minProperties": 2,
             "properties": {
-                "block": number(1, most, "the first block under the new rules"),
-                "blockPeriod": number(1, 86400, "seconds between two blocks"),
-                "emptyBlockPeriod": number(0, 86400, "seconds until a block without transactions; 0 makes them as often as others"),
-                "gasLimit": number(5000, most, "least gas limit of a block"),
-                "contractSize": number(24, 128, "largest contract in units of 1024 bytes"),
-                "consensus": {"type": "string", "enum": ["qbft"], "description": "the consensus to which a chain of istanbul changes"},
+                "block": number(1, most, "first block that uses the new rules"),
+                "blockPeriod": number(1, 86400, "seconds between blocks"),
+                "emptyBlockPeriod": number(0, 86400, "seconds before an empty block is produced; 0 uses the block period"),
+                "gasLimit": number(5000, most, "minimum block gas limit"),
+                "contractSize": number(24, 128, "maximum contract size in KiB"),
+                "consensus": {"type": "string", "enum": ["qbft"], "description": "consensus that an istanbul chain switches to"},
                 "validatorContract": {
                     "type": "string", "pattern": "^0x[0-9a-fA-F]{40}$",
-                    "description": "address of the contract that says who the validators are",
+                    "description": "address of the contract that lists the validators",
                 },
             },
         },
-        "description": "rules that change at a later block, such as [{\"block\": 5000, \"blockPeriod\": 2}]; those that hold already stay in the list",
+        "description": "rule changes at future blocks, such as [{\"block\": 5000, \"blockPeriod\": 2}]; keep active transitions in the list",
     })
 }
 
@@ -135,8 +135,8 @@ pub fn read(options: &Value) -> Result<Option<Vec<Transition>>, Diagnostics> {
         Some(twice) => Err(refuse_with(
             "transitions",
             PATH,
-            format!("there are two transitions at block {}", twice.block),
-            "one entry may change several rules",
+            format!("duplicate transition at block {}", twice.block),
+            "merge the entries: one transition can change several rules",
         )),
     }
 }
@@ -154,7 +154,7 @@ pub fn with_config(
 ) -> Result<String, Diagnostics> {
     let mut file: Value = serde_json::from_str(text).map_err(fault_at("genesis", PATH))?;
     if has_inexact_number(&file) {
-        let message = "the genesis file has a number that cannot be written back as it is, so no transition can be added";
+        let message = "cannot add a transition: the genesis file has a number that would lose precision when rewritten";
         return Err(refuse("genesis", PATH, message));
     }
     let mut entries = file.as_object_mut().into_iter().flatten();
@@ -170,7 +170,7 @@ pub fn with_config(
             .map_err(fault_at("genesis", PATH))
     };
     if hash(text)? != hash(&changed)? {
-        let message = "transitions would change the genesis block; this is a fault in the plugin";
+        let message = "the transitions would change the genesis block; this is a bug in the plugin";
         return Err(refuse("genesis", PATH, message));
     }
     Ok(changed)
@@ -227,7 +227,7 @@ mod tests {
         );
         let twice = json!({"transitions": [{"block": 5, "gasLimit": 5000}, {"block": 5, "blockPeriod": 2}]});
         let fault = read(&twice).unwrap_err();
-        assert_eq!(fault[0].message, "there are two transitions at block 5");
+        assert_eq!(fault[0].message, "duplicate transition at block 5");
     }
 
     #[test]
@@ -252,7 +252,11 @@ mod tests {
         let changed: Value = serde_json::from_str(&changed.unwrap()).unwrap();
         assert_eq!(changed["Config"], json!({"big": 1, "transitions": []}));
         let rounded = with_config(&file("58750000000000000000000"), |_| Ok(()));
-        assert!(rounded.unwrap_err()[0].message.contains("written back"));
+        assert!(
+            rounded.unwrap_err()[0]
+                .message
+                .contains("would lose precision")
+        );
         assert!(with_config("{}", |_| Ok(())).is_err());
     }
 }

@@ -101,7 +101,11 @@ impl Validators {
     /// The next turn.
     pub fn next(&mut self, outcomes: &[Outcome]) -> Turn {
         let Some(query) = &mut self.of else {
-            return done_with("nobody is voted on", &json!(Answer::default()), Vec::new());
+            return done_with(
+                "this consensus has no validator voting",
+                &json!(Answer::default()),
+                Vec::new(),
+            );
         };
         let outcome = outcomes.first();
         match self.stage {
@@ -151,10 +155,10 @@ impl ValidatorQuery {
     fn skip_node(&mut self, outcome: Option<&Outcome>) {
         let node = self.ready.remove(0);
         let why = rpc::result(outcome).err();
-        let why = why.map_or("it lists no validators".to_owned(), |it| {
+        let why = why.map_or("the response lists no validators".to_owned(), |it| {
             it.message().to_owned()
         });
-        let message = format!("{node} does not say who is a validator: {why}");
+        let message = format!("cannot get the validators from {node}: {why}");
         self.notes = vec![warning("quorum", "", message)];
     }
 
@@ -180,7 +184,10 @@ impl ValidatorQuery {
             away: self.members.iter().filter(is_away).map(name).collect(),
             needed: needed(&self.kind),
             follows: false,
-            hint: format!("first remove its vote: {}", self.remove_command),
+            hint: format!(
+                "remove it from the validator set first: {}",
+                self.remove_command
+            ),
         };
         let count = quorum.voters.len();
         let text = format!(

@@ -21,7 +21,7 @@ use crate::fault::{at as fault_at, refuse_with};
 use crate::operation::{done_with, failed, pause, step, step_result};
 use crate::quorum::needed;
 use crate::voting::{StoredValidators, addresses, methods, voting_address};
-use crate::{CHAIN, CONSENSUS, Nodes, rpc, transitions};
+use crate::{CHAIN, CONSENSUS, Nodes, rpc, timeout, transitions};
 
 /// Milliseconds between two rounds.
 const POLL_INTERVAL_MS: u32 = 2000;
@@ -78,7 +78,8 @@ enum Stage {
 #[serde(rename_all = "camelCase", default)]
 struct Args {
     validator: String,
-    patience: u64,
+    #[serde(alias = "patience")]
+    timeout: u64,
     allow_quorum_loss: bool,
 }
 
@@ -86,7 +87,7 @@ impl Default for Args {
     fn default() -> Self {
         Self {
             validator: String::new(),
-            patience: 180,
+            timeout: timeout::DEFAULT_SECONDS,
             allow_quorum_loss: false,
         }
     }
@@ -110,14 +111,14 @@ impl Vote {
             refuse_with(
                 "consensus",
                 "",
-                "the consensus of the chain is not known",
+                "the consensus of the chain is unknown",
                 hint,
             )
         })?;
         let identity = consensus.identity;
         let Some(methods) = methods(host, identity) else {
-            let message = format!("members of {} are not voted on", consensus.kind);
-            let hint = "`kubectl chain apply` adds a member, `kubectl chain run raft-remove` ends a membership";
+            let message = format!("{} does not support validator voting", consensus.kind);
+            let hint = "add a member with `kubectl chain apply`, or remove one with `kubectl chain run raft-remove member=NODE`";
             return Err(refuse_with("consensus", "", message, hint));
         };
         let address = |node: &str| voting_address(host, node, identity);
@@ -126,7 +127,7 @@ impl Vote {
             Some(address) => address,
             None => Address::checked(&args.validator).map_err(|fault| {
                 let known: Vec<&str> = nodes.all().map(|node| node.name.as_str()).collect();
-                let hint = format!("nodes: {}; or an address", known.join(", "));
+                let hint = format!("use an address or one of these nodes: {}", known.join(", "));
                 refuse_with("validator", "/validator", fault.to_string(), hint)
             })?,
         };
@@ -147,7 +148,7 @@ impl Vote {
             members: Vec::new(),
             ends_ms: what
                 .now_ms
-                .saturating_add(args.patience.saturating_mul(1000)),
+                .saturating_add(args.timeout.saturating_mul(1000)),
             stage: Stage::NextRound,
             last_error: "the chain has not counted the votes".to_owned(),
             left: Vec::new(),
@@ -167,7 +168,7 @@ impl Vote {
                 let all: Vec<String> = self.nodes.iter().map(|(id, _)| id.clone()).collect();
                 self.ask(
                     &all,
-                    "asks who is a validator",
+                    "listing the validators",
                     &self.methods.list,
                     &json!(["latest"]),
                 )
@@ -186,7 +187,7 @@ impl Vote {
             Stage::Stored(notes) => {
                 let notes = std::mem::take(notes);
                 if let Err(why) = step_result(outcomes.first()) {
-                    let message = format!("the new list of validators was not stored: {why}");
+                    let message = format!("cannot store the new validator list: {why}");
                     return failed("remember", message, "run the same command again");
                 }
                 done_with(
@@ -205,7 +206,7 @@ impl Vote {
         let params = json!([self.target.to_string()]);
         let turn = self.ask(
             &left,
-            "takes back what is left of the vote",
+            "discarding pending votes",
             &self.methods.discard,
             &params,
         );
@@ -227,12 +228,12 @@ impl Vote {
             Vec::new()
         } else {
             let message = format!(
-                "{} did not confirm that their pending vote is discarded; it would count again in a later vote",
+                "cannot confirm that the pending vote was discarded on {}; it could count in a later vote",
                 left.join(", ")
             );
             vec![
                 warning("vote", "", message)
-                    .hint("run the same command again when these nodes run"),
+                    .hint("run the same command again when these nodes are running"),
             ]
         };
         let state = StoredValidators {
@@ -247,7 +248,7 @@ impl Vote {
         if self.join {
             "a validator"
         } else {
-            "no validator"
+            "a non-validator"
         }
     }
 
@@ -266,7 +267,7 @@ impl Vote {
             return self.take_back(all);
         }
         if !self.join && members.len() == 1 {
-            return failed("validator", "it is the last validator", "");
+            return failed("validator", "cannot remove the last validator", "");
         }
         if let Some(turn) = self.check_quorum(members, outcomes) {
             return turn;
@@ -280,15 +281,15 @@ impl Vote {
         if self.voters.is_empty() {
             return failed(
                 "vote",
-                "none of the nodes here is a validator, so none has a vote",
-                "the parties whose nodes are validators must vote",
+                "cannot vote: none of your nodes is a validator",
+                "ask the parties that run validators to vote",
             );
         }
         self.stage = Stage::Counted;
         let whom = self.voters.clone();
         self.ask(
             &whom,
-            "asks for pending votes",
+            "checking pending votes",
             &self.methods.pending,
             &json!([]),
         )
@@ -320,7 +321,7 @@ impl Vote {
             .map(|(id, _)| id.rsplit('/').next().unwrap_or(id))
             .collect();
         let message = format!(
-            "of {count} validators {} must run, and {} would not: {}",
+            "the change would break quorum: {} of {count} validators must run, with {} down: {}",
             self.quorum.of(count),
             down.len(),
             down.join(", ")
@@ -331,7 +332,7 @@ impl Vote {
             self.stage = Stage::NextRound;
             return Some(self.wait());
         }
-        let hint = "bring them back first, and see that they have peers: kubectl chain status --probe; with allowQuorumLoss=true it is done all the same, and the chain stands still";
+        let hint = "start these nodes and check their peers with `kubectl chain status --probe`, or add allowQuorumLoss=true, which halts the chain";
         Some(failed("quorum", message, hint))
     }
 
@@ -353,7 +354,7 @@ impl Vote {
             return self.next(&[]);
         }
         let params = json!([self.target.to_string(), self.join]);
-        let says = format!("votes for {} to be {}", self.target, self.target_state());
+        let says = format!("voting to make {} {}", self.target, self.target_state());
         self.ask(&missing, &says, &self.methods.propose, &params)
     }
 
@@ -378,7 +379,11 @@ impl Vote {
     }
 
     fn wait(&self) -> Turn {
-        pause(CHAIN, "waits for the votes to be counted", POLL_INTERVAL_MS)
+        pause(
+            CHAIN,
+            "waiting for the votes to be counted",
+            POLL_INTERVAL_MS,
+        )
     }
 
     fn timed_out(&self) -> Turn {
@@ -389,7 +394,8 @@ impl Vote {
                 "{} is {state} a validator: {}",
                 self.target, self.last_error
             ),
-            "votes are counted as their voters make blocks, and never where a contract names the validators; see that they run, and run the same command again",
+            "a vote counts when its validator produces a block, and never if a contract manages the validators; check that \
+             the validators are running, then run the same command again",
         )
     }
 
@@ -397,12 +403,12 @@ impl Vote {
     fn report_missing_votes(&self) -> Turn {
         let verb = if self.join { "add" } else { "remove" };
         let message = format!(
-            "{} of {} votes are cast; the others are those of other parties",
+            "{} of {} required votes are cast; other parties must cast the rest",
             self.voters.len(),
             self.needed
         );
         let hint = format!(
-            "there: kubectl chain run {verb}-validator validator={}",
+            "ask the other parties to run: kubectl chain run {verb}-validator validator={} -n NAMESPACE",
             self.target
         );
         done_with(
@@ -422,9 +428,9 @@ fn check_no_contract(what: &Request) -> Result<(), Diagnostics> {
     else {
         return Ok(());
     };
-    let message = format!("from block {block} on the contract {contract} names the validators");
-    let hint =
-        "a transaction to it changes them; to vote before that block, take the transition back";
+    let message =
+        format!("cannot vote: contract {contract} manages the validators from block {block}");
+    let hint = "send a transaction to the contract to change the validators; to vote before that block, remove the transition";
     Err(refuse_with("vote", "", message, hint))
 }
 
@@ -448,8 +454,28 @@ mod tests {
         what.options = json!({"transitions": all}).to_string();
         let faults =
             Vote::start(fixture::topology(4, 0), &what, &fixture::host(4), true).unwrap_err();
-        let why = "from block 9 on the contract 0x77 names the validators";
+        let why = "cannot vote: contract 0x77 manages the validators from block 9";
         assert_eq!(faults[0].message, why);
+    }
+
+    #[test]
+    fn a_vote_accepts_timeout_and_its_deprecated_alias() {
+        let facts = json!({
+            "kind": "qbft", "blockPeriodMs": 5000, "identity": "node", "members": [],
+            "genesis": {"difficulty": "0x1", "mixHash": "0x", "extraData": "0x"},
+        });
+        let host = fixture::host(4).fact(CHAIN, CONSENSUS, &facts);
+        let deadline = |args: Value| {
+            let request = fixture::request(CLIENT, "remove-validator", CHAIN, &args);
+            let vote = Vote::start(fixture::topology(4, 0), &request, &host, false);
+            vote.ok().map(|vote| vote.ends_ms)
+        };
+        assert_eq!(deadline(json!({"validator": "node3"})), Some(180_000));
+        for name in ["timeout", "patience"] {
+            assert_eq!(deadline(json!({"validator": "node3", name: 7})), Some(7000));
+        }
+        let both = json!({"validator": "node3", "timeout": 7, "patience": 9});
+        assert_eq!(deadline(both), None);
     }
 
     #[test]

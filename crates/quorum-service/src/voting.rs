@@ -8,7 +8,7 @@ use serde_json::{Value, json};
 
 use crate::facts::{ClientFacts, ClientVotes, Identity, VoteMethods, known};
 use crate::quorum::hook;
-use crate::{CHAIN, CLIENT, rpc};
+use crate::{CHAIN, CLIENT, rpc, timeout};
 
 /// The JSON-RPC methods of GoQuorum that concern votes: list, activity, pending, propose, discard.
 const ISTANBUL: [&str; 5] = [
@@ -49,14 +49,6 @@ pub(crate) fn methods(host: &dyn Host, identity: Identity) -> Option<VoteMethods
     }))
 }
 
-/// The schema of the argument that says how long to wait.
-pub fn patience() -> Value {
-    json!({
-        "type": "integer", "minimum": 1, "maximum": 86400, "default": 180,
-        "description": "seconds after which it is given up",
-    })
-}
-
 /// The operations for the descriptor of a client: votes, and the hook `quorum` that lists the validators.
 pub fn operations() -> Vec<Operation> {
     let vote = |name: &str, summary: &str| Operation {
@@ -66,12 +58,13 @@ pub fn operations() -> Vec<Operation> {
             "type": "object", "additionalProperties": false, "required": ["validator"],
             "properties": {
                 "validator": {
-                    "type": "string", "description": "a node of the chain by its name, or an address of another party's",
+                    "type": "string", "description": "node name, or the address of another party's validator",
                 },
-                "patience": patience(),
+                "timeout": timeout::schema(),
+                "patience": timeout::alias_schema(),
                 "allowQuorumLoss": {
                     "type": "boolean", "default": false,
-                    "description": "also if the chain then has too few validators to go on",
+                    "description": "proceed even if the chain loses quorum and halts",
                 },
             },
         }),
@@ -80,13 +73,13 @@ pub fn operations() -> Vec<Operation> {
     vec![
         vote(
             "add-validator",
-            "lets the validators vote a new one in, and waits until it is",
+            "vote to add a validator, and wait for the result",
         ),
         vote(
             "remove-validator",
-            "lets the validators vote one out, and waits until it is",
+            "vote to remove a validator, and wait for the result",
         ),
-        hook("validators", "who is a validator, and how many must run"),
+        hook("validators", "list the validators and the quorum size"),
     ]
 }
 

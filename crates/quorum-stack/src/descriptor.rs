@@ -82,7 +82,7 @@ fn descriptor(profile: &StackProfile) -> Descriptor {
         operations: vec![
             Operation {
                 name: "status".to_owned(),
-                summary: "block height and whether it grows, peers, part in the consensus, syncing"
+                summary: "show block height and progress, peers, consensus role and sync status"
                     .to_owned(),
                 kind: "node".to_owned(),
                 hook: "status".to_owned(),
@@ -90,12 +90,12 @@ fn descriptor(profile: &StackProfile) -> Descriptor {
                 ..Operation::default()
             },
             observe(
-                "newest block of each node, who made it, and who is connected with whom",
+                "show the latest block, its proposer and the peer connections of each node",
                 &["node"],
             ),
             Operation {
                 name: "endpoints".to_owned(),
-                summary: "where clients reach each node, inside the cluster and outside".to_owned(),
+                summary: "list the internal and external endpoints of each node".to_owned(),
                 args: json!({
                     "type": "object", "additionalProperties": false, "properties": {},
                     "x-chain-addresses": true,
@@ -114,7 +114,7 @@ fn descriptor(profile: &StackProfile) -> Descriptor {
         .into(),
         default_release: profile.release.to_owned(),
         kinds: vec![
-            kind(EXPLORER, "the pod that shows blocks to people"),
+            kind(EXPLORER, "the block explorer pod"),
             kind(MONITOR, "the pod that collects metrics"),
         ],
         rollout: vec![Rollout {

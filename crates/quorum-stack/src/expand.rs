@@ -139,7 +139,7 @@ impl<'a> NewSubjects<'a> {
             return Err(refuse_with(
                 "cluster",
                 &path,
-                format!("there is no cluster {cluster}"),
+                format!("cluster {cluster} is not defined"),
                 hint,
             ));
         }
@@ -214,7 +214,12 @@ fn check_names(spec: &ExpandSpec, places: &[PlannedNode<'_>]) -> Result<(), Diag
             [place.name.clone(), names::outside(&place.name)]
                 .into_iter()
                 .find(|name| !taken.insert(name.clone()))
-                .map(|name| format!("node name {}: another object is called {name}", place.name))
+                .map(|name| {
+                    format!(
+                        "node name {} conflicts with another object named {name}",
+                        place.name
+                    )
+                })
         });
         faults.extend(why.map(|why| error("name", &place.name_pointer(), why)));
     }

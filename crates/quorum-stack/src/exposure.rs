@@ -50,17 +50,17 @@ impl Exposure {
             return Ok(Self::default());
         }
         let exposure: Self = serde_json::from_value(expose.clone()).map_err(|_| {
-            let message = format!("`expose` cannot be {expose}");
+            let message = format!("invalid value for `expose`: {expose}");
             let hint =
-                "`--expose-type` is ClusterIP, NodePort or LoadBalancer, `--expose-port` a number";
+                "set `--expose-type` to ClusterIP, NodePort or LoadBalancer, and `--expose-port` to a number";
             refuse_with("expose", "/expose", message, hint)
         })?;
         match exposure.port {
             Some(port) if exposure.kind != ServiceType::NodePort => Err(refuse_with(
                 "expose",
                 "/expose/port",
-                format!("port {port} has an effect with type NodePort only"),
-                "`--expose-type NodePort`",
+                format!("port {port} applies only to type NodePort"),
+                "use `--expose-type NodePort`",
             )),
             _ => Ok(exposure),
         }
@@ -88,7 +88,7 @@ impl Exposure {
             return Ok(());
         }
         let message = format!(
-            "the NodePorts from {first} to {} are not within 1 to 65535",
+            "NodePorts {first} to {} are outside the range 1 to 65535",
             end.saturating_sub(1)
         );
         Err(refuse("node-port", "/expose/port", message))

@@ -41,7 +41,7 @@ const MAX_MISSED_BLOCKS: u32 = 8;
 pub fn operation() -> Operation {
     Operation {
         name: NAME.to_owned(),
-        summary: "wait until a restarted node takes part in the consensus again".to_owned(),
+        summary: "wait until a restarted node rejoins the consensus".to_owned(),
         kind: "node".to_owned(),
         hook: "gate".to_owned(),
         ..Operation::default()
@@ -60,7 +60,7 @@ pub fn start(
         let others = probe.own_ids().filter(|other| *other != id);
         let others = probe.states(&runner, others.take(MAX_ASKED_NODES)).await;
         let Some(top) = others.first() else {
-            return Ok(report("no other node answers", &json!({}), Vec::new()));
+            return Ok(report("no other node responds", &json!({}), Vec::new()));
         };
         let gate = Gate {
             runner: &runner,
@@ -152,11 +152,11 @@ impl Gate<'_> {
             }
             let says = match announced.replace(missing) {
                 Some(before) if before == missing => String::new(),
-                _ => format!("waiting for it to {missing}"),
+                _ => format!("waiting for {name} to {missing}"),
             };
             runner.sleep(self.id, &says, POLL_INTERVAL_MS).await;
         }
-        let message = format!("{name} is ready but does not answer, so its state is unknown");
+        let message = format!("{name} is ready but does not respond, so its state is unknown");
         Ok(unverified(message))
     }
 
@@ -214,7 +214,8 @@ impl Gate<'_> {
     fn order_mismatch(&self, state: &NodeState) -> Result<Report, Diagnostics> {
         let (probe, name) = (self.probe, self.probe.nodes.name(self.id));
         let message = format!(
-            "{name} gets no proposal accepted: GoQuorum orders these validators differently once it has been restarted, so all validators must be restarted together one time"
+            "the proposals of {name} are rejected: GoQuorum orders these validators differently after a restart, so you \
+             must restart all validators together once"
         );
         let is_own = |address: &String| probe.node_of(address).is_some_and(|node| !node.foreign);
         if !state.validators.iter().all(is_own) {

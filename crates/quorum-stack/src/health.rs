@@ -58,7 +58,7 @@ async fn check(runner: &StepRunner, probe: &ChainProbe, args: &Arguments) -> Dia
     let running = probe.own_ids().filter(|id| args.is_running(id));
     let mut states = probe.states(runner, running).await;
     let Some(top) = states.first() else {
-        let message = "no node answers, so the health of the network is unknown";
+        let message = "no node responds, so the health of the network is unknown";
         return vec![warning(NAME, "", message)];
     };
     // A party that joins a chain has no blocks until the other parties have added its nodes.

@@ -24,9 +24,9 @@ pub fn check(nodes: &Nodes, options: &Options) -> Result<(), Diagnostics> {
         "ingress",
         "/options/ingress",
         format!(
-            "the client answers JSON-RPC at {only} alone, and `one-to-many` tells the nodes apart by path"
+            "the client serves JSON-RPC only at {only}, but `one-to-many` routes to nodes by path"
         ),
-        "`--ingress one-to-one --ingress-host chain.example` gives each node a host name",
+        "use `--ingress one-to-one --ingress-host chain.example` to give each node a host name",
     ))
 }
 
@@ -76,10 +76,10 @@ pub fn of_chain(nodes: &Nodes, options: &Options) -> Option<(Value, Option<Diagn
         .collect();
     let note = (!elsewhere.is_empty()).then(|| {
         let message = format!(
-            "the Ingress does not lead to {}: it reaches Services of its own namespace only",
+            "the Ingress does not route to {}: an Ingress can only reach Services in its own namespace",
             elsewhere.join(", ")
         );
-        warning("ingress", "/options/ingress", message).hint("`--ingress one-to-one`")
+        warning("ingress", "/options/ingress", message).hint("use `--ingress one-to-one`")
     });
     let name = format!("{}-nodes", nodes.topology.chain);
     let host = options.ingress_host.as_deref();

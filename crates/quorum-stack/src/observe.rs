@@ -86,7 +86,7 @@ impl Query {
             nodes,
         };
         Ok(Report {
-            text: format!("{answering} of {} nodes answer", self.asked.len()),
+            text: format!("{answering} of {} nodes respond", self.asked.len()),
             table: json!(answer).to_string(),
             files: Vec::new(),
             notes: Vec::new(),
@@ -120,7 +120,7 @@ impl Query {
         let number = |key: &str| block.and_then(|it| rpc::quantity(it.get(key)?));
         let Some(height) = number("number") else {
             return Node {
-                fault: "it does not tell its newest block".to_owned(),
+                fault: "the node did not report its latest block".to_owned(),
                 ..Node::default()
             };
         };

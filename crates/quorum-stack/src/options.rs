@@ -64,29 +64,31 @@ pub fn schema() -> Value {
         "properties": {
             "ingress": {
                 "type": "string", "enum": ["none", "one-to-one", "one-to-many"], "default": "none",
-                "description": "Ingresses to the JSON-RPC of the nodes: one for each at <node>.<host>/quorum-rpc, or one for all at <host>/<node>/quorum-rpc; Besu answers at <node>.<host>/ alone",
+                "description": "Ingress for JSON-RPC: one-to-one serves each node at <node>.<host>/quorum-rpc, one-to-many at \
+                 <host>/<node>/quorum-rpc; Besu supports only <node>.<host>/",
             },
             "ingressHost": {
                 "type": "string", "pattern": name,
-                "description": "host name of the Ingress, or the domain under which each node has one",
+                "description": "host name of the Ingress, or the parent domain of the per-node host names",
             },
-            "ingressClass": {"type": "string", "pattern": name, "description": "class of the Ingress; the cluster's when absent"},
+            "ingressClass": {"type": "string", "pattern": name, "description": "Ingress class (default: the cluster's default class)"},
             "ingressTlsSecret": {
                 "type": "string", "pattern": name, "format": "secret-ref",
-                "description": "Secret with the certificate of the Ingress; it must be there",
+                "description": "existing Secret with the TLS certificate of the Ingress",
             },
-            "ingressWs": {"type": "boolean", "default": true, "description": "lead to web sockets too, at quorum-ws"},
+            "ingressWs": {"type": "boolean", "default": true, "description": "also route WebSocket connections, at quorum-ws"},
             "ingressPrivacy": {
                 "type": "boolean", "default": false,
-                "description": "with one-to-one: lead other parties' privacy managers to those here, at <node>-tm.<host>, without TLS",
+                "description": "expose the privacy managers to other parties at <node>-tm.<host>, without TLS; requires one-to-one",
             },
             "networkPolicy": {
                 "type": "boolean", "default": true,
-                "description": "let nodes reach each other and DNS, and clients what is for clients; nothing else",
+                "description": "allow only traffic between nodes, to DNS, and to the client-facing ports",
             },
             PEERS_OUTSIDE: {
                 "type": "boolean", "default": false, "x-chain-fixed": true,
-                "description": "nodes know each other by their addresses outside: for raft, whose members of other parties learn the founders' addresses from the chain",
+                "description": "connect nodes by their external addresses; for Raft across parties, where new members read the initial \
+                 members' addresses from the chain",
             },
         },
     })
@@ -105,24 +107,24 @@ impl Options {
             return Err(refuse_with(
                 "ingress",
                 "/options/ingressHost",
-                "an Ingress for each node needs a host name under which they are told apart",
-                "`--ingress-host chain.example`, or `--ingress one-to-many`",
+                "one Ingress per node requires a host name",
+                "add `--ingress-host chain.example`, or use `--ingress one-to-many`",
             ));
         }
         if options.ingress_privacy && options.ingress != Ingress::OneToOne {
             return Err(refuse_with(
                 "ingress",
                 "/options/ingressPrivacy",
-                "each privacy manager needs a host name of its own, which only `ingress: one-to-one` gives",
-                "`--ingress one-to-one --ingress-host chain.example`",
+                "each privacy manager needs its own host name, which requires `ingress: one-to-one`",
+                "use `--ingress one-to-one --ingress-host chain.example`",
             ));
         }
         if options.ingress_tls_secret.is_some() && options.ingress_host.is_none() {
             return Err(refuse_with(
                 "ingress",
                 "/options/ingressHost",
-                "TLS needs the host name that stands in the certificate",
-                "`--ingress-host chain.example`",
+                "TLS requires the host name that is in the certificate",
+                "add `--ingress-host chain.example`",
             ));
         }
         Ok(options)
@@ -151,7 +153,7 @@ pub fn check_node(options: &Value, index: usize) -> Result<(), Diagnostics> {
                 "node-options",
                 &path,
                 fault.to_string(),
-                "a node has `validator: true` or `false`",
+                "set `validator` to `true` or `false`",
             )
         })
 }

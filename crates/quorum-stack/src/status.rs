@@ -79,7 +79,7 @@ impl BlockRate {
     /// The error message for so many milliseconds without a block.
     fn stalled(self, gap: u64) -> String {
         format!(
-            "no block was added in {} s, and one is due every {} s",
+            "no block was produced in {} s; expected one every {} s",
             gap / 1000,
             self.period.div_ceil(1000)
         )
@@ -124,7 +124,7 @@ impl StatusQuery {
         let leaderless = members
             .as_ref()
             .and_then(|members| is_leaderless(members.as_ref().ok()?).then_some(()))
-            .map(|()| "no member makes blocks: the members have no leader".to_owned());
+            .map(|()| "no blocks are produced: the members have no leader".to_owned());
         let answers = [Some(&last), Some(&peers), Some(&syncing), members.as_ref()];
         let silent = answers
             .into_iter()
@@ -199,7 +199,7 @@ impl StatusQuery {
         };
         // The time of block 0 is what its file says, and the first block is due at once.
         if rpc::quantity(block.get("number")?)? == 0 {
-            return Some("no block was made yet".to_owned());
+            return Some("no block has been produced yet".to_owned());
         }
         let made_ms = rpc::quantity(block.get("timestamp")?)?.saturating_mul(1000);
         let age = runner.now_ms().saturating_sub(made_ms);

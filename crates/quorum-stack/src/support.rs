@@ -23,19 +23,19 @@ pub fn check(nodes: &Nodes, at: &CallContext<'_>) -> Result<(), Diagnostics> {
     };
     let client = nodes.extra.service(CLIENT).map(|it| it.plugin.as_str());
     let possible = if roles.is_empty() {
-        "with no other role".to_owned()
+        "no other roles".to_owned()
     } else {
-        format!("with these roles: {}", roles.join(", "))
+        format!("only these roles: {}", roles.join(", "))
     };
     Err(refuse_with(
         "role",
         "",
         format!(
-            "the client {} does not work with {}, which fills the role {}; it works {possible}",
+            "client {} does not work with {} (role {}); it supports {possible}",
             client.unwrap_or_default(),
             other.plugin,
             other.role
         ),
-        format!("leave out `--{}`", other.role),
+        format!("remove `--{}`", other.role),
     ))
 }

@@ -146,7 +146,7 @@ fn what_cannot_be_is_told_where_it_stands() {
         move |spec: &mut ExpandSpec| spec.nodes[index].name = Some(name.to_owned())
     };
     for (name, said) in [
-        ("B", "lower-case"),
+        ("B", "lowercase"),
         ("monitor", "another object"),
         ("node0-outside", "another object"),
     ] {
@@ -359,7 +359,7 @@ fn a_client_that_answers_at_one_path_has_a_host_name_for_each_node() {
         .unwrap_err();
     assert_eq!(fault[0].path, "/options/ingress");
     assert!(
-        fault[0].message.contains("at / alone"),
+        fault[0].message.contains("only at /,"),
         "{}",
         fault[0].message
     );
@@ -386,11 +386,11 @@ fn a_role_that_the_client_does_not_work_with_is_refused_with_what_is_possible() 
     let fault = check(json!({"roles": ["explorer", "monitor"]})).unwrap_err();
     let said = &fault[0].message;
     assert!(
-        said.starts_with("the client besu does not work with tessera"),
+        said.starts_with("client besu does not work with tessera"),
         "{said}"
     );
     assert!(
-        said.ends_with("with these roles: explorer, monitor"),
+        said.ends_with("only these roles: explorer, monitor"),
         "{said}"
     );
 }

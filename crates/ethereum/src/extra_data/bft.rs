@@ -93,7 +93,7 @@ impl Bft {
     fn read(data: &[u8]) -> Result<Self, RlpError> {
         let item = Item::decode(data)?;
         let [vanity, validators, vote, round, seals] = item.as_list()? else {
-            return Err(RlpError::Shape("list of five"));
+            return Err(RlpError::Shape("list of five items"));
         };
         let dialect = match (vote, round.as_bytes()?.len()) {
             (Item::Bytes(_), _) | (Item::List(_), 4) => Dialect::Ibft2,

@@ -69,7 +69,7 @@ impl Istanbul {
         let read = || {
             let item = Item::decode(rlp)?;
             let [validators, seal, committed] = item.as_list()? else {
-                return Err(crate::rlp::RlpError::Shape("list of three"));
+                return Err(crate::rlp::RlpError::Shape("list of three items"));
             };
             Ok(Self {
                 vanity: *vanity,

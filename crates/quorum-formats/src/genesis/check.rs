@@ -21,7 +21,7 @@ pub enum ConfigError {
     #[error("chainId must not be 0")]
     ChainId,
     /// A fork that begins before one that it builds on.
-    #[error("{later} begins before {earlier}, on which it builds")]
+    #[error("{later} must not activate before {earlier}")]
     ForkOrder {
         /// The fork that must come first.
         earlier: &'static str,
@@ -29,13 +29,13 @@ pub enum ConfigError {
         later: &'static str,
     },
     /// A size of contracts that the client does not allow.
-    #[error("a contract size limit of {0} KB is not between 24 and 128")]
+    #[error("the contract size limit must be between 24 and 128 KB, found {0}")]
     CodeSize(u64),
     /// A size of transactions that the client does not allow.
-    #[error("a transaction size limit of {0} KB is not between 32 and 128")]
+    #[error("the transaction size limit must be between 32 and 128 KB, found {0}")]
     TransactionSize(u64),
     /// Blocks in a list that do not ascend.
-    #[error("{list} must be in ascending order of blocks, {block} is not")]
+    #[error("{list} must be sorted by block number; block {block} is out of order")]
     Order {
         /// `maxCodeSizeConfig` or `transitions`.
         list: &'static str,
@@ -43,43 +43,43 @@ pub enum ConfigError {
         block: u64,
     },
     /// `maxCodeSize` for a client that no longer takes it.
-    #[error("maxCodeSize is refused from 2.6.0 on, use maxCodeSizeConfig")]
+    #[error("maxCodeSize is not supported in 2.6.0 and later; use maxCodeSizeConfig")]
     Deprecated,
     /// `maxCodeSizeConfig` for a client that does not know it.
-    #[error("maxCodeSizeConfig is unknown before 2.6.0, use maxCodeSize")]
+    #[error("maxCodeSizeConfig requires 2.6.0 or later; use maxCodeSize")]
     TooNew,
     /// Two ways at once to limit contracts.
-    #[error("maxCodeSizeConfig and contractsizelimit of a transition exclude each other")]
+    #[error("maxCodeSizeConfig cannot be combined with a transition that sets contractsizelimit")]
     TwoCodeSizes,
     /// Two ways at once to change to QBFT.
-    #[error("testQBFTBlock and a transition to another consensus exclude each other")]
+    #[error("testQBFTBlock cannot be combined with a transition to another consensus")]
     TwoSwitches,
     /// A way back from QBFT.
     #[error("the consensus cannot change from qbft to ibft at block {0}")]
     BackToIbft(u64),
     /// A contract of validators without the mode that uses it.
-    #[error("validatorcontractaddress at block {0} needs validatorselectionmode contract")]
+    #[error("validatorcontractaddress at block {0} requires validatorselectionmode contract")]
     ContractMode(u64),
     /// A contract of validators where `geth init` can never accept it.
-    #[error("ibft cannot start with validatorcontractaddress: the client refuses its extra data")]
+    #[error("ibft cannot start with validatorcontractaddress: the client rejects its extra data")]
     IbftContract,
     /// A mode without its contract.
-    #[error("validatorselectionmode contract needs validatorcontractaddress")]
+    #[error("validatorselectionmode contract requires validatorcontractaddress")]
     NoContract,
     /// A chain that nobody may make a block of.
-    #[error("the genesis block names no validator or signer")]
+    #[error("the genesis block lists no validator or signer")]
     NoMembers,
     /// A member that would count twice.
-    #[error("the genesis block names {0} twice")]
+    #[error("the genesis block lists {0} twice")]
     MemberTwice(Address),
     /// Extra data of another consensus, or with validators beside a contract that holds them.
-    #[error("the extra data is not that of the consensus")]
+    #[error("the extra data does not match the consensus")]
     ExtraData,
     /// A key that no released client reads.
-    #[error("qibftBlock is read by no released client, use testQBFTBlock or transitions")]
+    #[error("no released client supports qibftBlock; use testQBFTBlock or transitions")]
     QibftBlock,
     /// A key that a client of that version does not know, and would ignore.
-    #[error("{key} is unknown before {since}")]
+    #[error("{key} requires {since} or later")]
     KeyTooNew {
         /// The key.
         key: &'static str,

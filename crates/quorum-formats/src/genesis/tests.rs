@@ -333,36 +333,36 @@ fn other_files_are_refused() {
     let good = json!({"alloc": {}, "difficulty": "1", "gasLimit": "0x1"});
     assert!(Block::parse(&good.to_string()).is_ok());
     for (key, value, message) in [
-        ("gasLimit", Value::Null, "genesis has no gasLimit"),
+        ("gasLimit", Value::Null, "the genesis file has no gasLimit"),
         (
             "GASLIMIT",
             json!("1"),
-            "genesis has gasLimit twice, in different case",
+            "the genesis file has gasLimit twice, with different capitalization",
         ),
         (
             "difficulty",
             json!("x"),
-            "genesis has no valid difficulty: \"x\"",
+            "the genesis file has an invalid difficulty: \"x\"",
         ),
         (
             "extraData",
             json!("00"),
-            "genesis has no valid extraData: \"00\"",
+            "the genesis file has an invalid extraData: \"00\"",
         ),
         (
             "mixHash",
             json!("0x00"),
-            "genesis has no valid mixHash: \"0x00\"",
+            "the genesis file has an invalid mixHash: \"0x00\"",
         ),
         (
             "alloc",
             json!({"0x1": {}}),
-            "genesis has no valid alloc: 0x1",
+            "the genesis file has an invalid alloc: 0x1",
         ),
         (
             "alloc",
             json!({"0x0900000000000000000000000000000000000000": {}}),
-            "genesis has no balance",
+            "the genesis file has no balance",
         ),
     ] {
         let mut file = good.clone();

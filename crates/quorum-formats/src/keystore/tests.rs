@@ -145,29 +145,37 @@ fn excessive_or_unknown_files_are_refused() {
         (
             "\"version\":3",
             "\"version\":1",
-            "keystore has version \"1\", which is not supported",
+            "unsupported keystore version \"1\"",
         ),
         (
             "aes-128-ctr",
             "aes-256-gcm",
-            "keystore has cipher \"aes-256-gcm\", which is not supported",
+            "unsupported keystore cipher \"aes-256-gcm\"",
         ),
         (
             "\"scrypt\"",
             "\"argon2\"",
-            "keystore has kdf \"argon2\", which is not supported",
+            "unsupported keystore kdf \"argon2\"",
         ),
-        ("\"r\":8,", "", "keystore has no valid kdfparams"),
-        ("\"iv\":\"02", "\"iv\":\"", "keystore has no valid iv"),
+        (
+            "\"r\":8,",
+            "",
+            "keystore field kdfparams is missing or invalid",
+        ),
+        (
+            "\"iv\":\"02",
+            "\"iv\":\"",
+            "keystore field iv is missing or invalid",
+        ),
         (
             "\"dklen\":32",
             "\"dklen\":16",
-            "keystore asks for an invalid or excessive key derivation",
+            "the keystore has invalid or excessive key derivation parameters",
         ),
         (
             "{\"address\"",
             "",
-            "keystore is not the JSON of web3 secret storage",
+            "invalid keystore: expected Web3 Secret Storage JSON",
         ),
     ] {
         let error = Keystore::parse(&text.replace(from, to)).unwrap_err();

@@ -30,7 +30,7 @@ pub(super) fn kubernetes(
     let mut service = section.section("service")?;
     service.ignored(
         "storage",
-        "storage belongs beside service, not into it",
+        "ignored: storage must be next to service, not inside it",
         remarks,
     );
     let kind = service.choice("type", &SERVICES, SERVICE_WORDS)?;
@@ -75,7 +75,7 @@ fn ingress(service: &mut Section<'_>, remarks: &mut Remarks) -> Result<Ingress, 
 /// Either flat or below `PVC`; with `PVC` there, what stands flat beside it is not read.
 fn storage(k8s: &mut Section<'_>, remarks: &mut Remarks) -> Result<Storage, QubernetesError> {
     let mut flat = k8s.section("storage")?;
-    flat.ignored("Type", "volume claims are the only kind", remarks);
+    flat.ignored("Type", "ignored: only PVCs are supported", remarks);
     if flat.get("PVC").is_none() {
         let read = volumes(&mut flat, remarks)?;
         flat.finish(remarks);
@@ -87,7 +87,7 @@ fn storage(k8s: &mut Section<'_>, remarks: &mut Remarks) -> Result<Storage, Qube
     for key in ["Capacity", "annotations", "storageClassName"] {
         flat.ignored(
             key,
-            "with PVC beside it, it is read below PVC only",
+            "ignored: when PVC is set, this key is read only under PVC",
             remarks,
         );
     }
@@ -97,7 +97,11 @@ fn storage(k8s: &mut Section<'_>, remarks: &mut Remarks) -> Result<Storage, Qube
 
 fn volumes(section: &mut Section<'_>, remarks: &mut Remarks) -> Result<Storage, QubernetesError> {
     let default = Storage::default();
-    section.ignored("Strategy", "it was planned and is never read", remarks);
+    section.ignored(
+        "Strategy",
+        "ignored: qubernetes never implemented this key",
+        remarks,
+    );
     let mut annotations = BTreeMap::new();
     if let Some(node) = section.get("annotations") {
         let Kind::Map(entries) = &node.yaml.kind else {
@@ -110,7 +114,11 @@ fn volumes(section: &mut Section<'_>, remarks: &mut Remarks) -> Result<Storage, 
     }
     let mut made = section.section("storageClass")?;
     let template = made.filled("template")?;
-    made.ignored("provisioner", "the template has its own", remarks);
+    made.ignored(
+        "provisioner",
+        "ignored: the template sets its own value",
+        remarks,
+    );
     let class = match template {
         None => None,
         Some(template) => Some(StorageClass {
@@ -138,7 +146,7 @@ pub(super) fn cakeshop(
     let mut section = top.section("cakeshop")?;
     let version = section.filled("version")?;
     if version.is_none() {
-        let reason = "without version there is no explorer";
+        let reason = "ignored: the explorer is deployed only if version is set";
         for key in ["Docker_Repo", "service"] {
             section.ignored(key, reason, remarks);
         }
@@ -185,7 +193,7 @@ pub(super) fn prometheus(
     }
     let mut section = top.section("prometheus")?;
     if section.boolean("enabled")? == Some(false) {
-        let reason = "the section itself enables it, even with enabled: false";
+        let reason = "ignored: the section enables Prometheus, even with enabled: false";
         section.ignored("enabled", reason, remarks);
     }
     let read = Prometheus {
@@ -203,7 +211,7 @@ pub(super) fn existing(
     remarks: &mut Remarks,
 ) -> Result<ExistingFiles, QubernetesError> {
     let mut section = top.section("config")?;
-    let reason = "the chain id is that of genesis";
+    let reason = "ignored: the chain ID comes from the genesis section";
     section.ignored("Chain_Id", reason, remarks);
     let read = ExistingFiles {
         key_dir_base: section.filled("Key_Dir_Base")?,

@@ -14,7 +14,7 @@ use crate::qubernetes::model::{
 use crate::qubernetes::read::{CONSENSUS, CONSENSUS_WORDS, REPOSITORY, VERBOSITY};
 use crate::qubernetes::section::{IgnoredKey, Section};
 
-const FIXED: &str = "it can no longer be set, and has another value now";
+const FIXED: &str = "ignored: no longer configurable";
 
 /// Whether a file is of this schema: `nodes` is a map with a number, or `quorum` stands at the top.
 pub(super) fn is_legacy(root: &Node) -> bool {
@@ -64,7 +64,7 @@ pub(super) fn read(root: &Node, nodes: Option<&Node>) -> Result<Qubernetes, Qube
     existing.tessera_config_dir = tm.filled("Tessera_Config_Dir")?;
     tm.finish(&mut remarks);
     let mut storage = quorum.section("storage")?;
-    storage.ignored("Type", "volume claims are the only kind", &mut remarks);
+    storage.ignored("Type", "ignored: only PVCs are supported", &mut remarks);
     let capacity = storage.filled("Capacity")?;
     storage.finish(&mut remarks);
     quorum.finish(&mut remarks);
@@ -72,7 +72,11 @@ pub(super) fn read(root: &Node, nodes: Option<&Node>) -> Result<Qubernetes, Qube
     let mut geth_section = top.section("geth")?;
     let mut network = geth_section.section("network")?;
     let network_id = network.number("id", "a number")?.unwrap_or(1101);
-    network.ignored("public", "it was planned and is never read", &mut remarks);
+    network.ignored(
+        "public",
+        "ignored: qubernetes never implemented this key",
+        &mut remarks,
+    );
     network.finish(&mut remarks);
     let geth = Geth {
         startup_params: geth_section
@@ -181,7 +185,7 @@ fn fixed(
 ) -> Result<(), QubernetesError> {
     match section.text(key)? {
         Some(text) if text != now => {
-            section.ignored(key, &format!("{FIXED}: {now}"), remarks);
+            section.ignored(key, &format!("{FIXED}; the value is now {now}"), remarks);
             Ok(())
         }
         _ => Ok(()),

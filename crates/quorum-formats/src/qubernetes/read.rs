@@ -40,7 +40,7 @@ pub(super) fn read(root: &Node) -> Result<Qubernetes, QubernetesError> {
         let node = node_entry(node, index, &genesis, &mut remarks)?;
         for (what, name, seen) in [
             ("name", &node.name, &mut names),
-            ("key folder", &node.key_dir, &mut folders),
+            ("key directory", &node.key_dir, &mut folders),
         ] {
             if !seen.insert(name.clone()) {
                 return Err(QubernetesError::Duplicate {
@@ -86,7 +86,7 @@ pub(super) fn external(root: &Node) -> Result<ExternalNodes, QubernetesError> {
     for key in ["k8s", "cakeshop", "prometheus", "config"] {
         top.ignored(
             key,
-            "without genesis and nodes there is no network that it is about",
+            "ignored: the file defines no network, because it has no genesis or nodes",
             &mut remarks,
         );
     }
@@ -121,12 +121,12 @@ fn genesis(top: &mut Section<'_>, remarks: &mut Remarks) -> Result<Genesis, Qube
         (
             "qibftBlock",
             ConsensusKind::Qibft,
-            "only the consensus qibft changes at this block",
+            "ignored: applies only to consensus qibft",
         ),
         (
             "Test_QBFT_Block",
             ConsensusKind::Qbft,
-            "only the consensus qbft changes at this block",
+            "ignored: applies only to consensus qbft",
         ),
     ] {
         if consensus == of {
@@ -160,12 +160,13 @@ fn node_entry(
             line: node.line,
             path: entry.path("Node_UserIdent"),
             value: name,
-            expected: "lower-case letters, digits and hyphens, 63 at most",
+            expected: "at most 63 lowercase letters, digits and hyphens",
         });
     }
     let key_dir = entry.required("Key_Dir")?;
     let mut outer = entry.section("quorum")?;
-    let misplaced = "geth belongs beside quorum, not into it; here it was never read";
+    let misplaced =
+        "ignored: geth must be next to quorum, not inside it; qubernetes ignored it too";
     outer.ignored("geth", misplaced, remarks);
     let mut client = outer.section("quorum")?;
     let consensus = client
@@ -179,7 +180,7 @@ fn node_entry(
         "constellation" => Manager::Constellation,
         "tessera" => Manager::Tessera,
         _ => {
-            let reason = "it is neither tessera nor constellation; qubernetes takes it for tessera";
+            let reason = "neither tessera nor constellation; using tessera, as qubernetes does";
             tm.ignored("Name", reason, remarks);
             Manager::Tessera
         }
@@ -222,7 +223,11 @@ fn geth(
     let mut section = entry.section("geth")?;
     let mut network = section.section("network")?;
     let network_id = network.number("id", "a number")?.unwrap_or(chain_id);
-    network.ignored("public", "it was planned and is never read", remarks);
+    network.ignored(
+        "public",
+        "ignored: qubernetes never implemented this key",
+        remarks,
+    );
     network.finish(remarks);
     let read = Geth {
         startup_params: section.text("Geth_Startup_Params")?.unwrap_or_default(),

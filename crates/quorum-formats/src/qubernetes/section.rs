@@ -19,7 +19,7 @@ pub struct IgnoredKey {
 }
 
 /// The reason for a key that qubernetes does not know.
-const UNKNOWN_KEY: &str = "qubernetes knows no such key";
+const UNKNOWN_KEY: &str = "ignored: not a qubernetes key";
 
 /// A value of the file and the line, from 1, that messages name for it.
 #[derive(Clone, Copy)]

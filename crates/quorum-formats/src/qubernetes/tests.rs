@@ -186,7 +186,7 @@ fn a_misplaced_geth_is_reported_and_not_read() {
     );
     let read = parse(&text);
     assert_eq!(reasons(&read), [("/nodes/0/quorum/geth", 16)]);
-    assert!(read.ignored_keys[0].reason.contains("beside quorum"));
+    assert!(read.ignored_keys[0].reason.contains("next to quorum"));
     assert_eq!(read.nodes[0].geth.verbosity, 9);
 }
 
@@ -312,7 +312,7 @@ fn faults_name_line_and_path() {
         (
             "Key_Dir: key2",
             "Key_Dir: key1",
-            "line 18: key folder \"key1\" is used by two nodes",
+            "line 18: key directory \"key1\" is used by two nodes",
         ),
         (
             "quorum-node2",
@@ -322,7 +322,7 @@ fn faults_name_line_and_path() {
         (
             "quorum-node1",
             "Quorum_1",
-            "line 7: /nodes/0/Node_UserIdent is \"Quorum_1\", expected lower-case letters, digits and hyphens, 63 at most",
+            "line 7: /nodes/0/Node_UserIdent is \"Quorum_1\", expected at most 63 lowercase letters, digits and hyphens",
         ),
         ("genesis:", "genezis:", "line 1: /genesis is missing"),
     ] {
@@ -332,7 +332,7 @@ fn faults_name_line_and_path() {
     let wrong = file("external_nodes:\n- Enode_Url: nowhere\n");
     assert_eq!(
         Qubernetes::parse(&wrong).unwrap_err().to_string(),
-        "line 7: /external_nodes/0/Enode_Url is no enode URL"
+        "line 7: /external_nodes/0/Enode_Url is not a valid enode URL"
     );
     assert!(Qubernetes::parse("a: [").is_err());
     assert!(Qubernetes::parse("").is_err());

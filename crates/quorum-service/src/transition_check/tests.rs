@@ -82,13 +82,13 @@ fn a_block_that_lies_ahead_is_told_with_the_time_until_then() {
     let report = checked(&json!({}), &after, &json!({}), 4).unwrap();
     assert_eq!(
         report.text,
-        "from block 2000 on: a block every 2 s; the chain is at 1000, so in about 83 min"
+        "from block 2000: a block every 2 s (current block 1000, in about 83 min)"
     );
     assert!(report.notes.is_empty());
     let gone = checked(&after, &list(json!([])), &json!({}), 4).unwrap();
     assert!(
         gone.text
-            .starts_with("from block 2000 on: no change any more; ")
+            .starts_with("from block 2000: transition canceled (")
     );
 }
 
@@ -109,11 +109,14 @@ fn a_block_in_the_past_or_before_all_nodes_have_restarted_is_refused_with_the_fi
  {
     let at = |block: u64| list(json!([{"block": block, "blockPeriod": 2}]));
     let (message, hint) = refused(&json!({}), &at(1000));
-    assert!(message.ends_with("the chain is at block 1000"), "{message}");
-    assert!(hint.starts_with("block 1049 is the first "), "{hint}");
+    assert!(
+        message.ends_with("the chain is already at block 1000"),
+        "{message}"
+    );
+    assert!(hint.starts_with("use block 1049 or later"), "{hint}");
     let (message, _) = refused(&json!({}), &at(1048));
     assert!(
-        message.contains("before all 4 nodes have restarted"),
+        message.contains("before all 4 nodes can restart"),
         "{message}"
     );
     assert!(checked(&json!({}), &at(1049), &json!({}), 4).is_ok());
@@ -124,12 +127,12 @@ fn a_block_in_the_past_or_before_all_nodes_have_restarted_is_refused_with_the_fi
     ] {
         let (message, _) = refused(&at(9), &after);
         assert!(
-            message.contains("block 9 cannot change any more"),
+            message.contains("cannot change the transition at block 9:"),
             "{message}"
         );
     }
     let (message, hint) = refused(&at(9), &json!({}));
-    assert!(message.contains("not set any more"), "{message}");
+    assert!(message.contains("was removed"), "{message}");
     assert!(hint.contains("`transitions: []`"), "{hint}");
 }
 
@@ -143,7 +146,7 @@ fn who_accepts_that_the_chain_stands_still_is_warned_and_the_past_stays() {
     // Nobody runs.
     let nobody = json!({"ready": []});
     let fault = checked(&json!({}), &at(1010), &nobody, 4).unwrap_err();
-    assert!(fault[0].message.ends_with("none is ready"));
+    assert!(fault[0].message.ends_with("no node is ready"));
     let both = json!({"ready": [], "allowQuorumLoss": true});
     assert_eq!(
         checked(&json!({}), &at(1010), &both, 4)
@@ -159,12 +162,12 @@ fn a_contract_must_name_enough_nodes_of_the_chain() {
     let after = list(json!([{"block": 5000, "validatorContract": CONTRACT}]));
     assert!(checked(&json!({}), &after, &json!({}), 4).is_ok());
     let fault = checked(&json!({}), &after, &json!({}), 0).unwrap_err();
-    assert!(fault[0].message.contains("names no validator"));
+    assert!(fault[0].message.contains("lists no validators"));
     let fault = checked(&json!({}), &after, &json!({}), 7).unwrap_err();
     assert!(
-        fault[0]
-            .message
-            .contains("names 7 validators, 5 must run, and 4 of them are nodes"),
+        fault[0].message.contains(
+            "lists 7 validators and quorum requires 5, but this chain has only 4 of them"
+        ),
         "{}",
         fault[0].message
     );

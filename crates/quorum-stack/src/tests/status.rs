@@ -99,7 +99,7 @@ fn a_height_that_stays_is_an_error_where_blocks_are_made_by_the_clock() {
         });
         (table["HEIGHT"].clone(), errors, asked)
     };
-    let stands = "no block was added in 8 s, and one is due every 2 s".to_owned();
+    let stands = "no block was produced in 8 s; expected one every 2 s".to_owned();
     assert_eq!(play("qbft", 2000, 99), (json!("7"), vec![stands], 9));
     assert_eq!(play("qbft", 2000, 3), (json!("8"), Vec::new(), 3));
     // Blocks of transactions alone: nobody knows when the next one is due.
@@ -125,7 +125,7 @@ fn members_without_a_leader_make_no_blocks() {
     assert_eq!(play("minter"), [""; 0]);
     assert_eq!(
         play("verifier"),
-        ["no member makes blocks: the members have no leader"]
+        ["no blocks are produced: the members have no leader"]
     );
 }
 
@@ -160,7 +160,7 @@ fn a_chain_whose_blocks_are_minutes_apart_is_judged_by_the_age_of_the_newest() {
     assert!(errors("0x7", 590).is_empty());
     assert_eq!(
         errors("0x7", 700),
-        ["no block was added in 700 s, and one is due every 600 s"]
+        ["no block was produced in 700 s; expected one every 600 s"]
     );
-    assert_eq!(errors("0x0", 700), ["no block was made yet"]);
+    assert_eq!(errors("0x0", 700), ["no block has been produced yet"]);
 }

@@ -38,8 +38,8 @@ pub fn read(
         return Err(refuse_with(
             "genesis",
             PATH,
-            "the genesis file has its rules as GoQuorum reads them: Besu would not start with it",
-            "`--client-from-goquorum` translates it; docs/quorum-migration.md has the steps",
+            "the genesis file is in GoQuorum format, which Besu cannot start with",
+            "add `--client-from-goquorum` to translate it; see docs/quorum-migration.md",
         ));
     }
     let chain_id = setting("chainid")
@@ -50,8 +50,8 @@ pub fn read(
         return Err(refuse_with(
             "genesis",
             "/chainId",
-            format!("the genesis file is of chain {chain_id}, option `chainId` says {said}"),
-            "leave `chainId` out: the file says it",
+            format!("the genesis file has chain ID {chain_id}, but option `chainId` is {said}"),
+            "remove `chainId`: the genesis file sets it",
         ));
     }
     if setting(&consensus.kind).is_none() {
@@ -62,11 +62,11 @@ pub fn read(
             "genesis",
             PATH,
             format!(
-                "the genesis file is for {}, the chain is set to {}",
-                found.unwrap_or("no consensus that Besu has"),
+                "the genesis file uses {}, but the chain is set to {}",
+                found.unwrap_or("a consensus that Besu does not support"),
                 consensus.kind
             ),
-            format!("`--consensus {}`", found.unwrap_or("qbft")),
+            format!("use `--consensus {}`", found.unwrap_or("qbft")),
         ));
     }
     check_periods(config, consensus)?;
@@ -110,8 +110,8 @@ fn check_periods(config: &Value, consensus: &ConsensusFacts) -> Result<(), Diagn
     Err(refuse_with(
         "genesis",
         PATH,
-        "the genesis file has another time between blocks than the chain is set to",
-        format!("`{}`", flags.join(" ")),
+        "the block period in the genesis file differs from the chain's block period",
+        format!("use `{}`", flags.join(" ")),
     ))
 }
 
@@ -131,8 +131,8 @@ fn check_members(
         Some(address) => Err(refuse_with(
             "members",
             PATH,
-            format!("the genesis file does not name {address} among its validators"),
-            "bring the keys that it was made for (`nodeKeyFile`), or set `options: {validator: false}` for the node",
+            format!("the genesis file does not list {address} as a validator"),
+            "provide the original node keys (`nodeKeyFile`), or set `options: {validator: false}` for the node",
         )),
     }
 }

@@ -54,8 +54,8 @@ pub fn configured(nodes: &Nodes, at: &CallContext<'_>) -> Result<Configured, Dia
             return Err(refuse_with(
                 "genesis",
                 "/fromGoquorum",
-                "a chain that comes from GoQuorum needs its genesis file",
-                "`--client-genesis FILE`; docs/quorum-migration.md has the steps",
+                "migrating from GoQuorum requires the chain's genesis file",
+                "add `--client-genesis FILE`; see docs/quorum-migration.md",
             ));
         }
         None => generate(nodes, at, &options, &consensus)?,
@@ -112,8 +112,8 @@ fn generate(
         return Err(refuse_with(
             "genesis",
             "/genesis",
-            "another party's nodes are known, and not the genesis block of their chain: a new one would begin a chain of our own",
-            "`--client-genesis FILE` names theirs; what `kubectl chain export` prints there has it too",
+            "the chain has nodes of another party but not their genesis file; a new genesis block would start a separate chain",
+            "pass their genesis file with `--client-genesis FILE`, or ask that party for the output of: kubectl chain export -n NAMESPACE",
         ));
     }
     let chain_id = options.chain_id(&nodes.topology.chain);
@@ -173,29 +173,29 @@ fn bft(
         return Err(refuse_with(
             "consensus",
             "",
-            "with Besu each validator proposes in turn, and the chain is set to `proposerPolicy: sticky`",
-            "`--consensus-proposer-policy round-robin`",
+            "Besu does not support `proposerPolicy: sticky`: its validators always propose in turn",
+            "use `--consensus-proposer-policy round-robin`",
         ));
     }
     let seconds = |milliseconds: u64, what: &str| {
         if milliseconds > 0 && milliseconds.is_multiple_of(1000) {
             return Ok(json!(milliseconds / 1000));
         }
-        let message = format!("{what} of {milliseconds} ms: the client counts in whole seconds");
+        let message = format!("{what} must be a whole number of seconds, found {milliseconds} ms");
         Err(refuse("consensus", "", message))
     };
     let mut config = Map::new();
-    let period = seconds(facts.block_period_ms, "a block period")?;
+    let period = seconds(facts.block_period_ms, "the block period")?;
     config.insert("blockperiodseconds".to_owned(), period);
     if let Some(blocks) = facts.epoch_length {
         config.insert("epochlength".to_owned(), json!(blocks));
     }
     if let Some(timeout) = facts.request_timeout_ms {
-        let timeout = seconds(timeout, "a request timeout")?;
+        let timeout = seconds(timeout, "the request timeout")?;
         config.insert("requesttimeoutseconds".to_owned(), timeout);
     }
     if let Some(period) = facts.empty_block_period_ms {
-        let period = seconds(period, "a period of empty blocks")?;
+        let period = seconds(period, "the empty block period")?;
         // The file outlives the release that it is made for, and those after 26.8 read the newer name alone.
         for key in [empty_period_key(version), empty_period_key(None)] {
             config.insert(key.to_owned(), period.clone());

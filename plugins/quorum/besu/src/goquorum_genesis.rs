@@ -39,7 +39,7 @@ pub fn translate(text: &str, consensus: &ConsensusFacts) -> Result<String, Diagn
     let summary = Summary::parse(text).map_err(fault_at("genesis", PATH))?;
     let start = first_qbft_block(&summary)?;
     if summary.member_source == MemberSource::List {
-        return Err(impossible("names its first validators in `config`"));
+        return Err(impossible("lists its initial validators in `config`"));
     }
     let block = Block::parse(text).map_err(fault_at("genesis", PATH))?;
     if block.gas_limit < LEAST_GAS_LIMIT {
@@ -58,8 +58,8 @@ fn impossible(why: &str) -> Diagnostics {
     refuse_with(
         "genesis",
         PATH,
-        format!("the chain cannot go on with Besu: its genesis file {why}"),
-        "docs/quorum-migration.md says which chains can",
+        format!("cannot migrate the chain to Besu: its genesis file {why}"),
+        "see docs/quorum-migration.md for the requirements",
     )
 }
 
@@ -70,10 +70,11 @@ fn first_qbft_block(summary: &Summary) -> Result<u64, Diagnostics> {
         (Some(Kind::Istanbul | Kind::Ibft), None) => Err(refuse_with(
             "genesis",
             PATH,
-            "the genesis file is for istanbul, with which Besu makes no blocks",
-            "let GoQuorum change first, by `transitions: [{block: NUMBER, consensus: qbft}]`, and take the file from a node after that block",
+            "the genesis file uses istanbul, and Besu cannot produce istanbul blocks",
+            "first switch GoQuorum to QBFT with `transitions: [{block: NUMBER, consensus: qbft}]`, then copy the genesis \
+             file from a node after that block",
         )),
-        _ => Err(impossible("is for neither qbft nor istanbul")),
+        _ => Err(impossible("uses neither qbft nor istanbul")),
     }
 }
 
@@ -155,11 +156,11 @@ fn contract_size(config: &mut Object, transitions: &[Value]) -> Option<u64> {
 /// The settings of a consensus or a transition that Besu has, too.
 fn rules(given: &Value) -> Result<Object, Diagnostics> {
     if setting(given, "blockReward").is_some_and(|it| !is_zero(it)) {
-        return Err(impossible("has `blockReward`, which is not translated"));
+        return Err(impossible("has `blockReward`, which cannot be translated"));
     }
     let validators = setting(given, "validators").and_then(Value::as_array);
     if validators.is_some_and(|all| !all.is_empty()) {
-        return Err(impossible("has `validators`, which is not translated"));
+        return Err(impossible("has `validators`, which cannot be translated"));
     }
     let mut rules = Object::new();
     for (there, here) in [

@@ -38,7 +38,7 @@ pub fn later_fields(file: &Value, block: &Block) -> Result<Vec<Item>, Diagnostic
     };
     let text = |name: &str| setting(file, name).and_then(Value::as_str);
     if holds("amsterdamTime") {
-        let message = "amsterdamTime holds for block 0 of the genesis file, whose hash cannot be computed here";
+        let message = "cannot compute the genesis hash: amsterdamTime is active at block 0";
         return Err(refuse("genesis", PATH, message));
     }
     let usual = (fork("londonBlock") == Some(0)).then_some(BASE_FEE);

@@ -78,7 +78,8 @@ impl Plugin for Besu {
         Descriptor {
             name: "besu".to_owned(),
             version: env!("CARGO_PKG_VERSION").to_owned(),
-            summary: "client: Besu, with JSON-RPC on 8545 and web sockets on 8546".to_owned(),
+            summary: "client: Besu, with JSON-RPC on port 8545 and WebSocket on port 8546"
+                .to_owned(),
             license: "Apache-2.0".to_owned(),
             stack: STACK.to_owned(),
             role: CLIENT.to_owned(),
@@ -153,10 +154,12 @@ impl Besu {
             return Ok(());
         };
         let message = format!(
-            "{} has no use beside Besu: its private transactions ended with release 25.6",
+            "{} does not work with Besu, which removed private transactions in release 25.6",
             manager.plugin
         );
-        let hint = "leave out `--privacy`; Paladin takes their place and runs beside Besu: https://docs.besu-eth.org/private-networks/concepts/privacy-with-paladin; `--stack quorum --client goquorum` has them still";
+        let hint = "remove `--privacy`; for private transactions, run Paladin with Besu \
+         (https://docs.besu-eth.org/private-networks/concepts/privacy-with-paladin), or use `--stack quorum --client \
+         goquorum`";
         Err(refuse_with("privacy", "", message, hint))
     }
 }

@@ -128,10 +128,10 @@ pub fn render_node(nodes: &Nodes, at: &CallContext<'_>) -> Result<Rendered, Diag
     let chain: ClientChain = at.fact(CHAIN, CLIENT)?;
     if member.kind != consensus.kind {
         let message = format!(
-            "{} is set to {}, the chain to {}: all nodes of a chain have one consensus",
+            "{} is set to {}, but the chain uses {}: all nodes must use the same consensus",
             node.name, member.kind, consensus.kind
         );
-        let hint = "say the consensus once, under `services`, not under a node";
+        let hint = "set the consensus once under `services`, not under a node";
         return Err(refuse_with("mixed-consensus", "", message, hint));
     }
     let memory = json!({"resourceFieldRef": {

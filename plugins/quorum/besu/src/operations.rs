@@ -66,7 +66,7 @@ impl Operate for RunningOperation {
             other => Err(refuse(
                 "operation",
                 "",
-                format!("there is no operation {other}"),
+                format!("unknown operation {other}"),
             )),
         }
     }
@@ -91,7 +91,7 @@ pub fn operations() -> Vec<Operation> {
     all.push(resync::operation());
     all.push(restart_validators::operation(CONTAINER));
     all.push(accept::operation(
-        "whether the chain works: peers, one genesis block, one head",
+        "run acceptance tests: check that nodes have peers and agree on the genesis block and the chain head",
     ));
     all
 }

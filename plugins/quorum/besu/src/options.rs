@@ -109,19 +109,19 @@ pub fn schema() -> Value {
         "properties": {
             "chainId": {
                 "type": "integer", "minimum": 1, "maximum": most, "x-chain-fixed": true, "x-chain-claim": CHAIN_ID_CLAIM,
-                "description": "the number that transactions are signed for; made from the chain's name when absent, so that no transaction of another chain is valid here",
+                "description": "chain ID used to sign transactions (default: derived from the chain name, to prevent replay from other chains)",
             },
             "networkId": {
                 "type": "integer", "minimum": 1, "maximum": most, "x-chain-fixed": true,
-                "description": "the number by which peers know the network; the chain id when absent",
+                "description": "network ID that peers must share (default: the chain ID)",
             },
             "accounts": {
                 "type": "array", "items": address, "default": [], "x-chain-fixed": true,
-                "description": "addresses that have a balance in the genesis block; while gas is free, nobody needs one",
+                "description": "addresses to fund in the genesis block; not needed while gas is free",
             },
             "balance": {
                 "type": "string", "pattern": "^(0x[0-9a-fA-F]+|[0-9]+)$", "default": BALANCE, "x-chain-fixed": true,
-                "description": "wei that each of `accounts` has in the genesis block",
+                "description": "genesis balance of each address in `accounts`, in wei",
             },
             "gasLimit": {
                 "type": "integer", "minimum": 5000, "maximum": most, "default": GAS_LIMIT, "x-chain-fixed": true,
@@ -129,57 +129,57 @@ pub fn schema() -> Value {
             },
             "fork": {
                 "type": "string", "enum": ["berlin", "shanghai"], "default": "berlin", "x-chain-fixed": true,
-                "description": "rules of the virtual machine: contracts are compiled for them",
+                "description": "EVM version; compile contracts for this fork",
             },
             "genesis": {
                 "type": "string", "format": "file", "x-chain-fixed": true,
-                "description": "the genesis file of a chain that is there already, taken as it is; made when absent",
+                "description": "genesis file of an existing chain, used unchanged (default: generated)",
             },
             "fromGoquorum": {
                 "type": "boolean", "x-chain-fixed": true,
-                "description": "go on with a chain of GoQuorum: `genesis` is translated, and the first nodes wait for its blocks",
+                "description": "migrate a GoQuorum chain: translate `genesis`, and make the initial nodes wait for its blocks",
             },
             "transitions": quorum_service::transitions::schema(),
             "nodeKey": {
                 "type": "string", "x-chain-secret": true,
-                "description": "a node key that is there already: 64 hex digits; made when absent",
+                "description": "existing node key, as 64 hex digits (default: generated)",
             },
             "profile": {
                 "type": "string", "enum": ["enterprise", "none"], "default": "enterprise",
-                "description": "Besu's own defaults for private networks, or those for public ones",
+                "description": "Besu configuration profile: enterprise has the defaults for private networks, none for public networks",
             },
             "storageFormat": {
                 "type": "string", "enum": ["forest", "bonsai"], "default": "forest", "x-chain-fixed": true,
-                "description": "how the state is stored: forest keeps that of every block, bonsai is smaller and has the latest",
+                "description": "state storage format: forest keeps the state of every block, bonsai is smaller and keeps the latest state",
             },
             "minGasPrice": {
                 "type": "integer", "minimum": 0, "maximum": most, "default": 0,
-                "description": "wei for a unit of gas below which transactions are not taken; 0 makes gas free",
+                "description": "minimum gas price for a transaction, in wei; 0 makes gas free",
             },
             "allowedAccounts": {
                 "type": "array", "items": address, "default": [],
-                "description": "addresses that may send transactions; anybody when empty",
+                "description": "addresses that may send transactions; an empty list allows all",
             },
             "bootnodes": {
                 "type": "array", "items": {"type": "string", "pattern": "^enode://[0-9a-fA-F]{128}@[^ ,?]+([?]discport=[0-9]+)?$"},
                 "default": [],
-                "description": "nodes outside of the chain's own list by which others are discovered: enode URLs; needs `--network-policy=false`",
+                "description": "enode URLs of external bootnodes for peer discovery; requires `--network-policy=false`",
             },
-            "ws": {"type": "boolean", "default": true, "description": "answer on the web socket, port 8546"},
-            "graphql": {"type": "boolean", "default": false, "description": "answer GraphQL at port 8547, path /graphql"},
+            "ws": {"type": "boolean", "default": true, "description": "serve WebSocket on port 8546"},
+            "graphql": {"type": "boolean", "default": false, "description": "serve GraphQL on port 8547 at /graphql"},
             "corsOrigins": {
-                "type": "string", "default": "", "description": "comma list of origins whose web pages may ask; `*` for any",
+                "type": "string", "default": "", "description": "comma-separated list of allowed CORS origins; `*` allows all",
             },
             "metrics": {
-                "type": "boolean", "default": false, "description": "serve metrics on port 9545 also when the chain has no monitor",
+                "type": "boolean", "default": false, "description": "serve metrics on port 9545 even if the chain has no monitor",
             },
             "logging": {
                 "type": "string", "enum": ["off", "error", "warn", "info", "debug", "trace"], "default": "info",
-                "description": "how much the client logs",
+                "description": "log level of the client",
             },
             "extraArgs": {
                 "type": "array", "items": {"type": "string"}, "default": [],
-                "description": "further arguments of the client, last",
+                "description": "extra arguments to append to the client's command line",
             },
         },
     })

@@ -138,13 +138,13 @@ fn a_genesis_file_that_is_there_is_taken_as_it_is_or_refused_with_the_reason() {
     let fault = taken(&genesis, "ibft2").unwrap_err().remove(0);
     assert_eq!(
         fault.message,
-        "the genesis file is for qbft, the chain is set to ibft2"
+        "the genesis file uses qbft, but the chain is set to ibft2"
     );
     let mut strangers = genesis;
     strangers["extraData"] = json!(IBFT2_EXTRA_DATA);
     let fault = taken(&strangers, "qbft").unwrap_err().remove(0);
     assert!(
-        fault.message.contains("does not name 0x"),
+        fault.message.contains("does not list 0x"),
         "{}",
         fault.message
     );
@@ -159,7 +159,7 @@ fn a_genesis_file_of_goquorum_with_transitions_is_refused_and_one_of_besu_is_tak
     };
     let fault = taken(json!([{"block": 0, "contractsizelimit": 32}])).unwrap_err();
     assert!(
-        fault[0].message.contains("as GoQuorum reads them"),
+        fault[0].message.contains("in GoQuorum format"),
         "{}",
         fault[0].message
     );
@@ -217,7 +217,9 @@ fn a_privacy_manager_is_refused_with_what_takes_its_place() {
     let session = Besu::open(topology).unwrap();
     let fault = session.provision(&host.at(&call)).unwrap_err().remove(0);
     assert!(
-        fault.message.contains("ended with release 25.6"),
+        fault
+            .message
+            .contains("removed private transactions in release 25.6"),
         "{}",
         fault.message
     );

@@ -22,15 +22,15 @@ const FIRST_WITH_EMPTY_PERIOD: Version = Version::new(24, 10, 0);
 const UNKNOWN: [(&str, &str); 3] = [
     (
         "gasLimit",
-        "validators aim at a limit of their own, block after block: `extraArgs: [--target-gas-limit=NUMBER]`",
+        "validators move the limit gradually toward a target; set it with `extraArgs: [--target-gas-limit=NUMBER]`",
     ),
     (
         "contractSize",
-        "it has one limit for all blocks, `contractSizeLimit` in the genesis file",
+        "Besu has one limit for all blocks: `contractSizeLimit` in the genesis file",
     ),
     (
         "consensus",
-        "a chain of ibft2 stays with it; QBFT is for a chain of its own",
+        "an ibft2 chain cannot switch consensus; create a new chain to use QBFT",
     ),
 ];
 
@@ -60,17 +60,20 @@ pub fn genesis_file(at: &CallContext<'_>) -> Result<Option<String>, Diagnostics>
 fn check(all: &[Transition], kind: &str, version: Option<&Version>) -> Result<(), Diagnostics> {
     for transition in all {
         let refused = |why: String, hint: &str| {
-            let message = format!("the transition at block {}: {why}", transition.block);
+            let message = format!("transition at block {}: {why}", transition.block);
             Err(refuse_with("transitions", PATH, message, hint))
         };
         for (name, _) in transition.rules() {
             if let Some((_, instead)) = UNKNOWN.into_iter().find(|(it, _)| *it == name) {
-                return refused(format!("Besu does not change `{name}` at a block"), instead);
+                return refused(
+                    format!("Besu cannot change `{name}` in a transition"),
+                    instead,
+                );
             }
             if name != "blockPeriod" && kind != "qbft" {
                 return refused(
-                    format!("`{name}` has an effect with qbft alone, and the chain has {kind}"),
-                    "`blockPeriod` has one with both",
+                    format!("`{name}` requires qbft, but the chain uses {kind}"),
+                    "only `blockPeriod` works with both qbft and ibft2",
                 );
             }
         }
@@ -79,9 +82,9 @@ fn check(all: &[Transition], kind: &str, version: Option<&Version>) -> Result<()
         {
             return refused(
                 format!(
-                    "release {version} does not know `emptyBlockPeriod`, {FIRST_WITH_EMPTY_PERIOD} is the first that does"
+                    "`emptyBlockPeriod` requires Besu {FIRST_WITH_EMPTY_PERIOD} or later, found {version}"
                 ),
-                "a later image, `--client-image`",
+                "set a newer image with `--client-image`",
             );
         }
     }
@@ -102,9 +105,9 @@ fn extend(
             "transitions",
             PATH,
             format!(
-                "the chain has forks that begin at a time (`{fork}`), and Besu then takes no transition at a block"
+                "the chain has a timestamp-based fork (`{fork}`), so Besu does not accept block-based transitions"
             ),
-            "chains with `fork: berlin`, the default, can have transitions",
+            "transitions require a chain with `fork: berlin`, the default",
         ));
     }
     let mut lists = match take(config, "transitions") {

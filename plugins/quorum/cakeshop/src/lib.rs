@@ -57,7 +57,7 @@ impl Plugin for Cakeshop {
             ..auxiliary_pod::descriptor(
                 EXPLORER,
                 CONTAINER,
-                "explorer: Cakeshop, blocks and contracts for people at port 8080",
+                "explorer: Cakeshop, a web UI for blocks and contracts on port 8080",
                 "quorumengineering/cakeshop:0.12.1",
                 (VOLUME, "1Gi"),
             )
@@ -78,8 +78,8 @@ impl Plugin for Cakeshop {
             return Err(refuse_with(
                 "account",
                 "",
-                "Cakeshop sends transactions from the accounts of the nodes, and the client keeps none",
-                "leave out `--explorer`; other explorers read the JSON-RPC of the nodes: `kubectl chain run endpoints`",
+                "Cakeshop sends transactions from node accounts, but this client has no accounts",
+                "remove `--explorer`; to connect another explorer, list the JSON-RPC endpoints with: kubectl chain run endpoints",
             ));
         }
         let list = auxiliary_pod::map_own_nodes(&self.nodes, here, "rpc", |node, host, rpc| {
@@ -157,6 +157,6 @@ mod tests {
         );
         let session = Cakeshop::open(fixture::with_auxiliary_pod(1, EXPLORER)).unwrap();
         let fault = session.render(&host.at(&call)).unwrap_err();
-        assert!(fault[0].message.contains("keeps none"));
+        assert!(fault[0].message.contains("has no accounts"));
     }
 }

@@ -57,12 +57,12 @@ impl Plugin for Clique {
     fn descriptor() -> Descriptor {
         member::descriptor(
             KIND,
-            "consensus: Clique, proof of authority by accounts; goes on with more than half of the signers",
+            "consensus: Clique, proof of authority by account; requires a majority of the signers",
             json!({
                 "type": "object", "additionalProperties": false,
                 "properties": {
                     "blockPeriod": member::seconds_schema(
-                        5, 0, "seconds between two blocks; at 0 a block is made only when there are transactions",
+                        5, 0, "seconds between blocks; 0 produces blocks only when there are transactions",
                     ),
                     "epochLength": member::epoch_schema(),
                 },

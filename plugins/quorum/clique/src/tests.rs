@@ -27,7 +27,7 @@ fn a_node_of_others_without_an_account_cannot_be_a_signer_from_the_beginning() {
     assert!(
         fault[0]
             .message
-            .contains("node/node1 of another party has no account")
+            .contains("node/node1 belongs to another party and has no account")
     );
 }
 

@@ -59,13 +59,13 @@ impl Plugin for Constellation {
                 "properties": {
                     "key": privacy::key_schema(),
                     "verbosity": {
-                        "type": "integer", "minimum": 0, "maximum": 3, "default": 1, "description": "how much it logs",
+                        "type": "integer", "minimum": 0, "maximum": 3, "default": 1, "description": "log verbosity",
                     },
                 },
             }),
             ..privacy::descriptor(
                 "constellation",
-                "privacy manager: Constellation, before Tessera; without privacy enhancements",
+                "privacy manager: Constellation, the predecessor of Tessera; no privacy enhancements",
                 "quorumengineering/constellation:0.3.2",
                 "128Mi",
             )

@@ -16,7 +16,7 @@ use quorum_stack::{Network, StackProfile};
 /// What distinguishes this stack.
 const PROFILE: StackProfile = StackProfile {
     name: EVM,
-    summary: "Ethereum for known parties: Besu with QBFT, one pod per node",
+    summary: "permissioned Ethereum: Besu with QBFT, one pod per node",
     release: EVM_RELEASE,
     client: "besu",
 };

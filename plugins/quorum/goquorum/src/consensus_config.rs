@@ -28,7 +28,7 @@ fn seconds(milliseconds: u64, what: &str) -> Result<u64, UnsupportedConsensus> {
         Ok(milliseconds / 1000)
     } else {
         Err(UnsupportedConsensus(format!(
-            "{what} of {milliseconds} ms is no whole number of seconds, in which the client counts"
+            "{what} must be a whole number of seconds, found {milliseconds} ms"
         )))
     }
 }
@@ -65,13 +65,13 @@ pub fn check_effect(facts: &ConsensusFacts, version: &Version) -> Result<(), Uns
     }
     if facts.kind != "qbft" && facts.qbft_from_block.is_none() {
         return Err(UnsupportedConsensus(format!(
-            "{} makes empty blocks as often as others: `emptyBlockPeriod` has an effect with qbft alone",
+            "`emptyBlockPeriod` requires qbft: {} produces empty blocks at the normal block period",
             facts.kind
         )));
     }
     if *version < FIRST_WITH_EMPTY_PERIOD {
         return Err(UnsupportedConsensus(format!(
-            "version {version} of the client ignores `emptyBlockPeriod`, {FIRST_WITH_EMPTY_PERIOD} is the first that reads it"
+            "`emptyBlockPeriod` requires GoQuorum {FIRST_WITH_EMPTY_PERIOD} or later, found {version}"
         )));
     }
     Ok(())
@@ -87,14 +87,14 @@ pub fn consensus(
         let base = BftConfig::default();
         Ok(BftConfig {
             epoch_length: facts.epoch_length.unwrap_or(base.epoch_length),
-            block_period: seconds(facts.block_period_ms, "a block period")?,
+            block_period: seconds(facts.block_period_ms, "the block period")?,
             empty_block_period: facts
                 .empty_block_period_ms
-                .map(|ms| seconds(ms, "a period of empty blocks"))
+                .map(|ms| seconds(ms, "the empty block period"))
                 .transpose()?,
             request_timeout: match facts.request_timeout_ms {
                 _ if !has_timeout_in_genesis(version) => 0,
-                Some(ms) => seconds(ms, "a request timeout")?,
+                Some(ms) => seconds(ms, "the request timeout")?,
                 None => base.request_timeout,
             },
             policy,
@@ -118,7 +118,7 @@ pub fn consensus(
         "qbft" if *version >= FIRST_WITH_QBFT => istanbul(Some(0)),
         "qbft" => {
             return Err(UnsupportedConsensus(format!(
-                "version {version} of the client does not know qbft, {FIRST_WITH_QBFT} is the first that does"
+                "qbft requires GoQuorum {FIRST_WITH_QBFT} or later, found {version}"
             )));
         }
         "istanbul" if has_period_in_genesis(version) => Consensus::Ibft(bft()?),
@@ -126,13 +126,13 @@ pub fn consensus(
         "istanbul" if *version >= FIRST_WITH_QBFT => istanbul(facts.qbft_from_block),
         "istanbul" => {
             return Err(UnsupportedConsensus(format!(
-                "version {version} of the client cannot change to qbft, {FIRST_WITH_QBFT} is the first that can"
+                "switching to qbft requires GoQuorum {FIRST_WITH_QBFT} or later, found {version}"
             )));
         }
         "clique" => {
             let base = CliqueConfig::default();
             Consensus::Clique(CliqueConfig {
-                period: seconds(facts.block_period_ms, "a block period")?,
+                period: seconds(facts.block_period_ms, "the block period")?,
                 epoch: facts.epoch_length.unwrap_or(base.epoch),
                 ..base
             })
@@ -140,7 +140,7 @@ pub fn consensus(
         "raft" => Consensus::Raft,
         other => {
             return Err(UnsupportedConsensus(format!(
-                "the client does not know the consensus {other}; it knows {}",
+                "GoQuorum does not support consensus {other}; supported: {}",
                 SUPPORTED.join(", ")
             )));
         }
@@ -173,7 +173,7 @@ pub fn flags(
     if is_bft(&facts.kind)
         && let Some(in_genesis) = period_in_genesis
     {
-        let period = seconds(facts.block_period_ms, "a block period")?;
+        let period = seconds(facts.block_period_ms, "the block period")?;
         return Ok(ConsensusFlags::Istanbul {
             block_period: (!in_genesis).then_some(period),
             request_timeout,
@@ -187,7 +187,7 @@ pub fn flags(
         },
         Consensus::Clique(_) => ConsensusFlags::Clique,
         Consensus::Istanbul(_) => ConsensusFlags::Istanbul {
-            block_period: Some(seconds(facts.block_period_ms, "a block period")?),
+            block_period: Some(seconds(facts.block_period_ms, "the block period")?),
             request_timeout,
         },
         Consensus::Ibft(_) | Consensus::Qbft(_) => ConsensusFlags::Istanbul {

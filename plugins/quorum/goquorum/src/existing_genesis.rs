@@ -46,8 +46,8 @@ pub fn read(
         return Err(refuse_with(
             "genesis",
             &format!("/{option}"),
-            format!("option `{option}` belongs to a new genesis file, and one is there already"),
-            "leave it out: the file says it",
+            format!("option `{option}` cannot be used with an existing genesis file"),
+            "remove the option: the genesis file sets it",
         ));
     }
     let file = Summary::parse(text).map_err(fault_at("genesis", PATH))?;
@@ -59,8 +59,8 @@ pub fn read(
         return Err(refuse_with(
             "genesis",
             "/chainId",
-            format!("the genesis file is of chain {chain_id}, option `chainId` says {said}"),
-            "leave `chainId` out: the file says it",
+            format!("the genesis file has chain ID {chain_id}, but option `chainId` is {said}"),
+            "remove `chainId`: the genesis file sets it",
         ));
     }
     let kind = check_kind(file.consensus, consensus, version)?;
@@ -68,8 +68,8 @@ pub fn read(
         return Err(refuse_with(
             "genesis",
             PATH,
-            "the genesis file has privacyEnhancementsBlock, for which no privacy manager of this chain is new enough",
-            "`--privacy tessera` with an image of 1.0.0 or later",
+            "the genesis file sets privacyEnhancementsBlock, but this chain has no privacy manager that supports it",
+            "use `--privacy tessera` with image version 1.0.0 or later",
         ));
     }
     check_member_source(file.member_source, version)?;
@@ -97,7 +97,7 @@ fn check_kind(
     version: &Version,
 ) -> Result<Kind, Diagnostics> {
     let Some(kind) = kind else {
-        let message = "the genesis file names no consensus that the client knows";
+        let message = "the genesis file has no consensus that GoQuorum supports";
         return Err(refuse("genesis", PATH, message));
     };
     let (name, since) = match kind {
@@ -113,18 +113,17 @@ fn check_kind(
             "genesis",
             PATH,
             format!(
-                "the genesis file is for {name}, the chain is set to {}",
+                "the genesis file uses {name}, but the chain is set to {}",
                 consensus.kind
             ),
-            format!("`--consensus {name}`"),
+            format!("use `--consensus {name}`"),
         ));
     }
     if *version < since {
-        let message = format!(
-            "version {version} of the client does not read this genesis file, {since} is the first that does"
-        );
+        let message =
+            format!("this genesis file requires GoQuorum {since} or later, found {version}");
         let hint = format!(
-            "an image of {since} or later, `services: {{client: {{image: ...}}}}` in the chain's file"
+            "set `services: {{client: {{image: ...}}}}` in chain.yaml to version {since} or later"
         );
         return Err(refuse_with("genesis", PATH, message, hint));
     }
@@ -135,26 +134,26 @@ fn check_kind(
 fn check_member_source(source: MemberSource, version: &Version) -> Result<(), Diagnostics> {
     let (place, since) = match source {
         MemberSource::ExtraData => return Ok(()),
-        MemberSource::List => ("the list `validators`", Version::new(22, 7, 2)),
+        MemberSource::List => ("the `validators` list", Version::new(22, 7, 2)),
         MemberSource::Contract(_) => ("a contract", Version::new(22, 4, 2)),
     };
     if *version >= since {
         return Ok(());
     }
     let message = format!(
-        "the validators are in {place}, and version {version} of the client does not look there: {since} is the first that does"
+        "reading validators from {place} requires GoQuorum {since} or later, found {version}"
     );
-    let hint = format!("an image of {since} or later");
+    let hint = format!("use image version {since} or later");
     Err(refuse_with("genesis", PATH, message, hint))
 }
 
 /// What to know of a chain whose validators only its contract knows.
 fn contract_note(contract: &Address) -> Diagnostic {
     let message = format!(
-        "the contract {contract} says who the validators are: whether it names these nodes is not checked"
+        "contract {contract} manages the validators; cannot check that it lists these nodes"
     );
     warning("members", PATH, message).hint(
-        "transactions to the contract change them; `add-validator` and `remove-validator` do not",
+        "change the validators with transactions to the contract; `add-validator` and `remove-validator` have no effect",
     )
 }
 
@@ -163,9 +162,10 @@ fn fork_warning(file: &Summary) -> Option<Diagnostic> {
     let validators = file.members.len();
     (file.two_f_plus_one && matches!(validators, 2 | 3 | 6)).then(|| {
         let message = format!(
-            "the genesis file has no `ceil2Nby3Block` 0: half of {validators} validators are enough for a block, and two halves that do not reach each other make two chains"
+            "the genesis file does not set `ceil2Nby3Block` to 0, so half of the {validators} validators can commit a \
+             block and a network partition can fork the chain"
         );
-        warning("members", PATH, message).hint("4, 5 or from 7 validators on this cannot happen")
+        warning("members", PATH, message).hint("use 4, 5, or at least 7 validators to prevent this")
     })
 }
 
@@ -174,8 +174,8 @@ fn check_raft(nodes: &Nodes) -> Result<(), Diagnostics> {
     if nodes.all().all(|node| !node.foreign) {
         return Ok(());
     }
-    let message = "Raft IDs follow from the list of founders, which the genesis file of another party does not contain";
-    let hint = "join with what `kubectl chain export` prints there";
+    let message = "Raft IDs depend on the list of initial members, which another party's genesis file does not contain";
+    let hint = "to join, ask that party for the output of: kubectl chain export -n NAMESPACE";
     Err(refuse_with("genesis", PATH, message, hint))
 }
 
@@ -196,19 +196,19 @@ fn check_members(
     let mut faults = Vec::new();
     if !missing.is_empty() {
         faults.push((
-            format!("the genesis file does not name {} among its members", shown(&missing)),
-            "bring the keys that it was made for (`nodeKeyFile`, for clique `accountKeyFile`), or set `options: {validator: false}` for the node",
-            "the members there vote on them: `kubectl chain run add-validator`",
+            format!("the genesis file does not list {} among its members", shown(&missing)),
+            "provide the original keys (`nodeKeyFile`, or `accountKeyFile` for clique), or set `options: {validator: false}` for the node",
+            "ask the current members to vote for each address: kubectl chain run add-validator validator=ADDRESS -n NAMESPACE",
         ));
     }
     if !unknown.is_empty() {
         faults.push((
             format!(
-                "the genesis file names members that are no nodes here: {}",
+                "the genesis file lists members that are not nodes of this chain: {}",
                 shown(&unknown)
             ),
-            "all first members must be nodes of the chain, or of a party that it joins",
-            "this is right if those nodes were removed, or belong to a party that has not been joined yet",
+            "every initial member must be a node of this chain or of a party that it joins",
+            "this is expected if those nodes were removed, or belong to a party that you have not joined yet",
         ));
     }
     let others = nodes.all().any(|node| node.foreign);

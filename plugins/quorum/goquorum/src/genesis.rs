@@ -100,8 +100,8 @@ fn generate(
         return Err(refuse_with(
             "genesis",
             "/genesis",
-            "another party's nodes are known, and not the genesis block of their chain: a new one would begin a chain of our own",
-            "`--client-genesis FILE` names theirs; what `kubectl chain export` prints there has it too",
+            "the chain has nodes of another party but not their genesis file; a new genesis block would start a separate chain",
+            "pass their genesis file with `--client-genesis FILE`, or ask that party for the output of: kubectl chain export -n NAMESPACE",
         ));
     }
     let chain_id = options.chain_id(&nodes.topology.chain);
@@ -168,8 +168,8 @@ fn check_private_states(at: &CallContext<'_>) -> Result<(), Diagnostics> {
     Err(refuse_with(
         "privacy",
         "/multiplePrivateStates",
-        "several private states need a privacy manager that has them too",
-        "`--privacy tessera --privacy-multiple-private-states`",
+        "multiple private states must also be enabled in the privacy manager",
+        "add `--privacy tessera --privacy-multiple-private-states`",
     ))
 }
 
@@ -195,10 +195,10 @@ pub fn check_consensus(
         return Ok(());
     }
     let message = format!(
-        "{} is set to {}, the chain to {kind}: all nodes of a chain have one consensus",
+        "{} is set to {}, but the chain uses {kind}: all nodes must use the same consensus",
         node.name, of_node.kind
     );
-    let hint = "say the consensus once, under `services`, not under a node; it cannot change once the chain is made";
+    let hint = "set the consensus once under `services`, not under a node; it cannot change after the chain is created";
     Err(refuse_with("mixed-consensus", "", message, hint))
 }
 

@@ -113,8 +113,8 @@ fn import(
         KeystoreError::Password => refuse_with(
             "account-key",
             "/accountPassword",
-            "option `accountPassword` does not open the file of option `accountKey`",
-            "`accountPasswordFile` names the file with its password; without one the password is empty",
+            "cannot decrypt `accountKey` with `accountPassword`",
+            "set `accountPasswordFile` to the file that contains the password; the default password is empty",
         ),
         fault => refuse("account-key", "/accountKey", fault.to_string()),
     })?;

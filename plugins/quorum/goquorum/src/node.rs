@@ -82,17 +82,22 @@ pub fn render_node(nodes: &Nodes, at: &CallContext<'_>) -> Result<Rendered, Diag
     genesis::check_consensus(node, &member, &consensus.kind)?;
     if privacy.as_ref().is_some_and(|it| it.socket.is_empty()) {
         let message = format!(
-            "the privacy manager of {} has no socket, and the client reaches it by that alone",
+            "the privacy manager of {} has no socket, which GoQuorum requires to connect to it",
             node.name
         );
-        return Err(refuse_with("privacy", "", message, "`--privacy tessera`"));
+        return Err(refuse_with(
+            "privacy",
+            "",
+            message,
+            "use `--privacy tessera`",
+        ));
     }
     if chain.privacy_enhancements == Some(true) && privacy.is_none() {
         let message = format!(
-            "{} has no privacy manager, and the genesis block of the chain has privacy enhancements: the client would not start",
+            "{} has no privacy manager, but the genesis block enables privacy enhancements, so the client would not start",
             node.name
         );
-        let hint = "`--privacy tessera`, as when the chain was made";
+        let hint = "use `--privacy tessera`, as when the chain was created";
         return Err(refuse_with("privacy", "", message, hint));
     }
     let own = ChainFacts::of(at)?;
@@ -196,11 +201,11 @@ pub fn render_node(nodes: &Nodes, at: &CallContext<'_>) -> Result<Rendered, Diag
     for change in changes {
         let message = match change {
             FlagChange::Renamed { old, new } => {
-                format!("version {version} dropped --{old}: its new name is used, --{new}")
+                format!("version {version} renamed --{old}; using --{new}")
             }
             FlagChange::LeftOut(old) => {
                 format!(
-                    "version {version} dropped --{old}, and nothing took its place: it is left out"
+                    "version {version} removed --{old} without a replacement; ignoring the flag"
                 )
             }
         };
@@ -234,10 +239,11 @@ fn locked_signer(
         return Ok(None);
     }
     let message = format!(
-        "{} signs blocks with its account, which `unlock: false` keeps locked: it never makes one",
+        "{} cannot sign blocks, because `unlock: false` keeps its account locked",
         node.name
     );
-    let hint = "leave out `unlock: false`, or set `options: {validator: false}` for a node that only follows";
+    let hint =
+        "remove `unlock: false`, or set `options: {validator: false}` for a non-validator node";
     if chain.signers_unlocked == Some(true) {
         return Err(refuse_with("unlock", "/unlock", message, hint));
     }

@@ -13,8 +13,7 @@ use quorum_service::metrics::{self, MetricNames, Metrics};
 use quorum_service::transition_check::{self, TransitionCheck};
 use quorum_service::validators::Validators;
 use quorum_service::vote::Vote;
-use quorum_service::voting::{self, patience};
-use quorum_service::{CHAIN, CONSENSUS, PRIVACY, restart_validators, resync};
+use quorum_service::{CHAIN, CONSENSUS, PRIVACY, restart_validators, resync, timeout, voting};
 use serde_json::json;
 
 use crate::options::CONTAINER;
@@ -71,7 +70,7 @@ impl Operate for RunningOperation {
             other => Err(refuse(
                 "operation",
                 "",
-                format!("there is no operation {other}"),
+                format!("unknown operation {other}"),
             )),
         }
     }
@@ -117,32 +116,33 @@ pub fn operations() -> Vec<Operation> {
         restart_validators::operation(CONTAINER),
         of_node(
             "exec-js",
-            "evaluates an expression in the console of a node",
+            "evaluate a JavaScript expression in the console of a node",
             json!({
                 "type": "object", "additionalProperties": false, "required": ["script"],
-                "properties": {"script": {"type": "string", "description": "JavaScript, such as eth.blockNumber"}},
+                "properties": {"script": {"type": "string", "description": "JavaScript expression, such as eth.blockNumber"}},
             }),
         ),
-        of_node("console", "opens the console of a node", none),
+        of_node("console", "open the console of a node", none),
         Operation {
             exec: Vec::new(),
             ..of_node(
                 "test-contract",
-                "deploys a contract, writes it, and compares what every node reads",
+                "deploy a test contract, write to it, and compare what each node reads",
                 json!({
                     "type": "object", "additionalProperties": false,
                     "properties": {
                         "private": {
                             "type": "boolean", "default": false,
-                            "description": "for this node and the next one only: the others must not see it",
+                            "description": "make the contract private to this node and the next one, and check that no other node can read it",
                         },
-                        "patience": patience(),
+                        "timeout": timeout::schema(),
+                        "patience": timeout::alias_schema(),
                     },
                 }),
             )
         },
         accept::operation(
-            "whether the chain works: peers, one head, contracts, and private ones seen only where they should be",
+            "run acceptance tests: check peers, the chain head, public contracts and the visibility of private contracts",
         ),
     ]);
     all

@@ -100,8 +100,8 @@ impl ImportedKeys {
             return Err(refuse_with(
                 "account-key",
                 "/accountPassword",
-                "there is a password, and no account file that it is for",
-                "`accountKeyFile` names the file of the account",
+                "`accountPassword` is set without an account key",
+                "set `accountKeyFile` to the keystore file of the account",
             ));
         }
         Ok(imported)
@@ -153,15 +153,15 @@ pub fn schema() -> Value {
         "properties": {
             "chainId": {
                 "type": "integer", "minimum": 1, "maximum": most, "x-chain-fixed": true, "x-chain-claim": CHAIN_ID_CLAIM,
-                "description": "the number that transactions are signed for; made from the chain's name when absent, so that no transaction of another chain is valid here",
+                "description": "chain ID used to sign transactions (default: derived from the chain name, to prevent replay from other chains)",
             },
             "networkId": {
                 "type": "integer", "minimum": 1, "maximum": most, "x-chain-fixed": true,
-                "description": "the number by which peers know the network; the chain id when absent",
+                "description": "network ID that peers must share (default: the chain ID)",
             },
             "balance": {
                 "type": "string", "pattern": "^(0x[0-9a-fA-F]+|[0-9]+)$", "default": BALANCE, "x-chain-fixed": true,
-                "description": "wei that each founder's account has in the genesis block",
+                "description": "genesis balance of each initial node's account, in wei",
             },
             "gasLimit": {
                 "type": "integer", "minimum": 5000, "maximum": most, "default": GAS_LIMIT, "x-chain-fixed": true,
@@ -169,63 +169,63 @@ pub fn schema() -> Value {
             },
             "genesis": {
                 "type": "string", "format": "file", "x-chain-fixed": true,
-                "description": "the genesis file of a chain that is there already, taken as it is; made when absent",
+                "description": "genesis file of an existing chain, used unchanged (default: generated)",
             },
-            "berlinBlock": block("first block with the rules of Berlin, the last fork that the client knows; never when absent"),
+            "berlinBlock": block("activation block of Berlin, the latest fork that GoQuorum supports (default: never)"),
             "txnSizeLimit": {
                 "type": "integer", "minimum": 32, "maximum": 128, "x-chain-fixed": true,
-                "description": "largest transaction in units of 1024 bytes; 64 when absent",
+                "description": "maximum transaction size in KiB (default: 64)",
             },
-            "qip714Block": block("first block at which contracts decide on permissions; never when absent"),
+            "qip714Block": block("activation block of contract-based permissioning (default: never)"),
             "multiplePrivateStates": {
                 "type": "boolean", "x-chain-fixed": true,
-                "description": "several private states on one node (`isMPS`); the privacy manager must have them too",
+                "description": "enable multiple private states (`isMPS`); the privacy manager must enable them too",
             },
             "transitions": quorum_service::transitions::schema(),
             "permissionConfig": {
                 "type": "string", "format": "file",
-                "description": "file `permission-config.json`: where the contracts are that decide on permissions",
+                "description": "`permission-config.json` file with the addresses of the permissioning contracts",
             },
             "nodeKey": {
                 "type": "string", "x-chain-secret": true,
-                "description": "a node key that is there already: 64 hex digits; made when absent",
+                "description": "existing node key, as 64 hex digits (default: generated)",
             },
             "accountKey": {
                 "type": "string", "x-chain-secret": true,
-                "description": "an account that is there already, as a file of web3 secret storage; made when absent",
+                "description": "existing account, as a Web3 Secret Storage keystore file (default: generated)",
             },
             "accountPassword": {
                 "type": "string", "x-chain-secret": true,
-                "description": "the password of accountKey; the empty one when absent",
+                "description": "password of accountKey (default: empty)",
             },
             "keystore": {
                 "type": "string", "enum": ["light", "standard"], "default": "light",
-                "description": "scrypt parameters of the files of new accounts; their passwords are random, so the light ones are enough",
+                "description": "scrypt parameters for new keystore files; light is sufficient, because the passwords are random",
             },
             "version": {
                 "type": "string", "pattern": r"^v?[0-9]+\.[0-9]+(\.[0-9]+)?([-+].*)?$",
-                "description": "version of the client, when the tag of its image names none",
+                "description": "client version, if the image tag does not contain one",
             },
             "verbosity": {
-                "type": "integer", "minimum": 0, "maximum": 5, "default": 3, "description": "how much the client logs: 3 is info",
+                "type": "integer", "minimum": 0, "maximum": 5, "default": 3, "description": "log verbosity of the client; 3 is info",
             },
             "permissioned": {
-                "type": "boolean", "default": true, "description": "let in the nodes of the chain's own list only",
+                "type": "boolean", "default": true, "description": "accept connections only from nodes in the chain's node list",
             },
-            "ws": {"type": "boolean", "default": true, "description": "answer on the web socket, port 8546"},
+            "ws": {"type": "boolean", "default": true, "description": "serve WebSocket on port 8546"},
             "unlock": {
                 "type": "boolean", "default": true,
-                "description": "unlock the node's account: whoever reaches its JSON-RPC can send transactions in its name",
+                "description": "unlock the node's account; anyone with access to its JSON-RPC port can then send transactions from that account",
             },
             "corsOrigins": {
-                "type": "string", "default": "", "description": "comma list of origins whose web pages may ask; `*` for any",
+                "type": "string", "default": "", "description": "comma-separated list of allowed CORS origins; `*` allows all",
             },
             "metrics": {
-                "type": "boolean", "default": false, "description": "serve metrics on port 6060 also when the chain has no monitor",
+                "type": "boolean", "default": false, "description": "serve metrics on port 6060 even if the chain has no monitor",
             },
             "extraArgs": {
                 "type": "array", "items": {"type": "string"}, "default": [],
-                "description": "further arguments of the client, last; names that its version dropped are replaced",
+                "description": "extra arguments to append to the client's command line; renamed flags are translated for the client version",
             },
         },
     })
@@ -278,7 +278,7 @@ impl Options {
         }
         Version::of_image(&at.image(CONTAINER)).map_err(|fault| {
             let hint =
-                "`--client-version 24.4.1` says which one it is: flags differ between versions";
+                "set the version, such as `--client-version 24.4.1`, because flags differ between versions";
             refuse_with("version", "/version", fault.to_string(), hint)
         })
     }

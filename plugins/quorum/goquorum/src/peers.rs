@@ -49,10 +49,8 @@ pub fn distinct<'a>(
             return Err(refuse_with(
                 "same-key",
                 "",
-                format!("{first} and {} have one {what}", node.id),
-                format!(
-                    "`{option}` belongs under a node, each with a key of its own; a key that is not given is made"
-                ),
+                format!("{first} and {} have the same {what}", node.id),
+                format!("set a different `{option}` under each node, or omit it to generate a key"),
             ));
         }
     }

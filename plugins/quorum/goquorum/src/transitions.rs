@@ -90,7 +90,7 @@ fn check(
     version: &Version,
 ) -> Result<(), Diagnostics> {
     let refused = |block: u64, why: String, hint: String| {
-        let message = format!("the transition at block {block}: {why}");
+        let message = format!("transition at block {block}: {why}");
         Err(refuse_with("transitions", PATH, message, hint))
     };
     let mut qbft_from = match consensus.kind.as_str() {
@@ -104,17 +104,15 @@ fn check(
             if let Some((_, since)) = since.filter(|(_, since)| version < since) {
                 return refused(
                     block,
-                    format!(
-                        "version {version} of the client does not know `{name}`, {since} is the first that does"
-                    ),
-                    format!("an image of {since} or later, `--client-image`"),
+                    format!("`{name}` requires GoQuorum {since} or later, found {version}"),
+                    format!("set `--client-image` to version {since} or later"),
                 );
             }
             if name != "contractSize" && !is_bft(&consensus.kind) {
                 return refused(
                     block,
                     format!("`{name}` has no effect with {}", consensus.kind),
-                    "`contractSize` has one with every consensus".to_owned(),
+                    "only `contractSize` works with every consensus".to_owned(),
                 );
             }
         }
@@ -123,18 +121,18 @@ fn check(
         {
             return refused(
                 block,
-                format!("the chain has qbft from block {from} on already"),
-                "leave `consensus` out".to_owned(),
+                format!("the chain already uses qbft from block {from}"),
+                "remove `consensus` from the transition".to_owned(),
             );
         }
         if transition.empty_block_period.is_some() && qbft_from.is_none_or(|from| from > block) {
             return refused(
                 block,
                 format!(
-                    "`emptyBlockPeriod` has an effect with qbft alone, and the chain has {} there",
+                    "`emptyBlockPeriod` requires qbft, but the chain uses {} at that block",
                     consensus.kind
                 ),
-                "`consensus: qbft` in the same entry, or an earlier one, changes that".to_owned(),
+                "add `consensus: qbft` to this transition or an earlier one".to_owned(),
             );
         }
     }
@@ -150,14 +148,14 @@ fn extend(
     let has = |key: &str| config.keys().any(|it| it.eq_ignore_ascii_case(key));
     if has("maxCodeSize") {
         let message =
-            "the genesis file has `maxCodeSize`, with which the client takes no transition";
+            "GoQuorum does not accept transitions when the genesis file has `maxCodeSize`";
         return Err(refuse("transitions", PATH, message));
     }
     if let Some(from) = qbft_from
         && all.iter().any(|it| it.consensus.is_some())
     {
-        let message = format!("the genesis file changes to qbft at block {from} already");
-        let hint = "leave `consensus` out";
+        let message = format!("the genesis file already switches to qbft at block {from}");
+        let hint = "remove `consensus` from the transition";
         return Err(refuse_with("transitions", PATH, message, hint));
     }
     let mut entries = take_list(config, "transitions");
@@ -166,7 +164,8 @@ fn extend(
         keys.any(|key| key.eq_ignore_ascii_case("2FPlus1Enabled"))
     };
     if entries.iter().any(compared_wrongly) {
-        let message = "the genesis file has `2FPlus1Enabled` in its own transitions, and the client takes no second file with that";
+        let message =
+            "GoQuorum cannot update a genesis file that has `2FPlus1Enabled` in its transitions";
         return Err(refuse("transitions", PATH, message));
     }
     // The client takes the limit of contracts from one of two places.

@@ -36,7 +36,7 @@ impl Plugin for Ibft2 {
             series: vec![EVM_RELEASE.to_owned()],
             ..member::descriptor(
                 KIND,
-                "consensus: IBFT 2 of Besu, for networks that have it; goes on with two thirds of the validators",
+                "consensus: IBFT 2.0, for existing Besu networks; requires two thirds of the validators",
                 bft::schema(),
             )
         }
@@ -102,10 +102,7 @@ mod tests {
         let call = TestHost::call("chain", "consensus", &json!({}), &[]);
         let session = Ibft2::open(fixture::topology(1, 0)).unwrap();
         let fault = session.configure(&host.at(&call)).unwrap_err();
-        assert_eq!(
-            fault[0].message,
-            "the client goquorum knows qbft, not ibft2"
-        );
-        assert_eq!(fault[0].hint.as_deref(), Some("`--consensus qbft`"));
+        assert_eq!(fault[0].message, "client goquorum supports qbft, not ibft2");
+        assert_eq!(fault[0].hint.as_deref(), Some("use `--consensus qbft`"));
     }
 }

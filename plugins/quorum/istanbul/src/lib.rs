@@ -38,7 +38,7 @@ fn schema() -> Value {
     if let Some(properties) = schema.get_mut("properties").and_then(Value::as_object_mut) {
         let block = json!({
             "type": "integer", "minimum": 1, "maximum": 9_007_199_254_740_991_u64, "x-chain-fixed": true,
-            "description": "the first block under QBFT; the chain stays with IBFT when absent",
+            "description": "block at which the chain switches from IBFT to QBFT (default: never)",
         });
         properties.insert("qbftBlock".to_owned(), block);
     }
@@ -57,7 +57,7 @@ impl Plugin for Istanbul {
             aliases: vec!["ibft".to_owned()],
             ..member::descriptor(
                 KIND,
-                "consensus: IBFT, the predecessor of QBFT; goes on with two thirds of the validators",
+                "consensus: IBFT, the predecessor of QBFT; requires two thirds of the validators",
                 schema(),
             )
         }

@@ -85,14 +85,14 @@ impl Plugin for Prometheus {
                 "properties": {
                     "dashboards": {
                         "type": "boolean",
-                        "description": "a ConfigMap with dashboards of the clients, which Grafana's sidecar loads",
+                        "description": "create a ConfigMap with client dashboards for the Grafana sidecar",
                     },
                 },
             }),
             ..auxiliary_pod::descriptor(
                 MONITOR,
                 CONTAINER,
-                "monitor: Prometheus, metrics of all clients at port 9090",
+                "monitor: Prometheus, with the metrics of all clients on port 9090",
                 "prom/prometheus:v2.53.2",
                 (VOLUME, "5Gi"),
             )

@@ -34,7 +34,7 @@ impl Plugin for Qbft {
         Descriptor {
             ..member::descriptor(
                 KIND,
-                "consensus: QBFT, Byzantine fault tolerant, final at once; goes on with two thirds of the validators",
+                "consensus: QBFT, Byzantine fault tolerant with immediate finality; requires two thirds of the validators",
                 bft::schema(),
             )
         }

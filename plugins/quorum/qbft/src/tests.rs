@@ -95,7 +95,7 @@ fn a_foreign_node_without_an_address_is_named() {
     assert!(
         fault[0]
             .message
-            .contains("node/theirs of another party has no address")
+            .contains("node/theirs belongs to another party and has no address")
     );
     assert_eq!(fault[0].severity, Severity::Error);
 }

@@ -69,7 +69,7 @@ impl Convert for Converter {
             .iter()
             .map(|file| {
                 str::from_utf8(&file.bytes)
-                    .map_err(|_| refuse(QUBERNETES, "", format!("{} is no text", file.name)))
+                    .map_err(|_| refuse(QUBERNETES, "", format!("{} is not UTF-8 text", file.name)))
             })
             .collect::<Result<Vec<_>, _>>()?;
         let mut live = LiveObjects::default();
@@ -81,9 +81,9 @@ impl Convert for Converter {
         let (text, second) = match texts.as_slice() {
             [text] => (*text, None),
             [text, second] => (*text, Some(*second)),
-            [] => return Err(refuse(QUBERNETES, "", "there is no file")),
+            [] => return Err(refuse(QUBERNETES, "", "no input file")),
             _ => {
-                let message = "there are more files than qubernetes.yaml and the nodes.yaml of the schema before 0.1.3";
+                let message = "too many files: expected qubernetes.yaml, plus nodes.yaml for the schema before 0.1.3";
                 return Err(refuse(QUBERNETES, "", message));
             }
         };
@@ -111,8 +111,8 @@ fn known(format: &str) -> Result<(), Diagnostics> {
     Err(refuse_with(
         "format",
         "",
-        format!("the format {format} is not known"),
-        format!("known: {QUBERNETES}"),
+        format!("unknown format {format}"),
+        format!("supported formats: {QUBERNETES}"),
     ))
 }
 
@@ -135,7 +135,8 @@ fn network(
 ) -> Result<(Value, Diagnostics), Diagnostics> {
     let mut read = Qubernetes::parse_with_nodes(text, second).map_err(|it| fault(&it))?;
     if second.is_some() && !read.legacy {
-        let message = "the file names its nodes itself; a second file belongs to the schema before 0.1.3 only";
+        let message =
+            "the file already lists its nodes; only the schema before 0.1.3 uses a second file";
         return Err(refuse(QUBERNETES, "", message));
     }
     let mut notes = Notes::new(text, &read).map_err(|it| fault(&it))?;

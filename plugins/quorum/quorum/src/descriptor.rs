@@ -9,7 +9,7 @@ use crate::convert;
 /// What distinguishes this stack.
 const PROFILE: StackProfile = StackProfile {
     name: STACK,
-    summary: "GoQuorum: one pod per node with the client and, if wanted, a privacy manager",
+    summary: "GoQuorum: one pod per node, with the client and an optional privacy manager",
     release: RELEASE,
     client: "goquorum",
 };

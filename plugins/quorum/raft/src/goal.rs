@@ -85,12 +85,12 @@ impl Goal {
             Self::Removed(target) => match target.of(members) {
                 None => Progress::Reached(None),
                 Some(_) if members.len() == 1 => {
-                    Progress::Impossible("it is the last member".to_owned())
+                    Progress::Impossible("cannot remove the last Raft member".to_owned())
                 }
                 Some(member) => Progress::Requires("raft_removePeer", json!([member.number])),
             },
             Self::Voter(target) => match target.of(members) {
-                None => Progress::Impossible("it is no member".to_owned()),
+                None => Progress::Impossible("the node is not a Raft member".to_owned()),
                 // Without a leader nobody has a role, and who is promoted needlessly is refused.
                 Some(member) if member.role == "learner" || member.role.is_empty() => {
                     Progress::Requires("raft_promoteToPeer", json!([member.number]))

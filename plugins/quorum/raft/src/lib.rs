@@ -74,7 +74,7 @@ fn with_quorum_option(mut operation: Operation) -> Operation {
     if let Some(Value::Object(properties)) = operation.args.get_mut("properties") {
         let allow = json!({
             "type": "boolean", "default": false,
-            "description": "also if too few of the others run for the chain to go on",
+            "description": "proceed even if the chain loses quorum and halts",
         });
         properties.insert("allowQuorumLoss".to_owned(), allow);
     }
@@ -95,7 +95,7 @@ fn operations() -> Vec<Operation> {
         args: json!({
             "type": "object", "additionalProperties": false, "required": ["member"],
             "properties": {"member": {
-                "type": "string", "description": "a node of the chain by its name, or a member by its Raft ID",
+                "type": "string", "description": "node name or Raft ID",
             }},
         }),
         ..Operation::default()
@@ -103,12 +103,12 @@ fn operations() -> Vec<Operation> {
     vec![
         hook(
             "join",
-            "asks the members for a Raft ID before a node is added",
+            "request a Raft ID before a node is added",
             "before-add",
         ),
         hook(
             "leave",
-            "ends the membership of a node before it is removed",
+            "remove a node from the Raft cluster before it is deleted",
             "before-remove",
         ),
         hook(
@@ -117,32 +117,25 @@ fn operations() -> Vec<Operation> {
             "before-restart",
         ),
         rejoin::operation(),
-        member("raft-promote", "gives a learner a vote"),
-        member(
-            "raft-add",
-            "asks the members for a Raft ID for another party's node",
-        ),
+        member("raft-promote", "promote a learner to a voting member"),
+        member("raft-add", "request a Raft ID for another party's node"),
         Operation {
             name: "raft-number".to_owned(),
-            summary: "starts a node with the Raft ID that another party's members gave it"
-                .to_owned(),
+            summary: "start a node with the Raft ID that another party assigned to it".to_owned(),
             args: json!({
                 "type": "object", "additionalProperties": false, "required": ["member", "number"],
                 "properties": {
-                    "member": {"type": "string", "description": "a node of one's own, by its name"},
-                    "number": {"type": "integer", "minimum": 1, "maximum": 65535, "description": "the Raft ID that `raft-add` printed at the other party"},
+                    "member": {"type": "string", "description": "name of one of your nodes"},
+                    "number": {"type": "integer", "minimum": 1, "maximum": 65535, "description": "Raft ID that `raft-add` printed for the other party"},
                 },
             }),
             ..Operation::default()
         },
         with_quorum_option(member(
             "raft-remove",
-            "ends a membership; a Raft ID is never given twice",
+            "remove a Raft member; its Raft ID is never reused",
         )),
-        hook_of_members(
-            quorum::NAME,
-            "who is a member with a vote, and how many must run",
-        ),
+        hook_of_members(quorum::NAME, "list the voting members and the quorum size"),
     ]
 }
 
@@ -153,17 +146,17 @@ impl Plugin for Raft {
             operations: operations(),
             ..member::descriptor(
                 KIND,
-                "consensus: Raft, for parties that trust each other; goes on with a majority of the members",
+                "consensus: Raft, for parties that trust each other; requires a majority of the members",
                 json!({
                     "type": "object", "additionalProperties": false,
                     "properties": {
                         "blockTime": {
                             "type": "integer", "minimum": 1, "maximum": 3_600_000, "default": 50, "x-chain-fixed": true,
-                            "description": "milliseconds between two blocks while there are transactions",
+                            "description": "milliseconds between blocks while transactions are pending",
                         },
                         "fragile": {
                             "type": "boolean", "default": false, "x-chain-fixed": true,
-                            "description": "found a chain of fewer than 3 members, which stops when one of them is away",
+                            "description": "allow a chain with fewer than 3 members, which halts if one member is down",
                         },
                     },
                 }),
@@ -187,7 +180,7 @@ impl Plugin for Raft {
         if !is_initial_validator(node) {
             let path = "/options/validator";
             let message = format!(
-                "{} cannot stay out of raft: every node is a member",
+                "{} cannot be a non-validator: with Raft, every node is a member",
                 node.name
             );
             return Err(refuse("members", path, message));
@@ -205,15 +198,16 @@ impl Plugin for Raft {
         let count = member::founders(&self.nodes).len();
         if count < MIN_FAULT_TOLERANT && !options.fragile {
             let message = format!(
-                "raft needs {MIN_FAULT_TOLERANT} nodes to tolerate the loss of one, and there are {count}"
+                "Raft requires {MIN_FAULT_TOLERANT} nodes to tolerate one failure, but the chain has {count}"
             );
-            let hint = "`--nodes 3`, or `--consensus-fragile` for a chain that may stop";
+            let hint =
+                "use `--nodes 3`, or add `--consensus-fragile` to accept that the chain can halt";
             return Err(refuse_with("few-members", "/fragile", message, hint));
         }
         let mut notes = Vec::new();
         if count.is_multiple_of(2) {
             let message = format!(
-                "{count} members tolerate no more losses than {}",
+                "{count} members tolerate no more failures than {}",
                 count.saturating_sub(1)
             );
             notes.push(chain_plugin_sdk::warning("even-members", "/nodes", message));

@@ -47,7 +47,7 @@ impl Members {
             };
             if keep_quorum && goal.loses_quorum(&members) {
                 let count = members.len().saturating_sub(1);
-                let message = format!("too few of the {count} members that remain are running");
+                let message = format!("too few of the {count} remaining members are running");
                 let hint = "start the members that are down, or add allowQuorumLoss=true, which halts the chain";
                 return Err(refuse_with("quorum", "", message, hint));
             }
@@ -72,19 +72,19 @@ impl Members {
 
     /// The first candidate that lists the members, and its list.
     async fn list(&mut self, runner: &StepRunner) -> Result<(String, Vec<Member>), Diagnostics> {
-        let mut last_error = "there is no other member to ask".to_owned();
+        let mut last_error = "no other member is available".to_owned();
         while let Some(node) = self.candidates.first() {
             let answer = self
                 .call(runner, node, "", "raft_cluster", &json!([]))
                 .await;
             last_error = match answer.as_ref().map(raft_cluster::read) {
                 Ok(Some(members)) => return Ok((node.clone(), members)),
-                Ok(None) => format!("{node}: its answer lists no members"),
+                Ok(None) => format!("{node}: the response lists no members"),
                 Err(error) => format!("{node}: {}", error.message()),
             };
             self.candidates.remove(0);
         }
-        let message = format!("no member answers: {last_error}");
+        let message = format!("no member responds: {last_error}");
         let hint = "make sure that the other members are running, and run the same command again";
         Err(refuse_with("raft", "", message, hint))
     }

@@ -80,11 +80,11 @@ impl Change {
                 let node = nodes.subject(&subject)?;
                 // A node with a stored Raft ID is looked up too: it may have been removed since, and added again.
                 if is_founding_member(nodes, host, node) {
-                    let text = format!("{} is a founder of the chain", node.name);
+                    let text = format!("{} is an initial member of the chain", node.name);
                     return Ok(Self::None(report(text, &Value::Null, Vec::new())));
                 }
                 let (node_id, enode) = node_id(host, &subject).ok_or_else(|| {
-                    let message = format!("the key of {subject} is not known");
+                    let message = format!("the node key of {subject} is unknown");
                     refuse_with("node-id", "", message, "run the same command again")
                 })?;
                 return Ok(Self::Join(subject, Goal::member(node_id, enode)));
@@ -107,7 +107,7 @@ impl Change {
                 let node = named(&args.member, nodes.all().filter(|node| node.foreign))?;
                 let key = node_id(host, &node.id).and_then(|(key, _)| key.parse().ok());
                 let key = key.ok_or_else(|| {
-                    let message = format!("the key of {} is not known", args.member);
+                    let message = format!("the node key of {} is unknown", args.member);
                     refuse("node-id", "/member", message)
                 })?;
                 let goal = Goal::member(format!("{key}"), enode(nodes, node, key)?.to_string());
@@ -155,7 +155,7 @@ impl Change {
                 stored.store_vote(runner, &id, true).await?;
                 let node = id.rsplit('/').next().unwrap_or_default();
                 let text = format!(
-                    "it has Raft ID {number}; its party must run: kubectl chain run raft-number member={node} number={number}"
+                    "{node} has Raft ID {number}; its party must run: kubectl chain run raft-number member={node} number={number} -n NAMESPACE"
                 );
                 (text, json!({"node": node, "number": number}))
             }
@@ -169,7 +169,10 @@ impl Change {
             }
             Self::Promote(member) => {
                 let number = members.reach(runner, &Goal::Voter(member), false).await?;
-                ("it has a vote".to_owned(), json!({"number": number}))
+                (
+                    "the node is now a voting member".to_owned(),
+                    json!({"number": number}),
+                )
             }
             Self::Remove(member, node, keep_quorum) => {
                 let goal = Goal::Removed(member);
@@ -177,7 +180,7 @@ impl Change {
                 if let Some(node) = node {
                     stored.store_vote(runner, &node, false).await?;
                 }
-                ("it is no longer a member".to_owned(), Value::Null)
+                ("the node is no longer a member".to_owned(), Value::Null)
             }
         };
         Ok(report(text, &table, Vec::new()))
@@ -185,9 +188,10 @@ impl Change {
 }
 
 fn unknown_member(nodes: &Nodes, id: &str) -> Report {
-    let message = format!("the Raft ID of {id} is not known, so its membership was not ended");
+    let message =
+        format!("the Raft ID of {id} is unknown, so it was not removed from the Raft cluster");
     let hint = format!(
-        "`{}` lists the members, and `run raft-remove member=NUMBER` removes one",
+        "list the members with `{}`, then run: kubectl chain run raft-remove member=NUMBER",
         nodes.command("run raft-members")
     );
     let warnings = vec![warning("raft", "", message.clone()).hint(hint)];
@@ -203,8 +207,8 @@ fn named<'a>(
     let found = candidates.iter().find(|node| node.name == name).copied();
     found.ok_or_else(|| {
         let names: Vec<&str> = candidates.iter().map(|node| node.name.as_str()).collect();
-        let message = format!("there is no such node {name}");
-        let hint = format!("nodes: {}", names.join(", "));
+        let message = format!("node {name} not found");
+        let hint = format!("use one of these nodes: {}", names.join(", "));
         refuse_with("member", "/member", message, hint)
     })
 }
@@ -226,8 +230,8 @@ fn parse_member(
         .map(|(key, id)| (MemberName::Node(key), Some(id)))
         .ok_or_else(|| {
             let names: Vec<&str> = nodes.all().map(|node| node.name.as_str()).collect();
-            let message = format!("there is no node {text}");
-            let hint = format!("nodes: {}; or the Raft ID of a member", names.join(", "));
+            let message = format!("node {text} not found");
+            let hint = format!("use a Raft ID or one of these nodes: {}", names.join(", "));
             refuse_with("member", "/member", message, hint)
         })
 }

@@ -116,7 +116,7 @@ impl Members {
             let answer = rpc::result(Some(outcome));
             match answer.as_ref().map(raft_cluster::read) {
                 Ok(Some(members)) => return self.answer(&members),
-                Ok(None) => self.skip_member("it lists no members"),
+                Ok(None) => self.skip_member("the response lists no members"),
                 Err(fault) => self.skip_member(fault.message()),
             }
         }
@@ -138,7 +138,7 @@ impl Members {
     fn skip_member(&mut self, why: &str) {
         if !self.ready.is_empty() {
             let node = self.ready.remove(0);
-            let message = format!("{node} does not say who is a member: {why}");
+            let message = format!("cannot get the members from {node}: {why}");
             self.notes = vec![warning("quorum", "", message)];
         }
     }
@@ -171,7 +171,10 @@ impl Members {
             away,
             needed,
             follows: true,
-            hint: format!("first end its membership: {}", self.remove_command),
+            hint: format!(
+                "remove it from the Raft cluster first: {}",
+                self.remove_command
+            ),
         };
         let answer = Answer {
             quorums: vec![quorum],

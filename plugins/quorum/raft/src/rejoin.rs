@@ -29,7 +29,7 @@ pub const NAME: &str = "raft-rejoin";
 
 /// The entry for the descriptor.
 pub fn operation() -> Operation {
-    let summary = "give a node that has lost its Raft log a new Raft ID";
+    let summary = "assign a new Raft ID to a node that has lost its Raft log";
     descriptor::repair(NAME, summary, "node", true)
 }
 
@@ -41,7 +41,7 @@ pub fn start(
 ) -> Result<AsyncOperation, Diagnostics> {
     let id = request.subject;
     let (key, enode) = node_id(host, &id)
-        .ok_or_else(|| refuse("node-id", "", format!("the key of {id} is not known")))?;
+        .ok_or_else(|| refuse("node-id", "", format!("the node key of {id} is unknown")))?;
     let rejoin = Rejoin {
         args: serde_json::from_str(&request.args).map_err(fault_at("args", ""))?,
         port: rpc::port(&topology),
@@ -99,7 +99,7 @@ impl Rejoin {
                 Some(_) => format!(
                     "the other members have no quorum: {available} connected, {needed} needed"
                 ),
-                None => "no other member answers".to_owned(),
+                None => "no other member responds".to_owned(),
             };
             let message = format!("{name} needs a new Raft ID, but {reason}");
             let hint = format!(

@@ -413,7 +413,10 @@ fn a_membership_without_which_too_few_run_is_not_ended() {
     let Some(Turn::Failed(why)) = drive(&mut members, out(false), &host, 100) else {
         panic!("it is refused")
     };
-    assert!(why[0].message.contains("of the 2 members"), "{why:?}");
+    assert!(
+        why[0].message.contains("of the 2 remaining members"),
+        "{why:?}"
+    );
     assert_eq!(members.all.len(), 3);
     assert!(matches!(
         drive(&mut members, out(true), &host, 100),
@@ -467,7 +470,7 @@ fn fewer_than_three_are_refused_unless_the_user_says_so() {
     let host = fixture::host(2);
     let call = TestHost::call("chain", "consensus", &json!({}), &[]);
     let fault = session.configure(&host.at(&call)).unwrap_err();
-    assert!(fault[0].message.contains("raft needs 3 nodes"));
+    assert!(fault[0].message.contains("Raft requires 3 nodes"));
     let call = TestHost::call("chain", "consensus", &json!({"fragile": true}), &[]);
     assert!(session.configure(&host.at(&call)).is_ok());
 }

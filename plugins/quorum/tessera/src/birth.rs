@@ -77,8 +77,8 @@ pub fn items(at: &CallContext<'_>, version: &Version) -> Result<Vec<Item>, Diagn
             return Err(refuse_with(
                 "tls-key",
                 "/tlsKey",
-                "option `tlsKey` is no private key in PEM",
-                "`tlsKeyFile` names the file of the key",
+                "invalid `tlsKey`: expected a PEM private key",
+                "set `tlsKeyFile` to the file that contains the key",
             ));
         }
         items.push(item(TLS_KEY, &key, true));

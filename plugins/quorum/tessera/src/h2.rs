@@ -19,10 +19,11 @@ pub fn check(node: &str, written: &Version, version: &Version) -> Result<(), Dia
         return Ok(());
     }
     let message = format!(
-        "Tessera {version} cannot read the database of {node}, which {written} wrote: its H2 has other files"
+        "Tessera {version} cannot read the database of {node}, which {written} wrote: the H2 file format has changed"
     );
     let hint = format!(
-        "export the database with the old image and import it with the new one, as docs/quorum-options.md shows; then `--privacy-database-version {version}`"
+        "export the database with the old image and import it with the new image (see docs/quorum-options.md), then \
+         add `--privacy-database-version {version}`"
     );
     Err(refuse_with("database", "/databaseVersion", message, hint))
 }

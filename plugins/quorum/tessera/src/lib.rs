@@ -85,7 +85,7 @@ impl Plugin for Tessera {
             options: options::schema(),
             ..privacy::descriptor(
                 "tessera",
-                "privacy manager: Tessera, private payloads between the nodes that a sender names",
+                "privacy manager: Tessera, which shares private payloads only with the recipients that the sender names",
                 "quorumengineering/tessera:24.4.2",
                 "512Mi",
             )
@@ -119,8 +119,8 @@ impl Plugin for Tessera {
         let options: Options = at.options()?;
         let version = options.version(at)?;
         if options.has_private_states() && version < FIRST_WITH_PRIVATE_STATES {
-            let message = format!("Tessera {version} keeps one private state");
-            let hint = format!("an image of {FIRST_WITH_PRIVATE_STATES} or later");
+            let message = format!("Tessera {version} does not support multiple private states");
+            let hint = format!("use image version {FIRST_WITH_PRIVATE_STATES} or later");
             return Err(refuse_with(
                 "version",
                 "/multiplePrivateStates",
@@ -158,19 +158,19 @@ impl Tessera {
         let chain: PrivacyChain = at.fact(CHAIN, PRIVACY)?;
         if chain.privacy_enhancements && version < FIRST_WITH_ENHANCEMENTS {
             let message = format!(
-                "Tessera {version} knows no privacy enhancements, and the genesis block of the chain has them"
+                "Tessera {version} does not support privacy enhancements, which the genesis block enables"
             );
             return Err(refuse_with(
                 "version",
                 "/version",
                 message,
-                "an image of 1.0.0 or later",
+                "use image version 1.0.0 or later",
             ));
         }
         let shape = Shape::of_version(&version);
         if options.tls_authority.is_some() && shape != Shape::Addresses {
-            let message = format!("Tessera {version} has no TLS here");
-            let hint = "an image of 0.9 or later";
+            let message = format!("TLS is not supported with Tessera {version}");
+            let hint = "use image version 0.9 or later";
             return Err(refuse_with("version", "/tlsAuthority", message, hint));
         }
         let peers = self.nodes.with_port(PEERS).map(|node| {
@@ -226,8 +226,8 @@ impl Tessera {
             return Err(refuse_with(
                 "database",
                 "/jdbcUrl",
-                "option `jdbcUrl` is the same for all nodes: they would read each other's private payloads",
-                "`{node}` in it stands for the name of the node: `jdbc:postgresql://db.example/{node}`",
+                "option `jdbcUrl` is the same for all nodes, so they could read each other's private payloads",
+                "use `{node}` as a placeholder for the node name, such as `jdbc:postgresql://db.example/{node}`",
             ));
         }
         Ok(Some(Jdbc {
@@ -287,10 +287,10 @@ impl Tessera {
         if options.tls_authority.is_some() {
             let (Some(certificate), true) = (&options.tls_certificate, birth.tls_key) else {
                 let message = format!(
-                    "{} has no certificate and key for TLS, which its peers ask for",
+                    "{} has no TLS certificate and key, which its peers require",
                     node.name
                 );
-                let hint = "`tlsCertificate` and `tlsKeyFile` under the node; a key is read when the node is made";
+                let hint = "set `tlsCertificate` and `tlsKeyFile` under the node; the key is read only when the node is created";
                 return Err(refuse_with("tls", "/tlsCertificate", message, hint));
             };
             builder = builder.file(CERTIFICATE, certificate.as_bytes().to_vec());

@@ -61,7 +61,7 @@ impl Options {
             return version.parse().map_err(fault_at("version", "/version"));
         }
         Version::of_image(&at.image(CONTAINER)).map_err(|fault| {
-            let hint = "`--privacy-version 24.4.2` says which one it is: its configuration differs between versions";
+            let hint = "set the version, such as `--privacy-version 24.4.2`, because the configuration differs between versions";
             refuse_with("version", "/version", fault.to_string(), hint)
         })
     }
@@ -86,43 +86,43 @@ pub fn schema() -> Value {
             "key": privacy::key_schema(),
             "version": {
                 "type": "string", "pattern": version,
-                "description": "version of Tessera, when the tag of its image names none",
+                "description": "Tessera version, if the image tag does not contain one",
             },
             "javaOptions": {
-                "type": "string", "default": "-Xms128M -Xmx256M", "description": "options of the Java virtual machine",
+                "type": "string", "default": "-Xms128M -Xmx256M", "description": "JVM options",
             },
             "alwaysSendTo": {
                 "type": "array", "items": {"type": "string", "pattern": "^[0-9A-Za-z+/]{43}=$"}, "default": [],
-                "description": "public keys that get every private transaction",
+                "description": "public keys that receive every private transaction",
             },
             "multiplePrivateStates": {
                 "type": "boolean", "x-chain-fixed": true,
-                "description": "several private states on one node, for clients that have them too",
+                "description": "enable multiple private states; the client must enable them too",
             },
             "databaseVersion": {
                 "type": "string", "pattern": version,
-                "description": "version of Tessera to which the H2 databases were moved by hand; that with which a node was made when absent",
+                "description": "Tessera version that you manually migrated the H2 databases to (default: the version that the node was created with)",
             },
             "jdbcUrl": {
                 "type": "string", "pattern": "^jdbc:",
-                "description": "database outside of the pods, for which the image has the driver; `{node}` stands for the name of the node",
+                "description": "JDBC URL of an external database; the image must include the driver, and `{node}` is replaced with the node name",
             },
-            "jdbcUser": {"type": "string", "description": "user of that database; tessera when absent"},
+            "jdbcUser": {"type": "string", "description": "user of the external database (default: tessera)"},
             "jdbcPassword": {
                 "type": "string", "x-chain-secret": true,
-                "description": "password of that user, read when a node is made; none when absent",
+                "description": "password of the database user, read when a node is created (default: none)",
             },
             "tlsAuthority": {
                 "type": "string", "format": "file",
-                "description": "certificates, in PEM, of who signed those of the nodes: peers then speak TLS; they do not when absent",
+                "description": "PEM certificates of the CAs that signed the node certificates; enables TLS between peers (default: no TLS)",
             },
             "tlsCertificate": {
                 "type": "string", "format": "file",
-                "description": "certificate of a node, in PEM, for the host by which its peers reach it",
+                "description": "PEM certificate of a node, valid for the host name that its peers connect to",
             },
             "tlsKey": {
                 "type": "string", "x-chain-secret": true,
-                "description": "key of that certificate, in PEM, read when a node is made",
+                "description": "PEM private key of the TLS certificate, read when a node is created",
             },
         },
     })

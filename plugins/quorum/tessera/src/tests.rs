@@ -119,7 +119,11 @@ fn versions_decide_on_shape_and_enhancements_and_must_be_known() {
             .is_none()
     );
     let fault = config(1, "t:0.10.6", true).unwrap_err();
-    assert!(fault[0].message.contains("knows no privacy enhancements"));
+    assert!(
+        fault[0]
+            .message
+            .contains("does not support privacy enhancements")
+    );
     let fault = config(1, "t:latest", true).unwrap_err();
     assert_eq!(fault[0].path, "/version");
     assert!(

@@ -105,7 +105,7 @@ fn a_halt_stops_the_restarts_only_if_the_restart_may_have_caused_it() {
 fn readiness_suffices_where_nodes_cannot_be_reached() {
     let mut network = Network::voting("qbft", 2, 2);
     network.silent.insert(RESTARTED.to_owned());
-    assert!(gate(&mut network).0.unwrap()[0].contains("does not answer"));
+    assert!(gate(&mut network).0.unwrap()[0].contains("does not respond"));
     network.silent.insert("node/node0".to_owned());
     assert_eq!(gate(&mut network), (Ok(Vec::new()), 0));
 }

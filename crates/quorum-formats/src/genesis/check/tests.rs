@@ -29,7 +29,7 @@ fn forks_build_on_each_other() {
     let error = chain.check(&NEWEST).unwrap_err();
     assert_eq!(
         error.to_string(),
-        "berlinBlock begins before istanbulBlock, on which it builds"
+        "berlinBlock must not activate before istanbulBlock"
     );
 }
 
@@ -88,7 +88,7 @@ fn a_contract_needs_its_mode_and_the_mode_its_contract() {
 fn a_client_is_not_asked_for_what_it_does_not_know() {
     let qbft = config(Consensus::Qbft(QbftConfig::default()));
     let error = qbft.check(&Version::new(21, 10, 0)).unwrap_err();
-    assert_eq!(error.to_string(), "qbft is unknown before 22.4.0");
+    assert_eq!(error.to_string(), "qbft requires 22.4.0 or later");
     let never_released = IstanbulConfig {
         qibft_block: Some(5),
         ..IstanbulConfig::default()
@@ -127,7 +127,7 @@ fn keys_are_refused_before_the_release_that_knows_them() {
     let berlin = |chain: &mut ChainConfig| chain.forks.berlin = Some(0);
     assert_eq!(since(&berlin, Version::new(22, 1, 0)), Ok(()));
     let error = since(&berlin, Version::new(21, 10, 2)).unwrap_err();
-    assert_eq!(error.to_string(), "berlinBlock is unknown before 22.1.0");
+    assert_eq!(error.to_string(), "berlinBlock requires 22.1.0 or later");
     let private = |chain: &mut ChainConfig| chain.multiple_private_states = true;
     assert_eq!(since(&private, Version::new(21, 4, 2)), Ok(()));
     assert!(since(&private, Version::new(21, 4, 1)).is_err());

@@ -61,7 +61,10 @@ fn a_chain_that_cannot_go_on_is_refused_with_the_reason() {
     let listed = json!([{"block": 9, "validators": [format!("0x{:040x}", 1)]}]);
     for (given, reason) in [
         (small, "gas limit of 4700000"),
-        (file(&json!({"ibft": {}})), "Besu makes no blocks"),
+        (
+            file(&json!({"ibft": {}})),
+            "Besu cannot produce istanbul blocks",
+        ),
         (file(&json!({"clique": {}})), "neither qbft nor istanbul"),
         (file(&json!({"qbft": {"blockReward": "10"}})), "blockReward"),
         (

@@ -40,6 +40,6 @@ fn other_periods_than_the_latest_of_the_file_are_refused_with_the_flags() {
         {"block": 50, "blockperiodseconds": 9, "xemptyblockperiodseconds": 60},
     ]);
     let faults = taken(|file| file["config"]["transitions"] = json!({"qbft": later})).unwrap_err();
-    let flags = "`--consensus-block-period 1 --consensus-empty-block-period 60`";
+    let flags = "use `--consensus-block-period 1 --consensus-empty-block-period 60`";
     assert_eq!(faults[0].hint.as_deref(), Some(flags));
 }

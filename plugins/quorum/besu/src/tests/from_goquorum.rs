@@ -14,7 +14,11 @@ fn validators_need_not_be_those_of_block_0() {
     let (made, _) = configured(&consensus("qbft"), &options).unwrap();
     assert_eq!(made["config"]["contractSizeLimit"], 32768);
     let fault = configured(&consensus("qbft"), &json!({"fromGoquorum": true})).unwrap_err();
-    assert!(fault[0].message.contains("needs its genesis file"));
+    assert!(
+        fault[0]
+            .message
+            .contains("requires the chain's genesis file")
+    );
 }
 
 #[test]

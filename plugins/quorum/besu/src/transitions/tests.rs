@@ -123,14 +123,14 @@ fn what_besu_does_not_know_is_refused_by_name() {
             "ibft2",
             json!({"emptyBlockPeriod": 9}),
             IMAGE,
-            "the chain has ibft2",
+            "the chain uses ibft2",
         ),
         (
             &own,
             "qbft",
             json!({"emptyBlockPeriod": 9}),
             "hyperledger/besu:24.9.1",
-            "24.10.0 is the first that does",
+            "requires Besu 24.10.0 or later",
         ),
         (&timed, "qbft", period, IMAGE, "`shanghaiTime`"),
     ] {

@@ -55,7 +55,7 @@ impl Script {
         if !std::mem::replace(&mut self.asked, true) {
             let (says, exec) = match &self.script {
                 Some(script) => (
-                    "evaluates the expression",
+                    "evaluating the expression",
                     self.exec(&["sh", "/geth-helpers/geth-exec.sh", script], false),
                 ),
                 None => ("", self.exec(&["sh", "/geth-helpers/geth-attach.sh"], true)),
@@ -72,7 +72,11 @@ impl Script {
                 if self.script.is_none() {
                     return match answer.code {
                         0 => done(String::new(), &Value::Null),
-                        code => failed("console", format!("it ended with code {code}"), ""),
+                        code => failed(
+                            "console",
+                            format!("the console exited with code {code}"),
+                            "",
+                        ),
                     };
                 }
                 let text = String::from_utf8_lossy(&answer.body).trim().to_owned();
@@ -82,7 +86,7 @@ impl Script {
                     let stderr = more.get("stderr").and_then(Value::as_str);
                     let said = format!("{text} {}", stderr.unwrap_or_default());
                     let message = format!(
-                        "the console ends with code {}: {}",
+                        "the console exited with code {}: {}",
                         answer.code,
                         said.trim()
                     );
@@ -90,10 +94,12 @@ impl Script {
                 }
                 done(text.clone(), &json!({"answer": text}))
             }
-            Some(Err(failure)) => {
-                failed("console", failure.message.clone(), "see that the node runs")
-            }
-            None => failed("console", "the host gave no answer", ""),
+            Some(Err(failure)) => failed(
+                "console",
+                failure.message.clone(),
+                "check that the node is running",
+            ),
+            None => failed("console", "the host returned no result", ""),
         }
     }
 }

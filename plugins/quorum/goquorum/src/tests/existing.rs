@@ -68,17 +68,17 @@ fn a_key_that_is_none_is_refused_by_its_option_and_not_shown() {
         (
             json!({"accountKey": account}),
             "/accountPassword",
-            "does not open",
+            "cannot decrypt",
         ),
         (
             json!({"accountKey": account, "accountPassword": "swordfish"}),
             "/accountPassword",
-            "does not open",
+            "cannot decrypt",
         ),
         (
             json!({"accountPassword": "swordfish"}),
             "/accountPassword",
-            "no account",
+            "without an account key",
         ),
     ] {
         let fault = brought(&options).unwrap_err().remove(0);
@@ -130,7 +130,7 @@ fn two_nodes_with_one_key_are_named() {
             );
         }
         let fault = configured(&session(4, 0), &host, &json!({})).unwrap_err();
-        let said = format!("node/node0 and node/node2 have one {what}");
+        let said = format!("node/node0 and node/node2 have the same {what}");
         assert_eq!(fault[0].message, said);
     }
 }
@@ -169,14 +169,14 @@ fn a_genesis_file_of_another_chain_is_refused() {
     };
     let (path, message) = refused("qbft", 4, &json!({"genesis": file, "chainId": 11}));
     assert_eq!(path, "/chainId");
-    assert!(message.contains("chain 10"), "{message}");
+    assert!(message.contains("chain ID 10"), "{message}");
     let (_, message) = refused("raft", 4, &json!({"genesis": file}));
-    assert!(message.contains("for qbft, the chain is set to raft"));
+    assert!(message.contains("uses qbft, but the chain is set to raft"));
     let (_, message) = refused("qbft", 1, &json!({"genesis": file}));
-    assert!(message.contains("no nodes here"), "{message}");
+    assert!(message.contains("not nodes of this chain"), "{message}");
     let (small, _) = made("qbft", 1);
     let (_, message) = refused("qbft", 4, &json!({"genesis": small}));
-    assert!(message.contains("does not name"), "{message}");
+    assert!(message.contains("does not list"), "{message}");
     let (_, message) = refused("qbft", 4, &json!({"genesis": "not json"}));
     assert!(!message.is_empty());
     let none = file.replace("\"chainId\": 10,", "");
@@ -190,7 +190,10 @@ fn a_genesis_file_of_another_chain_is_refused() {
     assert!(message.contains("privacy manager"), "{message}");
     let old = json!({"genesis": file, "version": "21.10.0"});
     let (_, message) = refused("qbft", 4, &old);
-    assert!(message.contains("22.4.0 is the first"), "{message}");
+    assert!(
+        message.contains("requires GoQuorum 22.4.0 or later"),
+        "{message}"
+    );
 }
 
 #[test]
@@ -211,7 +214,9 @@ fn validators_of_a_list_or_a_contract_are_taken_as_the_client_takes_them() {
     assert!(with(&listed, "24.4.1").unwrap().notes.is_empty());
     let fault = with(&listed, "22.4.4").unwrap_err();
     assert!(
-        fault[0].message.contains("22.7.2 is the first"),
+        fault[0]
+            .message
+            .contains("requires GoQuorum 22.7.2 or later"),
         "{fault:?}"
     );
     let contract = json!({
@@ -220,7 +225,9 @@ fn validators_of_a_list_or_a_contract_are_taken_as_the_client_takes_them() {
     });
     let taken = with(&contract, "24.4.1").unwrap();
     assert!(
-        taken.notes[0].message.contains("7777 says who"),
+        taken.notes[0]
+            .message
+            .contains("7777 manages the validators"),
         "{:?}",
         taken.notes
     );
@@ -311,7 +318,7 @@ fn nodes_of_others_change_no_genesis_and_none_is_made_without_theirs() {
         );
     }
     let fault = configured(&joined(1, 4), &host, &json!({})).unwrap_err();
-    assert!(fault[0].message.contains("a chain of our own"));
+    assert!(fault[0].message.contains("a separate chain"));
     let taken = configured(&joined(1, 4), &host, &json!({"genesis": file})).unwrap();
     assert_eq!(taken.files[0].bytes, file.as_bytes());
     assert_eq!(taken.fingerprint, Some(facts.genesis_hash));
@@ -358,5 +365,9 @@ fn a_later_change_to_qbft_is_written_as_the_version_reads_it() {
         100
     );
     let fault = config("q:2.7.0").unwrap_err();
-    assert!(fault[0].message.contains("21.7.0 is the first that can"));
+    assert!(
+        fault[0]
+            .message
+            .contains("switching to qbft requires GoQuorum 21.7.0 or later")
+    );
 }

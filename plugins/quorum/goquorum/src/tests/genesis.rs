@@ -328,7 +328,7 @@ fn mixed_and_unknown_consensus_and_a_tag_without_a_version_are_refused() {
     assert!(
         fault[0]
             .message
-            .starts_with("node2 is set to raft, the chain to qbft")
+            .starts_with("node2 is set to raft, but the chain uses qbft")
     );
 
     let mut unknown = facts.clone();
@@ -337,7 +337,7 @@ fn mixed_and_unknown_consensus_and_a_tag_without_a_version_are_refused() {
     assert!(
         fault[0]
             .message
-            .contains("knows istanbul, qbft, raft, clique")
+            .contains("supported: istanbul, qbft, raft, clique")
     );
 
     let fault = configured(&host(&facts, 4), 4, &json!({}), "q:latest").unwrap_err();
@@ -359,6 +359,6 @@ fn half_a_second_between_blocks_is_no_number_of_seconds() {
     assert!(
         fault[0]
             .message
-            .contains("500 ms is no whole number of seconds")
+            .contains("must be a whole number of seconds, found 500 ms")
     );
 }

@@ -372,7 +372,7 @@ fn a_signer_of_clique_must_be_able_to_sign() {
     let locked = json!({"unlock": false});
     // A chain that runs already goes on.
     let before = render(&chain, true, &locked).unwrap();
-    assert!(before.notes[0].message.contains("never makes one"));
+    assert!(before.notes[0].message.contains("cannot sign blocks"));
     chain["signersUnlocked"] = json!(true);
     let fault = render(&chain, true, &locked).unwrap_err();
     assert_eq!(fault[0].path, "/unlock");

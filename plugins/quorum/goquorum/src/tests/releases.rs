@@ -38,11 +38,13 @@ fn options_without_an_effect_are_refused_and_told_by_flag_where_one_has_it() {
     assert_eq!(config["qbft"]["emptyblockperiodseconds"], 60);
     let fault = of("qbft", "q:22.4.4", &empty).unwrap_err();
     assert!(
-        fault[0].message.contains("22.7.0 is the first"),
+        fault[0]
+            .message
+            .contains("requires GoQuorum 22.7.0 or later"),
         "{fault:?}"
     );
     let fault = of("istanbul", "q:24.4.1", &empty).unwrap_err();
-    assert!(fault[0].message.contains("with qbft alone"), "{fault:?}");
+    assert!(fault[0].message.contains("requires qbft"), "{fault:?}");
 
     // The fixture gives up a round after 4 seconds.
     for (image, seconds, flag) in [

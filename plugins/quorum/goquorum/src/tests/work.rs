@@ -345,7 +345,7 @@ fn the_last_validator_strangers_and_raft_are_refused() {
     assert!(
         start(&host(2, "raft", false), "node1")
             .message
-            .contains("not voted on")
+            .contains("does not support validator voting")
     );
 }
 
@@ -383,7 +383,7 @@ fn a_private_contract_that_a_stranger_reads_is_a_failure() {
         chain.readers = (0..4).map(node).collect();
         turn = run.next(outcomes, &host);
     }
-    assert!(failed(Some(turn)).contains("private to others"));
+    assert!(failed(Some(turn)).contains("that it is not a party to"));
 }
 
 #[test]
@@ -507,13 +507,29 @@ fn a_vote_after_which_too_few_run_is_not_cast() {
         let mut chain = Chain::new(nodes, validators);
         chain.silent = [node(silent)].into();
         let why = failed(drive(&mut chain, &host, vote(operation, who, false), 300));
-        assert!(why.contains("of 2 validators 2 must run"), "{why}");
+        assert!(why.contains("2 of 2 validators must run"), "{why}");
         assert!(
-            why.ends_with(&format!("1 would not: node{silent}")),
+            why.ends_with(&format!("with 1 down: node{silent}")),
             "{why}"
         );
         assert!(chain.cast.is_empty());
         let end = drive(&mut chain, &host, vote(operation, who, true), 300);
         assert!(matches!(end, Some(Turn::Done(_))), "{end:?}");
+    }
+}
+
+#[test]
+fn operations_that_wait_declare_timeout_and_its_deprecated_alias() {
+    let operations = crate::operations::operations();
+    for name in [
+        "add-validator",
+        "remove-validator",
+        "test-contract",
+        "accept",
+    ] {
+        let operation = operations.iter().find(|found| found.name == name).unwrap();
+        let properties = &operation.args["properties"];
+        assert_eq!(properties["timeout"]["default"], 180, "{name}");
+        assert_eq!(properties["patience"]["deprecated"], true, "{name}");
     }
 }

@@ -46,8 +46,7 @@ pub fn service(read: &Qubernetes, notes: &mut Notes) -> Result<Overlay, Diagnost
         .get(reference_node)
         .is_some_and(|image| image.version != read.genesis.quorum_version)
     {
-        let reason =
-            "no node runs this version; the genesis block is made for that of the first node";
+        let reason = "no node runs this version; the genesis block is generated for the version of the first node";
         notes.warn_if_present(&["/genesis/Quorum_Version"], reason, None);
     }
     let loud = |node: &&NodeEntry| node.geth.verbosity > MAX_VERBOSITY;
@@ -79,8 +78,8 @@ fn warn_of_full_references(read: &Qubernetes, notes: &mut Notes) {
             let path = format!("/nodes/{index}/quorum/{part}/Docker_Repo_Full");
             notes.warn_if_present(
                 &[&path],
-                "qubernetes never pulled such an image; now it is pulled where it is not present",
-                Some("`images: {pullPolicy: Never}` in the chain's file"),
+                "qubernetes never pulled this image; it is now pulled if not present",
+                Some("to prevent pulls, set `images: {pullPolicy: Never}` in chain.yaml"),
             );
         }
     }
@@ -115,9 +114,9 @@ fn arguments(node: &NodeEntry, index: usize, notes: &mut Notes) -> Vec<String> {
     while let Some(argument) = all.next() {
         let name = argument.split('=').next().unwrap_or_default().to_owned();
         let reason = if name == "--raftjoinexisting" {
-            "--raftjoinexisting is left out: a node gets its Raft ID from the members when it is added".to_owned()
+            "--raftjoinexisting is ignored: a node gets its Raft ID from the members when it is added".to_owned()
         } else if MANAGED_ARGUMENTS.contains(&name.as_str()) {
-            format!("{name} is left out: kubectl chain sets it itself")
+            format!("{name} is ignored: kubectl chain manages this flag")
         } else {
             left.push(argument);
             continue;
@@ -139,12 +138,12 @@ fn set_network_ids(read: &Qubernetes, service: &mut Overlay) -> Result<(), Diagn
             QUBERNETES,
             "/nodes",
             format!(
-                "line {}: {} is of network {}, others are of network {id}: they would not be peers",
+                "line {}: {} has network ID {}, but other nodes have {id}, so they cannot connect",
                 other.line,
                 other.name,
                 ids(other)
             ),
-            "one `geth.network.id` for all nodes",
+            "use the same `geth.network.id` for all nodes",
         ));
     }
     // A genesis file that is there says the id of its chain itself.

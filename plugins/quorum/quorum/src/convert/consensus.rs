@@ -41,8 +41,8 @@ pub fn service(
                 return Err(refuse_with(
                     QUBERNETES,
                     "/genesis/qibftBlock",
-                    "it is missing: the block at which qibft changes to QBFT",
-                    "`qibftBlock: 100`, or `consensus: qbft` for QBFT from the first block on",
+                    "qibftBlock is missing: consensus qibft requires the block at which it switches to QBFT",
+                    "add `qibftBlock: 100`, or use `consensus: qbft` to start with QBFT",
                 ));
             }
         },
@@ -56,8 +56,7 @@ pub fn service(
             }
             if read.nodes.len() < MIN_FAULT_TOLERANT {
                 options.insert("fragile".to_owned(), json!(true));
-                let reason =
-                    "raft of fewer than 3 nodes stops when one is down; `fragile: true` allows it";
+                let reason = "Raft with fewer than 3 nodes halts if one node is down; setting `fragile: true` to allow this";
                 notes.warn("/nodes", reason, None);
             }
         }
@@ -80,7 +79,7 @@ pub fn service(
 /// The value that a block time argument has on all nodes; nothing, and a warning, where they differ.
 fn shared_argument(client: &mut Overlay, argument: &str, notes: &mut Notes) -> Option<u64> {
     let Ok(value) = client.common_argument(argument) else {
-        let reason = format!("{argument} differs between nodes: it stays an argument of each");
+        let reason = format!("{argument} differs between nodes, so it remains a per-node argument");
         notes.warn("/nodes", &reason, None);
         return None;
     };
@@ -103,10 +102,10 @@ fn check_single_consensus(read: &Qubernetes, kind: ConsensusKind) -> Result<(), 
         QUBERNETES,
         "/nodes",
         format!(
-            "line {}: {} has another consensus than genesis: all nodes of a chain have one",
+            "line {}: the consensus of {} differs from the genesis section; all nodes must use the same consensus",
             node.line, node.name
         ),
-        "the same `consensus` for all",
+        "use the same `consensus` for all nodes",
     ))
 }
 
@@ -123,11 +122,12 @@ fn check_qbft_support(read: &Qubernetes) -> Result<(), Diagnostics> {
         QUBERNETES,
         "/genesis/consensus",
         format!(
-            "line {}: {} runs version {}, and no client before {FIRST_WITH_QBFT} can change from istanbul to QBFT: no release ever read qibftBlock",
+            "line {}: {} runs version {}, but switching from istanbul to QBFT requires {FIRST_WITH_QBFT} or later; no \
+             release supports qibftBlock",
             node.line, node.name, node.client.version
         ),
         format!(
-            "`Quorum_Version: 22.7.1` (or another from {FIRST_WITH_QBFT} on), or `consensus: istanbul`"
+            "set `Quorum_Version` to {FIRST_WITH_QBFT} or later, such as 22.7.1, or use `consensus: istanbul`"
         ),
     ))
 }

@@ -24,15 +24,19 @@ pub fn options(read: &Qubernetes, notes: &mut Notes) -> Map<String, Value> {
     let path = "/k8s/service/Ingress";
     let kind = match (ingress.strategy, &ingress.host) {
         (None, _) => {
-            let hint = "`Strategy: OneToOne` or `OneToMany`";
-            notes.warn(path, "without Strategy there is no Ingress", Some(hint));
+            let hint = "set `Strategy` to `OneToOne` or `OneToMany`";
+            notes.warn(
+                path,
+                "no Ingress is created, because Strategy is not set",
+                Some(hint),
+            );
             return options;
         }
         (Some(IngressStrategy::OneToOne), None) => {
             notes.warn(
                 path,
-                "the Ingress is left out: without Host those of all nodes would have the same paths",
-                Some("`--ingress one-to-one --ingress-host DOMAIN`"),
+                "no Ingress is created: without Host, all nodes would have the same paths",
+                Some("use `--ingress one-to-one --ingress-host DOMAIN`"),
             );
             return options;
         }
@@ -45,8 +49,8 @@ pub fn options(read: &Qubernetes, notes: &mut Notes) -> Map<String, Value> {
         options.insert("ingressHost".to_owned(), json!(host));
         notes.warn_if_present(
             &["/k8s/service/Ingress/Host"],
-            "the Ingress has no TLS; that of qubernetes had it, without a certificate for the host",
-            Some("`--ingress-tls-secret SECRET`"),
+            "the Ingress has no TLS; qubernetes enabled TLS, but without a certificate for the host",
+            Some("to enable TLS, add `--ingress-tls-secret SECRET`"),
         );
     }
     options
@@ -67,8 +71,8 @@ pub fn storage(read: &Qubernetes, notes: &mut Notes) -> Value {
     if storage.class.is_some() {
         notes.warn_if_present(
             &["/k8s/storage/PVC/storageClass", "/k8s/storage/storageClass"],
-            "no StorageClass is made: it belongs to the whole cluster",
-            Some("make it with kubectl, and name it as `storageClassName`"),
+            "no StorageClass is created, because it is a cluster-scoped object",
+            Some("create the StorageClass with kubectl, and set `storageClassName`"),
         );
     }
     made
@@ -82,12 +86,14 @@ pub fn security(read: &Qubernetes, notes: &mut Notes) -> Option<Value> {
         if let Some(context) = context.as_object_mut() {
             context.insert("runAsNonRoot".to_owned(), json!(false));
         }
-        let hint = "`kubectl chain create` says which permission it needs; better leave it out: the images run as 1000";
+        let hint = "remove this setting, because the images run as user 1000; if you keep it, `kubectl chain create` reports the \
+         permission that it requires";
         notes.warn(path, "the pods run as root", Some(hint));
     }
     if read.cakeshop.is_some() || read.prometheus.is_some() {
-        let reason = "it applies to explorer and monitor too; qubernetes applied it to nodes only";
-        let hint = "name the StatefulSet in `patches`, CHAIN-NODE, to mean one";
+        let reason =
+            "now also applies to the explorer and the monitor; qubernetes applied it only to nodes";
+        let hint = "to target one node, name its StatefulSet (CHAIN-NODE) in `patches`";
         notes.warn(path, reason, Some(hint));
     }
     Some(json!({
@@ -103,7 +109,7 @@ pub fn explorer(read: &Qubernetes, notes: &mut Notes) -> Option<Value> {
         notes.warn(
             "/cakeshop/service/type",
             &format!(
-                "the explorer is exposed as the nodes are: {}",
+                "the explorer uses the same Service type as the nodes: {}",
                 type_of(read.k8s.service)
             ),
             None,
@@ -112,12 +118,12 @@ pub fn explorer(read: &Qubernetes, notes: &mut Notes) -> Option<Value> {
     notes.warn_if_present(
         &["/cakeshop/service/nodePort"],
         "the cluster assigns the port",
-        Some("`kubectl chain run endpoints` shows it"),
+        Some("to show the port, run: kubectl chain run endpoints"),
     );
     if cakeshop.ingress.is_some() {
         notes.warn(
             "/cakeshop/service/Ingress",
-            "the explorer gets no Ingress; that of qubernetes never reached it",
+            "no Ingress is created for the explorer; the qubernetes Ingress never routed to it",
             None,
         );
     }
@@ -131,12 +137,12 @@ pub fn monitor(read: &Qubernetes, notes: &mut Notes) -> Option<Value> {
     notes.warn_if_present(
         &["/prometheus/nodePort_prom"],
         "the cluster assigns the port",
-        Some("`kubectl chain run endpoints` shows it"),
+        Some("to show the port, run: kubectl chain run endpoints"),
     );
     notes.warn_if_present(
         &["/prometheus/monitor_params_geth"],
-        "each client gets the arguments by which its version serves metrics",
-        Some("further arguments stand under `services.client.options.extraArgs`"),
+        "ignored: each client gets the metrics flags for its version",
+        Some("add extra arguments under `services.client.options.extraArgs`"),
     );
     Some(json!({"plugin": "prometheus"}))
 }
@@ -146,7 +152,7 @@ pub fn rest(read: &Qubernetes, notes: &mut Notes) {
     if !read.k8s.separate_files {
         notes.warn(
             "/k8s/sep_deployment_files",
-            "every node is a StatefulSet of its own",
+            "ignored: each node has its own StatefulSet",
             Some("`-o yaml` prints all objects in one stream"),
         );
     }

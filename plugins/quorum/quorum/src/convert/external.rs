@@ -41,7 +41,8 @@ pub fn read(text: &str) -> Result<(Value, Diagnostics), Diagnostics> {
         subjects.push(subject(node, index, &name)?);
     }
     notes.info(
-        "the file names neither the chain nor its party nor its genesis block: `kubectl chain join -f FILE --chain NAME --party NAME` says the first two; a chain that is still to be made needs --client-genesis FILE too",
+        "the file has no chain name, party name or genesis block; set the names with `kubectl chain join -f FILE \
+         --chain NAME --party NAME`, and add --client-genesis FILE if the chain does not exist yet",
     );
     let bundle = json!({
         "apiVersion": "chain.dev/v1alpha1", "kind": "Bundle",
@@ -58,8 +59,8 @@ pub fn warn_of_external_nodes(read: &Qubernetes, notes: &mut Notes) {
     }
     notes.warn(
         "/external_nodes",
-        "nodes of other parties do not belong to the file of a chain",
-        Some("put them into a file of their own, and after create: `kubectl chain join -f FILE --chain NAME --party NAME`"),
+        "nodes of other parties are not part of chain.yaml",
+        Some("move them to a separate file, create the chain, then run: kubectl chain join -f FILE --chain NAME --party NAME"),
     );
 }
 
@@ -86,12 +87,13 @@ fn subject(node: &ExternalNode, index: usize, name: &str) -> Result<Value, Diagn
             node,
             index,
             "Enode_Url",
-            "it names no host; expected enode://<128 hex digits>@<host>:<port>",
+            "missing host; expected enode://<128 hex digits>@<host>:<port>",
         ));
     };
     let address = node.enode.id.address();
     if let Some(said) = node.address.filter(|said| *said != address) {
-        let message = format!("it is {said}, and the key in Enode_Url has the address {address}");
+        let message =
+            format!("{said} does not match {address}, the address of the key in Enode_Url");
         return Err(entry_error(node, index, "Node_Acct_Addr", &message));
     }
     let mut endpoints =
@@ -101,7 +103,7 @@ fn subject(node: &ExternalNode, index: usize, name: &str) -> Result<Value, Diagn
     }
     if let Some(url) = &node.tm_url {
         let address = host_and_port(url).ok_or_else(|| {
-            let message = format!("{url:?} is no address; expected <host>:<port>");
+            let message = format!("invalid address {url:?}: expected <host>:<port>");
             entry_error(node, index, "Tm_Url", &message)
         })?;
         endpoints.push(json!({"port": PEERS, "address": address}));
@@ -148,7 +150,7 @@ pub fn write(all: Topology, host: &dyn Host) -> Result<Vec<Blob>, Diagnostics> {
         .map(|node| external(node, host))
         .collect::<Result<Vec<_>, _>>()?;
     if list.is_empty() {
-        return Err(refuse(QUBERNETES, "", "the chain has no node of its own"));
+        return Err(refuse(QUBERNETES, "", "the chain has no nodes of its own"));
     }
     Ok(vec![Blob {
         name: FILE.to_owned(),
@@ -162,11 +164,8 @@ fn external(node: &Subject, host: &dyn Host) -> Result<ExternalNode, Diagnostics
         .into_iter()
         .next()
         .ok_or_else(|| {
-            let message = format!(
-                "nothing is known of {} yet: its keys are made by apply",
-                node.id
-            );
-            refuse_with(QUBERNETES, "", message, "`kubectl chain apply` first")
+            let message = format!("the keys of {} have not been generated yet", node.id);
+            refuse_with(QUBERNETES, "", message, "run `kubectl chain apply` first")
         })?;
     let facts: ClientFacts = serde_json::from_str(&facts).map_err(fault_at("facts", ""))?;
     let id: quorum_formats::enode::NodeId =
@@ -184,10 +183,10 @@ fn external(node: &Subject, host: &dyn Host) -> Result<ExternalNode, Diagnostics
             QUBERNETES,
             "",
             format!(
-                "{} has no address outside of its cluster at which peers reach it",
+                "{} has no external address that peers can connect to",
                 node.id
             ),
-            "`--expose-type NodePort` or LoadBalancer, and --host for node ports",
+            "use `--expose-type LoadBalancer`, or `--expose-type NodePort` with `--host`",
         ));
     };
     let raft = outside(RAFT_ENDPOINT)

@@ -71,12 +71,12 @@ pub fn use_existing_keys(
         }) => Some(files),
         Some(found) => {
             let said = if found.named {
-                "qubernetes has made none yet"
+                "qubernetes has not generated any yet"
             } else {
-                "`config.Key_Dir_Base` says where else they are"
+                "set `config.Key_Dir_Base` if the keys are in another directory"
             };
             notes.info(&format!(
-                "there are no keys in {base}, so all nodes get new ones: {said}"
+                "no keys found in {base}, so all nodes get new keys; {said}"
             ));
             return Vec::new();
         }
@@ -100,7 +100,7 @@ pub fn use_existing_keys(
         let parts = [
             (&own.node, "nodeKeyFile", "node key"),
             (&own.account, "accountKeyFile", "account"),
-            (&own.privacy, "keyFile", "key of the privacy manager"),
+            (&own.privacy, "keyFile", "privacy manager key"),
         ];
         for (name, option, what) in parts {
             match name {
@@ -116,7 +116,7 @@ pub fn use_existing_keys(
         }
         if !lacks.is_empty() {
             let message = format!(
-                "{} gets a new {}: {base}/{} has none",
+                "{} gets a new {}: not found in {base}/{}",
                 node.name,
                 lacks.join(" and "),
                 folder(node)
@@ -126,7 +126,7 @@ pub fn use_existing_keys(
     }
     if new.len() == read.nodes.len() {
         notes.info(&format!(
-            "there are no keys in {base} for these nodes: all get new ones"
+            "no keys found in {base} for these nodes, so all nodes get new keys"
         ));
         return Vec::new();
     }
@@ -136,9 +136,9 @@ pub fn use_existing_keys(
     for index in &new {
         let node = read.nodes.get(*index);
         let (name, folder) = node.map_or(("", ""), |node| (node.name.as_str(), folder(node)));
-        let message = format!("{name} gets new keys: there are none in {base}/{folder}");
+        let message = format!("{name} gets new keys: none found in {base}/{folder}");
         let hint = format!(
-            "the genesis file does not know it: `kubectl chain run add-validator validator={name}` gives it a vote"
+            "the node is not in the genesis file; to make it a validator, run: kubectl chain run add-validator validator={name}"
         );
         let path = format!("/nodes/{index}/Key_Dir");
         notes.warn(&path, &message, late.then_some(hint.as_str()));
@@ -152,7 +152,7 @@ fn kept_keys_message(base: &str, locked: bool) -> String {
         return kept;
     }
     format!(
-        "{kept}; their accounts are opened with the empty password, the only one that qubernetes could use; accountPasswordFile names another"
+        "{kept}; their accounts are unlocked with an empty password, as in qubernetes; set accountPasswordFile to use another password"
     )
 }
 
@@ -165,12 +165,12 @@ pub fn check_genesis_file(read: &mut Qubernetes, found_keys: &FoundKeys, notes: 
     match (&read.existing.genesis_file, exists) {
         (Some(file), Some(false)) => {
             notes.info(&format!(
-                "there is no {file} yet: the chain gets a genesis file of its own"
+                "{file} does not exist yet, so a new genesis file is generated"
             ));
             read.existing.genesis_file = None;
         }
         (None, Some(true)) => notes.info(&format!(
-            "the chain gets a genesis file of its own; `config: {{Genesis_File: {GENESIS_FILE}}}` goes on with the one that is there"
+            "a new genesis file is generated; to keep the existing one, set `config: {{Genesis_File: {GENESIS_FILE}}}`"
         )),
         _ => {}
     }

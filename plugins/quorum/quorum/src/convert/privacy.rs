@@ -25,10 +25,10 @@ pub fn service(read: &Qubernetes, notes: &mut Notes) -> Result<Overlay, Diagnost
             QUBERNETES,
             "/nodes",
             format!(
-                "line {}: {} has another privacy manager than the first node: they would not understand each other",
+                "line {}: {} uses a different privacy manager than the first node, and the two are incompatible",
                 other.line, other.name
             ),
-            "one `tm.Name` for all nodes",
+            "use the same `tm.Name` for all nodes",
         ));
     }
     let plugin = match manager {
@@ -58,7 +58,7 @@ pub fn service(read: &Qubernetes, notes: &mut Notes) -> Result<Overlay, Diagnost
     if let (Some(said), Some(image)) = (of_genesis, images.get(reference_node))
         && enhanced(said) != enhanced(&image.version)
     {
-        let reason = "no node runs this version; whether the genesis block has privacy enhancements follows from that of the first node";
+        let reason = "no node runs this version; the version of the first node determines whether the genesis block enables privacy enhancements";
         notes.warn_if_present(&["/genesis/Tm_Version"], reason, None);
     }
     Ok(Overlay::new(plugin, all, reference_node))

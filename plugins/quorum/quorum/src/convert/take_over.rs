@@ -24,7 +24,8 @@ const CODE: &str = "take-over";
 /// The annotation by which the host knows the workload that a new one replaces.
 const REPLACES: &str = "chain.dev/replaces";
 /// The command that prints all objects.
-const HINT: &str = "kubectl get deployments,configmaps -o yaml prints all that is needed";
+const HINT: &str =
+    "to export all required objects, run: kubectl get deployments,configmaps -o yaml";
 /// Where the genesis file appears in the containers of qubernetes.
 const GENESIS: &str = "/etc/quorum/genesis/genesis-geth.json";
 /// Where the client of qubernetes has its data, unless the variable `QUORUM_DATA_DIR` says otherwise; and where the plugin
@@ -70,7 +71,7 @@ pub fn take_over(chain: &mut Value, live: &LiveObjects) -> Result<Diagnostics, D
         .filter_map(|node| Some(node.get("name")?.as_str()?.to_owned()))
         .collect();
     if names.is_empty() {
-        let message = "the objects of a cluster belong to a file of a network, and this one has no nodes of its own";
+        let message = "cluster objects require a file that defines a network, but this file has no nodes of its own";
         return Err(refuse(CODE, "", message));
     }
     let mut running = Vec::with_capacity(names.len());
@@ -97,7 +98,7 @@ pub fn take_over(chain: &mut Value, live: &LiveObjects) -> Result<Diagnostics, D
         patches.push(settings.patch);
         if settings.late {
             notes.push(info(format!(
-                "{} is not in the genesis block: it has the vote that the others gave it",
+                "{} is not in the genesis block; it keeps the validator status that the other nodes voted for",
                 node.name
             )));
         }
@@ -146,11 +147,11 @@ fn remarks(chain: &Value) -> Diagnostics {
         warning(
             CODE,
             "",
-            "the chain's file has the private keys of the nodes: whoever reads it has them",
+            "the generated chain.yaml contains the private keys of the nodes; keep it secret",
         )
-        .hint("delete it when the chain is there: the keys are then in its vaults"),
+        .hint("delete the file after the chain is created; the keys are then stored in Secrets"),
         info(
-            "no node runs yet: kubectl chain take-over moves one after the other; the Services that are there go on leading to them"
+            "no node is started yet; `kubectl chain take-over` migrates the nodes one at a time, and the existing Services keep routing to them"
                 .to_owned(),
         ),
     ];
@@ -159,8 +160,9 @@ fn remarks(chain: &Value) -> Diagnostics {
     let mut patches = patches.into_iter().flatten();
     let has_user = patches.any(|patch| patch.pointer(user).is_some());
     if !has_user {
-        let message = "the pods run as user 1000, those of qubernetes as root: a volume on which Kubernetes does not change the owner of files must be given to that user first";
-        let hint = "in the pod that still runs: chown -R 1000:1000 /etc/quorum/qdata";
+        let message = "the pods run as user 1000, but qubernetes ran them as root; if Kubernetes does not change file ownership on a \
+         volume, change the owner first";
+        let hint = "in the running qubernetes pod, run: chown -R 1000:1000 /etc/quorum/qdata";
         notes.push(warning(CODE, "", message).hint(hint));
     }
     notes
@@ -175,7 +177,7 @@ fn genesis(running: &[RunningNode<'_>]) -> Result<String, Diagnostics> {
         _ => Err(refuse_with(
             CODE,
             "",
-            "the objects have no genesis file that all nodes share",
+            "the exported objects have no genesis file that all nodes share",
             HINT,
         )),
     }
@@ -188,7 +190,7 @@ impl<'a> RunningNode<'a> {
         let lacks = |what: String| refuse_with(CODE, "", what, HINT);
         let found = live
             .find("Deployment", &deployment)
-            .ok_or_else(|| lacks(format!("there is no deployment {deployment}")))?;
+            .ok_or_else(|| lacks(format!("deployment {deployment} not found")))?;
         let container = |name: &str| Container::find(found, name, live);
         let client = container("quorum")
             .ok_or_else(|| lacks(format!("deployment {deployment} has no container quorum")))?;
@@ -208,14 +210,14 @@ impl<'a> RunningNode<'a> {
     /// The settings with which the node goes on.
     fn settings(&self, genesis: &Summary) -> Result<NodeSettings, Diagnostics> {
         let lacks = |what: &str| {
-            let message = format!("{}: the objects have no {what}", self.name);
+            let message = format!("{}: the exported objects have no {what}", self.name);
             refuse_with(CODE, "", message, HINT)
         };
         let data = self.client.variable("QUORUM_DATA_DIR", CLIENT_DATA);
         let (claim, folder) = self
             .client
             .place(data)
-            .ok_or_else(|| lacks("volume claim of the client"))?;
+            .ok_or_else(|| lacks("PVC for the client"))?;
         let key = self
             .client
             .file(&format!("{data}/geth/nodekey"))
@@ -235,17 +237,17 @@ impl<'a> RunningNode<'a> {
             let data = privacy.variable("DDIR", PRIVACY_DATA);
             let (own, folder) = privacy
                 .place(data)
-                .ok_or_else(|| lacks("volume claim of the privacy manager"))?;
+                .ok_or_else(|| lacks("PVC for the privacy manager"))?;
             if own != claim {
                 let message = format!(
-                    "{}: client and privacy manager have a volume each, and here they share one",
+                    "{}: the client and the privacy manager use separate volumes, but a takeover requires one shared volume",
                     self.name
                 );
                 return Err(refuse(CODE, "", message));
             }
             let key = privacy
                 .file(&format!("{data}/tm.key"))
-                .ok_or_else(|| lacks("key of the privacy manager"))?;
+                .ok_or_else(|| lacks("privacy manager key"))?;
             values.push((options(PRIVACY, "key"), json!(key)));
             containers.push(mount(container, PRIVACY_DATA, &folder));
         }
@@ -302,8 +304,8 @@ fn check(chain: &Value, index: usize, node: &RunningNode<'_>) -> Diagnostics {
         let said = said.and_then(Value::as_str).unwrap_or_default();
         let runs = container.map_or("", Container::image);
         if !runs.is_empty() && runs != said {
-            let message = format!("{} runs {runs}, and the file says {said}", node.name);
-            let hint = "change the file to what runs; other versions come after the take-over, with kubectl chain apply";
+            let message = format!("{} runs {runs}, but the file specifies {said}", node.name);
+            let hint = "set the running version in the file; after the takeover, change versions with `kubectl chain apply`";
             faults.push(error(CODE, "", message).hint(hint));
         }
     }
@@ -314,10 +316,10 @@ fn check(chain: &Value, index: usize, node: &RunningNode<'_>) -> Diagnostics {
         .filter(|joined| *joined != number.to_string())
     {
         let message = format!(
-            "{} is member {joined} of Raft, and by its place in the list it would be {number}",
+            "{} has Raft ID {joined}, but its position in the node list implies {number}",
             node.name
         );
-        let hint = "remove it with raft.removePeer, take the others over, and add it again with kubectl chain apply";
+        let hint = "remove the node with raft.removePeer, take over the other nodes, then add it again with `kubectl chain apply`";
         faults.push(error(CODE, "", message).hint(hint));
     }
     faults

@@ -62,19 +62,23 @@ fn what_is_no_such_file_is_refused() {
         (fault.message, fault.hint.unwrap_or_default())
     };
     let (message, hint) = refused("helm", vec![blob("f", "")]);
-    assert_eq!(message, "the format helm is not known");
-    assert_eq!(hint, "known: qubernetes");
+    assert_eq!(message, "unknown format helm");
+    assert_eq!(hint, "supported formats: qubernetes");
     let binary = Blob {
         name: "f".to_owned(),
         bytes: vec![0xff, 0xfe],
     };
-    assert_eq!(refused(QUBERNETES, vec![binary]).0, "f is no text");
-    assert_eq!(refused(QUBERNETES, Vec::new()).0, "there is no file");
+    assert_eq!(refused(QUBERNETES, vec![binary]).0, "f is not UTF-8 text");
+    assert_eq!(refused(QUBERNETES, Vec::new()).0, "no input file");
     let (message, _) = refused(QUBERNETES, vec![blob("f", "a: [")]);
     assert!(
         message.starts_with("the file is not valid YAML: line "),
         "{message}"
     );
     let three = ["a", "b", "c"].map(|name| blob(name, LEGACY));
-    assert!(refused(QUBERNETES, three.to_vec()).0.contains("more files"));
+    assert!(
+        refused(QUBERNETES, three.to_vec())
+            .0
+            .contains("too many files")
+    );
 }

@@ -93,16 +93,16 @@ fn a_file_that_does_not_describe_what_runs_is_refused() {
     let said = refused(&[&network(1, "22.7.0"), OBJECTS]);
     assert_eq!(
         said,
-        "node1 runs quorumengineering/quorum:21.10.2, and the file says quorumengineering/quorum:22.7.0"
+        "node1 runs quorumengineering/quorum:21.10.2, but the file specifies quorumengineering/quorum:22.7.0"
     );
     let said = refused(&[&network(5, "21.10.2"), OBJECTS]);
-    assert_eq!(said, "there is no deployment node5-deployment");
+    assert_eq!(said, "deployment node5-deployment not found");
     let joined = OBJECTS.replacen("--networkid 1234", "--raftjoinexisting 3", 1);
     let said = refused(&[&network(4, "21.10.2"), &joined]);
-    assert!(said.contains("member 3 of Raft"), "{said}");
+    assert!(said.contains("has Raft ID 3"), "{said}");
     let without = OBJECTS.replace("name: node1-nodekey-config}\n", "name: gone}\n");
     let said = refused(&[&network(1, "21.10.2"), &without]);
-    assert_eq!(said, "node1: the objects have no node key");
+    assert_eq!(said, "node1: the exported objects have no node key");
 }
 
 #[test]

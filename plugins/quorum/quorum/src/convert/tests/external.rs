@@ -53,11 +53,11 @@ fn external_nodes_become_a_bundle() {
 fn an_external_node_that_cannot_be_reached_or_is_another_is_refused() {
     let other = fixture::client(1).node_address;
     let (message, _) = refused(&entry(0, &format!("  Node_Acct_Addr: \"{other}\"\n")));
-    assert!(message.starts_with("line 2: it is 0x"), "{message}");
+    assert!(message.starts_with("line 2: 0x"), "{message}");
     assert!(message.contains(&other));
     let (message, _) =
         refused(&entry(0, "").replace("@192.0.2.1:31003?discport=0&raftport=50401", ""));
-    assert!(message.contains("it names no host"), "{message}");
+    assert!(message.contains("missing host"), "{message}");
     let (message, _) = refused(&entry(0, "  Tm_Url: somewhere\n"));
     assert!(message.contains("expected <host>:<port>"), "{message}");
     let twice = format!(
@@ -68,7 +68,10 @@ fn an_external_node_that_cannot_be_reached_or_is_another_is_refused() {
     let (message, _) = refused(&twice);
     assert!(message.contains("same node key"), "{message}");
     let (message, _) = refused("external_nodes:\n- Enode_Url: enode://00@h:1\n");
-    assert!(message.contains("Enode_Url is no enode URL: "), "{message}");
+    assert!(
+        message.contains("Enode_Url is not a valid enode URL: "),
+        "{message}"
+    );
 }
 
 #[test]
@@ -175,10 +178,14 @@ fn a_node_that_nobody_outside_reaches_or_knows_is_not_written() {
     assert!(
         fault[0]
             .message
-            .contains("node/node0 has no address outside")
+            .contains("node/node0 has no external address")
     );
     assert!(fault[0].hint.as_ref().unwrap().contains("--expose-type"));
     let fault = Converter::write(QUBERNETES, outside(2, Some("h")), &TestHost::new()).unwrap_err();
-    assert!(fault[0].message.contains("nothing is known of node/node0"));
+    assert!(
+        fault[0]
+            .message
+            .contains("the keys of node/node0 have not been generated")
+    );
     assert!(Converter::write("helm", outside(1, Some("h")), &fixture::host(1)).is_err());
 }

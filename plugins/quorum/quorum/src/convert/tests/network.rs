@@ -250,9 +250,12 @@ fn a_change_to_qbft_needs_a_client_that_can() {
         message.contains("quorum-node1 runs version 2.7.0"),
         "{message}"
     );
-    assert!(hint.contains("Quorum_Version: 22.7.1"), "{hint}");
+    assert!(
+        hint.contains("set `Quorum_Version` to 21.7.0 or later, such as 22.7.1"),
+        "{hint}"
+    );
     let (message, hint) = refused(&qibft(""));
-    assert!(message.contains("it is missing"), "{message}");
+    assert!(message.contains("qibftBlock is missing"), "{message}");
     assert!(hint.contains("consensus: qbft"));
     let (chain, _) = read(&qibft("\n  qibftBlock: 0")).unwrap();
     assert_eq!(chain["spec"]["services"]["consensus"]["plugin"], "qbft");
@@ -281,19 +284,19 @@ fn a_change_to_qbft_needs_a_client_that_can() {
 fn what_one_chain_cannot_have_is_refused() {
     let (message, _) = refused(&file("", 3).replacen("Name: tessera", "Name: constellation", 1));
     assert!(
-        message.starts_with("line 19: quorum-node2 has another privacy manager"),
+        message.starts_with("line 19: quorum-node2 uses a different privacy manager"),
         "{message}"
     );
     let mixed = file("", 3).replacen("      consensus: istanbul", "      consensus: raft", 1);
     let (message, _) = refused(&mixed);
     assert!(
-        message.starts_with("line 7: quorum-node1 has another consensus"),
+        message.starts_with("line 7: the consensus of quorum-node1 differs"),
         "{message}"
     );
     let networks = file("", 3).replacen("  geth:\n", "  geth:\n    network: {id: 7}\n", 1);
     let (message, _) = refused(&networks);
     assert!(
-        message.contains("quorum-node2 is of network 1000, others are of network 7"),
+        message.contains("quorum-node2 has network ID 1000, but other nodes have 7"),
         "{message}"
     );
     let (message, _) = refused("genesis: {consensus: pow}\nnodes: []\n");
