@@ -50,6 +50,7 @@ pub fn expand(
         options::check_node(&entry.options, index)?;
     }
     let places = places(spec, existing, next, now_ms)?;
+    check_node_count(spec, &places)?;
     new_subjects
         .exposure
         .check(places.last().map_or(0, |place| place.ordinal))?;
@@ -199,6 +200,29 @@ fn host_port(host: &str, number: u16) -> String {
     } else {
         format!("{host}:{number}")
     }
+}
+
+/// Refuses more nodes than fit into the client's node list, which is one key of a `ConfigMap`.
+fn check_node_count(spec: &ExpandSpec, places: &[PlannedNode<'_>]) -> Result<(), Diagnostics> {
+    /// Maximum size of a `ConfigMap`.
+    const MAX_BYTES: usize = 1 << 20;
+    /// Size of the shortest entry of the list, without its host name.
+    const ENTRY_BYTES: usize = 160;
+    let mut bytes = 0;
+    let fitting = places.iter().take_while(|place| {
+        let service = names::workload(&spec.chain, &place.name).len();
+        let host = place.entry.host.as_ref().map_or(service, String::len);
+        bytes += ENTRY_BYTES + service.min(host);
+        bytes <= MAX_BYTES
+    });
+    let (max, count) = (fitting.count(), places.len());
+    if max == count {
+        return Ok(());
+    }
+    let message = format!(
+        "too many nodes: {count}; the node list must fit into a ConfigMap (1 MiB), which holds at most {max}"
+    );
+    Err(vec![error("limit", "/nodes", message)])
 }
 
 /// Refuses names that Kubernetes does not accept, and names that would give two objects the same name.

@@ -135,6 +135,13 @@ fn explorer_and_monitor_have_pods_when_they_are_there() {
 }
 
 #[test]
+fn more_nodes_than_fit_into_the_node_list_are_refused() {
+    let fault = expand(&spec(10_000), &[]).unwrap_err().remove(0);
+    assert_eq!(fault.path, "/nodes");
+    assert!(fault.message.contains("node list"), "{}", fault.message);
+}
+
+#[test]
 fn what_cannot_be_is_told_where_it_stands() {
     let refused = |change: &dyn Fn(&mut ExpandSpec)| {
         let mut spec = spec(2);
