@@ -57,7 +57,7 @@ async fn a_peer_in_another_cluster_gets_blocks_by_the_address_outside() {
     let history = beta.run("history far");
     beta.write_file("chain.yaml", &BETA.replace("two.far", "ONE.far"));
     let said = beta.fails("apply -f chain.yaml");
-    let refusal = "peer0.fartwo is to be reached at one.far.example:443, which is the address of alpha-peer0.farone of another party";
+    let refusal = "the address of peer0.fartwo, one.far.example:443, is already used by alpha-peer0.farone of another party";
     assert!(said.contains(refusal), "{said}");
     assert_eq!(
         beta.run("history far").lines().count(),

@@ -62,7 +62,10 @@ async fn one_apply_grows_brokers_and_their_ensemble() {
     assert_eq!(front.ledger().audit.fault(), None);
     // What would leave no majority is refused, and holds up nobody.
     let said = one.fails("apply old --zookeepers 1");
-    assert!(said.contains("1 of 3 ZooKeepers are no majority"), "{said}");
+    assert!(
+        said.contains("1 of 3 ZooKeeper servers are not a quorum"),
+        "{said}"
+    );
     assert!(
         said.contains("kubectl chain apply old --zookeepers 2"),
         "{said}"

@@ -92,7 +92,7 @@ async fn a_second_party_comes_into_the_channel_and_signs_in_a_home_of_its_own() 
     beta.write_file("alpha.yaml", &from_alpha);
     let (code, out, said) = beta.output(&format!("join -f alpha.yaml {base} --orgs ptwo"));
     assert_eq!(code, Some(0), "{out}\n{said}");
-    assert!(said.contains("no members of it yet"), "{said}");
+    assert!(said.contains("are not members yet"), "{said}");
     let status = beta.run("status pair -o json");
     assert!(status.contains("peer0.ptwo"), "{status}");
     assert!(!status.contains("orderer"), "{status}");
@@ -173,7 +173,7 @@ async fn a_second_party_comes_into_the_channel_and_signs_in_a_home_of_its_own() 
     let signed = carry(&beta, &alpha, &mut sent);
     let both = format!("{alone} --file {signed}");
     let said = beta.fails(&both);
-    assert!(said.contains("no orderer of channel shared"), "{said}");
+    assert!(said.contains("no orderer in channel shared"), "{said}");
     for _ in 0..2 {
         alpha.run(&both);
         let seen = picture(&front.ledger(), "shared");

@@ -73,17 +73,17 @@ fn each_file_says_what_it_does_and_what_is_typed() {
         (
             0,
             vec![
-                "approves for Org2MSP chaincode basic 1.0, sequence 1",
+                "approves, for Org2MSP, chaincode basic 1.0, sequence 1",
                 "channel-submit mychannel --file basic-approve-1-Org2MSP-ready.pb",
             ],
         ),
-        (1, vec!["approves for Org2MSP", "is committed in block"]),
+        (1, vec!["approves, for Org2MSP,", "is committed in block"]),
         (
             3,
             vec![
                 "commits",
                 definition,
-                "endorsements of Org1MSP",
+                "endorsements from Org1MSP",
                 "chaincode-endorse mychannel --file basic-commit-1.pb",
             ],
         ),
@@ -93,7 +93,7 @@ fn each_file_says_what_it_does_and_what_is_typed() {
                 "commits",
                 definition,
                 "of Org2MSP",
-                "endorsed by Org1MSP; all endorsements are there",
+                "endorsed by Org1MSP; all required endorsements are present",
                 "basic-commit-1-Org1MSP.pb back to Org2MSP",
             ],
         ),
@@ -104,7 +104,10 @@ fn each_file_says_what_it_does_and_what_is_typed() {
         (6, vec!["commits", definition, "is committed in block"]),
         (
             7,
-            vec!["calls chaincode basic: add n 1", "endorsements of Org1MSP"],
+            vec![
+                "calls chaincode basic: add n 1",
+                "endorsements from Org1MSP",
+            ],
         ),
         (8, vec!["calls chaincode basic: add n 1"]),
         (9, vec!["-ready.pb", "channel-submit mychannel"]),
@@ -226,7 +229,8 @@ fn a_proposal_that_the_chaincode_left_behind_is_refused() {
         let late = parties.run_operation(party, "chaincode-endorse", CHANNEL, &none, &second.files);
         let late = late.unwrap();
         assert!(
-            late.text.contains("with sequence 1 already"),
+            late.text
+                .contains("already committed on channel mychannel with sequence 1"),
             "{}",
             late.text
         );
@@ -247,8 +251,8 @@ fn a_proposal_that_the_chaincode_left_behind_is_refused() {
     assert!(parties.ledger.blocks() > blocks);
     let before = (parties.ledger.summary(), parties.ledger.blocks());
     for (files, word) in [
-        (&second.files, "sequence 2 is committed"),
-        (&call, "made under sequence 1"),
+        (&second.files, "the committed sequence is 2"),
+        (&call, "created for chaincode sequence 1"),
     ] {
         for party in [ONE, TWO] {
             let late = parties.run_operation(party, "chaincode-endorse", CHANNEL, &none, files);
@@ -297,7 +301,9 @@ fn both_parties_commit_at_once_and_it_is_done_once() {
         .run_operation(ONE, "channel-submit", CHANNEL, &none, &ready.files)
         .unwrap();
     assert!(
-        second.text.contains("with sequence 1 already"),
+        second
+            .text
+            .contains("already committed on channel mychannel with sequence 1"),
         "{}",
         second.text
     );
@@ -325,14 +331,14 @@ fn who_has_orderers_alone_hands_in_for_the_others() {
             .run_operation(party, "chaincode-deploy", BASIC, &none, &[])
             .unwrap();
         let text = hand_in(&mut parties, &approval.files);
-        assert!(text.contains("stands in block"), "{text}");
+        assert!(text.contains("is in block"), "{text}");
     }
     let wish = parties
         .run_operation(1, "chaincode-deploy", BASIC, &none, &[])
         .unwrap();
     let early = parties.run_operation(0, "chaincode-endorse", CHANNEL, &none, &wish.files);
     let text = format!("{:?}", early.unwrap_err());
-    assert!(text.contains("no peer of channel mychannel"), "{text}");
+    assert!(text.contains("no peer in channel mychannel"), "{text}");
     let answer = parties
         .run_operation(2, "chaincode-endorse", CHANNEL, &none, &wish.files)
         .unwrap();
@@ -365,12 +371,12 @@ fn a_proposal_grows_old_where_peers_look_at_its_time() {
         let mut made = Vec::new();
         let reports = run_steps(&mut parties, &BY_ONE[..4], &mut made);
         let ages = release == Release::V3_1;
-        assert_eq!(reports[3].text.contains("for 15 minutes"), ages);
+        assert_eq!(reports[3].text.contains("for only 15 minutes"), ages);
         fabric_rehearsal::driver::Responder::sleep(&mut parties.ledger, 20 * 60 * 1000);
         let late = BY_ONE[4].run(&mut parties, &made, &Faults::none());
         if ages {
             let text = format!("{:?}", late.unwrap_err());
-            assert!(text.contains("was made 20 minutes ago"), "{text}");
+            assert!(text.contains("is 20 minutes old"), "{text}");
             // What is endorsed already does not grow old: an approval on its way, for days.
             assert!(parties.ledger.audit.refusals.is_empty());
         } else {
@@ -387,7 +393,7 @@ fn private_input_goes_into_no_file() {
     let call = json!({"call": "add n 1", "transient": "{\"k\": \"c2VjcmV0\"}"});
     let fault = parties.run_operation(ONE, "chaincode-invoke", BASIC, &call, &[]);
     let text = format!("{:?}", fault.unwrap_err());
-    assert!(text.contains("endorsements of Org2MSP"), "{text}");
+    assert!(text.contains("endorsements from Org2MSP"), "{text}");
     // Alone it would be enough: then nothing of it is in the transaction.
     let file = File {
         policy: "OR('Org1MSP.peer', 'Org2MSP.peer')",

@@ -141,7 +141,7 @@ fn a_chaincode_of_1_4_is_deployed_called_and_upgraded() {
     let what = ("chaincode-approve", BASIC, &none);
     let fault = run_with_faults(&mut network, &mut ledger, what, &[], &Faults::none()).unwrap_err();
     assert!(
-        format!("{fault:?}").contains("this chain is 1.4"),
+        format!("{fault:?}").contains("this chain runs 1.4"),
         "{fault:?}"
     );
     is_clean(&ledger);
@@ -223,22 +223,22 @@ fn an_upgrade_writes_the_version_and_moves_the_chaincode() {
         (
             json!({"policy": "OR('Org1MSP.peer')"}),
             sources(),
-            "another version",
+            "requires a new version",
         ),
         (
             json!({"version": "1.0", "policy": "OR('Org1MSP.peer')"}),
             sources(),
-            "another policy",
+            "a new policy requires",
         ),
         (
             json!({"version": "2.0", "image": "i:1"}),
             sources(),
-            "there is no image",
+            "`image` is not supported",
         ),
         (
             json!({"version": "2.0", "path": "x", "policy": "/Channel/Application/Writers"}),
             sources(),
-            "rule over signatures",
+            "requires a signature policy",
         ),
         (json!({"version": "a b"}), sources(), "chaincode basic"),
     ] {
@@ -316,7 +316,10 @@ fn code_goes_to_other_parties_as_a_file() {
     deploys(&mut network, &mut ledger, &Faults::none()).unwrap();
     let what = ("chaincode-package", BASIC, &none);
     let fault = run_with_faults(&mut network, &mut ledger, what, &[], &Faults::none()).unwrap_err();
-    assert!(format!("{fault:?}").contains("which code"), "{fault:?}");
+    assert!(
+        format!("{fault:?}").contains("no code was given"),
+        "{fault:?}"
+    );
     is_clean(&ledger);
 }
 

@@ -91,7 +91,13 @@ fn a_name_is_registered_once_and_its_password_shown_once() {
     // Again: nothing changes, and what differs is told.
     let again = registers(&mut network, &mut registry, &alice(), &Faults::none()).unwrap();
     assert_eq!(shown(&again), None);
-    assert!(again.text.contains("already, as admin"), "{}", again.text);
+    assert!(
+        again
+            .text
+            .contains("already registered at ca.org1 as admin"),
+        "{}",
+        again.text
+    );
     assert!(
         again.notes[0].message.contains("not client"),
         "{:?}",
@@ -175,7 +181,7 @@ fn a_server_that_starts_is_waited_for_and_one_that_does_not_is_told() {
     let fault = registers(&mut network, &mut registry, &alice(), &Faults::none()).unwrap_err();
     let fault = format!("{fault:?}");
     assert!(
-        fault.contains("ca.org1 does not answer") && fault.contains("503"),
+        fault.contains("ca.org1 does not respond") && fault.contains("503"),
         "{fault}"
     );
     assert!(fault.contains("kubectl chain logs ca.org1"), "{fault}");
@@ -196,11 +202,11 @@ fn refusals_say_what_to_do() {
     );
     let unknown = told(json!({"name": "alice", "org": "org9"}));
     assert!(
-        unknown.contains("organisation org9 has no CA server"),
+        unknown.contains("organization org9 has no CA server"),
         "{unknown}"
     );
     let odd = told(json!({"name": "a/../b", "org": "org1"}));
-    assert!(odd.contains("expected letters"), "{odd}");
+    assert!(odd.contains("expected at most 64 letters"), "{odd}");
     // Who was refused was never registered, and nothing is left behind.
     assert!(!registry.servers[CA].known.contains_key("alice"));
     // A database of an earlier chain.
@@ -208,7 +214,7 @@ fn refusals_say_what_to_do() {
     server.known.get_mut("admin").unwrap().secret = "another".to_owned();
     let fault = registers(&mut chain, &mut registry, &alice(), &Faults::none()).unwrap_err();
     assert!(
-        format!("{fault:?}").contains("does not take its administrator"),
+        format!("{fault:?}").contains("rejected its administrator"),
         "{fault:?}"
     );
 

@@ -191,7 +191,10 @@ fn a_real_server_registers_what_it_is_asked_to() {
     assert!(server.enrols("alice", &first));
     let again = asked(&mut server, &wish, &Faults::none()).unwrap();
     assert!(
-        secret(&again).is_none() && again.text.contains("already, as admin"),
+        secret(&again).is_none()
+            && again
+                .text
+                .contains("already registered at ca.org1 as admin"),
         "{}",
         again.text
     );

@@ -100,7 +100,7 @@ fn a_gate_is_open_where_all_is_well() {
     let (mut network, mut ledger) = brought_up(Release::V2_5, Orderers::Raft, 3);
     for (gate, node) in [("orderer-gate", ORDERER), ("peer-gate", PEER)] {
         let report = run_operation(&mut network, &mut ledger, gate, node);
-        assert!(report.text.contains("is back in its channels"));
+        assert!(report.text.contains("is active in its channels"));
         assert_eq!(network.log.turns, 2, "{gate}");
         assert_eq!(network.log.slept_ms, 0, "{gate}");
     }
@@ -117,8 +117,8 @@ fn a_gate_says_what_is_missing_and_gives_up() {
     let fault = run_with_faults(&mut network, &mut ledger, what, &json!({}), &Faults::none());
     let text = format!("{:?}", fault.unwrap_err());
     for part in [
-        "orderer1.orderer is ready again",
-        "only follows channel mychannel",
+        "the pod of orderer1.orderer is ready",
+        "is a follower of channel mychannel",
         "kubectl chain logs orderer1.orderer",
     ] {
         assert!(text.contains(part), "{part}: {text}");

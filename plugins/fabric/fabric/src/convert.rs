@@ -68,21 +68,26 @@ pub struct Converter;
 impl Convert for Converter {
     fn read(format: &str, files: Vec<Blob>) -> Result<(String, Diagnostics), Diagnostics> {
         if ![CRYPTO_CONFIG, CONFIGTX].contains(&format) {
-            let message = format!("the format {format} is not known");
-            let hint = format!("known: {CRYPTO_CONFIG}, {CONFIGTX}");
+            let message = format!("unknown format {format}");
+            let hint = format!("supported formats: {CRYPTO_CONFIG}, {CONFIGTX}");
             return Err(refuse_with("format", "", message, hint));
         }
         if files.is_empty() {
-            return Err(refuse(format, "", "there is no file"));
+            return Err(refuse(format, "", "no input file was given"));
         }
         if files.len() > MOST_FILES {
-            let message = format!("there are more than {MOST_FILES} files");
+            let message = format!("too many files: the limit is {MOST_FILES}");
             return Err(refuse(format, "", message));
         }
         let mut trees = Vec::with_capacity(files.len());
         for file in &files {
-            let text = str::from_utf8(&file.bytes)
-                .map_err(|_| refuse(format, "", format!("{} is no text", file.name)))?;
+            let text = str::from_utf8(&file.bytes).map_err(|_| {
+                refuse(
+                    format,
+                    "",
+                    format!("{} is not a UTF-8 text file", file.name),
+                )
+            })?;
             let tree = Node::parse(text)
                 .map_err(|why| refuse(format, "", format!("{} {why}", file.name)))?;
             trees.push(tree);
@@ -108,11 +113,11 @@ fn chain(trees: &[Node], mut notes: Notes) -> Result<(Value, Diagnostics), Diagn
             crypto.extend(self::crypto::read(root, &mut notes)?);
         } else if has("Profiles") || has("Organizations") {
             if channels.replace(root).is_some() {
-                let message = "it is a second configtx.yaml: a chain has one";
+                let message = "more than one configtx.yaml was given; a chain uses only one";
                 return Err(notes.refuse(root, message, ""));
             }
         } else {
-            let message = "it is neither crypto-config.yaml (OrdererOrgs, PeerOrgs) nor configtx.yaml (Organizations, Profiles)";
+            let message = "unrecognized file: expected crypto-config.yaml (OrdererOrgs, PeerOrgs) or configtx.yaml (Organizations, Profiles)";
             return Err(notes.refuse(root, message, ""));
         }
     }
@@ -122,22 +127,22 @@ fn chain(trees: &[Node], mut notes: Notes) -> Result<(Value, Diagnostics), Diagn
     };
     let orgs = network::orgs(&crypto, &tx, &mut notes);
     if orgs.entries.is_empty() {
-        let message = "no organisation is left: what could a chain be of?";
+        let message = "no organization to convert";
         let root = roots.first().ok_or_else(Diagnostics::new)?;
         return Err(notes.refuse(
             root,
             message,
-            "the files must list organisations, and profiles name them",
+            "list organizations in the files, and refer to them in a profile",
         ));
     }
     let channels = of_profiles(&tx, &orgs, &mut notes);
     if channels.is_empty() {
         notes.inform_about_all(
-            "there is no channel: `channels` in the file or `--channel NAME` makes one",
+            "the chain has no channel; add one under `channels` or with `--channel NAME`",
         );
     }
     notes.inform_about_all(
-        "keys and certificates are made anew: those that cryptogen made are read by nobody here",
+        "new keys and certificates will be generated; those from cryptogen are not imported",
     );
     for root in &roots {
         notes.report_unread(root);
@@ -155,12 +160,12 @@ fn of_profiles(tx: &Configtx<'_>, orgs: &network::Orgs, notes: &mut Notes) -> Ve
             if let Some(name) = orgs.with_peers.get(*id) {
                 members.push(name.as_str());
             } else {
-                let reason = format!("{id} has no peers, so it is not in the channel");
+                let reason = format!("{id} has no peers, so it is not added to the channel");
                 notes.warn(&channel.place, &reason, "");
             }
         }
         if members.is_empty() {
-            let reason = "it is left out: it has no organisation with peers";
+            let reason = "skipped: the profile has no organization with peers";
             notes.warn(&channel.place, reason, "");
             continue;
         }

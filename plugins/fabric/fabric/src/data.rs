@@ -14,7 +14,8 @@ use fabric_transaction::definition::{Definition, InvalidDefinition};
 use fabric_transaction::package::{Index, check_index};
 
 /// An example of a signature policy, for hints.
-const POLICY_EXAMPLE: &str = "such as `OR('Org1MSP.member','Org2MSP.member')` over MSP ids";
+const POLICY_EXAMPLE: &str =
+    "use MSP IDs in the policy, such as `OR('Org1MSP.member','Org2MSP.member')`";
 
 /// An example of an index, for hints.
 pub const INDEX_EXAMPLE: &str =
@@ -39,10 +40,10 @@ pub fn check(about: &Chaincode, release: Option<Release>, path: &str) -> Result<
     let indexes = about.packaged_indexes();
     if release == Some(Release::V1_4) && !indexes.is_empty() {
         let message = format!(
-            "chaincode {}: in 1.4 indexes cannot be given in the chain's file",
+            "chaincode {}: Fabric 1.4 does not support indexes in chain.yaml",
             about.name
         );
-        let hint = "put them into the archive of the code, below META-INF/statedb/couchdb/indexes";
+        let hint = "put the indexes in the code archive, under META-INF/statedb/couchdb/indexes";
         return Err(refuse_with("indexes", path, message, hint));
     }
     for index in indexes {
@@ -147,16 +148,15 @@ fn endorsement(
             ApplicationPolicyKind::ChannelConfigPolicyReference(place.clone())
         }
         (true, false) => {
-            let message = format!("{of}: {place:?} is no path of a policy");
-            let hint =
-                "it begins with /Channel/ and ends with a name, /Channel/Application/Endorsement";
+            let message = format!("{of}: invalid policy path {place:?}");
+            let hint = "a policy path starts with /Channel/ and ends with a name, such as /Channel/Application/Endorsement";
             return Err(refuse_with("policy", path, message, hint));
         }
         _ => {
             let message = format!(
-                "{of}: an endorsement policy is one over signatures, or one of the channel's"
+                "{of}: an endorsement policy must be either a signature policy or a channel policy"
             );
-            let hint = "`signaturePolicy:` or `channelConfigPolicy:`, not both";
+            let hint = "set exactly one of `signaturePolicy` and `channelConfigPolicy`";
             return Err(refuse_with("policy", path, message, hint));
         }
     };
@@ -254,7 +254,7 @@ mod tests {
             ),
             (
                 one(json!({"name": "_a", "policy": MEMBERS})),
-                "does not begin with `_`",
+                "does not start with `_`",
                 "/collections/0",
             ),
             (
@@ -264,24 +264,24 @@ mod tests {
             ),
             (
                 one(json!({"name": "a", "policy": "AND('Org1MSP.member','Org2MSP.member')"})),
-                "expected OR alone",
+                "must use only OR",
                 "/collections/0",
             ),
             (
                 one(json!({"name": "a", "policy": MEMBERS, "endorsementPolicy": {}})),
-                "one over signatures",
+                "either a signature policy or a channel policy",
                 "/collections/0/endorsementPolicy",
             ),
             (
                 one(
                     json!({"name": "a", "policy": MEMBERS, "endorsementPolicy": {"channelConfigPolicy": "Admins"}}),
                 ),
-                "no path",
+                "invalid policy path",
                 "/collections/0/endorsementPolicy",
             ),
             (
                 json!({"indexes": {"a": {"fields": []}}}),
-                "key index is an object",
+                "`index` key is an object",
                 "",
             ),
             (
@@ -296,7 +296,11 @@ mod tests {
         }
         let index = json!({"indexes": {"a": {"index": {"fields": ["a"]}}}});
         check(&about(&index), Some(Release::V2_5), "").unwrap();
-        assert!(refused(Release::V1_4, &index).0.contains("in 1.4"));
+        assert!(
+            refused(Release::V1_4, &index)
+                .0
+                .contains("Fabric 1.4 does not support indexes")
+        );
     }
 
     #[test]

@@ -33,8 +33,9 @@ pub fn descriptor() -> Descriptor {
     Descriptor {
         name: STACK.to_owned(),
         version: env!("CARGO_PKG_VERSION").to_owned(),
-        summary: "Hyperledger Fabric: organisations with peers and orderers, channels, chaincode"
-            .to_owned(),
+        summary:
+            "Hyperledger Fabric: organizations with peers and orderers, channels and chaincode"
+                .to_owned(),
         license: "Apache-2.0".to_owned(),
         stack: STACK.to_owned(),
         series: Release::ALL.map(|it| it.name().to_owned()).to_vec(),
@@ -183,7 +184,7 @@ fn all_kinds() -> Vec<Kind> {
                 key::ORGS,
                 "orgs",
                 "org{1}",
-                "organisations: how many, or their names (default 2)",
+                "number or names of organizations (default 2)",
             )
         },
         within_orgs(counted(
@@ -191,28 +192,28 @@ fn all_kinds() -> Vec<Kind> {
             key::ORDERERS,
             "orderers",
             "orderer{0}",
-            "orderers of the organisation that orders (default 3)",
+            "number of orderers in the ordering organization (default 3)",
         )),
         within_orgs(counted(
             kind::PEER,
             key::PEERS,
             "peers",
             "peer{0}",
-            "peers of each organisation (default 2)",
+            "number of peers per organization (default 2)",
         )),
         within_orgs(counted(
             kind::USER,
             key::USERS,
             "users",
             "User{1}",
-            "users of each organisation beside its Admin (default 1)",
+            "number of users per organization, in addition to Admin (default 1)",
         )),
         counted(
             kind::CHANNEL,
             key::CHANNELS,
             "channel",
             "channel{1}",
-            "channels to make, by name",
+            "names of the channels to create",
         ),
         Kind {
             value: "image".to_owned(),
@@ -221,7 +222,7 @@ fn all_kinds() -> Vec<Kind> {
                 key::CHAINCODES,
                 "chaincode",
                 "chaincode{1}",
-                "chaincodes to deploy: NAME=IMAGE, several with commas",
+                "chaincodes to deploy, as comma-separated NAME=IMAGE pairs",
             )
         },
         counted(
@@ -229,19 +230,19 @@ fn all_kinds() -> Vec<Kind> {
             key::KAFKAS,
             "kafkas",
             "",
-            "brokers of the orderer `orderer_kafka` (default 4)",
+            "number of Kafka brokers for `orderer_kafka` (default 4)",
         ),
         counted(
             kind::ZOOKEEPER,
             key::ZOOKEEPERS,
             "zookeepers",
             "",
-            "members of the brokers' ensemble (default 3)",
+            "number of ZooKeeper servers for the brokers (default 3)",
         ),
-        made(kind::SERVER, "the pod of a chaincode for one organisation"),
-        made(kind::CA, "the CA server of an organisation"),
-        made(kind::CLI, "the command line of an organisation"),
-        made(kind::DOCKER, "the docker daemon of an organisation"),
+        made(kind::SERVER, "the chaincode server of an organization"),
+        made(kind::CA, "the CA server of an organization"),
+        made(kind::CLI, "the CLI pod of an organization"),
+        made(kind::DOCKER, "the Docker daemon of an organization"),
     ]
 }
 

@@ -6,7 +6,9 @@ use chain_plugin_sdk::{Diagnostic, Diagnostics, error};
 use fabric_service::{Network, Release, port, role};
 
 /// What to do instead.
-const HINT: &str = "`--chaincode ccaas` runs an image that listens as a server, `--chaincode k8s_builder` one that peers start; code for `dind` goes in by Fabric's own `peer lifecycle`, in the pod of `--cli fabric_cli`, and is not listed under `chaincodes`";
+const HINT: &str = "use `--chaincode ccaas` for an image that runs as a server, or `--chaincode k8s_builder` for an image that \
+ peers start; with `dind`, remove the entry from `chaincodes` and run Fabric's `peer lifecycle` in the pod of \
+ `--cli fabric_cli`";
 
 /// Whether a docker daemon runs chaincode that only users can install.
 fn is_installed_by_users(services: &[ServiceSpec], release: Release) -> bool {
@@ -25,7 +27,7 @@ pub fn fault(
 ) -> Option<Diagnostic> {
     is_installed_by_users(services, release).then(|| {
         let message = format!(
-            "chaincode {name}: with `dind` in {} nothing here packages, installs and approves it",
+            "chaincode {name}: with `dind` in {}, this plugin cannot package, install or approve chaincode",
             release.name()
         );
         error("chaincode", path, message).hint(HINT)

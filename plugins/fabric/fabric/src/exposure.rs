@@ -74,9 +74,9 @@ impl Exposure {
     /// Reads `expose` of the user's file, and the options about an Ingress.
     pub fn of(expose: &Value, options: &Options) -> Result<Self, Diagnostics> {
         let said: Option<Said> = serde_json::from_value(expose.clone()).map_err(|_| {
-            let message = format!("`expose` cannot be {expose}");
+            let message = format!("invalid value for `expose`: {expose}");
             let hint =
-                "`--expose-type` is ClusterIP, NodePort or LoadBalancer, `--expose-port` a number";
+                "`--expose-type` must be ClusterIP, NodePort or LoadBalancer, and `--expose-port` must be a number";
             refuse_with("expose", "/expose", message, hint)
         })?;
         let said = said.unwrap_or_default();
@@ -106,10 +106,10 @@ impl Exposure {
             return None;
         }
         let message = format!(
-            "channels do not name the address outside of {}: nobody comes that way",
+            "channels have no external address for {}, so other parties will not connect from outside the cluster",
             comma_separated(names)
         );
-        let hint = "give each a `host`, `HOST` or `HOST:PORT`";
+        let hint = "set `host` on each node, as `HOST` or `HOST:PORT`";
         Some(warning("host", "/orgs", message).hint(hint))
     }
 
@@ -139,10 +139,10 @@ impl Exposure {
                 let counted = self.counted_port(of_kind, ordinal);
                 Some(counted.ok_or_else(|| {
                     let message = format!(
-                        "host {host} has no port, and the cluster would choose one that no channel knows"
+                        "host {host} has no port, and channels would not know the port that Kubernetes assigns"
                     );
                     let hint = format!(
-                        "`host: {host}:30100`, or `expose: {{type: NodePort, port: 30100}}`, from which all nodes are counted"
+                        "set `host: {host}:30100`, or set `expose: {{type: NodePort, port: 30100}}` to number the ports of all nodes from there"
                     );
                     refuse_with("host", "/expose", message, hint)
                 })?)

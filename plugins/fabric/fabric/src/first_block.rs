@@ -313,12 +313,12 @@ impl FirstBlockBuilder<'_> {
             "kafka" => {
                 let brokers: Option<Brokers> = optional(self.at, CHAIN, role::KAFKA)?;
                 let brokers = brokers.ok_or_else(|| {
-                    let message = "orderers of type kafka need brokers, and no plugin makes them";
+                    let message = "Kafka orderers need brokers, but no plugin provides them";
                     refuse_with(
                         "kafka",
                         "/services/kafka",
                         message,
-                        "`--kafka kafka_zookeeper`",
+                        "add `--kafka kafka_zookeeper`",
                     )
                 })?;
                 Consensus::Kafka {
@@ -326,7 +326,7 @@ impl FirstBlockBuilder<'_> {
                 }
             }
             other => {
-                let message = format!("orderers of type {other} are not known here");
+                let message = format!("unknown orderer type {other}");
                 return Err(refuse("orderer", "/services/orderer", message));
             }
         };
@@ -374,7 +374,7 @@ impl FirstBlockBuilder<'_> {
         let nonce = self.at.kept(NONCE).unwrap_or_default();
         let nonce = nonce.as_slice().try_into().map_err(|_| {
             let message = format!(
-                "the kept {NONCE} of {} has not {NONCE_LEN} bytes",
+                "the stored {NONCE} of {} is not {NONCE_LEN} bytes long",
                 subject.id
             );
             refuse("kept", "", message)

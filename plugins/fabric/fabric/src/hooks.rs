@@ -33,7 +33,7 @@ fn owned(all: &[&str]) -> Vec<String> {
 pub fn descriptions() -> impl Iterator<Item = Operation> {
     let hook = Operation {
         name: AFTER_READY.to_owned(),
-        summary: "bring up what is new".to_owned(),
+        summary: "bring up new channels, nodes and chaincodes".to_owned(),
         hook: AFTER_READY.to_owned(),
         covers: owned(&[
             kind::ORDERER,
@@ -53,7 +53,7 @@ pub fn descriptions() -> impl Iterator<Item = Operation> {
     ];
     let status_hooks = status_hooks.map(|(name, of_kind, columns)| Operation {
         name: name.to_owned(),
-        summary: "heights of its channels, and how long its certificates hold".to_owned(),
+        summary: "report channel heights and certificate expiration".to_owned(),
         kind: of_kind.to_owned(),
         hook: "status".to_owned(),
         columns: owned(columns),
@@ -64,19 +64,19 @@ pub fn descriptions() -> impl Iterator<Item = Operation> {
             "orderer-gate",
             kind::ORDERER,
             "gate",
-            "wait until an orderer that was restarted is back in its channels",
+            "wait until a restarted orderer is active in its channels",
         ),
         (
             "peer-gate",
             kind::PEER,
             "gate",
-            "wait until a peer that was restarted has all blocks of its channels",
+            "wait until a restarted peer has caught up in its channels",
         ),
         (
             gate::BEFORE_RESTART,
             kind::ORDERER,
             "before-restart",
-            "whether an orderer leads a channel, and so goes last",
+            "check whether an orderer leads a channel and must restart last",
         ),
     ];
     let restart_hooks = restart_hooks.map(|(name, of_kind, hook, summary)| Operation {
@@ -88,18 +88,19 @@ pub fn descriptions() -> impl Iterator<Item = Operation> {
     });
     let voters = plugin_pods::descriptor::quorum(
         quorum::NAME,
-        "which orderers are consenters of which channels, and how many must run",
+        "report the consenters and the quorum of each channel",
         &[kind::ORDERER],
     );
     let observe = plugin_pods::descriptor::observe(
-        "heights of the channels on each node, who leads them, and who is connected with whom",
+        "report the channel heights, leaders and connections of each node",
         &[kind::ORDERER, kind::PEER],
     );
-    let metrics =
-        plugin_pods::descriptor::metrics("heights, leaders and transactions of each channel");
+    let metrics = plugin_pods::descriptor::metrics(
+        "report the heights, leaders and transactions of each channel",
+    );
     let backup = plugin_pods::descriptor::backup(
         backup::NAME,
-        "the order in which a backup copies the nodes",
+        "report the order in which a backup copies the nodes",
     );
     // They sign requests as the administrators, and read the logs of nodes that crash.
     let recovery_hooks = [

@@ -38,19 +38,20 @@ pub fn check_certificate_host(
         return Ok(());
     }
     let message = format!(
-        "{} is to be dialled at {host}, which its TLS certificate does not cover: it has {}",
+        "the TLS certificate of {} does not cover its address {host}; it covers {}",
         node.id,
         certificate_names(&certificate)
     );
     let hint = if node.foreign {
         format!(
-            "its party writes `host: {host}` (or `sans`) into its file, types `kubectl chain apply` and `kubectl chain run cert-renew`, and exports again"
+            "the node's party must set `host: {host}` (or `sans`) in its chain.yaml, run `kubectl chain apply -n \
+             NAMESPACE` and `kubectl chain run cert-renew -n NAMESPACE`, and export again"
         )
     } else {
         let org = network.org(node)?.name.as_str();
         let short = node.name.strip_suffix(&format!(".{org}"));
         format!(
-            "`kubectl chain run cert-renew {org} only={}` renews it for the same key, with all names of the spec",
+            "to renew the certificate with the same key and all names in the spec, run: kubectl chain run cert-renew {org} only={}",
             short.unwrap_or(&node.name)
         )
     };
@@ -75,10 +76,10 @@ pub fn check_consenter_hosts(
         };
         if !certificate.covers(&host) {
             let message = format!(
-                "channel {channel}: a consenter is to be dialled at {host}, which its TLS certificate does not cover: it has {}",
+                "channel {channel}: the TLS certificate of a consenter does not cover its address {host}; it covers {}",
                 certificate_names(&certificate)
             );
-            let hint = "its party makes the certificate again with that name (`host` or `sans`, then `kubectl chain run cert-renew`)";
+            let hint = "the consenter's party must add that name to `host` or `sans`, then run: kubectl chain run cert-renew -n NAMESPACE";
             faults.push(error(CODE, "", message).hint(hint));
         }
     }
@@ -144,7 +145,7 @@ mod tests {
         let fault = check_certificate_host(&network, peer, "192.0.2.1", PEM).unwrap_err();
         let hint = fault[0].hint.as_deref().unwrap();
         assert!(
-            hint.starts_with("its party writes `host: 192.0.2.1`"),
+            hint.starts_with("the node's party must set `host: 192.0.2.1`"),
             "{hint}"
         );
     }

@@ -37,16 +37,16 @@ pub fn check_workload(
 ) -> Result<(), Diagnostics> {
     if name.len() > MAX_STATEFULSET_NAME {
         let message = format!(
-            "{what} {part}: its workload would be {name}, which has {} characters; at most {} fit",
+            "{what} {part}: the workload name {name} has {} characters; the limit is {}",
             name.len(),
             MAX_STATEFULSET_NAME
         );
         let around = name.len().saturating_sub(part.len());
         let hint = match (MAX_STATEFULSET_NAME.saturating_sub(around), what) {
-            (0, _) => format!("shorter names for the {what}, the organisation and the chain"),
-            (most, CHAIN) => format!("a name of at most {most} characters for the chain"),
+            (0, _) => format!("use shorter names for the {what}, the organization and the chain"),
+            (most, CHAIN) => format!("use a chain name of at most {most} characters"),
             (most, _) => format!(
-                "a name of at most {most} characters for the {what}, or a shorter one for the chain"
+                "use a name of at most {most} characters for the {what}, or a shorter chain name"
             ),
         };
         return Err(refuse_with("name", path, message, hint));
@@ -95,7 +95,7 @@ pub fn msp_id_of(name: &str) -> String {
 pub fn dns_label_error(name: &str) -> Option<String> {
     if name.len() > LABEL {
         return Some(format!(
-            "it has {} characters, at most {LABEL} fit",
+            "it has {} characters; the limit is {LABEL}",
             name.len()
         ));
     }
@@ -117,23 +117,26 @@ pub fn as_label(name: &str) -> String {
 /// Why a name is none of a channel: lower-case letters, digits, `.` and `-`, at most 249, a letter first.
 pub fn not_a_channel(name: &str) -> Option<String> {
     if name.len() > 249 {
-        return Some(format!("it has {} characters, at most 249 fit", name.len()));
+        return Some(format!(
+            "it has {} characters; the limit is 249",
+            name.len()
+        ));
     }
     if !name.starts_with(|c: char| c.is_ascii_lowercase()) {
-        return Some("it must begin with a lower-case letter".to_owned());
+        return Some("it must start with a lowercase letter".to_owned());
     }
     name.chars()
         .find(|c| !(c.is_ascii_lowercase() || c.is_ascii_digit() || matches!(c, '.' | '-')))
-        .map(|c| format!("`{c}` is not a lower-case letter, digit, `.` or `-`"))
+        .map(|c| format!("`{c}` is not a lowercase letter, digit, `.` or `-`"))
 }
 
 /// Why a text is no MSP id that a channel and its policies can have: letters, digits, `.` and `-`, at most 249.
 pub fn not_an_msp_id(id: &str) -> Option<String> {
     if id.len() > 249 {
-        return Some(format!("it has {} characters, at most 249 fit", id.len()));
+        return Some(format!("it has {} characters; the limit is 249", id.len()));
     }
     if matches!(id, "" | "." | "..") {
-        return Some("letters and digits are expected".to_owned());
+        return Some("expected letters and digits".to_owned());
     }
     id.chars()
         .find(|c| !(c.is_ascii_alphanumeric() || matches!(c, '.' | '-')))
@@ -147,7 +150,7 @@ pub fn not_a_chaincode(name: &str) -> Option<String> {
     if ends(name.chars().next()) && ends(name.chars().last()) && name.chars().all(inside) {
         None
     } else {
-        Some("letters and digits, with `-` or `_` between them".to_owned())
+        Some("expected letters and digits, optionally separated by `-` or `_`".to_owned())
     }
 }
 
@@ -157,7 +160,7 @@ pub fn not_a_version(version: &str) -> Option<String> {
     if !version.is_empty() && version.chars().all(allowed) {
         None
     } else {
-        Some("letters, digits, `_`, `.`, `+` and `-`".to_owned())
+        Some("expected letters, digits, `_`, `.`, `+` and `-`".to_owned())
     }
 }
 
@@ -168,7 +171,7 @@ pub fn not_a_user(name: &str) -> Option<String> {
     }
     name.chars()
         .find(|c| c.is_control() || matches!(c, '/' | '@'))
-        .map(|c| format!("{c:?} cannot be in it: letters, digits, `.`, `_` and `-` are expected"))
+        .map(|c| format!("{c:?} is not allowed; use letters, digits, `.`, `_` and `-`"))
 }
 
 /// Why a text is no address at which others reach a node: a host, with a port where it is another one.
@@ -179,7 +182,7 @@ pub fn not_an_address(text: &str) -> Option<String> {
         .filter(|(host, _)| !host.contains(':') || host.ends_with(']'));
     let bad_port = port.is_some_and(|(_, port)| port.parse::<u16>().map_or(true, |it| it == 0));
     (text.is_empty() || text.contains("://") || !text.chars().all(fine) || bad_port)
-        .then(|| "expected a host, or a host and a port, such as peer0.example.com:7051".to_owned())
+        .then(|| "expected HOST or HOST:PORT, such as peer0.example.com:7051".to_owned())
 }
 
 /// Why a text is no image. A rough check: the registry has the last word.

@@ -73,7 +73,7 @@ const NO_SECRETS: &[&str] = &[];
 const OPERATIONS: &[Operation] = &[
     Operation {
         name: BRING_UP,
-        summary: "join all channels and deploy all chaincodes, as the spec says",
+        summary: "join all channels and deploy all chaincodes in the spec",
         kind: "",
         args: no_args,
         secrets: ADMIN_KEYS,
@@ -81,7 +81,7 @@ const OPERATIONS: &[Operation] = &[
     },
     Operation {
         name: "channel-create",
-        summary: "make a channel, and join it",
+        summary: "create a channel and join its nodes to it",
         kind: "",
         args: amend::channel_args,
         secrets: NO_SECRETS,
@@ -89,7 +89,7 @@ const OPERATIONS: &[Operation] = &[
     },
     Operation {
         name: "channel-join",
-        summary: "join all orderers and peers of its organisations to a channel",
+        summary: "join the orderers and peers of a channel's organizations to the channel",
         kind: kind::CHANNEL,
         args: no_args,
         secrets: ADMIN_KEYS,
@@ -97,7 +97,7 @@ const OPERATIONS: &[Operation] = &[
     },
     Operation {
         name: "channel-list",
-        summary: "which orderers and peers are in which channels, and how far",
+        summary: "list the channels of each orderer and peer, with block heights",
         kind: "",
         args: no_args,
         secrets: ADMIN_KEYS,
@@ -105,7 +105,7 @@ const OPERATIONS: &[Operation] = &[
     },
     Operation {
         name: "channel-fetch",
-        summary: "a block of a channel as a file",
+        summary: "save a block of a channel to a file",
         kind: kind::CHANNEL,
         args: fetch::args,
         secrets: ADMIN_KEYS,
@@ -115,7 +115,7 @@ const OPERATIONS: &[Operation] = &[
     },
     Operation {
         name: "channel-update",
-        summary: "change batches, capabilities, policies or maintenance of a channel",
+        summary: "change a channel's batch settings, capabilities, policies or maintenance mode",
         kind: kind::CHANNEL,
         args: update::args,
         secrets: ADMIN_KEYS,
@@ -127,7 +127,7 @@ const OPERATIONS: &[Operation] = &[
     },
     Operation {
         name: "channel-add-org",
-        summary: "make an organisation a member of a channel",
+        summary: "add an organization to a channel",
         kind: kind::CHANNEL,
         args: members::args,
         secrets: ADMIN_KEYS,
@@ -146,7 +146,7 @@ const OPERATIONS: &[Operation] = &[
     },
     Operation {
         name: "channel-remove-org",
-        summary: "take an organisation out of a channel",
+        summary: "remove an organization from a channel",
         kind: kind::CHANNEL,
         args: members::args,
         secrets: ADMIN_KEYS,
@@ -158,7 +158,7 @@ const OPERATIONS: &[Operation] = &[
     },
     Operation {
         name: "channel-sign",
-        summary: "show what a change in a file does, and sign it",
+        summary: "show and sign a channel update from a file",
         kind: kind::CHANNEL,
         args: no_args,
         secrets: ADMIN_KEYS,
@@ -170,7 +170,7 @@ const OPERATIONS: &[Operation] = &[
     },
     Operation {
         name: "channel-submit",
-        summary: "submit a change with the signatures of all its files, or transactions",
+        summary: "submit a signed channel update or signed transactions from files",
         kind: kind::CHANNEL,
         args: no_args,
         secrets: ADMIN_KEYS,
@@ -182,7 +182,7 @@ const OPERATIONS: &[Operation] = &[
     },
     Operation {
         name: "anchor-set",
-        summary: "set the peers by which others know an organisation",
+        summary: "set the anchor peers of an organization",
         kind: kind::CHANNEL,
         args: members::anchor_args,
         secrets: ADMIN_KEYS,
@@ -194,7 +194,7 @@ const OPERATIONS: &[Operation] = &[
     },
     Operation {
         name: addresses::NAME,
-        summary: "let all channels know the nodes of this party by the addresses in the spec",
+        summary: "update this party's node addresses in all channels to match the spec",
         kind: "",
         args: no_args,
         secrets: ADMIN_KEYS,
@@ -202,7 +202,7 @@ const OPERATIONS: &[Operation] = &[
     },
     Operation {
         name: "chaincode-deploy",
-        summary: "install, approve and commit a chaincode, as far as this party can",
+        summary: "install, approve and commit a chaincode for this party's organizations",
         kind: kind::CHAINCODE,
         args: legacy::args,
         secrets: ADMIN_KEYS,
@@ -210,7 +210,7 @@ const OPERATIONS: &[Operation] = &[
     },
     Operation {
         name: "chaincode-package",
-        summary: "the package of a chaincode as a file, and its id",
+        summary: "save a chaincode package to a file and print its ID",
         kind: kind::CHAINCODE,
         args: legacy::args,
         secrets: NO_SECRETS,
@@ -218,7 +218,7 @@ const OPERATIONS: &[Operation] = &[
     },
     Operation {
         name: "chaincode-install",
-        summary: "install a chaincode on the peers that lack it",
+        summary: "install a chaincode on the peers that do not have it",
         kind: kind::CHAINCODE,
         args: legacy::args,
         secrets: ADMIN_KEYS,
@@ -226,7 +226,7 @@ const OPERATIONS: &[Operation] = &[
     },
     Operation {
         name: "chaincode-approve",
-        summary: "approve the definition of a chaincode for the organisations of this party",
+        summary: "approve a chaincode definition for this party's organizations",
         kind: kind::CHAINCODE,
         args: no_args,
         secrets: ADMIN_KEYS,
@@ -234,7 +234,7 @@ const OPERATIONS: &[Operation] = &[
     },
     Operation {
         name: "chaincode-commit",
-        summary: "commit the definition of a chaincode, once enough have approved it",
+        summary: "commit a chaincode definition that has enough approvals",
         kind: kind::CHAINCODE,
         args: no_args,
         secrets: ADMIN_KEYS,
@@ -242,7 +242,7 @@ const OPERATIONS: &[Operation] = &[
     },
     Operation {
         name: "chaincode-endorse",
-        summary: "show what a transaction in a file does, and endorse it",
+        summary: "show and endorse a transaction from a file",
         kind: kind::CHANNEL,
         args: no_args,
         secrets: ADMIN_KEYS,
@@ -270,7 +270,7 @@ const OPERATIONS: &[Operation] = &[
     },
     Operation {
         name: "chaincode-query",
-        summary: "ask a chaincode, without a transaction",
+        summary: "query a chaincode without sending a transaction",
         kind: kind::CHAINCODE,
         args: invoke::args,
         secrets: ADMIN_KEYS,
@@ -280,7 +280,7 @@ const OPERATIONS: &[Operation] = &[
     },
     Operation {
         name: "org-definition",
-        summary: "the definition of an organisation as a file, for others to add it to their channel",
+        summary: "save an organization's definition to a file, so that other parties can add it to a channel",
         kind: kind::ORG,
         args: no_args,
         secrets: NO_SECRETS,
@@ -292,7 +292,7 @@ const OPERATIONS: &[Operation] = &[
     },
     Operation {
         name: "orderer-add",
-        summary: "start an orderer, and make it a consenter of all channels (Raft, BFT)",
+        summary: "start an orderer and add it as a consenter to all channels (Raft, BFT)",
         kind: "",
         args: orderers::args,
         secrets: ADMIN_KEYS,
@@ -302,7 +302,7 @@ const OPERATIONS: &[Operation] = &[
     },
     Operation {
         name: "orderer-remove",
-        summary: "take an orderer out of all channels, and stop it (Raft, BFT)",
+        summary: "remove an orderer from all channels and stop it (Raft, BFT)",
         kind: kind::ORDERER,
         args: orderers::removal_args,
         secrets: ADMIN_KEYS,
@@ -324,7 +324,7 @@ const OPERATIONS: &[Operation] = &[
     },
     Operation {
         name: migrate::NAME,
-        summary: "go from Raft to BFT, in all channels; in 1.4 from Kafka to Raft",
+        summary: "migrate all channels from Raft to BFT, or from Kafka to Raft in 1.4",
         kind: "",
         args: migrate::args,
         secrets: ADMIN_KEYS,
@@ -334,7 +334,7 @@ const OPERATIONS: &[Operation] = &[
     },
     Operation {
         name: upgrade::NAME,
-        summary: "go to the next release: nodes one by one, then capabilities of channels",
+        summary: "upgrade to the next release: nodes one at a time, then channel capabilities",
         kind: "",
         args: upgrade::args,
         secrets: ADMIN_KEYS,
@@ -344,7 +344,7 @@ const OPERATIONS: &[Operation] = &[
     },
     Operation {
         name: "identity-issue",
-        summary: "issue an identity to a person or a program",
+        summary: "issue an identity to a user or application",
         kind: "",
         args: amend::identity_args,
         secrets: NO_SECRETS,
@@ -352,7 +352,7 @@ const OPERATIONS: &[Operation] = &[
     },
     Operation {
         name: register::NAME,
-        summary: "register a person or a program at an organisation's CA server",
+        summary: "register a user or application with an organization's CA server",
         kind: "",
         args: register::args,
         secrets: CA_PASSWORD,
@@ -360,7 +360,7 @@ const OPERATIONS: &[Operation] = &[
     },
     Operation {
         name: revoke::NAME,
-        summary: "revoke a user or a peer in all channels of its organisation",
+        summary: "revoke a user or peer in all channels of its organization",
         kind: "",
         args: revoke::args,
         secrets: revoke::SECRETS,
@@ -368,7 +368,7 @@ const OPERATIONS: &[Operation] = &[
     },
     Operation {
         name: profile::NAME,
-        summary: "addresses and certificates of the network as a file, for clients of an organisation",
+        summary: "save a connection profile with addresses and certificates for an organization's clients",
         kind: kind::ORG,
         args: profile::args,
         secrets: NO_SECRETS,
@@ -376,7 +376,7 @@ const OPERATIONS: &[Operation] = &[
     },
     Operation {
         name: "cert-renew",
-        summary: "renew the certificates of nodes and users for the same keys, also after they have expired",
+        summary: "renew node and user certificates with the same keys, even after they expire",
         kind: "",
         args: renew::args,
         secrets: NO_SECRETS,
@@ -426,7 +426,7 @@ pub fn start(all: Topology, what: Request, host: &dyn Host) -> Result<AsyncOpera
         name => name,
     };
     let Some(operation) = OPERATIONS.iter().find(|it| it.name == name) else {
-        let message = format!("there is no operation {}", what.operation);
+        let message = format!("unknown operation {}", what.operation);
         return Err(refuse("operation", "", message));
     };
     (operation.start)(Start {

@@ -119,57 +119,57 @@ pub fn schema() -> Value {
         "properties": {
             "namespaces": {
                 "enum": ["perOrg", "one"], "default": "perOrg", "x-chain-fixed": true,
-                "x-chain-name-taken": "name the organisations otherwise (--orgs, --orderer-org), or put them all into the chain's own namespace with --namespaces one",
-                "description": "a namespace for each organisation (perOrg), or the chain's for all (one)",
+                "x-chain-name-taken": "choose other organization names (--orgs, --orderer-org), or put all organizations in the chain's namespace with --namespaces one",
+                "description": "use one namespace per organization (perOrg), or the chain's namespace for all (one)",
             },
             "ordererOrg": {
                 "type": "string", "minLength": 1, "default": usual.orderer_org, "x-chain-fixed": true,
-                "description": "organisation that orders when none of the listed ones does",
+                "description": "name of the ordering organization, if no listed organization has `ordering: true`",
             },
             "batchTimeout": {
                 "type": "string", "pattern": "^([0-9]+(\\.[0-9]+)?(ms|s|m|h))+$", "default": usual.batch_timeout,
-                "description": "how long an orderer waits for more transactions before it cuts a block of a new channel",
+                "description": "how long an orderer waits for more transactions before it cuts a block, in new channels",
             },
             "maxMessageCount": {
                 "type": "integer", "minimum": 1, "maximum": 1_000_000, "default": usual.max_message_count,
-                "description": "transactions of a block, at most",
+                "description": "maximum number of transactions in a block",
             },
             "absoluteMaxBytes": {
                 "type": "integer", "minimum": 1024, "maximum": 102_760_448, "default": usual.absolute_max_bytes,
-                "description": "bytes of a block, at most",
+                "description": "maximum size of a block, in bytes",
             },
             "preferredMaxBytes": {
                 "type": "integer", "minimum": 1024, "maximum": 102_760_448, "default": usual.preferred_max_bytes,
-                "description": "bytes of a block after which no transaction is added",
+                "description": "preferred size of a block, in bytes; no transaction is added beyond it",
             },
             "consortium": {
                 "type": "string", "minLength": 1, "default": usual.consortium, "x-chain-fixed": true,
-                "description": "release 1.4: the consortium whose members make channels",
+                "description": "name of the consortium whose members can create channels (1.4 only)",
             },
             "systemChannel": {
                 "type": "string", "minLength": 1, "default": usual.system_channel, "x-chain-fixed": true,
-                "description": "release 1.4: name of the system channel",
+                "description": "name of the system channel (1.4 only)",
             },
             "networkPolicy": {
                 "type": "boolean", "default": false,
-                "description": "let only pods of the chain reach its nodes",
+                "description": "allow only the chain's pods to connect to its nodes",
             },
             "peerService": {
                 "type": "boolean", "default": false,
-                "description": "a Service in front of the peers of each organisation, for clients that do not find peers themselves",
+                "description": "create one Service for the peers of each organization, for clients without service discovery",
             },
             // Without a default: the options of chains that do not name it stay as they are.
             "revocationLists": {
                 "type": "boolean",
-                "description": "put the revocation list of each organisation into the folders `msp` of its peers, which read it when they start",
+                "description": "add each organization's revocation list to the local MSP of its peers, which read it at startup",
             },
             "ingress": {
                 "enum": ["none", "nginx", "haproxy", "haproxy-ingress"], "default": "none",
-                "description": "an Ingress of this controller for each orderer and peer with a `host`, which passes TLS through to it",
+                "description": "ingress controller for which to create a TLS passthrough Ingress for each orderer and peer with a `host`",
             },
             "ingressClass": {
                 "type": "string", "minLength": 1,
-                "description": "class of these Ingresses; the controller's usual one when absent",
+                "description": "class of the Ingresses (default: the controller's standard class)",
             },
         },
     })

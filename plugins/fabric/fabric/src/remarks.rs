@@ -30,7 +30,7 @@ pub fn of_orgs(network: &Network) -> Result<Diagnostics, Diagnostics> {
         return Ok(notes);
     }
     let message = format!(
-        "in channels organisation {}; `mspId` gives another name, before the chain is made",
+        "in channels, organization {}; to choose another MSP ID, set `mspId` before you create the chain",
         made.join(", ")
     );
     notes.push(Diagnostic {
@@ -64,17 +64,16 @@ pub fn shared_addresses(network: &Network) -> Diagnostics {
             ""
         };
         let message = format!(
-            "{} is to be reached at {host}:{port}, which is the address of {}{whose}",
+            "the address of {}, {host}:{port}, is already used by {}{whose}",
             subject.name, other.name
         );
-        notes.push(warning("host", "/orgs", message).hint("give it a `host` that leads to it"));
+        notes.push(warning("host", "/orgs", message).hint("give the node its own `host`"));
     }
     notes
 }
 
 /// Why a policy has no effect that [`needs_later_release`].
-pub const LATER_RELEASE_REASON: &str =
-    "it asks organisations for a policy that they have from 2.0 on, and nothing in 1.4 reads it";
+pub const LATER_RELEASE_REASON: &str = "it refers to an organization policy that exists only in Fabric 2.0 and later, and Fabric 1.4 does not use it";
 
 /// Whether a rule of a channel asks organisations for a policy that they do not have in a release.
 pub fn needs_later_release(release: Release, rule: &str) -> bool {
@@ -97,7 +96,7 @@ pub fn of_channel(network: &Network, channel: &Subject) -> Result<Diagnostics, D
     for (name, rule) in &about.policies {
         if needs_later_release(network.release, rule) {
             let message = format!(
-                "channel {}: its policy {name}, `{rule}`, is left out: {LATER_RELEASE_REASON}",
+                "channel {}: policy {name} (`{rule}`) is skipped: {LATER_RELEASE_REASON}",
                 channel.name
             );
             notes.push(Diagnostic {
@@ -113,18 +112,17 @@ pub fn of_channel(network: &Network, channel: &Subject) -> Result<Diagnostics, D
             notes.extend(holders(channel, &said, collection, &members));
         }
         for (path, message) in data::index_faults(&said, "/chaincodes") {
-            let message = format!("{message}; peers take the chaincode, and have no such index");
+            let message = format!("{message}; peers will accept the chaincode without this index");
             notes.push(warning("indexes", &path, message).hint(data::INDEX_EXAMPLE));
         }
         let state = network.service(role::STATE_DB);
         let plain = state.filter(|it| it.plugin == PLAIN_STATE);
         if plain.is_some() && !said.packaged_indexes().is_empty() {
             let message = format!(
-                "chaincode {}: indexes are for CouchDB, and peers keep their state in {PLAIN_STATE}",
+                "chaincode {}: indexes require CouchDB, but peers store their state in {PLAIN_STATE}",
                 said.name
             );
-            let hint =
-                "`--state-db couchdb`; peers that are there already keep the database they have";
+            let hint = "use `--state-db couchdb`; existing peers keep their current database";
             notes.push(warning("indexes", "/chaincodes", message).hint(hint));
         }
     }
@@ -138,14 +136,14 @@ fn policy(channel: &Subject, said: &extra::Chaincode, members: &MemberSet) -> Op
         return None;
     }
     let message = format!(
-        "chaincode {}: policy `{}` wants {}, which is no organisation with peers of channel {} here: there is {}",
+        "chaincode {}: policy `{}` refers to {}, which is not a peer organization of channel {} in this chain (members: {})",
         said.name,
         said.policy,
         non_members(&rule, members)?,
         channel.name,
         comma_separated(members)
     );
-    let hint = "use MSP ids of the channel's members; nothing is to be done if another party has added that organisation";
+    let hint = "use the MSP IDs of the channel's members; ignore this warning if another party has added that organization";
     Some(warning("policy", "/chaincodes", message).hint(hint))
 }
 
@@ -157,14 +155,14 @@ fn holders(
 ) -> Option<Diagnostic> {
     let rule = parse_signature(&collection.policy).ok()?;
     let message = format!(
-        "chaincode {}: collection {} is of {} too, which is no organisation with peers of channel {} here: there is {}",
+        "chaincode {}: collection {} includes {}, which is not a peer organization of channel {} in this chain (members: {})",
         said.name,
         collection.name,
         non_members(&rule, members)?,
         channel.name,
         comma_separated(members)
     );
-    let hint = "peers refuse a collection of organisations that are no members; nothing is to be done if another party has added that organisation";
+    let hint = "peers reject a collection that includes non-members; ignore this warning if another party has added that organization";
     Some(warning("collections", "/chaincodes", message).hint(hint))
 }
 
@@ -220,8 +218,8 @@ mod tests {
         assert_eq!(notes.len(), 1);
         for part in [
             "chaincode basic",
-            "wants Org9MSP",
-            "there is Org1MSP, Org2MSP",
+            "refers to Org9MSP",
+            "members: Org1MSP, Org2MSP",
         ] {
             assert!(notes[0].contains(part), "{part}: {notes:?}");
         }
@@ -249,7 +247,7 @@ mod tests {
         assert_eq!(notes.len(), 1, "{notes:?}");
         let said = &notes[0].message;
         assert!(
-            said.contains("peer0.org1") && said.contains("of peer0.org2"),
+            said.contains("peer0.org1") && said.contains("used by peer0.org2"),
             "{said}"
         );
     }
@@ -271,7 +269,7 @@ mod tests {
         let notes = told_of(&ROLES, with("OR('Org1MSP.member', 'Org9MSP.member')"), none);
         assert_eq!(notes.len(), 1);
         assert!(
-            notes[0].contains("collection secrets is of Org9MSP too"),
+            notes[0].contains("collection secrets includes Org9MSP"),
             "{notes:?}"
         );
         let indexed = |about: &mut extra::Chaincode| {

@@ -74,7 +74,7 @@ fn channels_learn_addresses_one_orderer_at_a_time() {
         let report = update(&mut network, &mut ledger);
         // Their certificates had the names before, so nobody dials them anew.
         let told = format!("{:?}", report.notes);
-        let times = told.matches("only when they start again").count();
+        let times = told.matches("only after a restart").count();
         assert_eq!(times, usize::try_from(count).unwrap(), "{told}");
         let wanted: Vec<String> = (0..count)
             .map(|it| format!("orderer{it}.example:443"))
@@ -144,7 +144,7 @@ fn an_orderer_that_others_do_not_reach_is_put_back() {
     );
     let text = format!("{:?}", ended.unwrap_err());
     for part in [
-        "2 of its consenters work together",
+        "2 of the channel's consenters are active",
         "orderer0.orderer:7050 again",
     ] {
         assert!(text.contains(part), "{text}");
@@ -222,22 +222,22 @@ fn an_address_that_cannot_lead_to_its_node_is_refused_first() {
         (
             "/orderers/3/host",
             "orderer3.exampel:443",
-            "orderer3.exampel, which resolves to nothing in the pod of orderer0.orderer",
+            "orderer3.exampel, which does not resolve in the pod of orderer0.orderer",
         ),
         (
             "/orderers/1/host",
             "orderer1.example:444",
-            "orderer1.example:444, which takes no connection from the pod of orderer2.orderer",
+            "orderer1.example:444, which does not accept connections from the pod of orderer2.orderer",
         ),
         (
             "/orderers/2/host",
             "orderer1.example:443",
-            "which is the address of orderer1.orderer",
+            "is already used by orderer1.orderer",
         ),
         (
             "/orgs/0/peers/0/host",
             "peer0.exampel:443",
-            "an anchor peer of org1 is to be dialled at peer0.exampel, which resolves",
+            "an anchor peer of org1 has the address peer0.exampel, which does not resolve",
         ),
     ] {
         let mut kinds = nodes(4, true);
@@ -248,7 +248,7 @@ fn an_address_that_cannot_lead_to_its_node_is_refused_first() {
     }
     let report = update(&nodes(4, true), &mut pods).unwrap();
     let told = format!("{:?}", report.notes);
-    assert!(!told.contains("only when they start again"), "{told}");
+    assert!(!told.contains("only after a restart"), "{told}");
     assert_eq!(pods.0.blocks(), blocks + 5);
 }
 
@@ -299,7 +299,7 @@ fn a_network_that_does_not_come_up_tells_the_host_that_leads_nowhere() {
         &faults,
     );
     let text = format!("{:?}", ended.unwrap_err());
-    for part in ["no answer", "orderer0.example, which resolves to nothing"] {
+    for part in ["no answer", "orderer0.example, which does not resolve"] {
         assert!(text.contains(part), "{text}");
     }
 }

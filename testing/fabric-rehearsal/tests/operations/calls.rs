@@ -105,7 +105,10 @@ fn the_user_says_whose_peers_are_asked() {
         &none,
     );
     let text = format!("{:?}", refused.unwrap_err());
-    assert!(text.contains("there is: org1, org2"), "{text}");
+    assert!(
+        text.contains("available organizations: org1, org2"),
+        "{text}"
+    );
     is_clean(&ledger, "asked one");
 
     let (mut network, mut ledger) = with("AND('Org1MSP.peer', 'Org2MSP.peer')");
@@ -118,7 +121,7 @@ fn the_user_says_whose_peers_are_asked() {
         &none,
     );
     let text = format!("{:?}", refused.unwrap_err());
-    assert!(text.contains("wants org1 too"), "{text}");
+    assert!(text.contains("also requires org1"), "{text}");
     let both = json!({"call": "add n 2", "orgs": "org2,org1"});
     run_operation(&mut network, &mut ledger, "chaincode-invoke", BASIC, &both);
     is_clean(&ledger, "asked both");

@@ -133,7 +133,7 @@ fn collections_are_of_the_definition_and_indexes_of_the_package() {
     );
     let text = format!("{:?}", gone.unwrap_err());
     assert!(
-        text.contains("secrets") && text.contains("cannot be taken away"),
+        text.contains("secrets") && text.contains("a committed collection cannot be removed"),
         "{text}"
     );
 }

@@ -47,7 +47,10 @@ fn kafka_gives_way_to_raft_in_all_channels_and_the_brokers_go() {
         "upgrade",
         &json!({"release": "2.5"}),
     );
-    assert!(why.contains("with Kafka") && why.contains(name), "{why}");
+    assert!(
+        why.contains("Kafka orderers") && why.contains(name),
+        "{why}"
+    );
     assert!(network.log.amended.is_empty());
 
     let pause = json!({"pause": true});
@@ -90,7 +93,10 @@ fn a_single_orderer_without_consensus_stays_where_it_is() {
         "upgrade",
         &json!({"release": "2.5"}),
     );
-    assert!(why.contains("type solo does not go to 2.5"), "{why}");
+    assert!(
+        why.contains("cannot upgrade an orderer of type solo to 2.5"),
+        "{why}"
+    );
     assert!(network.log.amended.is_empty());
     assert_eq!(ledger.blocks(), blocks);
 }
@@ -188,7 +194,7 @@ fn a_chaincode_of_1_4_can_be_called_in_2_5_and_keeps_the_chain_from_3_1() {
     let report = run_operation(&mut network, &mut ledger, "upgrade", "chain", &args);
     let told = format!("{:?}", report.notes);
     assert!(
-        told.contains("basic without a definition since 1.4"),
+        told.contains("the 1.4 lifecycle is still used by basic"),
         "{told}"
     );
     run_operation(&mut network, &mut ledger, "chaincode-invoke", BASIC, &call);
@@ -203,7 +209,7 @@ fn a_chaincode_of_1_4_can_be_called_in_2_5_and_keeps_the_chain_from_3_1() {
         &json!({"release": "3.1"}),
     );
     assert!(
-        why.contains("basic without a definition since 1.4"),
+        why.contains("the 1.4 lifecycle is still used by basic"),
         "{why}"
     );
     assert!(network.log.amended.is_empty());

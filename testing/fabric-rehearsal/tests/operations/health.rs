@@ -98,7 +98,7 @@ fn a_channel_that_was_never_joined_needs_bring_up() {
     let mut network = Network::new(alone()).unwrap();
     let mut ledger = Ledger::new(&network).unwrap();
     let notes = health(&mut network, &mut ledger, &[]);
-    assert_error(&notes, "channel mychannel is not joined", "run bring-up");
+    assert_error(&notes, "have not joined channel mychannel", "run bring-up");
 }
 
 #[test]

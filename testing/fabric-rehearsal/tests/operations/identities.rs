@@ -111,7 +111,7 @@ fn a_certificate_that_the_chain_does_not_list_comes_as_a_file() {
     };
     let fault = run_with(&mut network, &mut ledger, "org2", "user/User1@org1").unwrap_err();
     assert!(
-        fault[0].message.contains("the CA of org2 did not issue it"),
+        fault[0].message.contains("not issued by the CA of org2"),
         "{fault:?}"
     );
     run_with(&mut network, &mut ledger, "org1", "user/User1@org1").unwrap();
@@ -124,9 +124,9 @@ fn nobody_is_revoked_without_whom_the_network_stands_still() {
     let blocks = ledger.blocks();
     for (name, word) in [
         ("Admin@org1", "last administrator of org1"),
-        ("orderer0.orderer", "peers would refuse blocks"),
-        ("User1", "is in several organisations"),
-        ("Eve", "there is no user or node Eve"),
+        ("orderer0.orderer", "peers would reject the blocks"),
+        ("User1", "exists in several organizations"),
+        ("Eve", "user or node Eve not found"),
     ] {
         let args = json!({"name": name});
         let ended = done(

@@ -39,7 +39,7 @@ fn what_another_party_must_approve_is_told_by_name() {
         .collect();
     assert_eq!(notes.len(), 1, "{notes:?}");
     assert!(
-        notes[0].contains("1 of 2 organisations have approved")
+        notes[0].contains("1 of 2 organizations have approved")
             && notes[0].contains("missing: Org2MSP"),
         "{notes:?}"
     );
@@ -125,7 +125,7 @@ fn a_party_without_orderers_waits_for_its_membership() {
     let report = run_operation(&mut second, &mut ledger, "after-ready", "chain", &none);
     let told = &report.notes[0];
     let text = format!("{} {}", told.message, told.hint.clone().unwrap_or_default());
-    assert!(text.contains("no members of it yet"), "{text}");
+    assert!(text.contains("are not members yet"), "{text}");
     assert!(text.contains("channel-add-org mychannel"), "{text}");
 
     first.amend(&both).unwrap();

@@ -103,15 +103,12 @@ fn from_outside_it_names_the_hosts_and_who_has_none() {
     let (mut network, mut ledger) = brought_up(alone());
     let outside = json!({"outside": true});
     let said = refused(&mut network, &mut ledger, "org/org1", &outside);
-    assert!(said.contains("no peer of org/org1"), "{said}");
+    assert!(said.contains("org/org1 has no peer"), "{said}");
     assert!(said.contains("`host`"), "{said}");
     expose(&mut network, kind::PEER);
     let report = run_operation(&mut network, &mut ledger, PROFILE, "org/org1", &outside);
     let note = &report.notes[0].message;
-    assert!(
-        note.ends_with("without an address: orderer0.orderer"),
-        "{note}"
-    );
+    assert!(note.ends_with("no address: orderer0.orderer"), "{note}");
     expose(&mut network, kind::ORDERER);
     let report = run_operation(&mut network, &mut ledger, PROFILE, "org/org1", &outside);
     assert!(report.notes.is_empty(), "{:?}", report.notes);
@@ -125,12 +122,12 @@ fn peers_of_another_party_without_an_address_are_left_out() {
     let (mut network, mut ledger) = brought_up(alone());
     let none = json!({});
     let said = refused(&mut network, &mut ledger, "org/orderer", &none);
-    assert!(said.contains("no peer of org/orderer"), "{said}");
+    assert!(said.contains("org/orderer has no peer"), "{said}");
     for subject in &mut network.topology.subjects {
         subject.foreign |= subject.id == "org/org2" || subject.name == "peer0.org2";
     }
     let said = refused(&mut network, &mut ledger, "org/org2", &none);
-    assert!(said.contains("of another party"), "{said}");
+    assert!(said.contains("belongs to another party"), "{said}");
     let report = run_operation(&mut network, &mut ledger, PROFILE, "org/org1", &none);
     assert!(
         report.notes[0].message.contains("peer0.org2"),

@@ -184,7 +184,7 @@ fn a_stopped_orderer_must_start_before_another_is_repaired() {
     ledger.lose_volume(ORDERER1);
     ledger.stop(ORDERER0);
     let refusal = try_plan(&mut network, &mut ledger, ORDERER1, &[ORDERER0]).unwrap_err();
-    assert_error(&refusal, "does not run", "start orderer0.orderer");
+    assert_error(&refusal, "not running", "start orderer0.orderer");
 }
 
 #[test]

@@ -64,7 +64,7 @@ fn a_node_that_does_not_tell_its_version_is_not_said_to_be_old() {
         &Faults::none(),
     );
     let text = format!("{:?}", ended.unwrap_err());
-    let said = "do not tell whether they run 3.1: peer0.org1: peer/peer0.org1 does not run";
+    let said = "cannot verify that these nodes run 3.1: peer0.org1: peer/peer0.org1 does not run";
     assert!(text.contains(said), "{text}");
     assert!(!text.contains("not all nodes"), "{text}");
 }
@@ -84,7 +84,9 @@ fn steps_that_fabric_does_not_go_are_refused_before_anything_changes() {
     );
     let fault = ended.unwrap_err();
     assert!(
-        fault[0].message.contains("from 1.4 to 3.1 are two steps"),
+        fault[0]
+            .message
+            .contains("cannot upgrade directly from 1.4 to 3.1"),
         "{fault:?}"
     );
     assert!(network.log.amended.is_empty());
@@ -185,10 +187,10 @@ fn orderers_start_with_bft_when_each_has_the_block_that_says_so() {
 #[test]
 fn too_few_orderers_or_too_old_ones_stay_with_raft() {
     for (spec, word) in [
-        (raft(), "orderers of 2.5 do not know BFT"),
+        (raft(), "Fabric 2.5 does not support BFT"),
         (
             Spec::new(Release::V3_1, Orderers::Raft, &kinds(3, 1)),
-            "has 3 consenters, and BFT needs 4",
+            "has 3 consenters, but BFT needs 4",
         ),
     ] {
         let (mut network, mut ledger) = brought_up(spec);

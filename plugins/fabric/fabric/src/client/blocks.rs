@@ -79,7 +79,7 @@ pub async fn fetch(
 }
 
 fn no_block_yet(channel: &Channel, number: u64, newest: u64) -> NodeError {
-    let message = format!("there is no block {number} yet: the newest is {newest}");
+    let message = format!("block {number} does not exist yet: the newest block is {newest}");
     NodeError::new(&channel.name, message, Verdict::GiveUp)
 }
 
@@ -96,7 +96,11 @@ async fn from_orderers(
     if selector == BlockSelector::Config {
         return newest_configuration(context, channel, signer).await;
     }
-    let mut last = NodeError::new(&channel.name, "it has no orderer here", Verdict::GiveUp);
+    let mut last = NodeError::new(
+        &channel.name,
+        "this party has no orderer in the channel",
+        Verdict::GiveUp,
+    );
     for (_, orderer) in context.orderers(channel) {
         match from_orderer(context, channel, selector, orderer, signer).await {
             Ok(block) => return Ok(block),
@@ -135,7 +139,7 @@ pub async fn from_peers(
     channel: &Channel,
     selector: BlockSelector,
 ) -> Result<Block, NodeError> {
-    let message = "this party has no orderer and no peer in it";
+    let message = "this party has no orderer or peer in the channel";
     let mut last = NodeError::new(&channel.name, message, Verdict::GiveUp);
     for (org, admin) in context.members(channel) {
         for peer in &org.peers {
@@ -198,8 +202,8 @@ pub fn parse_selector(text: &str) -> Result<BlockSelector, Diagnostics> {
             refuse_with(
                 "block",
                 "/block",
-                format!("{number:?} is no block"),
-                "`newest`, `config`, `oldest` or a number",
+                format!("invalid block {number:?}"),
+                "use `newest`, `config`, `oldest` or a block number",
             )
         }),
     }
@@ -231,7 +235,7 @@ async fn newest_configuration(
     let answers = answers.into_iter();
     let newest = answers.max_by_key(|answer| answer.as_ref().ok().map(number_of));
     newest.unwrap_or_else(|| {
-        let message = "it has no orderer here";
+        let message = "this party has no orderer in the channel";
         Err(NodeError::new(&channel.name, message, Verdict::GiveUp))
     })
 }
@@ -242,8 +246,13 @@ pub async fn stored_configuration(
     channel: &Channel,
     orderer: &Node,
 ) -> Result<Block, NodeError> {
-    let signer = reader_identity(context, channel)
-        .map_err(|_| NodeError::new(&channel.name, "no administrator key", Verdict::GiveUp))?;
+    let signer = reader_identity(context, channel).map_err(|_| {
+        NodeError::new(
+            &channel.name,
+            "no administrator key is available",
+            Verdict::GiveUp,
+        )
+    })?;
     let fetch = |seek| context.fetch_stored_block(orderer, &channel.name, seek, signer);
     last_configuration(orderer, fetch).await
 }

@@ -117,7 +117,7 @@ impl CaError {
     /// The message and the HTTP status.
     pub fn description(&self) -> String {
         if self.message.is_empty() {
-            format!("it answered {}", self.status)
+            format!("the server returned HTTP {}", self.status)
         } else {
             format!("{} ({})", self.message, self.status)
         }
@@ -175,7 +175,7 @@ mod tests {
         );
         let fault = read_response(502, b"<html>").unwrap_err();
         assert!(fault.is_retryable());
-        assert_eq!(fault.description(), "it answered 502");
+        assert_eq!(fault.description(), "the server returned HTTP 502");
         assert!(read_response(200, b"<html>").is_err());
         let encoded = json!({"Cert": BASE64.encode("pem")});
         assert_eq!(certificate(&encoded).as_deref(), Some("pem"));

@@ -130,7 +130,7 @@ impl PendingCall<'_> {
             ..
         } = self.at;
         let Some(&observer) = endorsers.first() else {
-            let message = "no peer can endorse";
+            let message = "no peer is available to endorse the transaction";
             return Err(NodeError::new(&channel.name, message, Verdict::GiveUp));
         };
         if let Some(earlier) = started.clone() {

@@ -129,7 +129,7 @@ pub fn fact<T: DeserializeOwned>(
         refuse(
             "facts",
             "",
-            format!("facts of {role} about {subject}: {fault}"),
+            format!("invalid facts from role {role} about {subject}: {fault}"),
         )
     })
 }
@@ -141,7 +141,7 @@ pub fn required_fact<T: DeserializeOwned>(
     role: &str,
 ) -> Result<T, Diagnostics> {
     fact(host, subject, role)?.ok_or_else(|| {
-        let message = format!("role {role} gave no facts about {subject}");
+        let message = format!("role {role} returned no facts about {subject}");
         refuse("facts", "", message)
     })
 }
@@ -171,9 +171,13 @@ impl OperationContext {
                 host.kept(&from)
             };
             // A channel of 1.4 keeps its transaction in later releases.
-            let first = kept(name)
-                .or_else(|| kept(CREATION))
-                .ok_or_else(|| refuse("channel", "", format!("{} has no {name}", channel.id)))?;
+            let first = kept(name).or_else(|| kept(CREATION)).ok_or_else(|| {
+                refuse(
+                    "channel",
+                    "",
+                    format!("{} has no stored item {name}", channel.id),
+                )
+            })?;
             channels.push(Channel {
                 id: channel.id.clone(),
                 name: channel.name.clone(),
@@ -244,7 +248,7 @@ impl OperationContext {
     pub fn runner(&self) -> Result<&StepRunner, Diagnostics> {
         self.runner
             .as_ref()
-            .ok_or_else(|| refuse("operation", "", "the operation has not begun"))
+            .ok_or_else(|| refuse("operation", "", "the operation has not started"))
     }
 
     /// The calls of a chaincode that were recorded when the operation began.
@@ -301,7 +305,7 @@ impl OperationContext {
         self.channels
             .iter()
             .find(|channel| channel.id == id)
-            .ok_or_else(|| refuse("channel", "", format!("there is no {id}")))
+            .ok_or_else(|| refuse("channel", "", format!("{id} not found")))
     }
 
     /// A chaincode by its id.
@@ -309,7 +313,7 @@ impl OperationContext {
         self.chaincodes
             .iter()
             .find(|chaincode| chaincode.id == id)
-            .ok_or_else(|| refuse("chaincode", "", format!("there is no {id}")))
+            .ok_or_else(|| refuse("chaincode", "", format!("{id} not found")))
     }
 
     /// The organisations of a channel with peers that this party can act for, each with its administrator.
@@ -371,7 +375,7 @@ fn read_org(
             };
             let facts: NodeIdentity = required_fact(host, user, role::MSP)?;
             let key = String::from_utf8(key)
-                .map_err(|_| refuse("key", "", format!("the key of {user} is not PEM text")))?;
+                .map_err(|_| refuse("key", "", format!("invalid key of {user}: expected PEM")))?;
             let key = PrivateKey::parse_pem(&key).map_err(fault_at("key", ""))?;
             let signer = Identity::new(&identity.msp_id, &facts.certificate, key);
             admin = Some(signer.map_err(fault_at("key", ""))?);

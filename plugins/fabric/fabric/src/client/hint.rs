@@ -20,4 +20,5 @@ pub fn repair(network: &Network, node: &str) -> String {
 }
 
 /// The way back from a ledger that no orderer has anymore.
-pub const RESTORE: &str = "restore the chain from a backup: kubectl chain restore --help";
+pub const RESTORE: &str =
+    "restore the chain from a backup; for instructions, run: kubectl chain restore --help";

@@ -42,16 +42,18 @@ pub async fn wait_for_leader(
 fn not_together(seen: &[Option<metrics::Channel>]) -> Option<String> {
     let silent = seen.iter().filter(|it| it.is_none()).count();
     if silent > 0 {
-        return Some(format!("{silent} of its orderers do not serve it yet"));
+        return Some(format!(
+            "{silent} of its orderers do not serve the channel yet"
+        ));
     }
     let known = || seen.iter().flatten();
     if !known().any(|it| it.is_leader == Some(true)) {
-        return Some("it has no leader yet".to_owned());
+        return Some("no leader is elected yet".to_owned());
     }
     let active = known().filter_map(|it| it.raft_active_nodes).min()?;
     usize::try_from(active)
         .is_ok_and(|it| it < seen.len())
-        .then(|| format!("{active} of its {} orderers work together", seen.len()))
+        .then(|| format!("{active} of its {} orderers are active", seen.len()))
 }
 
 #[cfg(test)]

@@ -28,7 +28,7 @@ pub async fn fetch_metrics(runner: &StepRunner, on: &str, port: &str) -> Result<
     };
     let response = runner.act(step).await.answer.map_err(|it| it.message)?;
     if response.code != 200 {
-        return Err(format!("/metrics answers HTTP {}", response.code));
+        return Err(format!("/metrics returned HTTP {}", response.code));
     }
     metrics::read(&String::from_utf8_lossy(&response.body)).map_err(|it| it.to_string())
 }

@@ -99,7 +99,7 @@ impl Retry {
             } else {
                 format!("{}: ", err.node)
             };
-            format!("{whose}{}; trying again", err.message)
+            format!("{whose}{}; retrying", err.message)
         };
         if let Ok(runner) = context.runner() {
             runner.sleep(on, &says, self.pause_ms).await;
@@ -210,7 +210,7 @@ impl OperationContext {
         let Some(&observer) = endorsers.first() else {
             return Err(NodeError::new(
                 &channel.name,
-                "no peer can endorse",
+                "no peer is available to endorse the transaction",
                 Verdict::GiveUp,
             ));
         };
@@ -301,7 +301,11 @@ impl OperationContext {
         let envelope = transaction::assemble(prepared, endorsed, signer)
             .map_err(|fault| NodeError::new(&channel.name, fault, Verdict::GiveUp))?;
         let Some(observer) = endorsers.first() else {
-            return Err(NodeError::new(&channel.name, "no peer", Verdict::GiveUp));
+            return Err(NodeError::new(
+                &channel.name,
+                "no peer is available",
+                Verdict::GiveUp,
+            ));
         };
         let from = (*observer, signer, agreed.height);
         self.order_until_committed(channel, &envelope, &prepared.tx_id, from, retry)
@@ -435,7 +439,7 @@ impl OperationContext {
     ) -> Result<(), NodeError> {
         let orderers: Vec<&Node> = self.orderers(channel).map(|(_, node)| node).collect();
         if orderers.is_empty() {
-            let message = "no orderer of the channel is this party's";
+            let message = "this party has no orderer in the channel";
             let err = NodeError::new(&channel.name, message, Verdict::GiveUp);
             return Err(err);
         }

@@ -68,7 +68,7 @@ impl OperationContext {
         act: Act,
     ) -> Result<Response, NodeError> {
         let runner = self.runner().map_err(|_| {
-            NodeError::new(&node.name, "the operation has not begun", Verdict::GiveUp)
+            NodeError::new(&node.name, "the operation has not started", Verdict::GiveUp)
         })?;
         let step = Step {
             on: node.id.clone(),
@@ -138,7 +138,8 @@ impl OperationContext {
             .await
             .map_err(|err| {
                 let starts = err.timed_out && calls_user_chaincode(&prepared.input);
-                let why = "the peer may still be starting the chaincode: look at its pods and their images; run the same command again to go on waiting";
+                let why = "the peer may still be starting the chaincode; check the chaincode pods and their images, or run the same \
+                 command again to keep waiting";
                 if starts { err.with_hint(Some(why)) } else { err }
             })?;
         proposal::read_answer(&body)
@@ -252,7 +253,7 @@ impl OperationContext {
         }
         Err(NodeError::new(
             &orderer.name,
-            "it delivered no block",
+            "the orderer delivered no block",
             Verdict::TryAgain,
         ))
     }
@@ -283,7 +284,7 @@ impl OperationContext {
         }
         Err(NodeError::new(
             &peer.name,
-            "it delivered no block",
+            "the orderer delivered no block",
             Verdict::TryAgain,
         ))
     }

@@ -35,7 +35,7 @@ pub async fn fetch_version(runner: &StepRunner, on: &str, port: &str) -> Result<
     version
         .map(|it| it.trim_start_matches('v').to_owned())
         .filter(|it| !it.is_empty())
-        .ok_or_else(|| format!("/version answers HTTP {}", response.code))
+        .ok_or_else(|| format!("/version returned HTTP {}", response.code))
 }
 
 /// Whether a version is of this release or a later one. One that is no number is taken to be: whoever builds his own

@@ -42,11 +42,11 @@ pub fn move_consenter(
     }
     if listed(group).is_some_and(|all| all.len() == 2) {
         let message = format!(
-            "the channel has two consenters: if {} were not reached at {}, nothing could be ordered any more, not even the way back",
+            "the channel has only two consenters: if {} is unreachable at {}, the channel loses quorum and the change cannot be reverted",
             there.address(),
             consenter.address
         );
-        let hint = "`kubectl chain run orderer-add` first";
+        let hint = "add a third orderer first: kubectl chain run orderer-add";
         return Err(refuse_with("orderers", "/orgs", message, hint));
     }
     place_consenter(kind, group, consenter, &there, &consenter.raft)?;

@@ -25,12 +25,13 @@ fn usual_pool(count: u32) -> u64 {
 
 /// Refuses what no orderer of BFT reads.
 fn no_preferred_bytes(path: &str) -> Diagnostics {
-    let message = "preferredMaxBytes: orderers of BFT do not read it, and cut a block when it has absoluteMaxBytes";
+    let message =
+        "preferredMaxBytes: BFT orderers ignore this setting and cut a block at absoluteMaxBytes";
     refuse_with(
         "preferredMaxBytes",
         path,
         message,
-        "`absoluteMaxBytes` instead",
+        "use `absoluteMaxBytes` instead",
     )
 }
 
@@ -49,10 +50,11 @@ pub fn options(settings: Value, said: &Options) -> Result<BftOptions, Diagnostic
             && *interval != said.batch_timeout
         {
             let message = format!(
-                "batchTimeout is {}, and requestBatchMaxInterval {interval}: with BFT both say how long a block is waited for",
+                "batchTimeout {} conflicts with requestBatchMaxInterval {interval}: with BFT, both set how long an orderer \
+                 waits before it cuts a block",
                 said.batch_timeout
             );
-            let hint = "leave one of them out";
+            let hint = "remove one of the two settings";
             return Err(refuse_with(
                 "batchTimeout",
                 "/options/batchTimeout",
@@ -70,10 +72,10 @@ pub fn options(settings: Value, said: &Options) -> Result<BftOptions, Diagnostic
     }
     if options.request_pool_size < u64::from(said.max_message_count) {
         let message = format!(
-            "requestPoolSize is {}, and a block may have {} transactions: it would never be full",
+            "requestPoolSize {} is less than maxMessageCount {}, so a block can never be full",
             options.request_pool_size, said.max_message_count
         );
-        let hint = "leave requestPoolSize out, or lower maxMessageCount";
+        let hint = "remove requestPoolSize, or lower maxMessageCount";
         return Err(refuse_with(
             "requestPoolSize",
             "/services/orderer",
@@ -145,7 +147,9 @@ mod tests {
         assert_eq!(stored.request_pool_size, 2_000);
         let fault = options(json!({"requestPoolSize": 300}), &usual).unwrap_err();
         assert!(
-            fault[0].message.contains("300, and a block may have 500"),
+            fault[0]
+                .message
+                .contains("300 is less than maxMessageCount 500"),
             "{fault:?}"
         );
     }
@@ -159,7 +163,12 @@ mod tests {
         assert_eq!(fault[0].path, "/options/batchTimeout");
         let preferred = said(|it| it.preferred_max_bytes = 4096);
         let fault = options(json!({}), &preferred).unwrap_err();
-        assert!(fault[0].message.contains("do not read it"), "{fault:?}");
+        assert!(
+            fault[0]
+                .message
+                .contains("BFT orderers ignore this setting"),
+            "{fault:?}"
+        );
     }
 
     #[test]

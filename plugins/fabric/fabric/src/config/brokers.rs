@@ -77,11 +77,13 @@ pub async fn name_later_nodes(
         match change::apply(context, channel, edit).await? {
             ChangeOutcome::Unchanged => {}
             ChangeOutcome::Applied(_) => {
-                lines.push(format!("channel {name} lists all brokers and orderers now"));
+                lines.push(format!("channel {name} now lists all brokers and orderers"));
             }
             ChangeOutcome::Pending(_) => {
                 let message = format!(
-                    "channel {name} lists only the first brokers and orderers, and others must sign to change that: an orderer that starts while these brokers are down finds no other, and peers get no blocks while these orderers are"
+                    "channel {name} lists only the original brokers and orderers, and other organizations must sign the update; \
+                     until then, an orderer cannot start while those brokers are down, and peers receive no blocks while those \
+                     orderers are down"
                 );
                 notes.push(warning("brokers", "", message));
             }

@@ -122,7 +122,7 @@ where
         sent = Some(summary);
     }
     let message = format!(
-        "channel {}: it was not changed after {MAX_DRAFTS} attempts, since others change it at the same time",
+        "cannot update channel {} after {MAX_DRAFTS} attempts: other updates are being made at the same time",
         channel.name
     );
     Err(refuse_with(
@@ -300,11 +300,11 @@ pub fn change_report(channel: &Channel, changed: ChangeOutcome) -> Report {
     let name = &channel.name;
     match changed {
         ChangeOutcome::Unchanged => report(
-            format!("channel {name} has this configuration already"),
+            format!("channel {name} already has this configuration"),
             &json!({"channel": name, "changed": false, "done": true}),
         ),
         ChangeOutcome::Applied(summary) => Report {
-            text: format!("channel {name} is changed:{}", indented(&summary.lines)),
+            text: format!("updated channel {name}:{}", indented(&summary.lines)),
             table:
                 json!({"channel": name, "changed": true, "done": true, "changes": summary.lines})
                     .to_string(),
@@ -320,19 +320,22 @@ fn pending_report(channel: &str, open: PendingChange) -> Report {
     let submit = format!("kubectl chain run channel-submit {channel} --file {file_name}");
     let next = match &open.missing {
         None => {
-            "no signatures would be enough: the policy that must allow a part of it can never be satisfied"
+            "no set of signatures can authorize this update: one of its modification policies can never be satisfied"
                 .to_owned()
         }
         Some(missing) if missing.is_empty() => format!(
-            "all signatures are there, and no orderer of the channel is this party's: send {file_name} to somebody who has one and types\n  {submit}"
+            "all required signatures are present, but this party has no orderer in the channel; send {file_name} to a \
+             party that has one, which runs:\n  {submit} -n NAMESPACE"
         ),
         Some(missing) => format!(
-            "signatures of {} are missing: send {file_name} to each of them, who types\n  kubectl chain run channel-sign {channel} --file {file_name}\nand gives a file back; then whoever has an orderer types, with all of these files\n  {submit} --file ...",
+            "missing signatures from {}; send {file_name} to each of these organizations, which runs:\n  kubectl chain run \
+             channel-sign {channel} --file {file_name} -n NAMESPACE\nand returns a signed file; then a party that has an \
+             orderer submits all signed files:\n  {submit} --file ... -n NAMESPACE",
             comma_separated(missing)
         ),
     };
     let text = format!(
-        "channel {channel} is not changed yet:{}\nsigned by {}; {next}",
+        "channel {channel} is not updated yet:{}\nsigned by {}; {next}",
         indented(&open.summary.lines),
         if open.signed.is_empty() {
             "nobody".to_owned()
@@ -345,12 +348,12 @@ fn pending_report(channel: &str, open: PendingChange) -> Report {
         "signatures",
         "",
         match &open.missing {
-            None => format!("channel {channel} cannot be changed in this way"),
+            None => format!("the policies of channel {channel} cannot authorize this update"),
             Some(missing) if missing.is_empty() => {
-                format!("channel {channel}: the change waits for somebody who has an orderer")
+                format!("channel {channel}: a party that has an orderer must submit the update")
             }
             Some(missing) => format!(
-                "channel {channel}: the change waits for signatures of {}",
+                "channel {channel}: the update needs signatures from {}",
                 comma_separated(missing)
             ),
         },
@@ -462,8 +465,8 @@ mod tests {
             },
         );
         for part in [
-            "signatures of Org2MSP",
-            "channel-sign mychannel --file mychannel-update.pb",
+            "signatures from Org2MSP",
+            "channel-sign mychannel --file mychannel-update.pb -n NAMESPACE",
             "channel-submit mychannel --file mychannel-update.pb --file",
             "\n  adds\n",
         ] {
@@ -478,7 +481,7 @@ mod tests {
         assert!(
             pending_report("mychannel", open)
                 .text
-                .contains("no orderer of the channel is this party's")
+                .contains("this party has no orderer in the channel")
         );
     }
 }

@@ -231,9 +231,9 @@ fn remove_address(group: &mut ConfigGroup, address: &str) -> Result<(), Diagnost
 
 fn too_few(left: usize) -> Diagnostics {
     let message = format!(
-        "the channel would have {left} consenters, and BFT needs {MIN_BFT_CONSENTERS} to tolerate a faulty one"
+        "the channel would have {left} consenters, but BFT needs {MIN_BFT_CONSENTERS} to tolerate one faulty consenter"
     );
-    let hint = "kubectl chain run orderer-add first, then remove this one";
+    let hint = "add another orderer before you remove this one: kubectl chain run orderer-add";
     refuse_with("orderer", "", message, hint)
 }
 

@@ -24,12 +24,12 @@ fn compare(path: &str, before: &ConfigGroup, after: &ConfigGroup, lines: &mut Ve
         let show = |value: &ConfigValue| shown(name, value);
         match (before.values.get(name), after.values.get(name)) {
             (None, Some(new)) => lines.push(format!("sets {place} to {}", show(new))),
-            (Some(_), None) => lines.push(format!("takes {place} away")),
+            (Some(_), None) => lines.push(format!("removes {place}")),
             (Some(old), Some(new)) => {
                 if old.value != new.value {
                     let (old, new) = (show(old), show(new));
                     lines.push(if old == new {
-                        format!("changes certificates or other long parts of {place}: {new}")
+                        format!("changes certificates or other long fields of {place}: {new}")
                     } else {
                         format!("changes {place} from {old} to {new}")
                     });
@@ -43,7 +43,7 @@ fn compare(path: &str, before: &ConfigGroup, after: &ConfigGroup, lines: &mut Ve
         let place = format!("policy {path}/{name}");
         match (before.policies.get(name), after.policies.get(name)) {
             (None, Some(new)) => lines.push(format!("sets {place} to {}", rule(new))),
-            (Some(_), None) => lines.push(format!("takes {place} away")),
+            (Some(_), None) => lines.push(format!("removes {place}")),
             (Some(old), Some(new)) => {
                 if old.policy != new.policy {
                     let (old, new) = (rule(old), rule(new));
@@ -76,7 +76,7 @@ fn names<'a>(
 fn guards(place: &str, before: &str, after: &str, lines: &mut Vec<String>) {
     if before != after {
         lines.push(format!(
-            "lets {after} instead of {before} say who may change {place}"
+            "changes the modification policy of {place} from {before} to {after}"
         ));
     }
 }
@@ -84,7 +84,7 @@ fn guards(place: &str, before: &str, after: &str, lines: &mut Vec<String>) {
 fn group(place: &str, name: &str, of: &ConfigGroup) -> String {
     let msps: Vec<String> = policy::members(of).into_iter().collect();
     if of.values.contains_key("MSP") {
-        format!("organisation {name} (MSP {}) at {place}", msps.join(", "))
+        format!("organization {name} (MSP {}) at {place}", msps.join(", "))
     } else {
         place.to_owned()
     }
@@ -92,7 +92,7 @@ fn group(place: &str, name: &str, of: &ConfigGroup) -> String {
 
 fn rule(policy: &ConfigPolicy) -> String {
     let policy = policy.policy.clone().unwrap_or_default();
-    to_text(&policy).unwrap_or_else(|_| "a rule without a text".to_owned())
+    to_text(&policy).unwrap_or_else(|_| "a rule that cannot be displayed".to_owned())
 }
 
 fn shown(name: &str, value: &ConfigValue) -> String {
@@ -142,11 +142,11 @@ mod tests {
         let lines = differences(&before, &after);
         for wanted in [
             "changes /Channel/Orderer/BatchTimeout from {\"timeout\":\"2s\"} to {\"timeout\":\"1s\"}",
-            "adds organisation Org3MSP (MSP Org3MSP) at /Channel/Application/Org3MSP",
-            "removes organisation Org2MSP (MSP Org2MSP) at /Channel/Application/Org2MSP",
-            "takes /Channel/Application/Org1MSP/AnchorPeers away",
+            "adds organization Org3MSP (MSP Org3MSP) at /Channel/Application/Org3MSP",
+            "removes organization Org2MSP (MSP Org2MSP) at /Channel/Application/Org2MSP",
+            "removes /Channel/Application/Org1MSP/AnchorPeers",
             "changes policy /Channel/Application/Endorsement from MAJORITY Endorsement to ANY Endorsement",
-            "lets Org1MSP instead of Admins say who may change /Channel/Application",
+            "changes the modification policy of /Channel/Application from Admins to Org1MSP",
         ] {
             assert!(
                 lines.iter().any(|it| it == wanted),

@@ -110,7 +110,7 @@ mod tests {
             "sets policy /Channel/Application/LifecycleEndorsement to MAJORITY Endorsement",
             "sets policy /Channel/Application/Org1MSP/Endorsement",
             "sets policy /Channel/Application/Org2MSP/Endorsement",
-            "takes /Channel/OrdererAddresses away",
+            "removes /Channel/OrdererAddresses",
         ] {
             assert!(
                 lines.iter().any(|it| it.starts_with(part)),

@@ -14,7 +14,8 @@ use crate::config::change::lint_target;
 use crate::hosts;
 
 /// The hint when a block is refused.
-const EXPORT_AGAIN: &str = "the party that exported it must export it again: `kubectl chain export` there, then `kubectl chain join` here; nothing was sent to a node";
+const EXPORT_AGAIN: &str = "nothing was sent to a node; ask the party that exported the block to run `kubectl chain export -n NAMESPACE` \
+ again, then run `kubectl chain join -f FILE` with the new file";
 
 /// Refuses a block that nodes would reject, crash on, or accept and never work with; and one of another channel.
 pub fn check(context: &OperationContext, channel: &Channel) -> Result<(), Diagnostics> {
@@ -26,12 +27,12 @@ pub fn check(context: &OperationContext, channel: &Channel) -> Result<(), Diagno
 
 fn check_block(name: &str, first: &[u8], target: lint::Target) -> Result<(), Diagnostics> {
     let block = decode_config_block(first).map_err(|fault| {
-        let message = format!("block 0 of channel {name} cannot be read: {fault}");
+        let message = format!("cannot read block 0 of channel {name}: {fault}");
         refuse_with("block", "", message, EXPORT_AGAIN)
     })?;
     if block.channel_id() != name {
         let message = format!(
-            "block 0 of channel {name} is that of channel {}",
+            "block 0 of channel {name} belongs to channel {}",
             block.channel_id()
         );
         return Err(refuse_with("block", "", message, EXPORT_AGAIN));
@@ -89,7 +90,7 @@ mod tests {
         assert!(error_text(&name, &later, Release::V2_5).contains("block-number"));
         for torn in [&BLOCK[..BLOCK.len() / 2], b"", b"\xff\xff\xff"] {
             let why = error_text(&name, torn, Release::V2_5);
-            assert!(why.contains("cannot be read"), "{why}");
+            assert!(why.contains("cannot read block 0"), "{why}");
         }
     }
 
@@ -97,7 +98,7 @@ mod tests {
     fn a_block_of_another_channel_or_release_is_not_sent() {
         let name = decode_config_block(BLOCK).unwrap().channel_id().to_owned();
         let why = error_text("other", BLOCK, Release::V2_5);
-        assert!(why.contains(&format!("is that of channel {name}")), "{why}");
+        assert!(why.contains(&format!("belongs to channel {name}")), "{why}");
         let name = decode_config_block(BFT).unwrap().channel_id().to_owned();
         let why = error_text(&name, BFT, Release::V2_5);
         assert!(

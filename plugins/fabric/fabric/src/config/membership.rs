@@ -82,12 +82,12 @@ impl Membership {
         signature: &[u8],
     ) -> Result<Member, String> {
         let identity = SerializedIdentity::decode(creator)
-            .map_err(|_| "the identity cannot be read".to_owned())?;
+            .map_err(|_| "cannot read the identity".to_owned())?;
         let msp_id = identity.mspid;
         let authorities = self
             .all
             .get(&msp_id)
-            .ok_or_else(|| format!("{msp_id} is no organisation of the channel"))?;
+            .ok_or_else(|| format!("{msp_id} is not a member of the channel"))?;
         let fault = |why: &dyn std::fmt::Display| format!("{msp_id}: {why}");
         let text = String::from_utf8(identity.id_bytes).map_err(|it| fault(&it))?;
         let certificate = Certificate::parse_pem(&text).map_err(|it| fault(&it))?;
@@ -98,11 +98,13 @@ impl Membership {
             .common_name()
             .map_or_else(|| subject.to_string(), ToOwned::to_owned);
         if certificate.is_ca() {
-            return Err(fault(&format!("{name} is an authority")));
+            return Err(fault(&format!(
+                "{name} is a CA and cannot sign as a member"
+            )));
         }
         if certificate.validity().at(self.now) != ValidityState::Valid {
             return Err(fault(&format!(
-                "the certificate of {name} is not valid now"
+                "the certificate of {name} has expired or is not valid yet"
             )));
         }
         if authorities
@@ -113,8 +115,9 @@ impl Membership {
             return Err(fault(&format!("the certificate of {name} is revoked")));
         }
         let key = certificate.public_key().map_err(|it| fault(&it))?;
-        key.verify(message, signature)
-            .map_err(|_| format!("the signature is not that of {name} of {msp_id}"))?;
+        key.verify(message, signature).map_err(|_| {
+            format!("the signature does not match the certificate of {name} of {msp_id}")
+        })?;
         Ok(Member { msp_id, name })
     }
 }

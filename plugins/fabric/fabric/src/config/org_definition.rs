@@ -12,21 +12,23 @@ use serde_json::Value;
 pub fn read(file: &Blob) -> Result<Organization, Diagnostics> {
     let fault = |message: String| refuse("file", "", format!("{}: {message}", file.name));
     let json: Value =
-        serde_json::from_slice(&file.bytes).map_err(|it| fault(format!("no JSON: {it}")))?;
+        serde_json::from_slice(&file.bytes).map_err(|it| fault(format!("invalid JSON: {it}")))?;
     if json.pointer("/values/MSP").is_some() {
         return from_print_org(&json).ok_or_else(|| {
             let message = format!(
-                "{}: its value MSP has no name or no root certificate",
+                "{}: the MSP value has no name or no root certificate",
                 file.name
             );
             let hint =
-                "`configtxgen -printOrg`, or `kubectl chain run org-definition`, makes such a file";
+                "create the file with `configtxgen -printOrg`, or ask the organization's party to run: kubectl chain run \
+                 org-definition ORG -n NAMESPACE";
             refuse_with("file", "", message, hint)
         });
     }
     serde_json::from_value(json).map_err(|it| {
-        let message = format!("{}: no definition of an organisation: {it}", file.name);
-        let hint = "`kubectl chain run org-definition ORG` of its party makes one, or `configtxgen -printOrg`";
+        let message = format!("{}: invalid organization definition: {it}", file.name);
+        let hint = "create the file with `configtxgen -printOrg`, or ask the organization's party to run: kubectl chain run \
+         org-definition ORG -n NAMESPACE";
         refuse_with("file", "", message, hint)
     })
 }
@@ -148,6 +150,10 @@ mod tests {
             name: "x".to_owned(),
             bytes: b"{".to_vec(),
         };
-        assert!(read(&broken).unwrap_err()[0].message.contains("no JSON"));
+        assert!(
+            read(&broken).unwrap_err()[0]
+                .message
+                .contains("invalid JSON")
+        );
     }
 }

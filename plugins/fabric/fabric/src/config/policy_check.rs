@@ -28,7 +28,7 @@ pub async fn check_satisfiable(
             let name = &definition.name;
             let message = format!("chaincode {name}: channel {}: {why}", channel.name);
             let hint = format!(
-                "change the `policy` of {name} in the file, then `kubectl chain apply` and `kubectl chain run chaincode-deploy {name}`"
+                "change the `policy` of {name} in chain.yaml, then run `kubectl chain apply` and `kubectl chain run chaincode-deploy {name}`"
             );
             Err(refuse_with("policy", "", message, hint))
         }
@@ -49,10 +49,10 @@ fn unsatisfiable_reason(root: &ConfigGroup, wanted: &EndorsementPolicy) -> Optio
             let who = if strangers.is_empty() {
                 String::new()
             } else {
-                format!("; {} is no member", comma_separated(&strangers))
+                format!("; not in the channel: {}", comma_separated(&strangers))
             };
             Some(format!(
-                "no set of its organisations ({}) satisfies {text}{who}",
+                "the channel's organizations ({}) cannot satisfy {text}{who}",
                 comma_separated(&members)
             ))
         }
@@ -61,7 +61,7 @@ fn unsatisfiable_reason(root: &ConfigGroup, wanted: &EndorsementPolicy) -> Optio
             let met = policy.is_some_and(|it| satisfiable(root, &it, &members));
             (!met).then(|| {
                 format!(
-                    "{reference} is none of its policies, or one that no set of its organisations ({}) satisfies",
+                    "policy {reference} does not exist, or the channel's organizations ({}) cannot satisfy it",
                     comma_separated(&members)
                 )
             })
@@ -103,7 +103,7 @@ mod tests {
         for part in [
             "Org1MSP, Org2MSP",
             "AND('Org1MSP.peer', 'Org9MSP.peer')",
-            "Org9MSP is no member",
+            "not in the channel: Org9MSP",
         ] {
             assert!(why.contains(part), "{part}: {why}");
         }
@@ -111,6 +111,6 @@ mod tests {
         assert!(reason("OR('OrdererMSP.peer')").is_some());
         assert!(reason("OutOf(3, 'Org1MSP.peer', 'Org2MSP.peer')").is_some());
         let why = reason("/Channel/Application/Nowhere").unwrap();
-        assert!(why.contains("Nowhere is none of its policies"), "{why}");
+        assert!(why.contains("Nowhere does not exist"), "{why}");
     }
 }

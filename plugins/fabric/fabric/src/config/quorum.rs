@@ -61,12 +61,13 @@ pub fn keeps_quorum(
         return Ok(());
     }
     let message = format!(
-        "without {} the channel has {after} consenters, {} must run; this leaves {left}: {} is down",
+        "removing {} would break quorum: the channel would have {after} consenters and need {}, with only {left} running (down: {})",
         leaving.name,
         needed.of(after),
         down.join(", ")
     );
-    let hint = "first start what is down: kubectl chain status; with allowQuorumLoss=true the orderer is removed all the same, and the channel orders nothing";
+    let hint = "start the orderers that are down first (see `kubectl chain status`), or pass allowQuorumLoss=true to remove \
+     the orderer anyway and halt the channel";
     Err(refuse_with("quorum", "", message, hint))
 }
 
@@ -106,7 +107,7 @@ mod tests {
         assert!(
             why[0]
                 .message
-                .contains("2 consenters, 2 must run; this leaves 1"),
+                .contains("2 consenters and need 2, with only 1 running"),
             "{why:?}"
         );
         assert!(

@@ -102,7 +102,7 @@ impl Roster {
     fn parts(&self, org: &str) -> Result<&OrgParts, Diagnostics> {
         self.orgs
             .get(org)
-            .ok_or_else(|| refuse("org", "/org", format!("there is no {org}")))
+            .ok_or_else(|| refuse("org", "/org", format!("{org} not found")))
     }
 
     /// An organisation as one with peers.
@@ -120,7 +120,7 @@ impl Roster {
         match self.consenters.get(orderer) {
             Some(Ok(consenter)) => Ok(consenter),
             Some(Err(fault)) => Err(fault.clone()),
-            None => Err(refuse("orderer", "", format!("there is no {orderer}"))),
+            None => Err(refuse("orderer", "", format!("{orderer} not found"))),
         }
     }
 }

@@ -64,11 +64,11 @@ pub fn compare(
     for (name, place) in all.entries() {
         notes.mark(&place);
         let Some(required) = place.node.boolean() else {
-            return Err(notes.refuse(&place, "`true` or `false` is expected", ""));
+            return Err(notes.refuse(&place, "expected `true` or `false`", ""));
         };
         if required && name != usual {
             let reason = format!(
-                "it has no effect: a channel of release {} requires {usual} here",
+                "ignored: channels of release {} use capability {usual} in this group",
                 release.name()
             );
             notes.ignore(&place, &reason, "");

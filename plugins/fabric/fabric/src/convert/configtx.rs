@@ -103,7 +103,7 @@ impl<'a> Reader<'a, '_> {
         };
         let mut profiles = Vec::new();
         if all.node.entries().len() > MOST {
-            let message = format!("at most {MOST} profiles are expected");
+            let message = format!("expected at most {MOST} profiles");
             return Err(notes.refuse(&all, &message, ""));
         }
         for (name, place) in all.entries() {
@@ -131,10 +131,10 @@ impl<'a> Reader<'a, '_> {
                 let genesis = place.get("Application").is_none();
                 if other || (genesis && system.is_some()) {
                     let reason = format!(
-                        "it is left out: a chain has one way of ordering, that of profile {first}"
+                        "skipped: a chain has one ordering service, which is taken from profile {first}"
                     );
                     let hint = format!(
-                        "to have {name} instead, take {first} out of the file and convert it again"
+                        "to use {name} instead, remove {first} from the file and convert it again"
                     );
                     notes.ignore(&place, &reason, &hint);
                     continue;
@@ -183,7 +183,7 @@ impl<'a> Reader<'a, '_> {
         };
         if found.is_none() {
             notes.inform_about_all(&format!(
-                "configtx.yaml requires no capability: the release is {}",
+                "configtx.yaml requires no capability; using release {}",
                 release.name()
             ));
         }
@@ -201,7 +201,8 @@ impl<'a> Reader<'a, '_> {
         notes.is_map(orderer)?;
         let read = ordering::read(orderer, consensus, self.release, notes)?;
         if read.consenters.is_empty() && matches!(consensus, Consensus::Raft | Consensus::Bft) {
-            let reason = format!("profile {name} names no consenter: every orderer is one here");
+            let reason =
+                format!("profile {name} lists no consenters, so every orderer becomes a consenter");
             notes.inform(orderer, &reason);
         }
         self.made.ordering = Some(read);
@@ -234,7 +235,7 @@ impl<'a> Reader<'a, '_> {
         if let Some(all) = notes.map(place, "Consortiums")? {
             if self.release != Release::V1_4 {
                 let reason = format!(
-                    "in {} there is no system channel: channels are made without one, and their members are what profiles say",
+                    "release {} has no system channel; channels are created without one, and profiles define their members",
                     self.release.name()
                 );
                 notes.inform(&all, &reason);
@@ -274,7 +275,7 @@ impl<'a> Reader<'a, '_> {
         let this = ordering::read(orderer, consensus, self.release, notes)?;
         if this.options != first.options || this.service != first.service {
             let reason = format!(
-                "profile {name} orders otherwise than the first one: all channels have what that says"
+                "profile {name} has different orderer settings than the first profile; all channels use the settings of the first profile"
             );
             notes.warn(orderer, &reason, "");
         }
@@ -288,8 +289,9 @@ impl<'a> Reader<'a, '_> {
         }
         match self.made.consortium {
             Some(first) if first != name => {
-                let reason =
-                    format!("there is one consortium, {first}; whoever has peers is in it");
+                let reason = format!(
+                    "only one consortium is supported; all organizations with peers join {first}"
+                );
                 notes.warn(at, &reason, "");
             }
             _ => self.made.consortium = Some(name),
@@ -307,7 +309,11 @@ impl<'a> Reader<'a, '_> {
         capabilities::compare(application, Group::Application, self.release, notes)?;
         policies::access(application, notes)?;
         if let Some(resources) = notes.take(application, "Resources") {
-            notes.ignore(&resources, "it has no effect: no release here reads it", "");
+            notes.ignore(
+                &resources,
+                "ignored: no supported release reads this key",
+                "",
+            );
         }
         let mut orgs: Vec<&'a str> = Vec::new();
         for item in notes.list(application, "Organizations")? {
@@ -324,11 +330,7 @@ impl<'a> Reader<'a, '_> {
         policies.retain(|(_, rule, place)| {
             let later = remarks::needs_later_release(self.release, rule);
             if later {
-                notes.ignore(
-                    place,
-                    &format!("it has no effect: {LATER_RELEASE_REASON}"),
-                    "",
-                );
+                notes.ignore(place, &format!("ignored: {LATER_RELEASE_REASON}"), "");
             }
             !later
         });
@@ -336,7 +338,8 @@ impl<'a> Reader<'a, '_> {
         let channel = distinct(taken, &[channel]);
         debug_assert!(names::not_a_channel(&channel).is_none());
         let message = format!(
-            "no file names the channel: it is `{channel}` after its profile; write under `channels` what -channelID said"
+            "the files contain no channel name, so the channel is named `{channel}` after its profile; set the name that \
+             you passed to -channelID under `channels`"
         );
         notes.inform(place, &message);
         self.made.channels.push(TxChannel {
@@ -388,26 +391,27 @@ impl<'a> Reader<'a, '_> {
         let name = notes.text(place, "Name")?;
         let id = notes.text(place, "ID")?;
         let Some((id, _)) = id.or_else(|| name.clone()) else {
-            return Err(notes.refuse(place, "the organisation has no ID", ""));
+            return Err(notes.refuse(place, "the organization has no ID", ""));
         };
         if let Some((name, at)) = &name
             && *name != id
         {
-            let reason = format!("it has no effect: channels call the organisation {id} here");
+            let reason = format!("ignored: the organization is named {id} in channels");
             notes.ignore(at, &reason, "");
         }
         if let Some((kind, at)) = notes.text(place, "MSPType")?
             && !kind.eq_ignore_ascii_case("bccsp")
         {
-            let hint = "take the organisation out of the file";
-            return Err(notes.refuse(&at, "only MSPs of type bccsp can be had here", hint));
+            let hint = "remove the organization from the file";
+            return Err(notes.refuse(&at, "only MSPs of type bccsp are supported", hint));
         }
         if let Some(at) = notes.take(place, "AdminPrincipal") {
-            let reason = "it has no effect: policies say who administers";
+            let reason = "ignored: policies define the administrators";
             notes.ignore(&at, reason, "");
         }
         if let Some(at) = notes.take(place, "SkipAsForeign") {
-            let reason = "it has no effect: what is of another party comes by `kubectl chain join`";
+            let reason =
+                "ignored: add the organizations of other parties with `kubectl chain join`";
             notes.ignore(&at, reason, "");
         }
         let path = notes.text(place, "MSPDir")?.map(|(path, _)| path);
@@ -502,7 +506,7 @@ impl<'a> Reader<'a, '_> {
                     .matching_crypto_org(&[id, name], path, ordering)
                     .is_none()
             {
-                let reason = "it is left out: no profile that is taken names it";
+                let reason = "skipped: no converted profile refers to this organization";
                 notes.ignore(&item, reason, "");
                 continue;
             }

@@ -58,7 +58,7 @@ pub fn read<'a>(root: &Place<'a>, notes: &mut Notes) -> Result<Vec<CryptoOrg<'a>
             let org = org(&place, ordering, notes)?;
             count = count.saturating_add(org.members.len());
             if count > MOST_NODES {
-                let message = format!("there are more than {MOST_NODES} nodes");
+                let message = format!("too many nodes: the limit is {MOST_NODES}");
                 return Err(notes.refuse(&place, &message, ""));
             }
             orgs.push(org);
@@ -73,7 +73,7 @@ fn org<'a>(
     notes: &mut Notes,
 ) -> Result<CryptoOrg<'a>, Diagnostics> {
     let Some((domain, _)) = notes.text(place, "Domain")? else {
-        return Err(notes.refuse(place, "the organisation has no Domain", ""));
+        return Err(notes.refuse(place, "the organization has no Domain", ""));
     };
     let name = notes.text(place, "Name")?.map_or(domain, |(name, _)| name);
     let namespace = label(domain, "org");
@@ -86,8 +86,13 @@ fn org<'a>(
     }
     let users = match users {
         Some(users) if ordering => {
-            let reason = "it has no effect: an organisation that orders has its Admin alone, with cryptogen too";
-            notes.ignore(&users, reason, "`users` of the organisation makes some");
+            let reason =
+                "ignored: an ordering organization has only its Admin user, as with cryptogen";
+            notes.ignore(
+                &users,
+                reason,
+                "to add users, set `users` on the organization",
+            );
             0
         }
         Some(users) => notes
@@ -120,7 +125,7 @@ fn check_algorithm(of: &Place<'_>, notes: &mut Notes) -> Result<(), Diagnostics>
     if let Some((algorithm, at)) = notes.text(of, "PublicKeyAlgorithm")?
         && !algorithm.eq_ignore_ascii_case("ecdsa")
     {
-        notes.ignore(&at, "it has no effect: keys are ECDSA, on P-256", "");
+        notes.ignore(&at, "ignored: keys are always ECDSA P-256", "");
     }
     Ok(())
 }
@@ -135,7 +140,7 @@ fn authority(place: &Place<'_>, notes: &mut Notes) -> Result<[Option<String>; 3]
     if let Some((hostname, at)) = notes.text(&ca, "Hostname")?
         && hostname != "ca"
     {
-        let reason = "it has no effect: the authorities of a domain are ca.DOMAIN and tlsca.DOMAIN";
+        let reason = "ignored: the CAs of a domain are named ca.DOMAIN and tlsca.DOMAIN";
         notes.ignore(&at, reason, "");
     }
     for key in [
@@ -145,12 +150,12 @@ fn authority(place: &Place<'_>, notes: &mut Notes) -> Result<[Option<String>; 3]
         "PostalCode",
     ] {
         if let Some(at) = notes.take(&ca, key) {
-            let reason = "it has no effect: of an authority's subject only Country, Province and Locality can be said";
+            let reason = "ignored: a CA subject supports only Country, Province and Locality";
             notes.ignore(&at, reason, "");
         }
     }
     if let Some(at) = notes.take(&ca, "SANS") {
-        let reason = "it has no effect: the certificate of an authority names no host";
+        let reason = "ignored: a CA certificate has no host names";
         notes.ignore(&at, reason, "");
     }
     let mut said = |key: &str| -> Result<Option<String>, Diagnostics> {
@@ -179,7 +184,8 @@ fn members(
             "PostalCode",
         ] {
             if let Some(at) = notes.take(&spec, key) {
-                let reason = "it has no effect: certificates of nodes have the place of their authority, with cryptogen too";
+                let reason =
+                    "ignored: node certificates use the location of their CA, as with cryptogen";
                 notes.ignore(&at, reason, "");
             }
         }
@@ -224,7 +230,7 @@ fn members(
 fn names<'a>(at: &Place<'a>, notes: &mut Notes) -> Result<Vec<&'a str>, Diagnostics> {
     let all = notes.words(at, "SANS")?;
     if all.len() > MOST_NAMES {
-        let message = format!("SANS: at most {MOST_NAMES} names fit");
+        let message = format!("SANS: expected at most {MOST_NAMES} names");
         return Err(notes.refuse(at, &message, ""));
     }
     Ok(all.into_iter().map(|(name, _)| name).collect())
@@ -254,7 +260,7 @@ fn member(
 
 fn push(members: &mut Vec<Member>, member: Member, at: &Place<'_>, notes: &mut Notes) {
     if members.iter().any(|it| it.hostname == member.hostname) {
-        let reason = format!("{} stands twice; it is one node", member.hostname);
+        let reason = format!("{} is listed twice and becomes one node", member.hostname);
         notes.warn(at, &reason, "");
     } else {
         members.push(member);

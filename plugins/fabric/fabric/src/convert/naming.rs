@@ -104,12 +104,13 @@ impl Naming {
         let id = all.find(free).unwrap_or_default();
         self.ids.insert(id.clone());
         if let (Some(org), Some(why)) = (tx, unfit) {
-            let reason = format!(
-                "{} can be no MSP id: {why}; the organisation is {id} in channels",
-                org.id
-            );
+            let reason = format!("invalid MSP ID {}: {why}; using {id} in channels", org.id);
             let at = org.place.get("ID").unwrap_or_else(|| org.place.clone());
-            notes.warn(&at, &reason, "`mspId` of the organisation names another");
+            notes.warn(
+                &at,
+                &reason,
+                "to choose another ID, set `mspId` on the organization",
+            );
         }
         id
     }
@@ -126,7 +127,7 @@ fn wanted_name(org: &CryptoOrg<'_>) -> String {
 
 fn inform_about_names(said: &str, name: &str, id: &str, at: &Place<'_>, notes: &mut Notes) {
     let message = format!(
-        "{said} is the organisation `{name}` here, and {id} in channels; `name` and `mspId` say otherwise"
+        "{said} becomes organization `{name}`, with MSP ID {id} in channels; set `name` and `mspId` to change them"
     );
     notes.inform(at, &message);
 }

@@ -50,7 +50,7 @@ pub fn orgs(crypto: &[CryptoOrg<'_>], tx: &Configtx<'_>, notes: &mut Notes) -> O
     }
     for org in tx.orgs.iter().filter(|it| it.crypto.is_none()) {
         if !crypto.is_empty() {
-            let reason = "no organisation of crypto-config.yaml is meant by it: its nodes are what this file tells of them";
+            let reason = "no organization in crypto-config.yaml matches this one, so its nodes are derived from this file";
             notes.warn(&org.place, reason, "");
         }
         builder.add_configtx_org(org, notes);
@@ -61,7 +61,7 @@ pub fn orgs(crypto: &[CryptoOrg<'_>], tx: &Configtx<'_>, notes: &mut Notes) -> O
     anchors(tx, &mut builder.orgs, notes);
     let ordering = builder.orgs.iter().any(|org| org.ordering);
     if !ordering && !builder.orgs.is_empty() {
-        notes.inform_about_all("no organisation orders: the chain gets one that does, `orderer`");
+        notes.inform_about_all("no ordering organization is defined; adding one named `orderer`");
     }
     builder.orgs.sort_by_key(|org| !org.ordering);
     let with_peers = builder
@@ -111,7 +111,7 @@ impl<'a> Builder<'a> {
     ) {
         let some_order = self.tx.orgs.iter().any(|it| it.orders);
         if org.ordering && some_order && !tx.is_some_and(|it| it.orders) {
-            let reason = "it is left out: no profile that is taken lets it order";
+            let reason = "skipped: no converted profile uses this organization for ordering";
             notes.ignore(&org.place, reason, "");
             return;
         }
@@ -120,7 +120,8 @@ impl<'a> Builder<'a> {
         if namespace != org.domain {
             let at = org.place.get("Domain").unwrap_or_else(|| org.place.clone());
             let message = format!(
-                "{} is no DNS label: the namespace is {namespace}, a node's host NODE.{namespace}; the domain stays in the authorities' names, and NODE.{} among the names of each certificate",
+                "{} is not a DNS label, so the namespace is {namespace} and node hosts are NODE.{namespace}; CA names keep the \
+                 domain, and each certificate also covers NODE.{}",
                 org.domain, org.domain
             );
             notes.inform(&at, &message);
@@ -165,7 +166,7 @@ impl<'a> Builder<'a> {
             let name = distinct(&mut taken, &[wanted]);
             if name != member.hostname {
                 let reason = format!(
-                    "{} is no DNS label: the node is {name}, with its old name in its certificate",
+                    "{} is not a DNS label, so the node is named {name}; its certificate also covers the old name",
                     member.hostname
                 );
                 notes.warn(place, &reason, "");
@@ -214,7 +215,7 @@ impl<'a> Builder<'a> {
         // Samples have their organisation of orderers under Application as well, where it has nothing to do.
         let has_peers = org.has_peers && !(org.of_orderers && org.anchors.is_empty());
         if has_peers {
-            let reason = "how many peers it has stands in crypto-config.yaml, which tells nothing of it: it has as many as is usual";
+            let reason = "no crypto-config.yaml defines the peers of this organization; using the default number";
             notes.inform(&org.place, reason);
         }
         // Who orders has peers and users only where they are said.
@@ -244,8 +245,9 @@ impl<'a> Builder<'a> {
     ) -> Option<Vec<Node>> {
         let told = self.orderers_of_file(org, namespace, domain, notes);
         if told.is_empty() {
-            let reason = "no file tells its orderers: it has as many as is usual";
-            let hint = "`orderers` of the organisation says how many";
+            let reason =
+                "no file defines the orderers of this organization; using the default number";
+            let hint = "to change the number, set `orderers` on the organization";
             notes.warn(&org.place, reason, hint);
             return None;
         }
@@ -318,7 +320,7 @@ impl<'a> Builder<'a> {
                 wanted.is_some_and(|wanted| node.known.iter().any(|name| name == wanted))
             };
             let Some((org, node)) = all.into_iter().find(|(_, node)| known(node)) else {
-                let reason = "it has no effect: no orderer has this name";
+                let reason = "ignored: no orderer has this name";
                 notes.ignore(&consenter.place, reason, "");
                 continue;
             };
@@ -327,13 +329,13 @@ impl<'a> Builder<'a> {
             if let Some((text, at)) = &consenter.host
                 && !node.known.iter().any(|name| name == text)
             {
-                let reason = format!("it has no effect: others dial {host}:{ORDERER_PORT}");
+                let reason = format!("ignored: other nodes connect to {host}:{ORDERER_PORT}");
                 notes.ignore(at, &reason, "");
             }
             if let Some((port, at)) = &consenter.port
                 && *port != ORDERER_PORT
             {
-                let reason = format!("it has no effect: orderers listen on {ORDERER_PORT}");
+                let reason = format!("ignored: orderers listen on port {ORDERER_PORT}");
                 notes.ignore(at, &reason, "");
             }
         }
@@ -345,7 +347,7 @@ impl<'a> Builder<'a> {
                 let host = format!("{}.{}", node.name, org.namespace);
                 if !named.contains(&host) {
                     let message = format!(
-                        "{host} is no consenter in configtx.yaml; here every orderer of an organisation that orders is one"
+                        "{host} is not a consenter in configtx.yaml, but every orderer of an ordering organization becomes one"
                     );
                     notes.inform_about_all(&message);
                 }
@@ -367,22 +369,18 @@ impl<'a> Builder<'a> {
             let same = known.any(|node| node.known.iter().any(|name| name == host));
             if !same || port != Some(ORDERER_PORT) {
                 let reason = format!(
-                    "{text} has no effect: an orderer's address is its Service, such as orderer0.NAMESPACE:{ORDERER_PORT}"
+                    "{text} is ignored: an orderer's address is its Service, such as orderer0.NAMESPACE:{ORDERER_PORT}"
                 );
                 notes.ignore(
                     place,
                     &reason,
-                    "`host` of the orderer says how it is reached from outside",
+                    "to give the orderer an external address, set its `host`",
                 );
             }
         }
         for org in self.tx.orgs.iter().filter(|org| !org.orders) {
             if let Some(place) = org.place.get("OrdererEndpoints") {
-                notes.ignore(
-                    &place,
-                    "it has no effect: the organisation does not order",
-                    "",
-                );
+                notes.ignore(&place, "ignored: this is not an ordering organization", "");
             }
         }
     }
@@ -430,12 +428,12 @@ impl<'a> Builder<'a> {
         };
         let left: Vec<String> = all.iter().filter(|it| **it != chosen).map(name).collect();
         let reason = format!(
-            "solo is one orderer, {}: left out are {}",
+            "solo runs only one orderer, {}; skipped: {}",
             name(&chosen),
             left.join(", ")
         );
         if let Some(org) = self.tx.orgs.iter().find(|org| org.orders) {
-            let hint = "`services: {orderer: orderer_raft}` has them all agree";
+            let hint = "to keep all orderers, use Raft: `services: {orderer: orderer_raft}`";
             notes.warn(&org.place, &reason, hint);
         } else {
             notes.inform_about_all(&reason);

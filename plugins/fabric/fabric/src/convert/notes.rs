@@ -68,7 +68,7 @@ impl Notes {
         };
         match place.node.text() {
             Some(text) => Ok(Some((text, place))),
-            None => Err(self.refuse(&place, "a word is expected", "")),
+            None => Err(self.refuse(&place, "expected a string", "")),
         }
     }
 
@@ -85,7 +85,7 @@ impl Notes {
         match place.node.number() {
             Some(number) if number <= most => Ok(Some((number, place))),
             _ => {
-                let message = format!("a number from 0 to {most} is expected");
+                let message = format!("expected a number from 0 to {most}");
                 Err(self.refuse(&place, &message, ""))
             }
         }
@@ -98,7 +98,7 @@ impl Notes {
         };
         match place.node.boolean() {
             Some(value) => Ok(Some(value)),
-            None => Err(self.refuse(&place, "`true` or `false` is expected", "")),
+            None => Err(self.refuse(&place, "expected `true` or `false`", "")),
         }
     }
 
@@ -109,7 +109,7 @@ impl Notes {
         };
         match &place.node.kind {
             Kind::List(items) if items.len() > MOST => {
-                let message = format!("a list of at most {MOST} is expected");
+                let message = format!("expected a list of at most {MOST} items");
                 Err(self.refuse(&place, &message, ""))
             }
             Kind::List(_) => Ok(place.items()),
@@ -135,7 +135,7 @@ impl Notes {
         items
             .map(|place| match place.node.text() {
                 Some(text) => Ok((text, place)),
-                None => Err(self.refuse(&place, "a word is expected", "")),
+                None => Err(self.refuse(&place, "expected a string", "")),
             })
             .collect()
     }
@@ -159,7 +159,7 @@ impl Notes {
     pub fn is_map(&self, place: &Place<'_>) -> Result<(), Diagnostics> {
         match &place.node.kind {
             Kind::Map(_) => Ok(()),
-            _ => Err(self.refuse(place, "keys with values are expected", "")),
+            _ => Err(self.refuse(place, "expected a mapping", "")),
         }
     }
 
@@ -238,9 +238,9 @@ impl Notes {
             let section = place.pointer.split('/').nth(1).unwrap_or_default();
             let shared = |name: &&str| name.eq_ignore_ascii_case(section);
             let reason = if SHARED.iter().any(shared) {
-                "it has no effect: no profile that is taken refers to it"
+                "ignored: no converted profile refers to it"
             } else {
-                "it has no effect: no such key is known here"
+                "ignored: unknown key"
             };
             self.ignore(&place, reason, "");
         }

@@ -32,8 +32,8 @@ impl Consensus {
             "etcdraft" => Ok(Self::Raft),
             "BFT" => Ok(Self::Bft),
             _ => {
-                let message = format!("orderers of type {text:?} are not known");
-                Err(notes.refuse(&place, &message, "solo, kafka, etcdraft or BFT"))
+                let message = format!("unknown orderer type {text:?}");
+                Err(notes.refuse(&place, &message, "use solo, kafka, etcdraft or BFT"))
             }
         }
     }
@@ -102,11 +102,11 @@ pub fn read<'a>(
     let legacy = matches!(consensus, Consensus::Solo | Consensus::Kafka);
     let taken = if legacy && release != Release::V1_4 {
         let reason = format!(
-            "orderers of type {} are of release 1.4; in {} they agree by Raft, as many as there are",
+            "orderer type {} is supported only in release 1.4; release {} uses Raft with the same number of orderers",
             consensus.name(),
             release.name()
         );
-        notes.warn(at, &reason, "three orderers stand the loss of one");
+        notes.warn(at, &reason, "three orderers tolerate the failure of one");
         Consensus::Raft
     } else {
         consensus
@@ -147,7 +147,7 @@ pub fn read<'a>(
             let all = notes.words(&section, "Brokers")?;
             brokers = Some(all.len().max(1));
             if let Some((_, first)) = all.first() {
-                let message = "brokers and their ensemble are made here, as many as are listed; their addresses are those of their Services";
+                let message = "the chain runs its own ZooKeeper ensemble and as many brokers as are listed; their Service addresses replace these addresses";
                 notes.inform(first, message);
             }
         } else {
@@ -159,11 +159,7 @@ pub fn read<'a>(
     if let Some((most, place)) = notes.number(at, "MaxChannels", u64::MAX)?
         && most > 0
     {
-        notes.ignore(
-            &place,
-            "it has no effect: channels are not counted here",
-            "",
-        );
+        notes.ignore(&place, "ignored: the number of channels is not limited", "");
     }
     Ok(Ordering {
         service: Value::Object(service),
@@ -176,14 +172,14 @@ pub fn read<'a>(
 
 fn ignore_section(section: &Place<'_>, consensus: Consensus, notes: &mut Notes) {
     let reason = format!(
-        "it has no effect: orderers of type {} do not read it",
+        "ignored: orderers of type {} do not read this section",
         consensus.name()
     );
     notes.ignore(section, &reason, "");
 }
 
 /// Why an option for cutting blocks is left out with BFT.
-const NOT_OF_BFT: &str = "it has no effect: orderers of BFT cut a block by RequestBatchMaxInterval, MaxMessageCount and AbsoluteMaxBytes";
+const NOT_OF_BFT: &str = "ignored: BFT orderers cut blocks by RequestBatchMaxInterval, MaxMessageCount and AbsoluteMaxBytes";
 
 /// The options for cutting blocks, with configtxgen's defaults. BFT reads some of them only.
 fn batch(at: &Place<'_>, bft: bool, notes: &mut Notes) -> Result<Map<String, Value>, Diagnostics> {
@@ -191,7 +187,7 @@ fn batch(at: &Place<'_>, bft: bool, notes: &mut Notes) -> Result<Map<String, Val
     let timeout = match notes.text(at, "BatchTimeout")? {
         Some((text, _)) if duration(text) => text,
         Some((_, place)) => {
-            let message = "a length of time is expected, such as 2s or 250ms";
+            let message = "expected a duration, such as 2s or 250ms";
             return Err(notes.refuse(&place, message, ""));
         }
         None => "2s",
@@ -209,7 +205,7 @@ fn batch(at: &Place<'_>, bft: bool, notes: &mut Notes) -> Result<Map<String, Val
     let count = match count {
         Some((0, _)) | None => 500,
         Some((count, place)) if count > 1_000_000 => {
-            notes.warn(&place, "it is more than 1000000, the most here", "");
+            notes.warn(&place, "the value exceeds the maximum; using 1000000", "");
             1_000_000
         }
         Some((count, _)) => count,
@@ -236,12 +232,12 @@ fn batch(at: &Place<'_>, bft: bool, notes: &mut Notes) -> Result<Map<String, Val
                 Some(bytes) if (LEAST_BYTES..=MOST_BYTES).contains(&bytes) => bytes,
                 Some(bytes) => {
                     let clamped = bytes.clamp(LEAST_BYTES, MOST_BYTES);
-                    let reason = format!("{text} does not fit; it is {clamped} bytes here");
-                    let hint = "from 1 KB to 98 MB: a message of gRPC holds 100 MB";
+                    let reason = format!("{text} is out of range; using {clamped} bytes");
+                    let hint = "use a size from 1 KB to 98 MB; a gRPC message is limited to 100 MB";
                     notes.warn(&place, &reason, hint);
                     clamped
                 }
-                None => return Err(notes.refuse(&place, "a size is expected, such as 98 MB", "")),
+                None => return Err(notes.refuse(&place, "expected a size, such as 98 MB", "")),
             },
         };
         options.insert(name.to_owned(), json!(bytes));
@@ -394,7 +390,7 @@ fn options_of(
         let value = match value_kind {
             ValueKind::None if BATCH.contains(&size(text)) => continue,
             ValueKind::None => {
-                let reason = "it has no effect: an orderer takes BatchSize instead";
+                let reason = "ignored: orderers use BatchSize instead";
                 notes.ignore(&place, reason, "");
                 continue;
             }
@@ -411,11 +407,11 @@ fn options_of(
         };
         let Some(value) = value else {
             let expected = match value_kind {
-                ValueKind::Duration => "a length of time is expected, such as 500ms",
-                ValueKind::Number => "a number is expected",
-                ValueKind::Size => "a size is expected, such as 16 MB",
-                ValueKind::Switch => "`true` or `false` is expected",
-                ValueKind::Rotation | ValueKind::None => "0, 1 or 2 is expected",
+                ValueKind::Duration => "expected a duration, such as 500ms",
+                ValueKind::Number => "expected a number",
+                ValueKind::Size => "expected a size, such as 16 MB",
+                ValueKind::Switch => "expected `true` or `false`",
+                ValueKind::Rotation | ValueKind::None => "expected 0, 1 or 2",
             };
             return Err(notes.refuse(&place, expected, ""));
         };
@@ -438,7 +434,7 @@ fn consenters<'a>(
         if let Some((id, at)) = notes.number(&place, "ID", u64::MAX)?
             && usize::try_from(id).ok() != index.checked_add(1)
         {
-            let reason = "it has no effect: orderers are numbered from 1 in their order here";
+            let reason = "ignored: orderers are numbered in order, starting from 1";
             notes.ignore(&at, reason, "");
         }
         let path = server.as_ref().or(client.as_ref());

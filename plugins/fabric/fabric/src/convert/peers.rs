@@ -31,16 +31,20 @@ pub fn anchors(tx: &Configtx<'_>, orgs: &mut [Org<'_>], notes: &mut Notes) {
                 let firsts = [&org.namespace, &org.domain].map(|of| format!("peer0.{of}"));
                 if org.peers.is_some() || !firsts.iter().any(|first| first == host) {
                     let reason = format!(
-                        "{host} has no effect: no peer has this name; the first peer is the anchor when none else is"
+                        "{host} is ignored: no peer has this name; the first peer is the default anchor peer"
                     );
-                    notes.ignore(place, &reason, "`anchor: true` of a peer makes it one");
+                    notes.ignore(
+                        place,
+                        &reason,
+                        "to choose an anchor peer, set `anchor: true` on the peer",
+                    );
                     continue;
                 }
             }
             if port.is_some_and(|port| port != PEER_PORT)
                 && let Some(at) = place.get("Port")
             {
-                let reason = format!("it has no effect: peers listen on {PEER_PORT}");
+                let reason = format!("ignored: peers listen on port {PEER_PORT}");
                 notes.ignore(&at, &reason, "");
             }
         }

@@ -33,7 +33,7 @@ pub fn unusual<'a>(
             "signature" => false,
             "implicitmeta" => true,
             _ => {
-                let message = "Type is Signature or ImplicitMeta";
+                let message = "Type must be Signature or ImplicitMeta";
                 return Err(notes.refuse(&place, message, ""));
             }
         };
@@ -43,7 +43,7 @@ pub fn unusual<'a>(
         })?;
         let word = rule.split_whitespace().next().unwrap_or_default();
         if implicit != matches!(word, "ANY" | "ALL" | "MAJORITY") {
-            let message = "Type and Rule do not fit each other";
+            let message = "Rule does not match Type";
             return Err(notes.refuse(&place, message, ""));
         }
         let same = |usual: &String| policy::parse(usual).is_ok_and(|usual| usual == read);
@@ -58,8 +58,8 @@ pub fn unusual<'a>(
 pub fn compare(at: &Place<'_>, usual: &Policies, notes: &mut Notes) -> Result<(), Diagnostics> {
     for (name, _, place) in unusual(at, usual, notes)? {
         let reason = match usual.get(name) {
-            Some(rule) => format!("it has no effect: it is `{rule}` here"),
-            None => "it has no effect: there is no such policy here".to_owned(),
+            Some(rule) => format!("ignored: this policy is always `{rule}`"),
+            None => "ignored: this policy is not supported".to_owned(),
         };
         notes.ignore(&place, &reason, "");
     }
@@ -115,7 +115,7 @@ pub fn access(application: &Place<'_>, notes: &mut Notes) -> Result<(), Diagnost
             ""
         };
         if place.node.text().is_some_and(|text| text != usual) {
-            let reason = "it has no effect: channels have the usual access rules here";
+            let reason = "ignored: channels use the default ACLs";
             notes.ignore(&place, reason, "");
         }
     }

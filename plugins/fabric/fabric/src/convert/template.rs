@@ -38,7 +38,7 @@ pub fn render(template: &str, variables: &[(&str, &str)]) -> Result<String, Stri
                 .collect();
             let short: String = action.chars().take(40).collect();
             return Err(format!(
-                "`{{{{{short}}}}}` is not understood, only {}",
+                "unsupported template action `{{{{{short}}}}}`; supported: {}",
                 known.join(" ")
             ));
         };
@@ -55,7 +55,9 @@ pub fn render(template: &str, variables: &[(&str, &str)]) -> Result<String, Stri
 
 fn push(made: &mut String, text: &str) -> Result<(), String> {
     if made.len().saturating_add(text.len()) > MOST {
-        return Err(format!("it makes more than {MOST} characters"));
+        return Err(format!(
+            "the template expands to more than {MOST} characters"
+        ));
     }
     made.push_str(text);
     Ok(())

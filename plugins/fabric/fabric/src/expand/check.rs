@@ -27,11 +27,11 @@ pub fn namespaces(orgs: &[Org], existing: &[Subject], chain: &str) -> Result<(),
             continue;
         };
         let message = format!(
-            "organisation {} would be in namespace {}, which belongs to {} in this chain",
+            "organization {} would use namespace {}, which belongs to {} in this chain",
             org.entry.name, org.namespace, other.name
         );
         let hint = format!(
-            "if they are the same organisation, use its name in the chain's own file: kubectl chain get {chain} -o yaml"
+            "if they are the same organization, use the name from the chain's spec: kubectl chain get {chain} -o yaml"
         );
         let path = format!("{}/name", org.path);
         return Err(refuse_with("name", &path, message, hint));
@@ -49,7 +49,7 @@ pub fn names(subjects: &[Subject]) -> Result<(), Diagnostics> {
         let place = (subject.namespace.as_str(), endpoint.service.as_str());
         if let Some(other) = taken.insert(place, &subject.name) {
             let message = format!(
-                "{other} and {} would both be the Service {} of namespace {}",
+                "{other} and {} would both use Service {} in namespace {}",
                 subject.name, endpoint.service, subject.namespace
             );
             return Err(refuse("name", "", message));
@@ -75,11 +75,10 @@ pub fn addresses(subjects: &[Subject], existing: &[Subject]) -> Result<(), Diagn
         };
         if is_new(subject) || is_new(other) {
             let message = format!(
-                "{} and {} would both be reached at {address}",
+                "{} and {} would both have the address {address}",
                 other.name, subject.name
             );
-            let hint =
-                "give each a `host` of its own, or the same with another port: `host: HOST:PORT`";
+            let hint = "give each node its own `host`, or a different port with `host: HOST:PORT`";
             return Err(refuse_with("host", "/orgs", message, hint));
         }
     }

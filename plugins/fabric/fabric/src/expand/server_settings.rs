@@ -21,8 +21,9 @@ pub fn check(about: &Chaincode, is_served: bool, path: &str) -> Result<(), Diagn
     let name = &about.name;
     if !is_served && (about.tls || !about.env.is_empty()) {
         let key = if about.tls { "tls" } else { "env" };
-        let message = format!("chaincode {name}: `{key}` is for chaincode that runs as a server");
-        let hint = "`services: {chaincode: ccaas}` runs it so; or leave it out";
+        let message =
+            format!("chaincode {name}: `{key}` applies only to chaincode that runs as a server");
+        let hint = "set `services: {chaincode: ccaas}`, or remove the setting";
         return Err(refuse_with(key, &format!("{path}/{key}"), message, hint));
     }
     for variable in about.env.keys() {
@@ -31,11 +32,11 @@ pub fn check(about: &Chaincode, is_served: bool, path: &str) -> Result<(), Diagn
             && variable.starts_with(|c: char| c.is_ascii_alphabetic() || c == '_');
         let (why, hint) = if !is_name {
             (
-                "is no name of a variable",
-                "letters, digits and `_`, not a digit first",
+                "is not a valid environment variable name",
+                "use letters, digits and `_`, and do not start with a digit",
             )
         } else if OWN.contains(&variable.as_str()) {
-            ("is set by this plugin", "leave it out")
+            ("is set by this plugin", "remove the variable from `env`")
         } else {
             continue;
         };
@@ -59,9 +60,21 @@ mod tests {
         assert!(check(&about(true, "LOG_LEVEL"), true, "").is_ok());
         assert!(check(&Chaincode::default(), false, "").is_ok());
         for (about, is_served, word) in [
-            (about(false, "LOG_LEVEL"), false, "`env` is for chaincode"),
-            (about(true, "LOG_LEVEL"), false, "`tls` is for chaincode"),
-            (about(false, "1ST"), true, "is no name"),
+            (
+                about(false, "LOG_LEVEL"),
+                false,
+                "`env` applies only to chaincode",
+            ),
+            (
+                about(true, "LOG_LEVEL"),
+                false,
+                "`tls` applies only to chaincode",
+            ),
+            (
+                about(false, "1ST"),
+                true,
+                "is not a valid environment variable name",
+            ),
             (about(false, "CHAINCODE_ID"), true, "is set by this plugin"),
         ] {
             let fault = check(&about, is_served, "").unwrap_err();

@@ -64,7 +64,7 @@ impl Servers<'_> {
         }
         let Some((slot, recorded)) = current.or(free) else {
             let message = format!(
-                "chaincode {} has {} servers of versions that were never completely deployed",
+                "chaincode {} has {} servers for versions that were never fully deployed",
                 chaincode.name,
                 earlier.len()
             );
@@ -126,8 +126,8 @@ impl Servers<'_> {
         let path = format!("{}/name", self.path);
         names::check_workload(&workload, ("chaincode", name), &path)?;
         if let Some(why) = names::dns_label_error(&service) {
-            let message = format!("chaincode {name}: its Service would be {service:?}: {why}");
-            let hint = "another name, one that begins with a letter; or `--namespaces one`, where the chain's name stands before it";
+            let message = format!("chaincode {name}: invalid Service name {service:?}: {why}");
+            let hint = "use a name that starts with a letter, or use `--namespaces one`, which prefixes it with the chain name";
             return Err(refuse_with("chaincode", &path, message, hint));
         }
         let subject = new_subjects.subject(

@@ -52,8 +52,8 @@ pub fn channels(
             policies: entry.policies.clone(),
         };
         if about.ordering.is_empty() {
-            let message = format!("channel {}: no organisation orders", entry.name);
-            let hint = "give one of them `ordering: true` and at least one orderer";
+            let message = format!("channel {} has no ordering organization", entry.name);
+            let hint = "give an organization `ordering: true` and at least one orderer";
             return Err(refuse_with("channel", &path, message, hint));
         }
         let subject = new_subjects.subject(kind::CHANNEL, &entry.name, Some(CHAIN), &namespace);
@@ -68,8 +68,11 @@ fn members(orgs: &[Org], entry: &input::Channel, path: &str) -> Result<Vec<Strin
     for (index, name) in entry.orgs.iter().enumerate() {
         let Some(org) = with_peers().find(|org| org.entry.name == *name) else {
             let known: Vec<&str> = with_peers().map(|org| org.entry.name.as_str()).collect();
-            let message = format!("channel {}: no organisation {name} with peers", entry.name);
-            let hint = format!("there is: {}", known.join(", "));
+            let message = format!(
+                "channel {}: organization {name} does not exist or has no peers",
+                entry.name
+            );
+            let hint = format!("organizations with peers: {}", known.join(", "));
             return Err(refuse_with(
                 "channel",
                 &format!("{path}/orgs/{index}"),
@@ -83,7 +86,7 @@ fn members(orgs: &[Org], entry: &input::Channel, path: &str) -> Result<Vec<Strin
         members.extend(with_peers().map(Org::id));
     }
     if members.is_empty() {
-        let message = format!("channel {}: no organisation has peers", entry.name);
+        let message = format!("channel {}: no organization has peers", entry.name);
         return Err(refuse("channel", path, message));
     }
     Ok(members)
@@ -141,7 +144,7 @@ pub fn chaincodes(
         if about.image.is_empty() && serves.is_some() {
             let message = format!("chaincode {} has no image", entry.name);
             let hint = format!(
-                "`--chaincode {}=IMAGE`, an image that listens as a chaincode server",
+                "pass `--chaincode {}=IMAGE` with an image that runs as a chaincode server",
                 entry.name
             );
             return Err(refuse_with("chaincode", &path, message, hint));
@@ -205,7 +208,8 @@ fn about(
     }
     if let Some(why) = entry.policy.as_deref().and_then(not_a_policy) {
         let message = format!("chaincode {}: {why}", entry.name);
-        let hint = "such as `OR('Org1MSP.peer','Org2MSP.peer')` over MSP ids, or a policy of the channel, `/Channel/Application/Endorsement`";
+        let hint = "use a policy over MSP IDs, such as `OR('Org1MSP.peer','Org2MSP.peer')`, or a channel policy, such as \
+         `/Channel/Application/Endorsement`";
         return Err(refuse_with(
             "policy",
             &format!("{path}/policy"),
@@ -225,16 +229,19 @@ fn about(
     let Some(channel) = channel else {
         let (message, hint) = match &entry.channel {
             Some(name) => (
-                format!("chaincode {}: there is no channel {name}", entry.name),
+                format!("chaincode {}: channel {name} not found", entry.name),
                 format!("channels: {}", known()),
             ),
             None if channels.is_empty() => (
                 format!("chaincode {} needs a channel", entry.name),
-                "`--channel mychannel` makes one".to_owned(),
+                "create one with `--channel mychannel`".to_owned(),
             ),
             None => (
-                format!("chaincode {}: in which channel?", entry.name),
-                format!("say `channel:`, one of {}", known()),
+                format!(
+                    "chaincode {} must specify a channel, because the chain has several",
+                    entry.name
+                ),
+                format!("set `channel` to one of: {}", known()),
             ),
         };
         return Err(refuse_with(
@@ -269,7 +276,7 @@ fn not_a_policy(text: &str) -> Option<String> {
     if text.starts_with('/') {
         return (!data::is_policy_path(text)).then(|| {
             format!(
-                "{text:?} is no path of a policy: it begins with /Channel/ and ends with a name"
+                "invalid policy path {text:?}: it must start with /Channel/ and end with a name"
             )
         });
     }
@@ -278,7 +285,11 @@ fn not_a_policy(text: &str) -> Option<String> {
         Ok(rule) => {
             let all = policy::policy_members(&rule);
             let met = policy::satisfiable_signature(&rule, &all);
-            (!met).then(|| format!("policy `{text}` asks for more signatures than the organisations that it names can give"))
+            (!met).then(|| {
+                format!(
+                    "policy `{text}` requires more signatures than its organizations can provide"
+                )
+            })
         }
     }
 }
@@ -305,8 +316,8 @@ pub fn brokers(new_subjects: &mut NewSubjects<'_>) -> Result<Vec<Subject>, Diagn
         let count = input::count(new_subjects.spec, key)?;
         if !filled {
             if count.is_some() {
-                let message = format!("{key}: no plugin fills the role `kafka`");
-                let hint = "`--kafka kafka_zookeeper`";
+                let message = format!("{key}: no plugin is selected for the role `kafka`");
+                let hint = "add `--kafka kafka_zookeeper`";
                 return Err(refuse_with(key, &format!("/{key}"), message, hint));
             }
             continue;

@@ -33,7 +33,10 @@ impl TransactionKind {
         if call.chaincode != lifecycle::NAME {
             // Other operations change what these hold.
             if is_system(&call.chaincode) {
-                return Err(format!("it calls the system chaincode {}", call.chaincode));
+                return Err(format!(
+                    "the transaction calls the system chaincode {}",
+                    call.chaincode
+                ));
             }
             // The name comes from a file, and goes into names of files.
             let named = Definition::new(&call.chaincode, "0");
@@ -42,7 +45,7 @@ impl TransactionKind {
         }
         let [function, argument] = call.args.as_slice() else {
             return Err(format!(
-                "it calls {} with {} arguments, expected 2",
+                "the transaction calls {} with {} arguments, expected 2",
                 lifecycle::NAME,
                 call.args.len()
             ));
@@ -51,18 +54,21 @@ impl TransactionKind {
         let definition = || {
             // An approval begins with the fields of a commit, and names its package after them.
             let args = CommitChaincodeDefinitionArgs::decode(argument.as_slice())
-                .map_err(|fault| format!("its definition cannot be read: {fault}"))?;
+                .map_err(|fault| format!("cannot read the chaincode definition: {fault}"))?;
             let definition = Definition::from_commit_args(&args);
             definition.check().map_err(|fault| fault.to_string())?;
             if definition.sequence < 1 {
-                return Err(format!("its sequence is {}", definition.sequence));
+                return Err(format!("invalid sequence {}", definition.sequence));
             }
             Ok(Box::new(definition))
         };
         match function.as_ref() {
             "CommitChaincodeDefinition" => definition().map(Self::Commit),
             "ApproveChaincodeDefinitionForMyOrg" => definition().map(Self::Approve),
-            other => Err(format!("it calls {other} of {}", lifecycle::NAME)),
+            other => Err(format!(
+                "the transaction calls the unsupported function {other} of {}",
+                lifecycle::NAME
+            )),
         }
     }
 
@@ -80,10 +86,10 @@ impl TransactionKind {
         let text = match self {
             Self::Commit(definition) => format!("commits {}", definition_text(definition)),
             Self::Approve(definition) => {
-                format!("approves for {org} {}", definition_text(definition))
+                format!("approves, for {org}, {}", definition_text(definition))
             }
             Self::Call(call) => {
-                let verb = if call.is_init { "initialises" } else { "calls" };
+                let verb = if call.is_init { "initializes" } else { "calls" };
                 let args: Vec<String> = call.args.iter().map(|it| argument_text(it)).collect();
                 format!("{verb} chaincode {}: {}", call.chaincode, args.join(" "))
             }
@@ -147,11 +153,11 @@ fn collection_text(collection: &StaticCollectionConfig) -> String {
         None => "nobody".to_owned(),
     };
     let mut text = format!(
-        "collection {} of {members} on {} to {} more peers",
+        "collection {} of {members} distributed to between {} and {} other peers",
         collection.name, collection.required_peer_count, collection.maximum_peer_count
     );
     if collection.block_to_live > 0 {
-        text = format!("{text} for {} blocks", collection.block_to_live);
+        text = format!("{text}, kept for {} blocks", collection.block_to_live);
     }
     if collection.member_only_read {
         text.push_str(", read by members only");
@@ -167,14 +173,14 @@ fn collection_text(collection: &StaticCollectionConfig) -> String {
 }
 
 fn signed(rule: &SignaturePolicyEnvelope) -> String {
-    signature_text(rule).unwrap_or_else(|_| "without a text".to_owned())
+    signature_text(rule).unwrap_or_else(|_| "(cannot be displayed)".to_owned())
 }
 
 fn policy(of: &EndorsementPolicy) -> String {
     match of {
         EndorsementPolicy::Channel(path) => path.clone(),
         EndorsementPolicy::Signature(rule) => signed(rule),
-        EndorsementPolicy::Other(bytes) => format!("of {} bytes for a plugin", bytes.len()),
+        EndorsementPolicy::Other(bytes) => format!("(plugin-specific, {} bytes)", bytes.len()),
     }
 }
 
@@ -235,7 +241,7 @@ mod tests {
         let approve = read(lifecycle::approve("c", &args)).unwrap();
         assert_eq!(
             approve.description("Org2MSP"),
-            format!("approves for Org2MSP {description}")
+            format!("approves, for Org2MSP, {description}")
         );
         assert_eq!(approve, TransactionKind::Approve(Box::new(definition)));
         let long = "x".repeat(100);
@@ -282,7 +288,9 @@ mod tests {
             .into();
         let commit = read(lifecycle::commit("c", &definition.commit_args())).unwrap();
         let description = commit.description("Org1MSP");
-        let expected = ", collection a of OR('Org1MSP.member') on 0 to 1 more peers, collection b of OR('Org1MSP.member') on 1 to 1 more peers for 9 blocks, read by members only, written by members only, with policy OR('Org2MSP.peer')";
+        let expected = ", collection a of OR('Org1MSP.member') distributed to between 0 and 1 other peers, collection b of \
+         OR('Org1MSP.member') distributed to between 1 and 1 other peers, kept for 9 blocks, read by members only, \
+         written by members only, with policy OR('Org2MSP.peer')";
         assert!(description.ends_with(expected), "{description}");
     }
 
@@ -304,7 +312,10 @@ mod tests {
         none.sequence = 0;
         for (call, word) in [
             (short, "1 arguments"),
-            (lifecycle::commit("c", &none.commit_args()), "sequence is 0"),
+            (
+                lifecycle::commit("c", &none.commit_args()),
+                "invalid sequence 0",
+            ),
             (lifecycle::installed(), "QueryInstalledChaincodes"),
             (Call::new("c", "lscc", Vec::new()), "system chaincode lscc"),
             (Call::new("c", "../kv", Vec::new()), "chaincode name"),

@@ -60,13 +60,15 @@ impl Pending {
         let does = proposed.description();
         let haste = if limits_proposal_age(context.network.release) {
             format!(
-                "\npeers of 3.1 endorse it for {MAX_PROPOSAL_MINUTES} minutes; after that run the same command again"
+                "\nFabric 3.1 peers endorse a proposal for only {MAX_PROPOSAL_MINUTES} minutes; after that, run the same command again"
             )
         } else {
             String::new()
         };
         let text = format!(
-            "not done yet: a transaction that {does}\nendorsed by {}; endorsements of {} are missing: send {name} to each of them, who types\n  {endorse}\nand gives a file back; with all of these files type here\n  {endorse} --file ...{haste}",
+            "pending: a transaction that {does}\nendorsed by {}; missing endorsements from {}; send {name} to each of \
+             these organizations, which runs:\n  {endorse} -n NAMESPACE\nand returns an endorsed file; then submit all \
+             endorsed files here:\n  {endorse} --file ...{haste}",
             comma_separated(&wanted.by),
             comma_separated(&wanted.missing),
         );
@@ -98,7 +100,9 @@ impl Pending {
         let name = format!("{}{whose}-ready.pb", proposed.file_stem());
         let does = proposed.description();
         let text = format!(
-            "not done yet: a transaction that {does}\nendorsed by {} and signed; no orderer of channel {} is this party's: send {name} to somebody who has one, and types\n  kubectl chain run channel-submit {} --file {name}",
+            "pending: a transaction that {does}\nendorsed by {} and signed, but this party has no orderer in channel {}; \
+             send {name} to a party that has one, which runs:\n  kubectl chain run channel-submit {} --file {name} -n \
+             NAMESPACE",
             comma_separated(by),
             channel.name,
             channel.name,
@@ -135,7 +139,7 @@ impl Pending {
         };
         let names: Vec<&str> = self.files.iter().map(|it| it.name.as_str()).collect();
         let note = format!(
-            "others must endorse or submit it first: send them {}",
+            "other parties must endorse or submit the transaction first; send them {}",
             names.join(", ")
         );
         Report {
@@ -159,11 +163,11 @@ pub async fn request_endorsements(
 ) -> Result<Option<Pending>, Diagnostics> {
     if !call.transient.is_empty() {
         let message = format!(
-            "the call of chaincode {} needs endorsements of {}, and its transient data must not be written into a file",
+            "the call to chaincode {} needs endorsements from {}, but its transient data must not be written to a file",
             call.chaincode,
             comma_separated(&wanted.missing)
         );
-        let hint = "such a call needs a client that reaches their peers, or an endorsement policy that this party satisfies alone";
+        let hint = "use a client that can reach their peers, or an endorsement policy that this party can satisfy alone";
         return Err(refuse_with("transient", "/transient", message, hint));
     }
     let Some(agreed) = context

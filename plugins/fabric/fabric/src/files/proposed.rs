@@ -159,7 +159,7 @@ impl Proposed {
         };
         let creator = membership
             .verify_signer(&self.creator, message, signature)
-            .map_err(|why| fault(&format!("its creator: {why}")))?;
+            .map_err(|why| fault(&format!("invalid creator: {why}")))?;
         let mut checked = Checked {
             creator,
             by: MemberSet::new(),
@@ -202,7 +202,7 @@ fn check_channel(
         return Ok(());
     }
     let message = format!(
-        "{} is about channel {}, not {}",
+        "{} is for channel {}, not {}",
         file.name, prepared.channel, channel.name
     );
     Err(refuse("file", "", message))
@@ -217,34 +217,42 @@ pub fn read(channel: &Channel, files: &[Blob]) -> Result<Proposed, Diagnostics> 
             FileKind::Proposal => {}
             FileKind::Transaction => {
                 let hint = format!(
-                    "kubectl chain run channel-submit {} --file {}",
+                    "to submit it, run: kubectl chain run channel-submit {} --file {}",
                     channel.name, file.name
                 );
-                let message = format!("{}: it is endorsed and signed already", file.name);
+                let message = format!(
+                    "{}: the transaction is already endorsed and signed",
+                    file.name
+                );
                 return Err(refuse_with("file", "", message, hint));
             }
             FileKind::Change => {
                 let hint = format!(
-                    "kubectl chain run channel-sign {} --file {}",
+                    "to sign it, run: kubectl chain run channel-sign {} --file {}",
                     channel.name, file.name
                 );
-                let message = format!("{}: it is a change of a channel", file.name);
+                let message = format!(
+                    "{}: the file is a channel update, not a transaction proposal",
+                    file.name
+                );
                 return Err(refuse_with("file", "", message, hint));
             }
             FileKind::Unknown => {
-                return Err(fault("it is no proposal of a transaction".to_owned()));
+                return Err(fault("not a transaction proposal".to_owned()));
             }
         }
         let said = ProposedTransaction::decode(file.bytes.as_slice())
             .map_err(|it| fault(it.to_string()))?;
         if said.encode_to_vec() != file.bytes {
-            return Err(fault("it was changed after it was written".to_owned()));
+            return Err(fault(
+                "the file was modified after it was written".to_owned(),
+            ));
         }
         let prepared = PreparedProposal::open(&said.proposal.unwrap_or_default())
             .map_err(|it| fault(error_chain(&it)))?;
         if prepared.tx_id != said.transaction_id {
             return Err(fault(format!(
-                "it says transaction {}, and holds {}",
+                "the file declares transaction {}, but contains {}",
                 said.transaction_id, prepared.tx_id
             )));
         }
@@ -257,7 +265,9 @@ pub fn read(channel: &Channel, files: &[Blob]) -> Result<Proposed, Diagnostics> 
             }
             Some((first, whole)) => {
                 if whole.prepared.signed != prepared.signed || whole.sequence != said.sequence {
-                    return Err(fault(format!("it is another proposal than {first}")));
+                    return Err(fault(format!(
+                        "the proposal differs from the one in {first}"
+                    )));
                 }
                 for signed_reply in replies {
                     if !whole.replies.contains(&signed_reply) {
@@ -268,8 +278,8 @@ pub fn read(channel: &Channel, files: &[Blob]) -> Result<Proposed, Diagnostics> 
         }
     }
     whole.map(|(_, proposed)| proposed).ok_or_else(|| {
-        let hint = "`--file FILE`, several times for endorsements of several organisations";
-        refuse_with("file", "", "a file with a proposal is needed", hint)
+        let hint = "pass `--file FILE`, once for each organization's endorsement";
+        refuse_with("file", "", "a proposal file is required", hint)
     })
 }
 

@@ -185,7 +185,7 @@ impl Gate {
     pub async fn run(self, runner: StepRunner) -> Result<Report, Diagnostics> {
         let name = &self.subject.name;
         if self.channels.is_empty() {
-            return Ok(report(format!("{name} is in no channel"), &json!({})));
+            return Ok(report(format!("{name} is not in any channel"), &json!({})));
         }
         let started = runner.now_ms();
         let (mut until, mut reported) = (started.saturating_add(self.patience_ms), started);
@@ -214,7 +214,7 @@ impl Gate {
                     })
                 }
                 None => Some(NotReady {
-                    why: "it answers no calls".to_owned(),
+                    why: "it does not respond to requests".to_owned(),
                     channel_without_quorum: None,
                 }),
             };
@@ -228,7 +228,7 @@ impl Gate {
                 channel_without_quorum,
             }) = missing
             else {
-                let text = format!("{name} is back in its channels");
+                let text = format!("{name} is active in its channels");
                 return Ok(report(text, &json!({})));
             };
             if let Some(channel) = channel_without_quorum {
@@ -248,15 +248,15 @@ impl Gate {
             if now >= until.min(started.saturating_add(GIVE_UP_AFTER_MS)) {
                 let because = silent.map_or_else(String::new, |it| format!(" ({it})"));
                 let message = format!(
-                    "{name} is ready again, but after {} s {why}{because}",
+                    "the pod of {name} is ready, but after {} s {why}{because}",
                     now.saturating_sub(started) / 1000
                 );
-                let hint = format!("see why: {}", self.logs_command);
+                let hint = format!("to find the cause, run: {}", self.logs_command);
                 return Err(refuse_with("gate", "", message, &hint));
             }
             let says = if now.saturating_sub(reported) >= REPORT_AFTER_MS {
                 reported = now;
-                format!("not back yet: {why}")
+                format!("waiting: {why}")
             } else {
                 String::new()
             };
@@ -344,7 +344,9 @@ impl Gate {
             let known = peers.iter().chain([&mine]);
             let known = known.map(|peer| peer.peers_known.unwrap_or(0)).min()?;
             (known < expected).then(|| NotReady {
-                why: format!("a peer of channel {name} knows {known} of {expected} other peers"),
+                why: format!(
+                    "a peer of channel {name} has discovered {known} of {expected} other peers"
+                ),
                 channel_without_quorum: None,
             })
         })
@@ -437,13 +439,13 @@ fn missing_participation(
         Relation::Consenter => {}
         Relation::Follower if channel.is_founding_consenter => {
             return Some(format!(
-                "it only follows channel {name}, in which it is a consenter: its TLS key is another"
+                "it is a follower of channel {name} instead of a consenter, because its TLS key has changed"
             ));
         }
         _ => return None,
     }
     if let Some(state) = mine.status.filter(|it| *it != State::Active) {
-        return Some(format!("channel {name} is {state:?} there").to_lowercase());
+        return Some(format!("its status in channel {name} is {state:?}").to_lowercase());
     }
     // A leader of 1.4 does not tell its followers how many work together, and starts again last.
     let is_old_leader = |it: &&Channel| {
@@ -457,15 +459,15 @@ fn missing_participation(
         let consent = |it: &&&Channel| it.relation == Some(Relation::Consenter);
         let own = others.iter().filter(consent).count().saturating_add(1);
         if active == 0 {
-            return Some(format!("it knows no leader of channel {name}"));
+            return Some(format!("it sees no leader in channel {name}"));
         }
         if usize::try_from(active).is_ok_and(|it| it < own) {
             return Some(format!(
-                "{active} orderers of channel {name} work together, and {own} are up here"
+                "only {active} orderers are active in channel {name}, although {own} are running here"
             ));
         }
     }
-    (mine.bft_leader == Some(0)).then(|| format!("it knows no leader of channel {name}"))
+    (mine.bft_leader == Some(0)).then(|| format!("it sees no leader in channel {name}"))
 }
 
 /// Whether an orderer should be restarted after the others.
@@ -497,7 +499,7 @@ impl Leading {
                 let why = format!("it leads channel {channel}");
                 report(why.clone(), &json!({"later": why}))
             }
-            None => report("it leads no channel", &json!({})),
+            None => report("it does not lead any channel", &json!({})),
         })
     }
 }

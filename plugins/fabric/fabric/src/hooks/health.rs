@@ -57,7 +57,7 @@ pub fn start(
             let is_asked = |id: &str| arguments.is_running(id) && !revoked.contains(id);
             let survey = survey::survey(&context, is_asked).await;
             if !survey.has_answers() {
-                let message = "no orderer or peer answers, so the channels were not checked";
+                let message = "no orderer or peer responds, so the channels were not checked";
                 return Ok(summary(vec![warning(NAME, "", message)]));
             }
             Ok(summary(notes::of_survey(&context, &survey)))

@@ -54,7 +54,7 @@ fn expiry(user: &Subject, org: &Subject, until: i64, now: i64) -> Option<Diagnos
     };
     let short = user.name.split('@').next().unwrap_or(&user.name);
     let message = format!(
-        "a certificate of {} {when}: kubectl chain run cert-renew {} only={short}",
+        "a certificate of {} {when}; to renew it, run: kubectl chain run cert-renew {} only={short}",
         user.name, org.name
     );
     Some(warning("certificate", "", message))
@@ -97,7 +97,7 @@ mod tests {
         assert_eq!(
             said("peer/peer0.org1", end - 3 * DAY),
             [
-                "a certificate of Admin@org1 expires in 3 days: kubectl chain run cert-renew org1 only=Admin",
+                "a certificate of Admin@org1 expires in 3 days; to renew it, run: kubectl chain run cert-renew org1 only=Admin",
                 revoked
             ]
         );

@@ -78,7 +78,7 @@ impl Observe {
             nodes.insert((*id).to_owned(), node);
         }
         let answering = seen.iter().filter(|(_, _, it)| it.is_ok()).count();
-        let text = format!("{answering} of {} nodes answer", seen.len());
+        let text = format!("{answering} of {} nodes respond", seen.len());
         let answer = Answer {
             called: "channel".to_owned(),
             nodes,

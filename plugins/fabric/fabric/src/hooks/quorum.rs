@@ -102,7 +102,7 @@ impl Consenters {
             channels,
             votes,
             hint: if old {
-                "keep {name}: in 1.4 consenters are listed in the system channel, and no operation changes them there".to_owned()
+                "keep {name}: Fabric 1.4 lists consenters in the system channel, which no operation can update".to_owned()
             } else {
                 let command = hint::command(&network, "run orderer-remove {name}");
                 format!(
@@ -115,7 +115,7 @@ impl Consenters {
     /// Reads the metrics, and gives the consenters and the quorum of each channel.
     pub async fn run(self, runner: StepRunner) -> Result<Report, Diagnostics> {
         let Some(needed) = self.needed else {
-            let text = "orderers of this type are no consenters";
+            let text = "orderers of this type are not consenters";
             return Ok(report(text, &json!(Answer::default())));
         };
         let mut attempts = 0;
@@ -210,7 +210,7 @@ impl Consenters {
             };
             let mut away: Vec<String> = voters.iter().filter(is_idle).cloned().collect();
             for number in 1..=size.unwrap_or(0).saturating_sub(voters.len()) {
-                let nameless = format!("consenter {number} without an orderer here");
+                let nameless = format!("consenter {number} (no orderer in this chain)");
                 voters.push(nameless.clone());
                 away.push(nameless);
             }

@@ -105,7 +105,7 @@ async fn run(
         repair = diagnose(&context, &node, &arguments).await?;
         if repair.needs_confirmation() || matches!(repair, Repair::Start) {
             let message = format!(
-                "{} was started and needs a further repair, whose plan you must confirm",
+                "{} was started and needs further repair; you must confirm the new plan",
                 node.name
             );
             let hint = hint::repair(&context.network, &node.name);

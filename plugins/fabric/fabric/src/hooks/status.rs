@@ -144,7 +144,7 @@ impl Status {
                 format!("expires in {days} days")
             };
             let message = format!(
-                "a certificate of {name} {when}: kubectl chain run cert-renew {} only={short}",
+                "a certificate of {name} {when}; to renew it, run: kubectl chain run cert-renew {} only={short}",
                 self.org
             );
             warning("certificate", "", message)
@@ -162,7 +162,7 @@ fn moved(network: &Network, node: &Subject, known: Option<&str>) -> Option<Diagn
     let wanted = format!("{host}:{number}");
     let known = known.filter(|it| *it != wanted)?;
     let message = format!(
-        "channels know {} as {known}, and the spec has {wanted}: kubectl chain run address-update",
+        "the address of {} is {known} in channels, but {wanted} in the spec; to update the channels, run: kubectl chain run address-update",
         node.name
     );
     Some(warning("address", "", message))
@@ -347,7 +347,7 @@ mod tests {
         assert_eq!(
             notes,
             [
-                "a certificate of peer0.org1 expires in 2 days: kubectl chain run cert-renew org1 only=peer0"
+                "a certificate of peer0.org1 expires in 2 days; to renew it, run: kubectl chain run cert-renew org1 only=peer0"
             ]
         );
     }

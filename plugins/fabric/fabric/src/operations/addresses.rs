@@ -52,15 +52,15 @@ impl Health {
         if self.active < before.active {
             let (now, then) = (self.active.unwrap_or(0), before.active.unwrap_or(0));
             return Some(format!(
-                "{now} of its consenters work together, and {then} did before"
+                "{now} of the channel's consenters are active, down from {then}"
             ));
         }
         match self.heights {
-            Some((low, _)) if low < blocks => {
-                Some(format!("one of its orderers has {low} of {blocks} blocks"))
-            }
+            Some((low, _)) if low < blocks => Some(format!(
+                "one of the channel's orderers has {low} of {blocks} blocks"
+            )),
             Some(_) => None,
-            None => Some("no orderer tells of it".to_owned()),
+            None => Some("no orderer reports the channel's status".to_owned()),
         }
     }
 }
@@ -118,8 +118,8 @@ impl Moved {
 /// Writes the addresses of this party's nodes into all channels.
 pub async fn update(context: &OperationContext, roster: &Roster) -> Result<Report, Diagnostics> {
     if context.network.release.system_channel() {
-        let message = "in 1.4 addresses of orderers stand in the system channel and in every other one, and no operation moves them there";
-        let hint = "`host` of new channels holds; `anchor-set` moves anchor peers";
+        let message = "cannot update orderer addresses in Fabric 1.4, which lists them in the system channel as well as in every application channel";
+        let hint = "`host` still applies to new channels; to move anchor peers, use the `anchor-set` operation";
         return Err(refuse_with("release", "", message, hint));
     }
     let reached = preflight::check(context).await?;
@@ -140,7 +140,7 @@ pub async fn update(context: &OperationContext, roster: &Roster) -> Result<Repor
     }
     if all.lines.is_empty() {
         all.lines
-            .push("all channels know the nodes by their addresses already".to_owned());
+            .push("the node addresses in all channels are up to date".to_owned());
     }
     let table = json!({"done": !all.pending, "changes": all.lines});
     Ok(Report {
@@ -204,10 +204,11 @@ async fn move_orderers(
 /// Tells that nobody has dialled an orderer at its new address yet.
 fn not_tried(channel: &Channel, orderer: &str, consenter: &Consenter) -> Diagnostic {
     let message = format!(
-        "channel {}: the other orderers dial {orderer} at {} only when they start again, so whether they reach it there is not known",
+        "channel {}: cannot verify that {orderer} is reachable at {}, because the other orderers use the new address only after a restart",
         channel.name, consenter.address
     );
-    let hint = "see from a pod of the cluster that the name leads there; then restart one orderer, and the next when its log tells of no connection that failed";
+    let hint = "check from a pod in the cluster that the address reaches the orderer; then restart the orderers one at a \
+     time, and check each log for failed connections before you continue";
     warning("address", "", message).hint(hint)
 }
 
@@ -221,7 +222,7 @@ async fn settle(
 ) -> Result<(), Diagnostics> {
     let runner = context.runner()?;
     let says = format!(
-        "channel {} knows it as {}; waiting whether the others reach it there",
+        "channel {} now has the address {}; waiting for the other orderers to connect",
         channel.name, consenter.address
     );
     // One that is alone is dialled by no other consenter.
@@ -245,16 +246,17 @@ async fn settle(
         runner.sleep(&orderer.id, "", PAUSE_MS).await;
     };
     let mut message = format!(
-        "{} does not take part in channel {} at {}: {why}",
+        "{} is not active in channel {} at {}: {why}",
         orderer.name, channel.name, consenter.address
     );
     if let Some(was) = was {
         let kind = context.ordering.kind.as_str();
         let back = |group: &mut ConfigGroup| move_back(kind, group, consenter, was);
         change::apply(context, channel, back).await?;
-        message = format!("{message}; the channel knows it as {} again", was.address());
+        message = format!("{message}; the address was reverted to {}", was.address());
     }
-    let hint = "the name must be known to all orderers of the channel, those of this cluster too, and lead to port 7050 of the pod with TLS untouched";
+    let hint = "all orderers of the channel, including those in this cluster, must resolve the name and reach port 7050 of \
+     the pod with TLS passthrough";
     Err(refuse_with("host", "/orgs", message, hint))
 }
 
@@ -319,7 +321,10 @@ mod tests {
         assert_eq!(of(3, 8, 8).fault(&before, 8), None);
         assert_eq!(of(3, 8, 9).fault(&before, 8), None, "the next one came");
         let lost = of(2, 8, 8).fault(&before, 8).unwrap();
-        assert!(lost.contains("2 of its consenters work together"), "{lost}");
+        assert!(
+            lost.contains("2 of the channel's consenters are active"),
+            "{lost}"
+        );
         let behind = of(3, 7, 8).fault(&before, 8).unwrap();
         assert!(behind.contains("7 of 8 blocks"), "{behind}");
         assert!(Health::default().fault(&Health::default(), 0).is_some());

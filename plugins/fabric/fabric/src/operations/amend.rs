@@ -15,8 +15,7 @@ use crate::operations::spec;
 use crate::report::report;
 
 /// What the user must do with the chain's file afterwards.
-pub const IN_FILE: &str =
-    "\nthe chain's spec says so now: write it into your file too, or the next apply takes it back";
+pub const IN_FILE: &str = "\nthe chain's spec was updated; make the same change in your chain.yaml, or the next apply will revert it";
 
 /// Timeout of an amendment, in milliseconds: pods start, and `after-ready` runs.
 const AMEND_TIMEOUT_MS: u32 = 1_800_000;
@@ -36,7 +35,7 @@ pub async fn amend(
     };
     let outcome = context.runner()?.act(step).await;
     outcome.answer.map(|_| ()).map_err(|failure| {
-        let hint = "what is done already stays; run the same command again";
+        let hint = "completed steps are kept; run the same command again";
         refuse_with("amend", "", failure.message, hint)
     })
 }
@@ -51,11 +50,11 @@ pub fn channel_args() -> Value {
             "name": {"type": "string", "minLength": 1, "description": "name of the channel"},
             "orgs": {
                 "type": "array", "items": {"type": "string", "minLength": 1},
-                "description": "organisations with peers in it, with commas; all when absent",
+                "description": "comma-separated organizations whose peers join the channel (default: all)",
             },
             "policies": {
                 "type": "object", "additionalProperties": {"type": "string"},
-                "description": "policies of Application that differ from the usual ones, as JSON",
+                "description": "Application policies that override the defaults, as JSON",
             },
         },
     })
@@ -76,7 +75,7 @@ pub async fn channel_create(
     let table = json!({"channel": name});
     if context.channels.iter().any(|it| it.name == name) {
         let text = format!(
-            "there is a channel {name} already; kubectl chain run channel-join {name} joins the nodes that are not in it"
+            "channel {name} already exists; to join the remaining nodes, run: kubectl chain run channel-join {name}"
         );
         return Ok(report(text, &table));
     }
@@ -93,10 +92,10 @@ pub async fn channel_create(
     {
         all.extend(more);
     }
-    let says = format!("making channel {name}");
+    let says = format!("creating channel {name}");
     amend(context, &says, &patch).await?;
     Ok(report(
-        format!("channel {name} is made, and joined by its orderers and peers{IN_FILE}"),
+        format!("created channel {name} and joined its orderers and peers{IN_FILE}"),
         &table,
     ))
 }
@@ -108,10 +107,10 @@ pub fn identity_args() -> Value {
         "additionalProperties": false,
         "required": ["org", "name"],
         "properties": {
-            "org": {"type": "string", "minLength": 1, "description": "the organisation"},
+            "org": {"type": "string", "minLength": 1, "description": "name of the organization"},
             "name": {
                 "type": "string", "pattern": "^[A-Za-z0-9][A-Za-z0-9._-]*$", "maxLength": 64,
-                "description": "name of the person or program",
+                "description": "name of the user or application",
             },
         },
     })
@@ -132,13 +131,14 @@ pub async fn identity_issue(
         .subject(&format!("{}/{org}", kind::ORG))?
         .namespace
         .clone();
-    let where_it_is =
-        format!("its key lies in a vault of namespace {namespace}, its certificate is public");
+    let where_it_is = format!(
+        "its key is in a key Secret in namespace {namespace}, and its certificate is public"
+    );
     let table = json!({"org": org, "name": name, "subject": id});
     let mut users = spec::user_names(entry.users.as_ref());
     if name == "Admin" || users.iter().any(|it| it == name) {
         return Ok(report(
-            format!("{id} is there already; {where_it_is}"),
+            format!("{id} already exists; {where_it_is}"),
             &table,
         ));
     }
@@ -147,7 +147,7 @@ pub async fn identity_issue(
     let says = format!("issuing an identity to {name} of {org}");
     amend(context, &says, &spec::orgs_patch(&orgs)).await?;
     Ok(report(
-        format!("{id} is issued, in the role of a client; {where_it_is}{IN_FILE}"),
+        format!("issued {id} with the client role; {where_it_is}{IN_FILE}"),
         &table,
     ))
 }

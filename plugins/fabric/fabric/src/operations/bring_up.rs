@@ -59,7 +59,7 @@ async fn join_and_deploy(
             let (message, hint) = not_yet_member(channel);
             notes.push(warning("org", "", message).hint(hint));
             lines.push(format!(
-                "channel {}: peers here get its blocks once their organisation is a member",
+                "channel {}: this party's peers will receive blocks after their organization becomes a member",
                 channel.name
             ));
             closed.push(channel.id.clone());
@@ -68,7 +68,8 @@ async fn join_and_deploy(
         for org in &late.outside {
             let name = org.rsplit('/').next().unwrap_or(org);
             let message = format!(
-                "{name} is no member of channel {} yet: kubectl chain run channel-add-org {} org={name} gives the change that others must sign",
+                "{name} is not a member of channel {} yet; to create the update that other organizations must sign, run: \
+                 kubectl chain run channel-add-org {} org={name}",
                 channel.name, channel.name
             );
             notes.push(warning("org", "", message));
@@ -99,10 +100,12 @@ async fn join_and_deploy(
         members::wait_for_membership(context, channel, &late.inside).await?;
         let outcome = orderers::add_missing_consenters(context, roster, channel).await?;
         let fresh = outcome.added.iter();
-        lines.extend(fresh.map(|name| format!("{name} takes part in channel {}", channel.name)));
+        lines
+            .extend(fresh.map(|name| format!("{name} is a consenter of channel {}", channel.name)));
         if outcome.pending.is_some() {
             let message = format!(
-                "an orderer is only a follower of channel {}: kubectl chain run orderer-add gives the change that others must sign",
+                "an orderer is only a follower of channel {}; to create the update that other organizations must sign, run: \
+                 kubectl chain run orderer-add",
                 channel.name
             );
             notes.push(warning("orderer", "", message));
@@ -115,7 +118,7 @@ async fn join_and_deploy(
         chaincodes(context, caller, &mut lines, &mut notes).await?;
     }
     if lines.is_empty() {
-        lines.push("there is no channel in the spec: `--channel mychannel` makes one".to_owned());
+        lines.push("the spec has no channel; add one with `--channel mychannel`".to_owned());
     }
     Ok(Report {
         notes,
@@ -149,10 +152,12 @@ fn not_yet_member(channel: &Channel) -> (String, String) {
     let name = &channel.name;
     (
         format!(
-            "peers here have joined channel {name}, and their organisations are no members of it yet"
+            "this party's peers have joined channel {name}, but their organizations are not members yet"
         ),
         format!(
-            "run `kubectl chain export` here; a member runs `kubectl chain join` with that file, and then `kubectl chain run channel-add-org {name} org=NAME`; after that run here: kubectl chain run bring-up"
+            "run `kubectl chain export` and send the file to a member, which runs `kubectl chain join -f FILE -n NAMESPACE` \
+             and `kubectl chain run channel-add-org {name} org=NAME -n NAMESPACE`; then run here: kubectl chain run \
+             bring-up"
         ),
     )
 }
@@ -203,7 +208,8 @@ async fn chaincodes(
             Deployed::Waiting(waiting) => notes.push(chaincode::missing_approvals(name, &waiting)),
             Deployed::Pending(_) => {
                 let message = format!(
-                    "chaincode {name} is not deployed for this party yet: kubectl chain run chaincode-deploy {name} gives what others must endorse or submit as files"
+                    "chaincode {name} is not deployed for this party yet; to create the files that other parties must endorse or \
+                     submit, run: kubectl chain run chaincode-deploy {name}"
                 );
                 notes.push(warning("chaincode", "", message));
             }

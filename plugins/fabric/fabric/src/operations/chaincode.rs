@@ -72,7 +72,7 @@ pub fn package(said: &PackageFacts) -> Result<Package, Diagnostics> {
             digest: digest.to_owned(),
         }),
         (other, ..) => {
-            let message = format!("packages of type {other} are not made by this operation");
+            let message = format!("this operation cannot create packages of type {other}");
             return Err(refuse("package", "", message));
         }
     };
@@ -82,11 +82,10 @@ pub fn package(said: &PackageFacts) -> Result<Package, Diagnostics> {
         return Ok(made);
     }
     let message = format!(
-        "the package of {} would have the id {}, and its servers know it as {}",
+        "the package of {} would have the ID {}, but its servers use {}",
         said.label, made.id, said.package_id
     );
-    let hint =
-        "plugins of different versions made them: run `kubectl chain apply` with one version";
+    let hint = "different plugin versions computed these IDs; install matching versions, then run: kubectl chain apply";
     Err(refuse_with("package", "", message, hint))
 }
 
@@ -125,7 +124,7 @@ pub async fn deploy_one(context: &OperationContext, id: &str) -> Result<Report, 
             Report {
                 notes,
                 ..report(
-                    format!("chaincode {name} is approved here, and not committed yet"),
+                    format!("chaincode {name} is approved by this party, but not committed yet"),
                     &json!({"chaincode": name, "committed": false, "missing": waiting.missing}),
                 )
             }
@@ -137,12 +136,15 @@ pub async fn deploy_one(context: &OperationContext, id: &str) -> Result<Report, 
 /// The warning that approvals of other organisations are missing.
 pub fn missing_approvals(name: &str, waiting: &Waiting) -> chain_plugin_sdk::Diagnostic {
     let message = format!(
-        "chaincode {name}: {} of {} organisations have approved, which does not satisfy the channel's policy LifecycleEndorsement; missing: {}",
+        "chaincode {name}: {} of {} organizations have approved, which does not satisfy the channel's \
+         LifecycleEndorsement policy; missing: {}",
         waiting.approved,
         waiting.all,
         waiting.missing.join(", ")
     );
-    let hint = format!("each of them: kubectl chain run chaincode-deploy {name}");
+    let hint = format!(
+        "each missing organization must run: kubectl chain run chaincode-deploy {name} -n NAMESPACE"
+    );
     warning("approvals", "", message).hint(hint)
 }
 
@@ -230,10 +232,7 @@ pub async fn state(
 ) -> Result<State, StateError> {
     let members: Vec<(&Org, &Identity)> = context.members(channel).collect();
     let Some((first, admin)) = members.first() else {
-        let message = format!(
-            "no organisation of channel {} is this party's",
-            channel.name
-        );
+        let message = format!("this party has no organization in channel {}", channel.name);
         return Err(StateError::Final(refuse("channel", "", message)));
     };
     let Some(peer) = peers.of(first) else {
@@ -384,7 +383,7 @@ fn own_org<'a>(
         .iter()
         .find(|org| org.msp_id == msp_id)
         .and_then(|org| Some((org, org.admin.as_ref()?)))
-        .ok_or_else(|| refuse("org", "", format!("{msp_id} is not this party's")))
+        .ok_or_else(|| refuse("org", "", format!("{msp_id} does not belong to this party")))
 }
 
 /// Installs packages. Each entry is the MSP id of an organisation, the name of a peer and the package id.
@@ -511,7 +510,7 @@ pub async fn commit(
         return Err(refuse(
             "chaincode",
             "",
-            "this party has no administrator who can commit it",
+            "this party has no administrator who can commit the chaincode",
         ));
     };
     let call = lifecycle::commit(&channel.name, &definition.commit_args());
@@ -526,13 +525,13 @@ pub async fn commit(
         let missing = Rule::of_commit().missing(&root, &by, &others);
         let Some(missing) = missing else {
             let message = format!(
-                "chaincode {} is approved by {}, which does not satisfy LifecycleEndorsement of channel {}",
+                "chaincode {} is approved by {}, which does not satisfy the LifecycleEndorsement policy of channel {}",
                 definition.name,
                 comma_separated(by.union(&others)),
                 channel.name
             );
             let hint = format!(
-                "others must approve it too: kubectl chain run chaincode-deploy {}",
+                "other organizations must also approve it by running: kubectl chain run chaincode-deploy {} -n NAMESPACE",
                 definition.name
             );
             return Err(refuse_with("approvals", "", message, hint));

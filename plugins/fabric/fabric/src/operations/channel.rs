@@ -206,7 +206,11 @@ async fn oldest(
     channel: &Channel,
     signer: &Identity,
 ) -> Result<Block, NodeError> {
-    let mut last = NodeError::new(&channel.name, "it has no orderer here", Verdict::GiveUp);
+    let mut last = NodeError::new(
+        &channel.name,
+        "this party has no orderer in the channel",
+        Verdict::GiveUp,
+    );
     for (_, orderer) in context.orderers(channel) {
         match context
             .fetch_block(orderer, &channel.name, Seek::Oldest, signer)
@@ -238,7 +242,7 @@ async fn send_update(
         |fault: &dyn std::fmt::Display| NodeError::new(&channel.name, fault, Verdict::GiveUp);
     let signer = context
         .signer(channel)
-        .map_err(|_| give_up(&"nobody here may change it"))?;
+        .map_err(|_| give_up(&"this party has no administrator who can update the channel"))?;
     let stamp = context.stamp();
     let envelope = submission_envelope(update, signer, &stamp.nonce, stamp.time)
         .map_err(|fault| give_up(&fault))?;

@@ -81,7 +81,7 @@ pub async fn highest_peer<'a>(
     highest.unwrap_or_else(|| {
         Err(NodeError::new(
             org.name(),
-            "it has no peer",
+            "the organization has no peer",
             Verdict::GiveUp,
         ))
     })
@@ -94,7 +94,7 @@ pub async fn channel_height(
 ) -> Result<u64, NodeError> {
     let orderers = context.orderers(channel).map(|(_, orderer)| async move {
         let joined = context.orderer_channel(orderer, &channel.name).await?;
-        let message = format!("it is not in channel {}", channel.name);
+        let message = format!("the orderer has not joined channel {}", channel.name);
         let missing = NodeError::new(&orderer.name, message, Verdict::GiveUp);
         let hint = "join the channel first: kubectl chain run bring-up";
         let joined = joined.ok_or_else(|| missing.with_hint(Some(hint)))?;

@@ -82,7 +82,7 @@ pub async fn proposal_state(
     };
     if let Some(code) = code {
         check_validation_code(channel, proposed, code)?;
-        let text = format!("transaction {tx_id} is in channel {} already", channel.name);
+        let text = format!("transaction {tx_id} is already in channel {}", channel.name);
         return Ok(ProposalState::Done(text));
     }
     uncommitted_state(context, channel, proposed, creator, peer_query).await
@@ -129,17 +129,19 @@ async fn uncommitted_state(
 fn outdated(channel: &Channel, proposed: &Proposed, why: &str) -> Diagnostics {
     let name = proposed.kind.chaincode();
     let message = format!(
-        "the transaction that {} does not fit channel {} any more: {why}",
+        "the transaction that {} is no longer valid for channel {}: {why}",
         proposed.description(),
         channel.name
     );
     let hint = match &proposed.kind {
         TransactionKind::Call(_) => {
             format!(
-                "its creator must make it again: kubectl chain run chaincode-invoke {name} call=..."
+                "its creator must create it again: kubectl chain run chaincode-invoke {name} call=... -n NAMESPACE"
             )
         }
-        _ => format!("its creator must make it again: kubectl chain run chaincode-deploy {name}"),
+        _ => format!(
+            "its creator must create it again: kubectl chain run chaincode-deploy {name} -n NAMESPACE"
+        ),
     };
     refuse_with("chaincode", "", message, hint)
 }
@@ -159,18 +161,18 @@ fn compare_with_committed(
                 && definition.differences_of_content(&now).is_empty() =>
         {
             let text = format!(
-                "chaincode {} {} is committed on channel {} with sequence {last} already",
+                "chaincode {} {} is already committed on channel {} with sequence {last}",
                 definition.name, definition.version, channel.name
             );
             return Ok(ProposalState::Done(text));
         }
         (TransactionKind::Commit(definition), _) if definition.sequence != last + 1 => {
-            return stale(format!("sequence {last} is committed there"));
+            return stale(format!("the committed sequence is {last}"));
         }
         (TransactionKind::Approve(definition), _)
             if definition.sequence < last || definition.sequence > last + 1 =>
         {
-            return stale(format!("sequence {last} is committed there"));
+            return stale(format!("the committed sequence is {last}"));
         }
         (TransactionKind::Commit(_), _) => (Rule::of_commit(), approved),
         (TransactionKind::Approve(_), _) => {
@@ -182,12 +184,15 @@ fn compare_with_committed(
                 "chaincode {} is not committed on channel {}",
                 call.chaincode, channel.name
             );
-            let hint = format!("kubectl chain run chaincode-deploy {}", call.chaincode);
+            let hint = format!(
+                "to deploy it, run: kubectl chain run chaincode-deploy {}",
+                call.chaincode
+            );
             return Err(refuse_with("chaincode", "", message, hint));
         }
         (TransactionKind::Call(_), Some(_)) if ![0, last].contains(&proposed.sequence) => {
             return stale(format!(
-                "it was made under sequence {} of the chaincode, and sequence {last} is committed there",
+                "it was created for chaincode sequence {}, but the committed sequence is {last}",
                 proposed.sequence
             ));
         }
@@ -223,7 +228,7 @@ pub async fn endorse(
     let names: Vec<&str> = files.iter().map(|it| it.name.as_str()).collect();
     let checked = proposed.check(&membership, &names.join(", "))?;
     let Some(peer_query) = peer_query(context, channel).await else {
-        let message = format!("no peer of channel {} is this party's", channel.name);
+        let message = format!("this party has no peer in channel {}", channel.name);
         return Err(refuse("channel", "", message));
     };
     let creator = &checked.creator.msp_id;
@@ -291,7 +296,7 @@ fn choose_orgs(
         .collect();
     match &proposed.kind {
         TransactionKind::Approve(_) => {
-            let message = "it is an approval, which only a peer of its own organisation endorses";
+            let message = "the transaction is an approval, which only a peer of the approving organization can endorse";
             Err(refuse("file", "", message))
         }
         TransactionKind::Commit(definition) => {
@@ -303,7 +308,10 @@ fn choose_orgs(
                     comma_separated(&available),
                     proposed.description()
                 );
-                let hint = format!("kubectl chain run chaincode-approve {}", definition.name);
+                let hint = format!(
+                    "to approve it, run: kubectl chain run chaincode-approve {}",
+                    definition.name
+                );
                 return Err(refuse_with("approvals", "", message, hint));
             }
             Ok(choose_endorsers(rule, root, &checked.by, &able, others))
@@ -332,7 +340,7 @@ async fn collect_endorsements(
             peers.extend(responsive_peer(context, channel, (org, admin)).await);
         }
     }
-    let says = format!("endorsing what {}", proposed.description());
+    let says = format!("endorsing the transaction that {}", proposed.description());
     let mut retry = Retry::new(context);
     loop {
         let asked = async {
@@ -345,7 +353,7 @@ async fn collect_endorsements(
                 let err = endorsement_failure(channel, &fault);
                 match fault.verdict() {
                     Verdict::TryAgain => err.with_hint(Some(
-                        "what it reads has changed since it was made, or peers do not run the same code: its creator must make it again",
+                        "the data that the transaction reads has changed, or the peers run different code; its creator must create it again",
                     )),
                     _ => err,
                 }
@@ -374,10 +382,10 @@ fn check_age(context: &OperationContext, proposed: &Proposed) -> Result<(), Diag
         return Ok(());
     }
     let message = format!(
-        "the proposal that {} was made {minutes} minutes ago, and peers of 3.1 endorse for {MAX_PROPOSAL_MINUTES} minutes only",
+        "the proposal that {} is {minutes} minutes old, but Fabric 3.1 peers endorse a proposal for only {MAX_PROPOSAL_MINUTES} minutes",
         proposed.description()
     );
-    let hint = "its creator must make it again, and send it at once";
+    let hint = "its creator must create it again and send it immediately";
     Err(refuse_with("file", "", message, hint))
 }
 
@@ -459,12 +467,12 @@ fn endorsed_report(
 ) -> Report {
     let does = proposed.description();
     let left = match &missing {
-        None => "no endorsements would be enough".to_owned(),
-        Some(missing) if missing.is_empty() => "all endorsements are there".to_owned(),
+        None => "no set of endorsements can satisfy the policy".to_owned(),
+        Some(missing) if missing.is_empty() => "all required endorsements are present".to_owned(),
         Some(missing) => format!("still missing: {}", comma_separated(missing)),
     };
     let what = format!(
-        "what it does on channel {}: {does}\nmade by {admin} of {creator}",
+        "transaction on channel {}: {does}\ncreated by {admin} of {creator}",
         channel.name
     );
     let table = json!({
@@ -472,13 +480,14 @@ fn endorsed_report(
         "endorsed": by, "endorsedNow": now, "missing": missing,
     });
     if now.is_empty() {
-        let text = format!("{what}\nno endorsement of this party is needed; {left}");
+        let text = format!("{what}\nno endorsement from this party is needed; {left}");
         return report(text, &table);
     }
     let whose: Vec<&str> = now.iter().map(String::as_str).collect();
     let name = format!("{}-{}.pb", proposed.file_stem(), whose.join("-"));
     let text = format!(
-        "{what}\nendorsed by {}; {left}\nsend {name} back to {creator}, and there they type\n  kubectl chain run chaincode-endorse {} --file {name}",
+        "{what}\nendorsed by {}; {left}\nsend {name} back to {creator}, which runs:\n  kubectl chain run \
+         chaincode-endorse {} --file {name} -n NAMESPACE",
         comma_separated(now),
         channel.name
     );

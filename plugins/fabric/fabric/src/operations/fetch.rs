@@ -16,8 +16,8 @@ pub fn args() -> Value {
         "type": "object",
         "additionalProperties": false,
         "properties": {
-            "block": {"type": "string", "default": "newest", "description": "`newest`, `config`, `oldest` or a number"},
-            "json": {"type": "boolean", "default": false, "description": "as JSON, all layers decoded"},
+            "block": {"type": "string", "default": "newest", "description": "block to fetch: `newest`, `config`, `oldest` or a block number"},
+            "json": {"type": "boolean", "default": false, "description": "write the block as fully decoded JSON"},
         },
     })
 }
@@ -51,7 +51,7 @@ pub async fn fetch(
     let number = header.number;
     let transactions = block.data.as_ref().map_or(0, |it| it.data.len());
     let configured = blocks::last_config_number(&block);
-    let by = configured.map_or_else(String::new, |by| format!("; configured by block {by}"));
+    let by = configured.map_or_else(String::new, |by| format!("; last config block {by}"));
     let text = format!(
         "channel {}: block {number}, {transactions} transactions, hash {hash}{by}",
         channel.name

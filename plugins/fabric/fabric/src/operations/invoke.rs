@@ -32,12 +32,12 @@ pub fn args() -> Value {
         "required": ["call"],
         "properties": {
             "call": {"type": "string", "minLength": 1, "description":
-                "function and arguments: a JSON list, or an object as Fabric's own `-c` takes it"},
+                "function and arguments, as a JSON list or an object in the format of Fabric's `-c` flag"},
             "transient": {"type": "string", "description":
-                "private input, as Fabric's own `--transient` takes it: {\"KEY\":\"BASE64\"}"},
+                "transient data, in the format of Fabric's `--transient` flag: {\"KEY\":\"BASE64\"}"},
             "orgs": {"type": "string", "minLength": 1, "description":
-                "organisations whose peers are asked, with commas, the first of which signs; all of this party"},
-            "init": {"type": "boolean", "default": false, "description": "whether this is the initialisation"},
+                "comma-separated organizations whose peers receive the call; the first one signs (default: all of this party)"},
+            "init": {"type": "boolean", "default": false, "description": "call the chaincode's initialization function"},
         },
     })
 }
@@ -64,7 +64,7 @@ fn parse_call(channel: &Channel, chaincode: &Chaincode, args: &Value) -> Result<
     let mut call = Call::new(&channel.name, &chaincode.about.name, words);
     if let Some(text) = said("transient") {
         call.transient = arguments::transient(text).map_err(|fault| {
-            let hint = "such as transient={\"price\":\"NDI=\"}; `printf %s VALUE | base64` makes the latter";
+            let hint = "for example: transient={\"price\":\"NDI=\"}; encode each value with `printf %s VALUE | base64`";
             refuse_with("transient", "/transient", fault.to_string(), hint)
         })?;
     }
@@ -99,10 +99,10 @@ fn chosen_orgs<'a>(
         let Some(found) = found else {
             let known: Vec<&str> = members.iter().map(|(org, _)| org.name()).collect();
             let message = format!(
-                "{name:?} is no organisation of this party with peers in channel {}",
+                "this party has no organization {name:?} with peers in channel {}",
                 channel.name
             );
-            let hint = format!("there is: {}", known.join(", "));
+            let hint = format!("available organizations: {}", known.join(", "));
             return Err(refuse_with("orgs", "/orgs", message, hint));
         };
         if chosen
@@ -211,10 +211,10 @@ fn check_own_endorsers(
         return Ok(());
     }
     let message = format!(
-        "the policy of chaincode {name} wants {} too",
+        "the endorsement policy of chaincode {name} also requires {}",
         left.join(", ")
     );
-    Err(refuse_with("orgs", "/orgs", message, "name them in `orgs`"))
+    Err(refuse_with("orgs", "/orgs", message, "add them to `orgs`"))
 }
 
 /// The payload of a response as text, or in hexadecimal if it is no text.
@@ -273,15 +273,17 @@ pub async fn invoke(
     let result = payload_text(&done.result);
     let write_error = done.write_error.map(|why| {
         let message = format!(
-            "the call could not be recorded while it was under way: {why}; had the run been interrupted, the same command would have sent a second transaction"
+            "cannot record the call while it is in progress: {why}; after an interruption, the same command would have \
+             sent a second transaction"
         );
-        warning("remember", "", message).hint("recording needs the right to update ConfigMaps")
+        warning("remember", "", message).hint("recording a call requires permission to update ConfigMaps")
     });
     let resumed = done.resumed.then(|| {
         let message = format!(
-            "the same call of chaincode {name} was under way already, by a run that was interrupted or has not ended: this is its transaction, and no second one was made"
+            "an interrupted or unfinished run already started the same call to chaincode {name}; this is the transaction \
+             of that run, and no second transaction was sent"
         );
-        warning("invoke", "", message).hint("run the same command once more to make another")
+        warning("invoke", "", message).hint("to send another transaction, run the same command again")
     });
     Ok(Report {
         notes: resumed.into_iter().chain(write_error).collect(),
@@ -304,7 +306,11 @@ pub async fn query(
     let chaincode = context.chaincode(id)?;
     let channel = context.channel(&chaincode.about.channel)?;
     let call = parse_call(channel, chaincode, args)?;
-    let mut last = NodeError::new(&channel.name, "it has no peer here", Verdict::GiveUp);
+    let mut last = NodeError::new(
+        &channel.name,
+        "this party has no peer in the channel",
+        Verdict::GiveUp,
+    );
     for (org, admin) in chosen_orgs(context, channel, args)? {
         for peer in &org.peers {
             match context.call_peer(peer, &call, admin, "").await {

@@ -37,11 +37,11 @@ pub fn args() -> Value {
 pub fn sources() -> Map<String, Value> {
     let path = json!({
         "type": "string", "minLength": 1,
-        "description": "of sources in `--file`, 1.4 only: where they are in the archive, below src/",
+        "description": "path of the sources under src/ in the `--file` archive (1.4 only)",
     });
     let language = json!({
         "enum": ["golang", "node", "java"], "default": "golang",
-        "description": "of sources in `--file`, 1.4 only",
+        "description": "language of the sources in `--file` (1.4 only)",
     });
     [("path".to_owned(), path), ("language".to_owned(), language)]
         .into_iter()
@@ -51,9 +51,10 @@ pub fn sources() -> Map<String, Value> {
 /// The error of an operation that does not exist in 1.4.
 pub fn not_in_legacy(operation: &str) -> Diagnostics {
     let message = format!(
-        "{operation} belongs to the chaincode lifecycle of Fabric 2.0 and later, and this chain is 1.4"
+        "{operation} requires the chaincode lifecycle of Fabric 2.0 or later, but this chain runs 1.4"
     );
-    let hint = "kubectl chain run chaincode-deploy NAME --file CODE installs and instantiates, chaincode-upgrade NAME version=V --file CODE upgrades";
+    let hint = "install and instantiate with `kubectl chain run chaincode-deploy NAME --file CODE`, or upgrade with `kubectl \
+     chain run chaincode-upgrade NAME version=V --file CODE`";
     refuse_with("operation", "", message, hint)
 }
 
@@ -63,14 +64,14 @@ fn instantiation(about: &extra::Chaincode) -> Result<Instantiation, Diagnostics>
         "" => None,
         path if path.starts_with('/') => {
             let message = format!(
-                "chaincode {}: in 1.4 a policy is a rule over signatures, not {path}",
+                "chaincode {}: Fabric 1.4 requires a signature policy, not {path}",
                 about.name
             );
             return Err(refuse_with(
                 "policy",
                 "",
                 message,
-                "such as OR('Org1MSP.peer')",
+                "use a policy such as OR('Org1MSP.peer')",
             ));
         }
         text => Some(parse_signature(text).map_err(fault_at("policy", ""))?),
@@ -160,7 +161,11 @@ async fn deploy_with(
                 LegacyStep::Done => return Ok(Deployed::Done),
             };
         let Some((peer, admin)) = first_peer(context, channel) else {
-            return Err(refuse("channel", "", "this party has no peer in it"));
+            return Err(refuse(
+                "channel",
+                "",
+                "this party has no peer in the channel",
+            ));
         };
         let says = format!("{word} chaincode {} {}", about.name, about.version);
         context
@@ -184,7 +189,8 @@ pub fn missing_code_text(name: &str, version: &str, peers: &[String]) -> (String
         peers.join(", ")
     );
     let hint = format!(
-        "kubectl chain run chaincode-deploy {name} --file CODE.tar.gz path=PATH, or with the file of `peer chaincode package`"
+        "pass a source archive or the output of `peer chaincode package`: kubectl chain run chaincode-deploy {name} \
+         --file CODE.tar.gz path=PATH"
     );
     (message, hint)
 }
@@ -238,14 +244,14 @@ pub fn package(
 ) -> Result<Report, Diagnostics> {
     let about = &context.chaincode(id)?.about;
     let code = read(about, args, files)?.ok_or_else(|| {
-        let message = format!("chaincode {}: which code is to be packed?", about.name);
-        refuse_with("file", "", message, "`--file CODE.tar.gz path=PATH`")
+        let message = format!("chaincode {}: no code was given to package", about.name);
+        refuse_with("file", "", message, "pass `--file CODE.tar.gz path=PATH`")
     })?;
     let call = legacy::install(&code.chaincode, &code.bytes);
     let bytes = call.args.into_iter().nth(1).unwrap_or_default();
     let file = format!("{}-{}.cds", about.name, about.version);
     let text = format!(
-        "{file} has chaincode {} {}; each party: kubectl chain run chaincode-install {} --file {file}",
+        "{file} contains chaincode {} {}; each party installs it with: kubectl chain run chaincode-install {} --file {file} -n NAMESPACE",
         about.name, about.version, about.name
     );
     let table = json!({"chaincode": about.name, "version": about.version, "file": file});
@@ -268,13 +274,24 @@ pub async fn upgrade(
     let name = &old.name;
     let said = |key: &str| args.get(key).and_then(Value::as_str);
     if said("image").is_some() {
-        let message =
-            format!("chaincode {name}: in 1.4 peers build the code themselves, there is no image");
-        return Err(refuse_with("image", "/image", message, "`--file CODE`"));
+        let message = format!(
+            "chaincode {name}: `image` is not supported in Fabric 1.4, where peers build the code"
+        );
+        return Err(refuse_with(
+            "image",
+            "/image",
+            message,
+            "pass the code with `--file CODE`",
+        ));
     }
     let Some(version) = said("version") else {
-        let message = format!("chaincode {name}: in 1.4 only another version changes it");
-        return Err(refuse_with("version", "/version", message, "`version=2.0`"));
+        let message = format!("chaincode {name}: an upgrade in Fabric 1.4 requires a new version");
+        return Err(refuse_with(
+            "version",
+            "/version",
+            message,
+            "pass a version such as `version=2.0`",
+        ));
     };
     if let Some(why) = names::not_a_version(version) {
         let message = format!("chaincode {name}: {why}");
@@ -282,7 +299,7 @@ pub async fn upgrade(
     }
     if version == old.version && said("policy").is_some_and(|it| it != old.policy) {
         let message =
-            format!("chaincode {name}: another policy needs another version than {version}");
+            format!("chaincode {name}: a new policy requires a version other than {version}");
         return Err(refuse("version", "/version", message));
     }
     let mut updated = chaincode.clone();
@@ -303,7 +320,7 @@ pub async fn upgrade(
             .collect();
         let (message, _) = missing_code_text(name, version, &peers);
         let hint = format!(
-            "kubectl chain run chaincode-upgrade {name} version={version} --file CODE.tar.gz path=PATH"
+            "to provide the code, run: kubectl chain run chaincode-upgrade {name} version={version} --file CODE.tar.gz path=PATH"
         );
         return Err(refuse_with("file", "", message, hint));
     }
@@ -315,7 +332,7 @@ pub async fn upgrade(
                 entry.policy = Some(policy.to_owned()).filter(|it| !it.is_empty());
             }
         }
-        let says = format!("amending chaincode {name}");
+        let says = format!("updating chaincode {name} in the spec");
         amend(context, &says, &spec::chaincodes_patch(&chaincodes)).await?;
     }
     deploy_and_report(context, &updated, code.as_ref(), IN_FILE).await
@@ -346,7 +363,11 @@ pub async fn install(
     let mut rows = Vec::new();
     for (peers, now) in [(&state.peers_with_code, false), (&fresh, true)] {
         for peer in peers {
-            let word = if now { "installed" } else { "was there" };
+            let word = if now {
+                "installed"
+            } else {
+                "already installed"
+            };
             lines.push(format!("{peer}  {} {}  {word}", about.name, about.version));
             rows.push(json!({"peer": peer, "version": about.version, "installed": now}));
         }

@@ -37,20 +37,20 @@ fn schema(more: &Value, org: &str) -> Value {
 /// Arguments of `channel-add-org` and `channel-remove-org`.
 pub fn args() -> Value {
     let more = json!({"ordering": {
-        "type": "boolean", "default": false, "description": "as one that orders instead of one with peers",
+        "type": "boolean", "default": false, "description": "treat it as an ordering organization instead of a peer organization",
     }});
-    schema(&more, "the organisation: its name, or its MSP id")
+    schema(&more, "name or MSP ID of the organization")
 }
 
 /// Arguments of `anchor-set`.
 pub fn anchor_args() -> Value {
     let more = json!({"peers": {
         "type": "array", "items": {"type": "string", "minLength": 1},
-        "description": "names of peers, or host:port, with commas; as the spec says when absent",
+        "description": "comma-separated peer names or HOST:PORT addresses (default: the anchor peers in the spec)",
     }});
     schema(
         &more,
-        "the organisation; the only one of this party when absent",
+        "name of the organization (default: this party's only organization)",
     )
 }
 
@@ -80,13 +80,13 @@ fn find_org<'a>(context: &'a OperationContext, name: &str) -> Result<&'a Org, Di
             let name_of = |it: &'a Org| it.id.strip_prefix(&prefix).unwrap_or(&it.id);
             let names: Vec<&str> = context.orgs.iter().map(name_of).collect();
             let hint = format!(
-                "there is: {}; the definition of another comes with `--file FILE`",
+                "available organizations: {}; for any other organization, pass its definition with `--file FILE`",
                 names.join(", ")
             );
             refuse_with(
                 "org",
                 "/org",
-                format!("there is no organisation {name}"),
+                format!("organization {name} not found"),
                 hint,
             )
         })
@@ -129,8 +129,9 @@ pub async fn add(
             (found?.clone(), own_org(context, org))
         }
         _ => {
-            let message = "name one organisation, or give the file that defines it";
-            let hint = "`org=NAME`, or `--file FILE` with what `kubectl chain run org-definition` gave its party";
+            let message = "specify exactly one organization, by name or by definition file";
+            let hint = "pass `org=NAME`, or `--file FILE` with the file that the organization's party gets from `kubectl chain run \
+             org-definition ORG -n NAMESPACE`";
             return Err(refuse_with("org", "/org", message, hint));
         }
     };
@@ -183,7 +184,7 @@ async fn join_and_record(
         entry.orgs.push(name_of(&org.id).to_owned());
     }
     let says = format!(
-        "making {} a member of channel {} in the spec",
+        "adding {} to channel {} in the spec",
         name_of(&org.id),
         channel.name
     );
@@ -275,8 +276,13 @@ pub async fn remove(
     let channel = context.channel(id)?;
     let ordering = is_ordering(args);
     let Some(name) = text(args, "org") else {
-        let hint = "`org=NAME`: a name of this chain, or an MSP id";
-        return Err(refuse_with("org", "/org", "which organisation?", hint));
+        let hint = "pass `org=NAME` with an organization name from this chain or an MSP ID";
+        return Err(refuse_with(
+            "org",
+            "/org",
+            "an organization is required",
+            hint,
+        ));
     };
     // An organisation that this chain does not know any more is removed by its MSP id.
     let org = find_org(context, name).ok();
@@ -286,8 +292,11 @@ pub async fn remove(
         && !ordering
         && channel.about.orgs == [org.id.clone()]
     {
-        let message = format!("{name} is the only member of channel {} here", channel.name);
-        let hint = "remove the channel from the chain's file, if nobody needs it any more";
+        let message = format!(
+            "{name} is the only member of channel {} in this chain",
+            channel.name
+        );
+        let hint = "if the channel is no longer needed, remove it from chain.yaml";
         return Err(refuse_with("org", "/org", message, hint));
     }
     let changed = change::apply(context, channel, |group| {
@@ -312,7 +321,7 @@ pub async fn remove(
             entry.orgs.retain(|it| it != name_of(&org.id));
         }
         let says = format!(
-            "taking {} out of channel {} in the spec",
+            "removing {} from channel {} in the spec",
             name_of(&org.id),
             channel.name
         );
@@ -340,12 +349,12 @@ pub async fn anchor_set(
             .collect::<Result<_, _>>()?,
     };
     if wanted.is_empty() {
-        let message = format!("no peer of {} is named as an anchor", name_of(&org.id));
+        let message = format!("no anchor peer is specified for {}", name_of(&org.id));
         return Err(refuse_with(
             "peers",
             "/peers",
             message,
-            "`peers=peer0` or `peers=HOST:PORT`",
+            "pass `peers=peer0` or `peers=HOST:PORT`",
         ));
     }
     let changed = change::apply(context, channel, |group| {
@@ -369,11 +378,11 @@ fn named_or_only_org<'a>(
         return Ok(only);
     }
     let names: Vec<&str> = mine.iter().map(|it| name_of(&it.id)).collect();
-    let hint = format!("`org=NAME`: {}", names.join(", "));
+    let hint = format!("pass `org=NAME` with one of: {}", names.join(", "));
     Err(refuse_with(
         "org",
         "/org",
-        "which organisation's anchor peers?",
+        "specify the organization whose anchor peers to set",
         hint,
     ))
 }
@@ -403,8 +412,8 @@ fn parse_anchor(
             .children(&org.id, kind::PEER)
             .map(|it| it.name.as_str())
             .collect();
-        let hint = format!("peers: {}; or HOST:PORT", names.join(", "));
-        refuse_with("peers", "/peers", format!("there is no peer {said}"), hint)
+        let hint = format!("use HOST:PORT or one of these peers: {}", names.join(", "));
+        refuse_with("peers", "/peers", format!("peer {said} not found"), hint)
     })
 }
 
@@ -418,13 +427,14 @@ pub fn export_definition(
         .orgs
         .iter()
         .find(|it| it.id == id)
-        .ok_or_else(|| refuse("org", "", format!("there is no {id}")))?;
+        .ok_or_else(|| refuse("org", "", format!("{id} not found")))?;
     let definition: &Organization = roster.member(id)?;
     let mut bytes = serde_json::to_vec_pretty(definition).map_err(fault_at("org", ""))?;
     bytes.push(b'\n');
     let name = format!("{}.json", name_of(id));
     let text = format!(
-        "{}: certificates and addresses, no key; a member of a channel types\n  kubectl chain run channel-add-org CHANNEL --file {name}",
+        "{}: the file contains certificates and addresses, but no private key; to add the organization, a channel \
+         member runs:\n  kubectl chain run channel-add-org CHANNEL --file {name} -n NAMESPACE",
         org.msp_id
     );
     Ok(Report {

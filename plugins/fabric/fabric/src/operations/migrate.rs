@@ -44,7 +44,7 @@ pub fn args() -> Value {
         "additionalProperties": false,
         "properties": {PAUSE: {
             "type": "boolean", "default": false,
-            "description": "stop when all channels are in maintenance, to copy the volumes of orderers",
+            "description": "pause when all channels are in maintenance mode, so that you can back up the orderer volumes",
         }},
     })
 }
@@ -67,7 +67,7 @@ pub async fn migrate(
             let count = check_channel(&context, roster, channel, &block.group)?;
             if count % 3 != 1 {
                 let message = format!(
-                    "channel {} has {count} consenters, and tolerates as many faulty ones as with {}",
+                    "channel {} has {count} consenters, but tolerates no more faulty consenters than it would with {}",
                     channel.name,
                     count.saturating_sub(1) / 3 * 3 + 1
                 );
@@ -80,7 +80,9 @@ pub async fn migrate(
         }
         if args.get(PAUSE) == Some(&Value::Bool(true)) {
             let text = format!(
-                "all channels are in maintenance, and take no transactions: copy the volumes of the orderers, then\n  kubectl chain run {NAME}\nor go back, for each channel:\n  kubectl chain run channel-update CHANNEL maintenance=false"
+                "all channels are in maintenance mode and accept no transactions; back up the orderer volumes, then continue \
+                 with:\n  kubectl chain run {NAME}\nto cancel, run for each channel:\n  kubectl chain run channel-update \
+                 CHANNEL maintenance=false"
             );
             return Ok(report(text, &json!({"done": false, "maintenance": true})));
         }
@@ -111,7 +113,9 @@ pub async fn migrate(
         must_apply(&context, channel, leave_maintenance).await?;
     }
     let text = format!(
-        "all channels are ordered by BFT; what is different:\n  a block is valid with the signatures of a quorum of the consenters, where one orderer was enough (BlockValidation)\n  a block is cut after requestBatchMaxInterval (50ms) instead of batchTimeout, and preferredMaxBytes is not read{IN_FILE}"
+        "all channels now use BFT, which changes the following:\n  a block needs signatures from a quorum of \
+         consenters instead of one orderer (BlockValidation)\n  a block is cut after requestBatchMaxInterval (50ms) \
+         instead of batchTimeout, and preferredMaxBytes is ignored{IN_FILE}"
     );
     Ok(Report {
         notes,
@@ -125,20 +129,21 @@ fn check_chain(context: &OperationContext) -> Result<(), Diagnostics> {
     let (message, hint) = if context.network.release < Release::V3_1 {
         (
             format!(
-                "orderers of {} do not know BFT",
+                "Fabric {} does not support BFT",
                 context.network.release.name()
             ),
-            "kubectl chain run upgrade 3.1",
+            "upgrade first: kubectl chain run upgrade 3.1",
         )
     } else if ![RAFT, BFT].contains(&kind) {
         (
-            format!("orderers of type {kind} do not go to BFT"),
-            "Fabric changes the consensus of Raft alone",
+            format!("cannot migrate orderers of type {kind} to BFT"),
+            "Fabric can migrate to BFT only from Raft",
         )
     } else if context.network.of_kind(kind::ORDERER).any(|it| it.foreign) {
         (
-            "other parties have orderers in these channels, and all must start again at the same time".to_owned(),
-            "agree on a time; each channel changes by `channel-update maintenance=true` and a change that all sign",
+            "other parties have orderers in these channels, and all orderers must restart at the same time".to_owned(),
+            "agree on a time with the other parties; for each channel, run `kubectl chain run channel-update CHANNEL \
+             maintenance=true`, then submit a consensus update that all parties sign",
         )
     } else {
         return Ok(());
@@ -155,13 +160,12 @@ fn check_channel(
 ) -> Result<usize, Diagnostics> {
     let name = &channel.name;
     if !capability_names(group).iter().any(|it| it == "V3_0") {
-        let message =
-            format!("channel {name} lacks the capability V3_0, without which there is no BFT");
+        let message = format!("channel {name} lacks the capability V3_0, which BFT requires");
         return Err(refuse_with(
             "capability",
             "",
             message,
-            "kubectl chain run upgrade 3.1",
+            "upgrade first: kubectl chain run upgrade 3.1",
         ));
     }
     let Consensus::Etcdraft { consenters, .. } = orderer(channel, group)?.consensus else {
@@ -170,14 +174,14 @@ fn check_channel(
     };
     if consenters.len() < LEAST {
         let message = format!(
-            "channel {name} has {} consenters, and BFT needs {LEAST} to tolerate a faulty one",
+            "channel {name} has {} consenters, but BFT needs {LEAST} to tolerate one faulty consenter",
             consenters.len()
         );
         return Err(refuse_with(
             "orderers",
             "",
             message,
-            "kubectl chain run orderer-add",
+            "to add an orderer, run: kubectl chain run orderer-add",
         ));
     }
     bft_consenters(context, roster, &consenters)?;
@@ -191,10 +195,12 @@ async fn check_other_channels(context: &OperationContext) -> Result<(), Diagnost
         let known = |name: &String| context.channels.iter().any(|it| it.name == *name);
         if let Some(other) = joined.iter().find(|name| !known(name)) {
             let message = format!(
-                "{} is in channel {other}, which is not in the chain's file: all channels of an orderer change together",
+                "{} is in channel {other}, which is not in the spec; all channels of an orderer must migrate together",
                 orderer.name
             );
-            let hint = format!("kubectl chain run channel-create name={other}");
+            let hint = format!(
+                "to add the channel to the spec, run: kubectl chain run channel-create name={other}"
+            );
             return Err(refuse_with("channel", "", message, hint));
         }
     }
@@ -215,11 +221,12 @@ where
         ChangeOutcome::Pending(open) => {
             let missing: Vec<String> = open.missing.into_iter().flatten().collect();
             let message = format!(
-                "channel {}: others must sign this change, too: {}",
+                "channel {}: the update also needs signatures from {}",
                 channel.name,
                 missing.join(", ")
             );
-            let hint = "orderers of one party change their consensus by this operation; else `channel-update` makes files to sign";
+            let hint = "this operation migrates only orderers that belong to one party; otherwise, use the `channel-update` operation \
+             to create files for signing";
             Err(refuse_with("signatures", "", message, hint))
         }
     }
@@ -296,7 +303,7 @@ fn bft_consenters(
             .find(|it| own.is_some() && key(&it.server_tls_cert) == own);
         let found = found.ok_or_else(|| {
             let message = format!(
-                "no orderer of this chain is the consenter {}:{}",
+                "consenter {}:{} is not an orderer of this chain",
                 old.host, old.port
             );
             refuse("orderer", "", message)

@@ -91,6 +91,6 @@ pub fn still_running(context: &OperationContext, chaincode: &Chaincode) -> Optio
         names.join(", ")
     );
     let command = hint::command(&context.network, &format!("run chaincode-deploy {name}"));
-    let hint = format!("after the other organizations have approved: {command}");
+    let hint = format!("after the other organizations have approved, run: {command}");
     (!names.is_empty()).then(|| warning("chaincode", "", message).hint(hint))
 }

@@ -201,7 +201,7 @@ fn check_key(
         return Ok(());
     }
     let message = format!(
-        "it joined channel {} as a follower: no consenter of the channel has its TLS key",
+        "the orderer joined channel {} as a follower, because no consenter of the channel has its TLS key",
         channel.name
     );
     Err(NodeError::new(&orderer.name, message, Verdict::GiveUp).into())
@@ -232,7 +232,7 @@ async fn check_first_block(
         return Ok(());
     }
     let message = format!(
-        "it is in another channel called {}: block 0 there is {theirs}, here {ours}",
+        "the orderer is in a different channel that is also named {}: its block 0 has hash {theirs}, expected {ours}",
         channel.name
     );
     Err(NodeError::new(&orderer.name, message, Verdict::GiveUp).into())

@@ -40,10 +40,10 @@ pub fn args() -> Value {
         "type": "object",
         "additionalProperties": false,
         "properties": {
-            "org": {"type": "string", "minLength": 1, "description": "the organisation; the only one that orders when absent"},
+            "org": {"type": "string", "minLength": 1, "description": "name of the organization (default: the only ordering organization)"},
             "name": {
                 "type": "string", "pattern": "^[a-z][a-z0-9-]*$",
-                "description": "name of the orderer in it; the next number when absent",
+                "description": "name of the orderer (default: the next free number)",
             },
         },
     })
@@ -59,7 +59,7 @@ pub fn removal_args() -> Value {
         "additionalProperties": false,
         "properties": {ALLOW_QUORUM_LOSS: {
             "type": "boolean", "default": false,
-            "description": "also if too few of the others run for a channel to go on",
+            "description": "remove the orderer even if a channel loses quorum",
         }},
     })
 }
@@ -156,11 +156,11 @@ pub async fn wait_until_active(
         let err = match context.orderer_channel(orderer, &channel.name).await {
             Ok(Some(joined)) if joined.is_active_consenter() => return Ok(()),
             Ok(joined) => {
-                let state = joined.map_or("not in it".to_owned(), |it| {
+                let state = joined.map_or("not joined".to_owned(), |it| {
                     format!("{:?}, {:?}", it.relation, it.status).to_lowercase()
                 });
                 let message = format!(
-                    "it is a consenter of channel {} and does not take part yet: {state}",
+                    "the orderer is a consenter of channel {}, but is not active yet: {state}",
                     channel.name
                 );
                 NodeError::new(&orderer.name, message, Verdict::TryAgain)
@@ -176,11 +176,11 @@ pub fn check_consensus_type(context: &OperationContext) -> Result<(), Diagnostic
     let kind = context.ordering.kind.as_str();
     let why = match kind {
         RAFT if context.network.release.system_channel() => {
-            "in 1.4 consenters are listed in the system channel and in every other one, and no operation changes them there"
+            "Fabric 1.4 lists consenters in the system channel as well as in every application channel, and no operation can update them there"
         }
         RAFT | BFT => return Ok(()),
         _ => {
-            "orderers of this type are no consenters of a channel: change their number in the chain's file, then `kubectl chain apply`"
+            "orderers of this type are not consenters; change their number in chain.yaml, then run: kubectl chain apply"
         }
     };
     Err(refuse_with(
@@ -203,10 +203,10 @@ fn org_of(context: &OperationContext, args: &Value) -> Result<String, Diagnostic
         (Some(name), _) if names.iter().any(|it| it == name) => Ok(name.to_owned()),
         (None, [only]) => Ok(only.clone()),
         (said, _) => {
-            let message = said.map_or("which organisation?".to_owned(), |name| {
-                format!("{name} is no organisation of this party that orders")
+            let message = said.map_or("an organization is required".to_owned(), |name| {
+                format!("{name} is not an ordering organization of this party")
             });
-            let hint = format!("`org=NAME`: {}", names.join(", "));
+            let hint = format!("pass `org=NAME` with one of: {}", names.join(", "));
             Err(refuse_with("org", "/org", message, hint))
         }
     }
@@ -242,7 +242,7 @@ pub async fn add(
         create_and_join(context, channel).await?;
         let outcome = make_consenters(context, roster, channel).await?;
         for name in outcome.added {
-            lines.push(format!("{name} takes part in channel {}", channel.name));
+            lines.push(format!("{name} is a consenter of channel {}", channel.name));
         }
         if let Some(open) = outcome.pending {
             lines.push(open.text);
@@ -252,7 +252,7 @@ pub async fn add(
     }
     if exists || !lines.is_empty() {
         if lines.is_empty() {
-            lines.push("it takes part in all channels already".to_owned());
+            lines.push("the orderer is already a consenter of all channels".to_owned());
         }
         let table = json!({"org": org, "done": lines});
         return Ok(Report {
@@ -273,7 +273,9 @@ pub async fn add(
     let says = format!("starting orderer {name} of {org}");
     amend(context, &says, &spec::orgs_patch(&orgs)).await?;
     let text = format!(
-        "orderer {name} of {org} runs, and takes part in the channels that this party alone can change; kubectl chain run channel-list shows where it is only a follower, and kubectl chain run orderer-add name={name} org={org} gives those changes as files{IN_FILE}"
+        "orderer {name} of {org} is running and is a consenter of the channels that this party can update alone; to \
+         see where it is only a follower, run `kubectl chain run channel-list`; to create the update files for those \
+         channels, run `kubectl chain run orderer-add name={name} org={org}`{IN_FILE}"
     );
     Ok(report(text, &json!({"org": org, "orderer": name})))
 }
@@ -299,7 +301,7 @@ pub async fn remove(
     // it.
     let leaving = context
         .remove_orderer(id)
-        .ok_or_else(|| refuse("orderer", "", format!("there is no {id}")))?;
+        .ok_or_else(|| refuse("orderer", "", format!("{id} not found")))?;
     let context = &context;
     let kind = context.ordering.kind.as_str();
     let mut lines = Vec::new();
@@ -308,19 +310,19 @@ pub async fn remove(
         let left = context.orderers(channel).count();
         if left == 0 {
             let message = format!(
-                "{full} is the last orderer of channel {} here",
+                "{full} is this party's last orderer in channel {}",
                 channel.name
             );
             return Err(refuse_with(
                 "orderer",
                 "",
                 message,
-                "kubectl chain run orderer-add",
+                "add another orderer first: kubectl chain run orderer-add",
             ));
         }
         if left < 3 {
             let message = format!(
-                "channel {} then has {left} orderers of this party: it may stop when one more of them fails",
+                "this party will have only {left} orderers in channel {}; the channel may halt if one of them fails",
                 channel.name
             );
             notes.push(warning("orderer", "", message));
@@ -357,7 +359,7 @@ pub async fn remove(
     let says = format!("stopping orderer {name} of {org}");
     amend(context, &says, &spec::orgs_patch(&orgs)).await?;
     lines.push(format!(
-        "orderer {full} has left all channels, and is removed{IN_FILE}"
+        "removed orderer {full} from all channels and from the chain{IN_FILE}"
     ));
     Ok(Report {
         notes,

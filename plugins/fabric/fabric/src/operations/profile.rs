@@ -22,7 +22,7 @@ pub const NAME: &str = "connection-profile";
 pub fn args() -> Value {
     json!({"type": "object", "additionalProperties": false, "properties": {"outside": {
         "type": "boolean", "default": false,
-        "description": "the addresses at which nodes are reached from outside of the cluster: their `host`",
+        "description": "use the external address (`host`) of each node, for clients outside the cluster",
     }}})
 }
 
@@ -235,8 +235,8 @@ pub fn make(network: &Network, what: &Request, host: &dyn Host) -> Result<Report
     let args: Value = serde_json::from_str(&what.args).map_err(fault_at("args", ""))?;
     let of = network.subject(&what.subject)?;
     if of.foreign {
-        let message = format!("{} is of another party", of.id);
-        let hint = "run this operation at that party, for its own clients";
+        let message = format!("{} belongs to another party", of.id);
+        let hint = "that party must run this operation for its own clients";
         return Err(refuse_with("org", "", message, hint));
     }
     let directory = Directory {
@@ -246,17 +246,18 @@ pub fn make(network: &Network, what: &Request, host: &dyn Host) -> Result<Report
     };
     let profile = directory.profile(of)?;
     let without_address = directory.without_address(&profile);
-    let hint = "give a node an address outside of the cluster by `host` in the file of its party, then `kubectl chain apply` and `kubectl chain run cert-renew`";
+    let hint = "to give a node an external address, its party sets `host` in chain.yaml, then runs `kubectl chain apply` and \
+     `kubectl chain run cert-renew`";
     let asked = profile.organizations.get(&of.name);
     if asked.is_none_or(|it| it.peers.is_empty()) {
-        let message = format!("no peer of {} is known that a client could ask", of.id);
+        let message = format!("{} has no peer that a client can connect to", of.id);
         return Err(refuse_with("peers", "", message, hint));
     }
     let notes = if without_address.is_empty() {
         Vec::new()
     } else {
         let message = format!(
-            "left out, without an address: {}",
+            "skipped nodes that have no address: {}",
             without_address.join(", ")
         );
         vec![warning("addresses", "", message).hint(hint)]
@@ -264,7 +265,8 @@ pub fn make(network: &Network, what: &Request, host: &dyn Host) -> Result<Report
     let mut bytes = serde_json::to_vec_pretty(&profile).map_err(fault_at("profile", ""))?;
     bytes.push(b'\n');
     let text = format!(
-        "{}: addresses and certificates for clients of {}, no key; those of users lie in vaults of namespace {}",
+        "{}: the file contains addresses and certificates for clients of {}, but no private key; user keys are in key \
+         Secrets in namespace {}",
         profile.name, of.name, of.namespace
     );
     let table = json!({"org": of.name, "peers": profile.peers.keys().collect::<Vec<_>>()});

@@ -41,19 +41,19 @@ pub fn args() -> Value {
         "additionalProperties": false,
         "required": ["name"],
         "properties": {
-            "org": {"type": "string", "minLength": 1, "description": "the organisation; the only one with a CA server when absent"},
+            "org": {"type": "string", "minLength": 1, "description": "name of the organization (default: the only one with a CA server)"},
             "name": {
                 "type": "string", "pattern": "^[A-Za-z0-9][A-Za-z0-9._@-]*$", "maxLength": 64,
-                "description": "name of the person or program",
+                "description": "name of the user or application",
             },
-            "type": {"enum": TYPES, "default": "client", "description": "what it is in the network: client, peer, orderer or admin"},
-            "affiliation": {"type": "string", "pattern": "^([A-Za-z0-9_-]+(\\.[A-Za-z0-9_-]+)*)?$", "description": "department, such as sales.europe, which the CA server learns where it does not know it; none when absent"},
+            "type": {"enum": TYPES, "default": "client", "description": "identity type: client, peer, orderer or admin"},
+            "affiliation": {"type": "string", "pattern": "^([A-Za-z0-9_-]+(\\.[A-Za-z0-9_-]+)*)?$", "description": "affiliation, such as sales.europe; it is added to the CA server if missing (default: none)"},
             "attributes": {
                 "type": "object", "additionalProperties": {"type": "string"},
-                "description": "attributes of its certificates, as JSON",
+                "description": "attributes to include in the identity's certificates, as JSON",
             },
-            "maxEnrollments": {"type": "integer", "minimum": -1, "description": "how often the password can be used; -1 for no limit"},
-            "reset": {"type": "boolean", "default": false, "description": "give it a new password when it is registered already"},
+            "maxEnrollments": {"type": "integer", "minimum": -1, "description": "maximum number of enrollments with the password; -1 for no limit"},
+            "reset": {"type": "boolean", "default": false, "description": "set a new password if the identity is already registered"},
         },
     })
 }
@@ -136,7 +136,7 @@ impl CaSession {
             .map_err(|fault| refuse("args", "", fault.to_string()))?;
         if !ca_server::is_name(&request.name) {
             let message = format!(
-                "name {:?}: expected letters, digits, `.`, `_`, `-` and `@`, at most 64",
+                "invalid name {:?}: expected at most 64 letters, digits, `.`, `_`, `-` and `@`",
                 request.name
             );
             return Err(refuse("name", "/name", message));
@@ -149,8 +149,8 @@ impl CaSession {
         };
         let needed = |found: Option<String>, name: &str| {
             found.ok_or_else(|| {
-                let message = format!("the {name} of {} cannot be read here", server.id);
-                let hint = "its vault is missing, or the plugin may not use it: see `kubectl chain plugin grant`";
+                let message = format!("cannot read {name} of {}", server.id);
+                let hint = "the key Secret is missing, or the plugin has no permission to use it; see `kubectl chain plugin grant --help`";
                 refuse_with("kept", "", message, hint)
             })
         };
@@ -206,7 +206,7 @@ impl CaSession {
         let registrar = self.enroll(&runner).await?;
         let name = &self.request.name;
         let path = ca_server::identity_path(name);
-        let says = format!("looking for {name} at {}", self.name);
+        let says = format!("looking up {name} at {}", self.name);
         let known = match self
             .signed(&runner, &registrar, ("GET", &path), &says, None)
             .await?
@@ -228,7 +228,7 @@ impl CaSession {
                 return Ok(self.already_registered_report(&known));
             }
             Some(_) => {
-                let says = format!("giving {name} a new password");
+                let says = format!("resetting the password of {name}");
                 let body = json!({"secret": secret});
                 let (answer, _) = self
                     .signed(&runner, &registrar, ("PUT", &path), &says, Some(&body))
@@ -273,11 +273,12 @@ impl CaSession {
             .map_or_else(|| self.name.clone(), |tls| tls.server_name.clone());
         let enrol = format!("fabric-ca-client enroll -u {port}://{name}:PASSWORD@{host}:7054");
         let mut text = format!(
-            "{text}; the password is shown this once:\n  {secret}\nit enrols from a pod of the cluster, with the organisation's TLS root:\n  {enrol}"
+            "{text}; the password is shown only once:\n  {secret}\nto enroll, run this in a pod in the cluster, with the \
+             organization's TLS root certificate:\n  {enrol}"
         );
         if let Some(tls_ca) = &self.tls_ca {
             text = format!(
-                "{text}\nand for a TLS certificate:\n  {enrol} --caname {tls_ca} --enrollment.profile tls"
+                "{text}\nto get a TLS certificate, run:\n  {enrol} --caname {tls_ca} --enrollment.profile tls"
             );
         }
         let table = json!({"org": self.org, "name": name, "registered": true, "secret": secret});
@@ -312,7 +313,7 @@ impl CaSession {
         let name = &self.request.name;
         let said = |key: &str| known.get(key).and_then(Value::as_str).unwrap_or_default();
         let text = format!(
-            "{name} is registered at {} already, as {}; its password is not shown again, `reset=true` gives it another",
+            "{name} is already registered at {} as {}; the password cannot be shown again, but `reset=true` sets a new one",
             self.name,
             said("type"),
         );
@@ -322,7 +323,7 @@ impl CaSession {
         );
         if said("type") != self.request.kind() {
             let message = format!(
-                "{name} is {} there, not {}: a registration is not changed",
+                "{name} is registered as {}, not {}; an existing registration is not changed",
                 said("type"),
                 self.request.kind()
             );
@@ -348,14 +349,14 @@ impl CaSession {
             .await?;
         let result = answer.map_err(|fault| {
             if fault.is_unauthorized() {
-                let message = format!("{} does not take its administrator: {}", self.name, fault.description());
-                let hint = "its database may be of an earlier chain, or `maxEnrollments` of fabric_ca is used up";
+                let message = format!("{} rejected its administrator's credentials: {}", self.name, fault.description());
+                let hint = "the server's database may be from an earlier chain, or the `maxEnrollments` limit of fabric_ca was reached";
                 return refuse_with("ca", "", message, hint);
             }
             self.refused(&fault)
         })?;
         let certificate = ca_server::certificate(&result).ok_or_else(|| {
-            let message = format!("{} answered an enrolment without a certificate", self.name);
+            let message = format!("{} returned no certificate for the enrollment", self.name);
             refuse("ca", "", message)
         })?;
         Ok(Registrar { certificate, key })
@@ -430,9 +431,9 @@ impl CaSession {
                 }
             };
             if runner.now_ms() >= self.until_ms {
-                let message = format!("{} does not answer: {why}", self.name);
+                let message = format!("{} does not respond: {why}", self.name);
                 let hint = format!(
-                    "is its pod ready? `kubectl chain logs {}`; then run the same command again",
+                    "check that its pod is ready and read `kubectl chain logs {}`, then run the same command again",
                     self.name
                 );
                 return Err(refuse_with("ca", "", message, hint));
@@ -483,8 +484,8 @@ fn server<'a>(network: &'a Network, org: Option<&str>) -> Result<&'a Subject, Di
     match (found.as_slice(), own.is_empty()) {
         ([one], _) => Ok(one),
         (_, true) => {
-            let message = "no organisation of this chain has a CA server";
-            let hint = "`--ca fabric_ca` gives each one; `kubectl chain run identity-issue` makes a user without";
+            let message = "no organization of this chain has a CA server";
+            let hint = "use `--ca fabric_ca` to give each organization one, or create a user without a CA server with `kubectl chain run identity-issue`";
             Err(refuse_with("org", "/org", message, hint))
         }
         (found, false) => {
@@ -493,15 +494,15 @@ fn server<'a>(network: &'a Network, org: Option<&str>) -> Result<&'a Subject, Di
                 .filter_map(|it| it.parent.as_deref()?.rsplit('/').next())
                 .collect();
             let message = if found.is_empty() {
-                format!("organisation {} has no CA server", org.unwrap_or_default())
+                format!("organization {} has no CA server", org.unwrap_or_default())
             } else {
-                "there are several CA servers".to_owned()
+                "several organizations have a CA server".to_owned()
             };
             Err(refuse_with(
                 "org",
                 "/org",
                 message,
-                format!("`org=NAME`, one of {}", names.join(", ")),
+                format!("pass `org=NAME` with one of: {}", names.join(", ")),
             ))
         }
     }

@@ -34,11 +34,11 @@ pub fn args() -> Value {
         "properties": {
             "org": {
                 "type": "string", "minLength": 1,
-                "description": "the organization; all organizations of this party when absent",
+                "description": "name of the organization (default: all organizations of this party)",
             },
             "only": {
                 "type": "array", "items": {"type": "string", "minLength": 1},
-                "description": "comma-separated names of nodes and users; all when absent",
+                "description": "comma-separated names of nodes and users (default: all)",
             },
         },
     })
@@ -145,7 +145,7 @@ impl Renewal {
         }
         let renewed: Vec<&str> = self.subjects.iter().map(|it| it.id.as_str()).collect();
         let text = if renewed.is_empty() {
-            "there is no certificate to renew".to_owned()
+            "no certificates to renew".to_owned()
         } else {
             let step = Step {
                 on: CHAIN.to_owned(),
@@ -160,7 +160,7 @@ impl Renewal {
                 let hint = format!("to renew all certificates and finish the restarts: {command}");
                 refuse_with("renew", "", failure.message, hint)
             })?;
-            format!("renewed for the same keys: {}", renewed.join(", "))
+            format!("renewed with the same keys: {}", renewed.join(", "))
         };
         let skipped = self.skipped.iter();
         let notes =
@@ -187,7 +187,8 @@ impl Renewal {
         let Some(old) = versions.iter().flatten().find(|it| !bft_can_renew(it)) else {
             return Ok(());
         };
-        let why = format!("BFT needs Fabric 3.1.2 or later for this, and an orderer runs {old}");
+        let why =
+            format!("renewal with BFT requires Fabric 3.1.2 or later, but an orderer runs {old}");
         let orderers = self.subjects.extract_if(.., |subject| is_orderer(subject));
         self.skipped
             .extend(orderers.map(|orderer| (orderer.id, why.clone())));

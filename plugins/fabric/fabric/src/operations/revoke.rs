@@ -42,7 +42,7 @@ pub fn args() -> Value {
         "properties": {
             "name": {
                 "type": "string", "minLength": 1,
-                "description": "a user or a peer, such as User1@org1; with `--file CERTIFICATE` the organisation that issued it",
+                "description": "user or peer to revoke, such as User1@org1; with `--file CERTIFICATE`, the organization that issued the certificate",
             },
         },
     })
@@ -85,8 +85,8 @@ impl Revocation {
             (organization(network, name)?, None)
         };
         if org.foreign {
-            let message = format!("{name} is of another party");
-            let hint = "an organisation revokes its own identities alone";
+            let message = format!("{name} belongs to another party");
+            let hint = "an organization can revoke only its own identities";
             return Err(refuse_with("name", "/name", message, hint));
         }
         let facts: OrgIdentity = required_fact(host, &org.id, role::MSP)?;
@@ -168,7 +168,7 @@ impl Revocation {
         let mut text = format!("{} revoked", comma_separated(&names));
         if !done.is_empty() {
             let channels = comma_separated(&done);
-            text = format!("{text}: orderers and peers of {channels} refuse what it signs");
+            text = format!("{text}: orderers and peers of {channels} now reject its signatures");
         }
         for open in pending {
             text = format!("{text}\n{open}");
@@ -177,7 +177,7 @@ impl Revocation {
             text = format!("{text}\n{left}");
         }
         if context.network.release.system_channel() {
-            text.push_str("\na channel that is made later does not know of it: run the same command again then");
+            text.push_str("\nchannels that you create later will not include this revocation; run the same command again after you create one");
         }
         Ok(Report {
             files,
@@ -207,12 +207,12 @@ fn identity<'a>(network: &'a Network, name: &str) -> Result<&'a Subject, Diagnos
         .take(LISTED)
         .collect();
     let message = if found.is_empty() {
-        format!("there is no user or node {name}")
+        format!("user or node {name} not found")
     } else {
-        format!("{name} is in several organisations")
+        format!("{name} exists in several organizations")
     };
     let hint = format!(
-        "there is {}; for an identity that this chain does not list, name its organisation and give `--file CERTIFICATE`",
+        "available identities: {}; for an identity that this chain does not list, name its organization and pass `--file CERTIFICATE`",
         names.join(", ")
     );
     Err(refuse_with("name", "/name", message, hint))
@@ -227,12 +227,12 @@ fn organization<'a>(network: &'a Network, name: &str) -> Result<&'a Subject, Dia
             .map(|it| it.name.as_str())
             .collect();
         let message =
-            format!("with `--file`, {name} must be the organisation that issued the certificate");
+            format!("with `--file`, {name} must be the organization that issued the certificate");
         refuse_with(
             "name",
             "/name",
             message,
-            format!("there is {}", names.join(", ")),
+            format!("available organizations: {}", names.join(", ")),
         )
     })
 }
@@ -267,12 +267,12 @@ fn certificates_of_files(
         for certificate in all {
             if certificate.is_ca() {
                 return Err(fault(
-                    "it is an authority's, and would take all that it issued along".to_owned(),
+                    "this is a CA certificate; revoking it would invalidate every certificate that the CA issued".to_owned(),
                 ));
             }
             certificate.verify_issued_by(authority).map_err(|why| {
-                let message = format!("{}: the CA of {org} did not issue it: {why}", file.name);
-                let hint = "TLS certificates are not revoked: nodes look for revoked signers alone";
+                let message = format!("{}: the certificate was not issued by the CA of {org}: {why}", file.name);
+                let hint = "TLS certificates cannot be revoked, because nodes check only signing certificates for revocation";
                 refuse_with("file", "", message, hint)
             })?;
             let subject = certificate.subject();
@@ -316,20 +316,21 @@ fn check_needed(
     if let (Some(admin), 0) = (last, left) {
         let name = admin.trim_start_matches("user/");
         let message = format!(
-            "{name} is the last administrator of {}: nobody could change the organisation any more",
+            "{name} is the last administrator of {}; without it, the organization could no longer be updated",
             org.name
         );
-        let hint = "a renewed certificate is over the same key: where that is lost, let another organisation take its place, and `channel-remove-org` this one";
+        let hint = "renewal keeps the same key; if the key is lost, replace the organization with a new one, then remove it with \
+         the `channel-remove-org` operation";
         return Err(refuse_with("name", "/name", message, hint));
     }
     for orderer in network.children(&org.id, kind::ORDERER) {
         if is_target(&orderer.id)? {
             let message = format!(
-                "{} orders, and peers would refuse blocks that it has signed",
+                "{} is an orderer, and peers would reject the blocks that it has signed",
                 orderer.name
             );
             let hint = format!(
-                "first take it out: save its certificate, `kubectl chain run orderer-remove {}`, then `{NAME} {} --file CERTIFICATE`",
+                "save its certificate, run `kubectl chain run orderer-remove {}`, then run `kubectl chain run {NAME} {} --file CERTIFICATE`",
                 orderer.name, org.name
             );
             return Err(refuse_with("name", "/name", message, hint));
@@ -341,33 +342,34 @@ fn check_needed(
 fn authority_key(host: &dyn Host, org: &Subject) -> Result<PrivateKey, Diagnostics> {
     let from = chain_plugin_sdk::reference(role::MSP, &org.id, item::CA_KEY);
     let bytes = host.kept(&from).ok_or_else(|| {
-        let message = format!("the key of the CA of {} cannot be read here", org.name);
+        let message = format!("cannot read the CA key of {}", org.name);
         let hint =
-            "its vault is missing, or the plugin may not use it: see `kubectl chain plugin grant`";
+            "the key Secret is missing, or the plugin has no permission to use it; see `kubectl chain plugin grant --help`";
         refuse_with("kept", "", message, hint)
     })?;
     let text =
-        String::from_utf8(bytes).map_err(|_| refuse("kept", "", "the key of the CA is no text"))?;
+        String::from_utf8(bytes).map_err(|_| refuse("kept", "", "invalid CA key: expected PEM"))?;
     PrivateKey::parse_pem(&text).map_err(fault_at("ca", ""))
 }
 
 /// A revoked identity that the file still lists keeps its key and, for a peer, its pod.
 fn still_listed(subject: &Subject) -> Diagnostic {
     let what = match subject.kind.as_str() {
-        kind::PEER => "its pod runs on, and other peers no longer talk to it",
-        _ => "its key stays in its vault",
+        kind::PEER => "its pod keeps running, but other peers no longer communicate with it",
+        _ => "its key remains in its key Secret",
     };
-    let message = format!("{} is still in the chain's file: {what}", subject.name);
-    warning("identity", "", message).hint("take it out of the file, then `kubectl chain apply`")
+    let message = format!("{} is still in the spec: {what}", subject.name);
+    warning("identity", "", message)
+        .hint("remove it from chain.yaml, then run: kubectl chain apply")
 }
 
 /// Whoever enrolled at a CA server has a password there, too.
 fn can_enrol_again(network: &Network, org: &Subject) -> Option<Diagnostic> {
     let server = network.children(&org.id, kind::CA).next()?;
     let message = format!(
-        "{} does not know of this: whoever has a password there can enrol again",
+        "{} does not know about the revocation, so anyone with the identity's password can enroll again",
         server.name
     );
-    let hint = "`fabric-ca-client revoke -e NAME` there closes that, too";
+    let hint = "to prevent this, run `fabric-ca-client revoke -e NAME` against that CA server";
     Some(warning("identity", "", message).hint(hint))
 }

@@ -38,7 +38,7 @@ pub async fn sign(
     let seen = review_change(channel, &block, &update)?;
     let signed = change::sign(context, &block.config, &update, &mut envelope)?;
     let what = format!(
-        "what it does to channel {}:{}\nwho may: {}",
+        "changes to channel {}:{}\nrequired policies: {}",
         channel.name,
         indented(&seen.lines),
         seen.guards.join(", ")
@@ -48,12 +48,13 @@ pub async fn sign(
         "channel": channel.name, "changes": seen.lines, "signed": signed.by, "missing": signed.missing,
     });
     if signed.added.is_empty() {
-        let text = format!("{what}\nno signature of this party is needed; {left}");
+        let text = format!("{what}\nno signature from this party is needed; {left}");
         return Ok(report(text, &table));
     }
     let name = format!("{}-update-{}.pb", channel.name, signed.added.join("-"));
     let text = format!(
-        "{what}\nsigned by {}; {left}\nsend {name} back, or type where an orderer is:\n  kubectl chain run channel-submit {} --file {name}",
+        "{what}\nsigned by {}; {left}\nsend {name} back, or submit it from a party that has an orderer:\n  kubectl \
+         chain run channel-submit {} --file {name} -n NAMESPACE",
         comma_separated(&signed.added),
         channel.name
     );
@@ -85,7 +86,7 @@ pub async fn submit_files(
             drop(fault);
             let table = json!({"channel": channel.name, "changed": false, "done": true});
             return Ok(report(
-                format!("channel {} has this configuration already", channel.name),
+                format!("channel {} already has this configuration", channel.name),
                 &table,
             ));
         }
@@ -94,8 +95,8 @@ pub async fn submit_files(
     let signed = change::sign(context, &block.config, &update, &mut envelope)?;
     check_signatures(channel, &signed)?;
     if context.orderers(channel).next().is_none() {
-        let message = format!("no orderer of channel {} is this party's", channel.name);
-        let hint = "send the files to somebody who has one";
+        let message = format!("this party has no orderer in channel {}", channel.name);
+        let hint = "send the files to a party that has an orderer";
         return Err(refuse_with("channel", "", message, hint));
     }
     for _ in 0..3 {
@@ -104,18 +105,14 @@ pub async fn submit_files(
         if now.config.sequence > block.config.sequence {
             if describe::differences(&now.group, &seen.result).is_empty() {
                 let table = json!({"channel": channel.name, "changed": true, "done": true, "changes": seen.lines});
-                let text = format!(
-                    "channel {} is changed:{}",
-                    channel.name,
-                    indented(&seen.lines)
-                );
+                let text = format!("updated channel {}:{}", channel.name, indented(&seen.lines));
                 return Ok(report(text, &table));
             }
-            return Err(outdated(channel, "another change came first"));
+            return Err(outdated(channel, "another update was committed first"));
         }
     }
     let message = format!(
-        "channel {}: orderers took the change, and it is in no block yet",
+        "channel {}: the orderers accepted the update, but it is not in a block yet",
         channel.name
     );
     Err(refuse_with(
@@ -128,8 +125,8 @@ pub async fn submit_files(
 
 fn missing_text(missing: Option<&MemberSet>) -> String {
     match missing {
-        None => "no signatures would be enough".to_owned(),
-        Some(missing) if missing.is_empty() => "all signatures are there".to_owned(),
+        None => "no set of signatures can satisfy the policy".to_owned(),
+        Some(missing) if missing.is_empty() => "all required signatures are present".to_owned(),
         Some(missing) => format!("still missing: {}", comma_separated(missing)),
     }
 }
@@ -145,7 +142,8 @@ fn check_signatures(channel: &Channel, signed: &Signatures) -> Result<(), Diagno
         missing_text(signed.missing.as_ref())
     );
     let hint = format!(
-        "each of them types: kubectl chain run channel-sign {} --file FILE; then submit with all files that come back",
+        "each missing organization must run `kubectl chain run channel-sign {} --file FILE -n NAMESPACE`; then submit \
+         all signed files together",
         channel.name
     );
     Err(refuse_with("signatures", "", message, hint))
@@ -157,20 +155,23 @@ fn read(
     files: &[Blob],
 ) -> Result<(ConfigUpdate, ConfigUpdateEnvelope), Diagnostics> {
     if files.is_empty() {
-        let hint = "`--file FILE`, several times for signatures of several organisations";
+        let hint = "pass `--file FILE`, once for each organization's signature";
         return Err(refuse_with(
             "file",
             "",
-            "a file with a change is needed",
+            "a channel update file is required",
             hint,
         ));
     }
     let mut all = Vec::new();
     for blob in files {
         if file_kind(blob) == FileKind::Proposal {
-            let message = format!("{}: it is a proposal that needs endorsements", blob.name);
+            let message = format!(
+                "{}: the file is a transaction proposal that needs endorsements",
+                blob.name
+            );
             let hint = format!(
-                "kubectl chain run chaincode-endorse {} --file {}",
+                "to endorse it, run: kubectl chain run chaincode-endorse {} --file {}",
                 channel.name, blob.name
             );
             return Err(refuse_with("file", "", message, hint));
@@ -179,7 +180,7 @@ fn read(
             .map_err(|fault| refuse("file", "", format!("{}: {fault}", blob.name)))?;
         let of = &opened.channel_header.channel_id;
         if *of != channel.name {
-            let message = format!("{} is about channel {of}, not {}", blob.name, channel.name);
+            let message = format!("{} is for channel {of}, not {}", blob.name, channel.name);
             return Err(refuse("file", "", message));
         }
         all.push(envelope);
@@ -192,7 +193,7 @@ fn read(
         ConfigUpdate::decode(merged.config_update.as_slice()).map_err(fault_at("file", ""))?;
     if update.channel_id != channel.name {
         let message = format!(
-            "the change is of channel {}, not {}",
+            "the update is for channel {}, not {}",
             update.channel_id, channel.name
         );
         return Err(refuse("file", "", message));
@@ -202,10 +203,10 @@ fn read(
 
 fn outdated(channel: &Channel, why: &str) -> Diagnostics {
     let message = format!(
-        "the change does not fit channel {} as it is: {why}",
+        "the update does not apply to the current configuration of channel {}: {why}",
         channel.name
     );
-    let hint = "signatures are for the configuration of their time: make the change anew, and have it signed again";
+    let hint = "signatures are valid for only one version of the configuration; create the update again and collect new signatures";
     refuse_with("channel", "", message, hint)
 }
 
@@ -353,6 +354,12 @@ mod tests {
         block.config.channel_group = Some(seen.result);
         assert!(is_applied(&block, &update));
         let fault = review_change(&channel(), &block, &update).err().unwrap();
-        assert!(fault[0].hint.as_deref().unwrap().contains("anew"));
+        assert!(
+            fault[0]
+                .hint
+                .as_deref()
+                .unwrap()
+                .contains("create the update again")
+        );
     }
 }

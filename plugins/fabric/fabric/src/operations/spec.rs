@@ -177,13 +177,13 @@ pub fn org<'a>(orgs: &'a mut [Org], name: &str) -> Result<&'a mut Org, Diagnosti
     let known: Vec<String> = orgs.iter().map(|it| it.name.clone()).collect();
     orgs.iter_mut()
         .find(|it| it.name == name)
-        .ok_or_else(|| unknown("org", "organisation", name, &known))
+        .ok_or_else(|| unknown("org", "organization", name, &known))
 }
 
 /// The error that there is no such entry, with the names that there are.
 pub fn unknown(code: &str, what: &str, name: &str, known: &[String]) -> Diagnostics {
-    let message = format!("there is no {what} {name} of this party");
-    let hint = format!("there is: {}", known.join(", "));
+    let message = format!("this party has no {what} {name}");
+    let hint = format!("available: {}", known.join(", "));
     refuse_with(code, &format!("/{code}"), message, hint)
 }
 

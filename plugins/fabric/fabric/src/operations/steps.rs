@@ -49,7 +49,7 @@ pub fn package(context: &OperationContext, id: &str) -> Result<Report, Diagnosti
     }
     if lines.is_empty() {
         let message = format!(
-            "no organisation of this party runs chaincode {}",
+            "no organization of this party runs chaincode {}",
             chaincode.about.name
         );
         return Err(refuse("chaincode", "", message));
@@ -96,12 +96,16 @@ pub async fn install(context: &OperationContext, id: &str) -> Result<Report, Dia
     let mut rows = Vec::new();
     for (msp_id, organisation) in &state.organisations {
         let Some(package) = &organisation.package_id else {
-            lines.push(format!("{msp_id} runs no code of it"));
+            lines.push(format!("{msp_id} does not run this chaincode"));
             continue;
         };
         for peer in organisation.peers.keys() {
             let now = fresh.iter().any(|(org, at, _)| org == msp_id && at == peer);
-            let word = if now { "installed" } else { "was there" };
+            let word = if now {
+                "installed"
+            } else {
+                "already installed"
+            };
             lines.push(format!("{peer}  {package}  {word}"));
             rows.push(json!({"org": msp_id, "peer": peer, "packageId": package, "installed": now}));
         }
@@ -110,13 +114,13 @@ pub async fn install(context: &OperationContext, id: &str) -> Result<Report, Dia
 }
 
 fn missing_step(what: &str, name: &str) -> Diagnostics {
-    let message = format!("chaincode {name} is not {what} by all organisations of this party");
+    let message = format!("chaincode {name} is not {what} by all organizations of this party");
     let verb = if what == "installed" {
         "install"
     } else {
         "approve"
     };
-    let hint = format!("kubectl chain run chaincode-{verb} {name}");
+    let hint = format!("to {verb} it, run: kubectl chain run chaincode-{verb} {name}");
     refuse_with("chaincode", "", message, hint)
 }
 
@@ -143,7 +147,7 @@ pub async fn approve(context: &OperationContext, id: &str) -> Result<Report, Dia
     }
     let (sequence, version) = (goal.sequence, &goal.version);
     let who = if by.is_empty() {
-        "was approved before".to_owned()
+        "is already approved".to_owned()
     } else {
         format!("is approved by {}", by.join(", "))
     };
@@ -182,7 +186,7 @@ pub async fn commit(context: &OperationContext, id: &str) -> Result<Report, Diag
     let word = if now {
         "is committed"
     } else {
-        "was committed before"
+        "is already committed"
     };
     Ok(report(
         format!(
@@ -215,7 +219,7 @@ pub fn upgrade_args() -> Value {
         ),
         (
             "policy",
-            json!({"type": "string", "description": "who must endorse; empty for what the channel says"}),
+            json!({"type": "string", "description": "endorsement policy; empty for the channel's default"}),
         ),
     ] {
         properties.insert(name.to_owned(), schema);
@@ -243,13 +247,9 @@ pub async fn upgrade(
         .iter()
         .all(|key| said(key).is_none())
     {
-        let hint = "`version=1.1`, and `image=IMAGE` if the code is new";
-        return Err(refuse_with(
-            "args",
-            "",
-            "no argument says what to change",
-            hint,
-        ));
+        let hint =
+            "pass a version such as `version=1.1`, and `image=IMAGE` if the code has changed";
+        return Err(refuse_with("args", "", "no change was specified", hint));
     }
     if let Some(why) = said("version").and_then(names::not_a_version) {
         return Err(refuse(
@@ -270,10 +270,10 @@ pub async fn upgrade(
         && said("version").is_none_or(|it| it == about.version)
     {
         let message = format!(
-            "chaincode {name}: another image needs another version than {}",
+            "chaincode {name}: a new image requires a version other than {}",
             about.version
         );
-        let hint = "add `version=...`: old and new code would have the same package otherwise";
+        let hint = "add `version=...`; otherwise, the old and new code would have the same package";
         return Err(refuse_with("version", "/version", message, hint));
     }
     let mut chaincodes = spec::chaincodes(&context.network)?;
@@ -283,7 +283,7 @@ pub async fn upgrade(
         entry.image = chosen("image", entry.image.take());
         entry.policy = chosen("policy", entry.policy.take()).filter(|it| !it.is_empty());
     }
-    let says = format!("amending chaincode {name}");
+    let says = format!("updating chaincode {name} in the spec");
     amend(context, &says, &spec::chaincodes_patch(&chaincodes)).await?;
     let mut upgraded = chaincode.clone();
     let about = &mut upgraded.about;
@@ -323,7 +323,7 @@ async fn upgrade_report(
         format!("is committed on {}", channel.name)
     } else {
         let command = hint::command(&context.network, &format!("run chaincode-deploy {name}"));
-        format!("is not committed yet; to continue: {command}")
+        format!("is not committed yet; to continue, run: {command}")
     };
     Ok(report(
         format!("chaincode {name} {version} {outcome}{IN_FILE}"),

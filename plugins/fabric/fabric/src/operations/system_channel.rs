@@ -86,11 +86,12 @@ async fn close(context: &OperationContext, system: &Channel) -> Result<(), Diagn
         ChangeOutcome::Pending(open) => {
             let missing: Vec<String> = open.missing.into_iter().flatten().collect();
             let message = format!(
-                "the system channel {} is to end, and others must sign that, too: {}",
+                "removing the system channel {} also needs signatures from {}",
                 system.name,
                 missing.join(", ")
             );
-            let hint = "orderers of one party leave it by this operation; else each party does it by Fabric's own `osnadmin channel remove`, one orderer at a time";
+            let hint = "this operation handles only orderers that belong to one party; otherwise, each party runs Fabric's `osnadmin \
+             channel remove` on one orderer at a time";
             Err(refuse_with("signatures", "", message, hint))
         }
     }

@@ -36,8 +36,8 @@ pub async fn submit(
         all.push((file.name.as_str(), read_transaction(channel, file)?));
     }
     if context.orderers(channel).next().is_none() {
-        let message = format!("no orderer of channel {} is this party's", channel.name);
-        let hint = "send the file to somebody who has one";
+        let message = format!("this party has no orderer in channel {}", channel.name);
+        let hint = "send the file to a party that has an orderer";
         return Err(refuse_with("channel", "", message, hint));
     }
     let mut lines = Vec::new();
@@ -67,7 +67,11 @@ async fn submit_one(
     proposed: &Proposed,
 ) -> Result<String, Diagnostics> {
     let Some(envelope) = &proposed.envelope else {
-        return Err(refuse("file", "", format!("{name}: it is not signed")));
+        return Err(refuse(
+            "file",
+            "",
+            format!("{name}: the transaction is not signed"),
+        ));
     };
     let root = blocks::configuration(context, channel).await?.group;
     let membership = Membership::of(&root, context.now_ms());
@@ -91,15 +95,14 @@ async fn submit_one(
         let left = rule
             .missing(&root, &checked.by, &others)
             .map_or_else(String::new, |it| {
-                format!(", and not by {}", comma_separated(&it))
+                format!(", but not by {}", comma_separated(&it))
             });
         let message = format!(
-            "{name}: the transaction that {} is endorsed by {}{left}: peers would find it invalid",
+            "{name}: the transaction that {} is endorsed by {}{left}; peers would mark it invalid",
             proposed.description(),
             comma_separated(&checked.by)
         );
-        let hint =
-            "it was signed before all endorsements were there: its creator must make it again";
+        let hint = "it was signed before all endorsements were collected; its creator must create it again";
         return Err(refuse_with("endorsements", "", message, hint));
     }
     match peer_query {
@@ -125,7 +128,7 @@ async fn submit_without_peer(
         match order_and_find(context, channel, envelope, tx_id, &mut number).await {
             Ok(()) => {
                 return Ok(format!(
-                    "transaction {tx_id} stands in block {number} of channel {}; whether it is valid only peers know, and this party has none there",
+                    "transaction {tx_id} is in block {number} of channel {}; its validity is unknown, because this party has no peer in the channel",
                     channel.name
                 ));
             }
@@ -145,12 +148,16 @@ async fn order_and_find(
     let give_up = |_| {
         NodeError::new(
             &channel.name,
-            "this party has no identity that may read it",
+            "this party has no identity that can read the channel",
             Verdict::GiveUp,
         )
     };
     let signer = reader_identity(context, channel).map_err(give_up)?;
-    let mut last = NodeError::new(&channel.name, "it has no orderer here", Verdict::GiveUp);
+    let mut last = NodeError::new(
+        &channel.name,
+        "this party has no orderer in the channel",
+        Verdict::GiveUp,
+    );
     'orderers: for (_, orderer) in context.orderers(channel) {
         loop {
             let seek = Seek::Number(*number);

@@ -42,9 +42,9 @@ impl Undefined {
         let word = if is_legacy { "instantiated" } else { "defined" };
         let approvals = match (self.approved.as_slice(), self.missing.as_slice()) {
             ([], _) => String::new(),
-            (approved, []) => format!(": {} approved it", approved.join(", ")),
+            (approved, []) => format!(": approved by {}", approved.join(", ")),
             (approved, missing) => format!(
-                ": {} approved it, {} did not yet",
+                ": approved by {}, but not yet by {}",
                 approved.join(", "),
                 missing.join(", ")
             ),
@@ -114,10 +114,10 @@ pub async fn wait_until_defined(
         let waited = context.now_ms().saturating_sub(begun);
         if waited >= state.patience_ms() {
             let hint = if is_legacy {
-                format!("kubectl chain run chaincode-deploy {name} --file CODE")
+                format!("to deploy it, run: kubectl chain run chaincode-deploy {name} --file CODE")
             } else {
                 format!(
-                    "kubectl chain run chaincode-deploy {name}, for each organisation that has not approved it"
+                    "the party of each organization that has not approved it must run: kubectl chain run chaincode-deploy {name} -n NAMESPACE"
                 )
             };
             return Err(refuse_with("chaincode", "", text, hint));
@@ -125,10 +125,7 @@ pub async fn wait_until_defined(
         let says = if text == told {
             String::new()
         } else {
-            format!(
-                "{text}; waiting up to {} s for that",
-                state.patience_ms() / 1000
-            )
+            format!("{text}; waiting up to {} s", state.patience_ms() / 1000)
         };
         told = text;
         let runner = context.runner()?;
@@ -156,7 +153,7 @@ mod tests {
         assert!(one.patience_ms() > nobody.patience_ms());
         let text = one.text("mychannel", "basic", false);
         assert!(
-            text.ends_with(": Org1MSP approved it, Org2MSP did not yet"),
+            text.ends_with(": approved by Org1MSP, but not yet by Org2MSP"),
             "{text}"
         );
         let old = Undefined::default().text("mychannel", "basic", true);

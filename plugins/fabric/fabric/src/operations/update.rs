@@ -38,7 +38,7 @@ pub fn args() -> Value {
     let capabilities = |of: &str| {
         json!({
             "type": "array", "items": {"type": "string", "minLength": 1}, "minItems": 1,
-            "description": format!("capabilities of {of}, such as V2_5: all nodes must know them before"),
+            "description": format!("capabilities of {of}, such as V2_5; all nodes must already support them"),
         })
     };
     let bytes = |what: &str| json!({"type": "integer", "minimum": 1024, "maximum": 102_760_448, "description": what});
@@ -52,19 +52,20 @@ pub fn args() -> Value {
                 "description": "how long an orderer waits for more transactions before it cuts a block",
             },
             "maxMessageCount": {
-                "type": "integer", "minimum": 1, "maximum": 1_000_000, "description": "transactions of a block, at most",
+                "type": "integer", "minimum": 1, "maximum": 1_000_000, "description": "maximum number of transactions in a block",
             },
-            "absoluteMaxBytes": bytes("bytes of a block, at most"),
-            "preferredMaxBytes": bytes("bytes of a block after which no transaction is added"),
+            "absoluteMaxBytes": bytes("maximum size of a block, in bytes"),
+            "preferredMaxBytes": bytes("preferred size of a block, in bytes; no transaction is added beyond it"),
             "channelCapabilities": capabilities("the channel"),
             "ordererCapabilities": capabilities("orderers"),
             "applicationCapabilities": capabilities("peers"),
             "policies": {
                 "type": "object", "additionalProperties": {"type": "string"},
-                "description": "policies by name or path, as JSON: {\"Endorsement\": \"MAJORITY Endorsement\", \"/Channel/Orderer/Writers\": \"ANY Writers\"}; an empty text takes one away",
+                "description": "policies by name or path, as JSON: {\"Endorsement\": \"MAJORITY Endorsement\", \"/Channel/Orderer/Writers\": \
+                 \"ANY Writers\"}; an empty string removes a policy",
             },
             "maintenance": {
-                "type": "boolean", "description": "whether orderers take changes of the configuration only",
+                "type": "boolean", "description": "maintenance mode, in which orderers accept only configuration updates",
             },
         },
     })
@@ -85,13 +86,9 @@ pub async fn update(
 impl ChannelSettings {
     fn read(args: &Value) -> Result<Self, Diagnostics> {
         if args.as_object().is_none_or(serde_json::Map::is_empty) {
-            let hint = "such as `batchTimeout=1s maxMessageCount=100`, or `policies={...}`";
-            return Err(refuse_with(
-                "args",
-                "",
-                "no argument says what to change",
-                hint,
-            ));
+            let hint =
+                "pass settings such as `batchTimeout=1s maxMessageCount=100` or `policies={...}`";
+            return Err(refuse_with("args", "", "no change was specified", hint));
         }
         serde_json::from_value(args.clone()).map_err(fault_at("args", ""))
     }
@@ -173,11 +170,12 @@ fn set_policy(root: &mut ConfigGroup, name: &str, text: &str) -> Result<(), Diag
     };
     let last = parts.pop().unwrap_or_default();
     let absent = || {
-        let hint = "a name (of Application), or a path such as /Channel/Orderer/Writers";
+        let hint =
+            "use the name of an Application policy, or a path such as /Channel/Orderer/Writers";
         refuse_with(
             "policies",
             "/policies",
-            format!("{name:?} is no path of a policy"),
+            format!("invalid policy path {name:?}"),
             hint,
         )
     };
@@ -270,7 +268,7 @@ mod tests {
             assert!(lines[0].contains(&format!("policy {path} ")), "{lines:?}");
         }
         let lines = changed(&json!({"policies": {"LifecycleEndorsement": ""}}));
-        assert!(lines[0].starts_with("takes policy"), "{lines:?}");
+        assert!(lines[0].starts_with("removes policy"), "{lines:?}");
         for bad in ["/Other/Admins", "Nowhere/Admins", "/", "/Channel/"] {
             let settings =
                 ChannelSettings::read(&json!({"policies": {bad: "ANY Readers"}})).unwrap();

@@ -52,11 +52,11 @@ pub fn args() -> Value {
         "properties": {
             "release": {
                 "type": "string", "enum": Release::ALL.map(Release::name),
-                "description": "the next release",
+                "description": "release to upgrade to",
             },
             OTHERS_READY: {
                 "type": "boolean", "default": false,
-                "description": "whether the nodes of all other parties run that release",
+                "description": "confirm that the nodes of all other parties run this release",
             },
         },
     })
@@ -71,7 +71,7 @@ pub async fn upgrade(
     let said = args.get("release").and_then(Value::as_str);
     let target = said
         .and_then(Release::of)
-        .ok_or_else(|| refuse("release", "/release", "which release?"))?;
+        .ok_or_else(|| refuse("release", "/release", "a release is required"))?;
     check_step(context.network.release, target)?;
     let patch = json!({"release": target.name()});
     if context.network.release != target {
@@ -84,11 +84,11 @@ pub async fn upgrade(
             }
             from_legacy::check_remains(&context).await?;
         }
-        let says = format!("replacing nodes by those of {}", target.name());
+        let says = format!("upgrading nodes to {}", target.name());
         amend(&context, &says, &patch).await?;
     } else if check_programs(&context, target).await.is_err() {
         // One that does not answer may be stopped since the replacement was interrupted.
-        amend(&context, "going on with the replacement of nodes", &patch).await?;
+        amend(&context, "resuming the node upgrade", &patch).await?;
     }
     context.network.release = target;
     check_programs(&context, target).await?;
@@ -110,15 +110,17 @@ fn check_step(from: Release, to: Release) -> Result<(), Diagnostics> {
     let (old, new) = (from.name(), to.name());
     let (message, hint) = if to < from {
         (
-            format!("the chain has release {old}, and no ledger goes back to {new}"),
-            "restore volumes and vaults of a backup",
+            format!(
+                "cannot downgrade from release {old} to {new}: ledgers cannot be converted back"
+            ),
+            "restore the volumes and key Secrets from a backup",
         )
     } else {
         (
             format!(
-                "from {old} to {new} are two steps: Fabric goes by way of 2.5, since 3.1 reads neither a system channel nor chaincode of {old}"
+                "cannot upgrade directly from {old} to {new}: Fabric 3.1 supports neither the system channel nor the chaincode of {old}"
             ),
-            "kubectl chain run upgrade 2.5",
+            "upgrade to 2.5 first: kubectl chain run upgrade 2.5",
         )
     };
     Err(refuse_with("release", "/release", message, hint))
@@ -130,10 +132,12 @@ fn check_lifecycle(channel: &Channel, group: &ConfigGroup) -> Result<(), Diagnos
         return Ok(());
     }
     let message = format!(
-        "channel {} has the lifecycle of 1.4, and peers of 3.x run no chaincode of it",
+        "channel {} uses the 1.4 chaincode lifecycle, which Fabric 3.x peers do not support",
         channel.name
     );
-    let hint = format!("kubectl chain run {NAME} 2.5, then `chaincode-deploy` for each chaincode");
+    let hint = format!(
+        "run `kubectl chain run {NAME} 2.5`, then run `kubectl chain run chaincode-deploy NAME` for each chaincode"
+    );
     Err(refuse_with("lifecycle", "", message, hint))
 }
 
@@ -160,15 +164,16 @@ async fn check_programs(context: &OperationContext, release: Release) -> Result<
     let mut faults = Diagnostics::new();
     if !old.is_empty() {
         let message = format!("not all nodes run {name}: {}", old.join(", "));
-        let hint = "an `image` in the chain's file holds for every release: take it out, or name that of the release; then run the same command again";
+        let hint = "an `image` in chain.yaml overrides the release; remove it or set it to an image of the new release, then run \
+         the same command again";
         faults.extend(refuse_with("release", "/release", message, hint));
     }
     if !silent.is_empty() {
         let message = format!(
-            "nodes do not tell whether they run {name}: {}",
+            "cannot verify that these nodes run {name}: {}",
             silent.join(", ")
         );
-        let hint = "`kubectl chain status` shows how they are; once they answer, run the same command again";
+        let hint = "check the nodes with `kubectl chain status`; when they respond, run the same command again";
         faults.extend(refuse_with("version", "", message, hint));
     }
     if faults.is_empty() {
@@ -216,11 +221,13 @@ async fn raise_channels(
         let said = &channel.about.policies;
         if !others.is_empty() && !others_ready && is_below(&block.group, release, said) {
             let message = format!(
-                "channel {} keeps its capabilities until the nodes of {} run {name}, too: older ones stop at the change",
+                "channel {} keeps its capabilities until the nodes of {} also run {name}, because older nodes would halt at the update",
                 channel.name,
                 others.join(", ")
             );
-            let hint = format!("then: kubectl chain run {NAME} {name} {OTHERS_READY}=true");
+            let hint = format!(
+                "after they have upgraded, run: kubectl chain run {NAME} {name} {OTHERS_READY}=true"
+            );
             notes.push(warning("capabilities", "", message).hint(hint));
             done = false;
             continue;
@@ -292,8 +299,8 @@ mod tests {
         assert!(check_step(Release::V2_5, Release::V3_1).is_ok());
         assert!(check_step(Release::V3_1, Release::V3_1).is_ok());
         for (from, to, word) in [
-            (Release::V3_1, Release::V2_5, "no ledger goes back"),
-            (Release::V1_4, Release::V3_1, "two steps"),
+            (Release::V3_1, Release::V2_5, "cannot downgrade"),
+            (Release::V1_4, Release::V3_1, "cannot upgrade directly"),
         ] {
             let fault = check_step(from, to).unwrap_err();
             assert!(fault[0].message.contains(word), "{fault:?}");

@@ -207,7 +207,7 @@ fn what_cannot_work_is_refused_with_a_reason() {
     for (kinds, parts) in [
         (
             json!({"orgs": [{"name": "Org.One"}]}),
-            ["/orgs/0/name", "lower-case letter", "org-one"].as_slice(),
+            ["/orgs/0/name", "lowercase letter", "org-one"].as_slice(),
         ),
         (
             json!({"orgs": [{"name": "a", "mspId": "X"}, {"name": "b", "mspId": "X"}]}),
@@ -226,7 +226,7 @@ fn what_cannot_work_is_refused_with_a_reason() {
         ),
         (
             json!({"orgs": [{"name": "a", "users": ["x/y"]}]}),
-            &["user \"x/y\" of a", "'/' cannot be in it"],
+            &["user \"x/y\" of a", "'/' is not allowed"],
         ),
         (
             json!({"orgs": [{"name": "a", "peers": [{"name": "p", "host": "https://p.example"}]}]}),
@@ -238,8 +238,8 @@ fn what_cannot_work_is_refused_with_a_reason() {
         (
             json!({"orgs": [{"name": "a", "peers": [{"name": "p", "host": "x.example"}, {"name": "q", "host": "x.example"}]}]}),
             &[
-                "p.a and q.a would both be reached at x.example:7051",
-                "with another port",
+                "p.a and q.a would both have the address x.example:7051",
+                "a different port",
             ],
         ),
         (
@@ -248,11 +248,11 @@ fn what_cannot_work_is_refused_with_a_reason() {
         ),
         (
             json!({"orgs": [{"name": "org1"}], "channels": [{"name": "My"}]}),
-            &["/channels/0/name", "lower-case letter"],
+            &["/channels/0/name", "lowercase letter"],
         ),
         (
             json!({"orgs": [{"name": "o", "ordering": true, "orderers": 0}, {"name": "org1"}], "channels": [{"name": "c"}]}),
-            &["no organisation orders"],
+            &["no ordering organization"],
         ),
         (
             json!({"channels": [{"name": "c", "orgs": ["orgx"]}]}),
@@ -268,7 +268,7 @@ fn what_cannot_work_is_refused_with_a_reason() {
         ),
         (
             json!({"channels": [{"name": "c"}], "chaincodes": [{"name": "peer0", "image": "x"}]}),
-            &["both be the Service peer0"],
+            &["both use Service peer0"],
         ),
         (
             json!({"channels": [{"name": "c"}], "chaincodes": [{"name": "b", "image": "x", "policy": "OR(Org1MSP.peer)"}]}),
@@ -280,11 +280,11 @@ fn what_cannot_work_is_refused_with_a_reason() {
         ),
         (
             json!({"channels": [{"name": "c"}], "chaincodes": [{"name": "b", "image": "x", "policy": "OutOf(2, 'Org1MSP.peer')"}]}),
-            &["asks for more signatures than the organisations"],
+            &["requires more signatures than its organizations"],
         ),
         (
             json!({"channels": [{"name": "c"}], "chaincodes": [{"name": "b", "image": "x", "policy": "/Endorsement"}]}),
-            &["/Endorsement", "no path of a policy"],
+            &["/Endorsement", "invalid policy path"],
         ),
         (
             json!({"orgs": [{"name": "a", "mspId": "Org_1"}]}),
@@ -292,7 +292,7 @@ fn what_cannot_work_is_refused_with_a_reason() {
         ),
         (
             json!({"channels": [{"name": "c"}], "chaincodes": [{"name": "1basic", "image": "x"}]}),
-            &["chaincode 1basic", "Service", "begins with a letter"],
+            &["chaincode 1basic", "Service", "starts with a letter"],
         ),
         (
             json!({"orgs": [{"name": "a"}, {"name": "a"}]}),
@@ -306,7 +306,7 @@ fn what_cannot_work_is_refused_with_a_reason() {
         (json!({"peers": -2}), &["/peers", "a number"]),
         (
             json!({"orgs": [{"name": "a"}], "chaincodes": [{"name": "c".repeat(50), "image": "x"}], "channels": [{"name": "c"}]}),
-            &["55 characters", "a shorter one for the chain"],
+            &["55 characters", "a shorter chain name"],
         ),
     ] {
         let text = refused(&kinds);

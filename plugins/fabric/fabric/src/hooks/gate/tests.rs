@@ -62,13 +62,13 @@ fn an_orderer_is_back_when_it_takes_part_again_and_has_all_blocks() {
     let both = [raft(1, 3, 9), raft(1, 3, 8)];
     assert_eq!(why(&gate, snapshot(raft(1, 3, 9), &both)), None);
     for (mine, word) in [
-        (raft(1, 0, 9), "knows no leader"),
+        (raft(1, 0, 9), "sees no leader"),
         (
             raft(1, 2, 9),
-            "2 orderers of channel a work together, and 3",
+            "2 orderers are active in channel a, although 3",
         ),
         (raft(1, 3, 8), "8 of 9 blocks"),
-        (raft(2, 3, 9), "its TLS key is another"),
+        (raft(2, 3, 9), "its TLS key has changed"),
     ] {
         let said = why(&gate, snapshot(mine, &both)).unwrap();
         assert!(said.contains(word), "{word}: {said}");
@@ -90,7 +90,7 @@ fn one_that_comes_from_1_4_is_back_under_a_leader_that_counts_nobody() {
     let gate = gate(false);
     let under = |leads: u32| why(&gate, snapshot(raft(1, 0, 9), &[old(leads), old(0)]));
     assert_eq!(under(1), None);
-    assert!(under(0).unwrap().contains("knows no leader"));
+    assert!(under(0).unwrap().contains("sees no leader"));
     let behind = snapshot(raft(1, 0, 8), &[old(1), old(0)]);
     assert!(why(&gate, behind).unwrap().contains("8 of 9 blocks"));
 }
@@ -114,7 +114,7 @@ fn with_bft_it_must_know_a_leader() {
     let gate = gate(true);
     assert_eq!(why(&gate, snapshot(bft(2), &[bft(2), bft(2)])), None);
     let said = why(&gate, snapshot(bft(0), &[bft(2), bft(2)])).unwrap();
-    assert!(said.contains("knows no leader"), "{said}");
+    assert!(said.contains("sees no leader"), "{said}");
 }
 
 #[test]

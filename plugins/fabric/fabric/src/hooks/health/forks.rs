@@ -74,7 +74,11 @@ async fn problems(context: &OperationContext, state: &ChannelState<'_>) -> Vec<(
 }
 
 fn no_key(member: &Member<'_>) -> NodeError {
-    NodeError::new(&member.node.name, "no administrator key", Verdict::GiveUp)
+    NodeError::new(
+        &member.node.name,
+        "no administrator key is available",
+        Verdict::GiveUp,
+    )
 }
 
 /// The newest block of a node.

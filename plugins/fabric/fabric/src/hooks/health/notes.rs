@@ -105,7 +105,7 @@ fn of_outage(
         }
         Outage::NotCreated => {
             hint = hint::command(network, "run bring-up");
-            format!("channel {name} is not joined by this party's nodes")
+            format!("this party's nodes have not joined channel {name}")
         }
         Outage::LedgerLost => {
             (code, hint) = (PERMANENT, hint::RESTORE.to_owned());
@@ -131,7 +131,7 @@ fn of_outage(
         Outage::Stalled => {
             let names: Vec<&str> = voters.iter().map(|own| own.node.name.as_str()).collect();
             hint = hint::command(network, &format!("restart {}", names.join(" ")));
-            format!("channel {name} makes no blocks although transactions are waiting")
+            format!("channel {name} produces no blocks although transactions are waiting")
         }
         Outage::Refused(cause) => format!("channel {name} is unavailable: {cause}"),
     };

@@ -141,7 +141,7 @@ impl OrdererRepair {
         });
         if method == Method::NewConsenter {
             actions.push(format!(
-                "add the orderer to the consenters of channel {name} with a new Raft id"
+                "add the orderer to the consenters of channel {name} with a new Raft ID"
             ));
         }
         if method == Method::SameConsenter && others.available < others.needed {
@@ -330,7 +330,7 @@ impl<'a> Others<'a> {
             return Ok(());
         };
         let message = format!(
-            "channel {} needs {} other orderers during the repair and has {}: {} does not run",
+            "channel {} needs {} other orderers during the repair, but has {} (not running: {})",
             state.channel.name, self.needed, self.available, down.name
         );
         let hint = hint::command(&context.network, &format!("start {}", down.name));

@@ -55,7 +55,7 @@ pub async fn explain(context: &OperationContext, faults: &mut Diagnostics) {
                 .last_mut()
                 .filter(|_| has_hosts && reached.is_empty())
             {
-                let hint = "each `host` must lead to its node from pods of this cluster, too: `kubectl chain run bring-up` names one that does not";
+                let hint = "pods in this cluster must also reach each node at its `host`; to check this, run: kubectl chain run bring-up";
                 last.hint.get_or_insert_with(|| hint.to_owned());
             }
         }
@@ -111,9 +111,9 @@ async fn check_routes(context: &OperationContext) -> Result<BTreeSet<String>, Di
             port,
         } = attempt;
         let why = match (dialled, port) {
-            (Dialled::Unresolved, _) => format!("{host}, which resolves to nothing in"),
+            (Dialled::Unresolved, _) => format!("{host}, which does not resolve in"),
             (Dialled::Unanswered, Some(port)) => {
-                format!("{host}:{port}, which takes no connection from")
+                format!("{host}:{port}, which does not accept connections from")
             }
             (Dialled::Reached, Some(_)) => {
                 reached.insert(of);
@@ -121,8 +121,9 @@ async fn check_routes(context: &OperationContext) -> Result<BTreeSet<String>, Di
             }
             _ => continue,
         };
-        let message = format!("{of} is to be dialled at {why} the pod of {}", from.name);
-        let hint = "pods of this cluster dial it, too: mend what leads there; or `host` in the file, then `kubectl chain apply`, `run cert-renew` and `run address-update`";
+        let message = format!("{of} has the address {why} the pod of {}", from.name);
+        let hint = "pods in this cluster also use this address; fix its DNS or routing, or change `host` in chain.yaml and run \
+         `kubectl chain apply`, `kubectl chain run cert-renew` and `kubectl chain run address-update`";
         faults.push(error("host", "/orgs", message).hint(hint));
     }
     if faults.is_empty() {

@@ -27,13 +27,22 @@ pub(super) fn read(
     let file = match files {
         [] => return Ok(None),
         [file] => file,
-        _ => return Err(refuse("file", "", "give one file with code, not several")),
+        _ => {
+            return Err(refuse(
+                "file",
+                "",
+                "expected one code file, but got several",
+            ));
+        }
     };
     let said = |name: &str| args.get(name).and_then(Value::as_str);
     if file.bytes.starts_with(&GZIP) {
         let Some(path) = said("path") else {
-            let message = format!("{}: where are the sources in it?", file.name);
-            let hint = "`path=PATH`: the archive has them below src/PATH/";
+            let message = format!(
+                "{}: the path of the sources in the archive is required",
+                file.name
+            );
+            let hint = "pass `path=PATH` for sources under src/PATH/ in the archive";
             return Err(refuse_with("path", "/path", message, hint));
         };
         let language = match said("language") {
@@ -60,13 +69,13 @@ pub(super) fn read(
         bytes.starts_with(&GZIP).then_some((id, language, bytes))
     });
     let Some((id, language, bytes)) = found else {
-        let message = format!("{}: it holds no code", file.name);
-        let hint = "a gzip tar of sources with `path=PATH`, or the file of `peer chaincode package` without -s";
+        let message = format!("{}: the file contains no chaincode", file.name);
+        let hint = "pass a .tar.gz of the sources with `path=PATH`, or the output of `peer chaincode package` without -s";
         return Err(refuse_with("file", "", message, hint));
     };
     if (&id.name, &id.version) != (&about.name, &about.version) {
         let message = format!(
-            "{}: it holds {} {}, and the chain's file says {} {}",
+            "{}: the file contains {} {}, but the spec has {} {}",
             file.name, id.name, id.version, about.name, about.version
         );
         return Err(refuse("file", "", message));

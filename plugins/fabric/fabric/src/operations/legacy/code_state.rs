@@ -56,18 +56,23 @@ async fn query_once<'a>(
     }
     if ids.len() > 1 {
         let message = format!(
-            "peers have different code as chaincode {} {}: {}",
+            "peers have different code for chaincode {} {}: {}",
             about.name,
             about.version,
             state.peers_with_code.join(", ")
         );
         let err = NodeError::new(&channel.name, message, Verdict::GiveUp);
         return Err(err.with_hint(Some(
-            "they could not endorse the same result: install one code on all of them, as another version",
+            "their endorsements would not match; install the same code on all peers under a new version",
         )));
     }
-    let (peer, admin) = first_peer(context, channel)
-        .ok_or_else(|| NodeError::new(&channel.name, "it has no peer here", Verdict::GiveUp))?;
+    let (peer, admin) = first_peer(context, channel).ok_or_else(|| {
+        NodeError::new(
+            &channel.name,
+            "this party has no peer in the channel",
+            Verdict::GiveUp,
+        )
+    })?;
     let call = legacy::chaincode_data(&channel.name, &about.name);
     state.instantiated = context.find(peer, &call, admin).await?;
     Ok(state)

@@ -51,9 +51,9 @@ fn both_kinds_of_files_are_read() {
 #[test]
 fn files_that_do_not_fit_are_refused() {
     for (bytes, word) in [
-        (packed("2.0"), "it holds kv 2.0"),
+        (packed("2.0"), "the file contains kv 2.0"),
         (vec![0x1f, 0x8b, 1], "path=PATH"),
-        (b"package main".to_vec(), "holds no code"),
+        (b"package main".to_vec(), "contains no chaincode"),
     ] {
         let fault = format!(
             "{:?}",

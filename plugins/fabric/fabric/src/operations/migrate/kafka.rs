@@ -51,17 +51,21 @@ pub async fn migrate(
         let consenters = consenters(&context, roster)?;
         if consenters.len() < 3 {
             let message = format!(
-                "{} orderers: with Raft more than half of them must run, so none may fail",
+                "Raft needs a majority of orderers, so a cluster of {} tolerates no failure",
                 consenters.len()
             );
-            notes.push(warning("orderers", "", message).hint("use three, once the chain is 2.5"));
+            notes.push(
+                warning("orderers", "", message)
+                    .hint("use three orderers after you upgrade the chain to 2.5"),
+            );
         }
         for channel in &channels {
             must_apply(&context, channel, enter_maintenance).await?;
         }
         if args.get(PAUSE) == Some(&Value::Bool(true)) {
             let text = format!(
-                "all channels are in maintenance, and take no transactions: copy the volumes of orderers, brokers and ZooKeepers, then\n  kubectl chain run {NAME}"
+                "all channels are in maintenance mode and accept no transactions; back up the orderer, broker and ZooKeeper \
+                 volumes, then continue with:\n  kubectl chain run {NAME}"
             );
             return Ok(report(text, &json!({"done": false, "maintenance": true})));
         }
@@ -78,7 +82,7 @@ pub async fn migrate(
     };
     let has_brokers = context.network.service(role::KAFKA).is_some();
     if restarts.is_none() && !has_brokers {
-        let text = "all channels are ordered by Raft; BFT comes with release 3.1: `kubectl chain run upgrade 2.5`, then 3.1";
+        let text = "all channels already use Raft; BFT requires release 3.1: run `kubectl chain run upgrade 2.5`, then upgrade to 3.1";
         return Ok(report(text, &json!({"done": true, "consensus": RAFT})));
     }
     if let Some(patch) = restarts {
@@ -92,10 +96,10 @@ pub async fn migrate(
     }
     if has_brokers {
         let patch = json!({"services": {"kafka": null}, "kafkas": null, "zookeepers": null});
-        amend(&context, "taking the brokers away", &patch).await?;
+        amend(&context, "removing the brokers", &patch).await?;
     }
     let text = format!(
-        "all channels are ordered by Raft; the brokers are gone, and their volumes stay until somebody deletes them{IN_FILE}"
+        "all channels now use Raft; the brokers were removed, and their volumes remain until you delete them{IN_FILE}"
     );
     Ok(Report {
         notes,
@@ -108,8 +112,8 @@ fn check_party(context: &OperationContext) -> Result<(), Diagnostics> {
     if !context.network.of_kind(kind::ORDERER).any(|it| it.foreign) {
         return Ok(());
     }
-    let message = "other parties have orderers here, and all must start again at the same time";
-    let hint = "agree on a time, and follow Fabric's own guide from Kafka to Raft";
+    let message = "other parties have orderers in this network, and all orderers must restart at the same time";
+    let hint = "agree on a time with the other parties, and follow Fabric's guide for migrating from Kafka to Raft";
     Err(refuse_with("orderer", "", message, hint))
 }
 
@@ -121,10 +125,11 @@ fn check_capabilities(channel: &Channel, root: &ConfigGroup) -> Result<(), Diagn
         return Ok(());
     }
     let message = format!(
-        "channel {} lacks the capability V1_4_2, without which orderers change no consensus",
+        "channel {} lacks the capability V1_4_2, which consensus migration requires",
         channel.name
     );
-    let hint = "channelCapabilities=V1_4_3 and ordererCapabilities=V1_4_2 of `channel-update`, once all nodes run 1.4.2 or later";
+    let hint = "when all nodes run 1.4.2 or later, run: kubectl chain run channel-update CHANNEL channelCapabilities=V1_4_3 \
+     ordererCapabilities=V1_4_2";
     Err(refuse_with("capability", "", message, hint))
 }
 
@@ -137,16 +142,18 @@ async fn check_other_channels(
     for node in context.orgs.iter().flat_map(|org| &org.orderers) {
         let metrics = fetch_metrics(runner, &node.id, port::ORDERER_OPS).await;
         let metrics = metrics.map_err(|why| {
-            let message = format!("{} does not tell its channels: {why}", node.name);
-            refuse_with("orderer", "", message, "all orderers must run")
+            let message = format!("cannot list the channels of {}: {why}", node.name);
+            refuse_with("orderer", "", message, "all orderers must be running")
         })?;
         let known = |name: &String| channels.iter().any(|it| it.name == *name);
         if let Some(other) = metrics.channels.keys().find(|name| !known(name)) {
             let message = format!(
-                "{} has channel {other}, which is not in the chain's file: all channels change together",
+                "{} is in channel {other}, which is not in the spec; all channels must migrate together",
                 node.name
             );
-            let hint = format!("kubectl chain run channel-create name={other}");
+            let hint = format!(
+                "to add the channel to the spec, run: kubectl chain run channel-create name={other}"
+            );
             return Err(refuse_with("channel", "", message, hint));
         }
     }
@@ -221,7 +228,10 @@ pub(super) async fn wait_until_written(
             let err = match found.await {
                 Ok(block) if last_config_number(&block).is_some_and(|it| it >= wanted) => break,
                 Ok(_) => {
-                    let message = format!("it lacks the newest block of channel {}", channel.name);
+                    let message = format!(
+                        "the node does not have the newest block of channel {} yet",
+                        channel.name
+                    );
                     NodeError::new(&node.name, message, Verdict::TryAgain)
                 }
                 Err(err) => err,

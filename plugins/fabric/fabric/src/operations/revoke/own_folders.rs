@@ -18,10 +18,10 @@ pub async fn write(context: &OperationContext, org: &str) -> Result<Option<Strin
     if names.is_empty() {
         return Ok(None);
     }
-    let says = "writing the revocation list into the folders of peers";
+    let says = "writing the revocation list to the local MSP of each peer";
     amend(context, says, &json!({})).await?;
     Ok(Some(format!(
-        "outside of channels a peer refuses it from its next start on: `kubectl chain restart {}`",
+        "outside channels, a peer rejects the identity only after a restart: `kubectl chain restart {}`",
         names.join(" ")
     )))
 }

@@ -13,7 +13,8 @@ use crate::operations::orderers::make_consenters;
 use crate::operations::{inherited, migrate, system_channel, upgrade};
 
 /// What a chaincode needs to follow the lifecycle of 2.0.
-const NEW_LIFECYCLE: &str = "give each an `image` that listens as a server, write `services: {chaincode: ccaas}`, and `kubectl chain apply`: the same data, under a definition that the organisations approve";
+const NEW_LIFECYCLE: &str = "give each chaincode an `image` that runs as a server, set `services: {chaincode: ccaas}`, and run `kubectl \
+ chain apply`; the chaincode keeps its data under a new definition that the organizations approve";
 
 /// Refuses chains of 1.4 whose orderers 2.5 cannot take over.
 pub fn check_ordering(context: &OperationContext) -> Result<(), Diagnostics> {
@@ -23,15 +24,19 @@ pub fn check_ordering(context: &OperationContext) -> Result<(), Diagnostics> {
     }
     let (message, hint) = if kind == migrate::KAFKA {
         (
-            "orderers with Kafka do not go to 2.5: they could never leave the system channel, which Fabric lets those of Raft do".to_owned(),
-            format!("first, in 1.4: kubectl chain run {}", migrate::NAME),
+            "cannot upgrade Kafka orderers to 2.5: only Raft orderers can leave the system channel"
+                .to_owned(),
+            format!(
+                "migrate to Raft in 1.4 first: kubectl chain run {}",
+                migrate::NAME
+            ),
         )
     } else {
         (
             format!(
-                "an orderer of type {kind} does not go to 2.5: Fabric changes the consensus of Kafka and Raft alone"
+                "cannot upgrade an orderer of type {kind} to 2.5: Fabric supports consensus migration only from Kafka and Raft"
             ),
-            "make a chain of 2.5 beside this one, and move its clients".to_owned(),
+            "create a separate 2.5 chain, and move the clients to it".to_owned(),
         )
     };
     Err(refuse_with("orderer", "", message, hint))
@@ -42,17 +47,20 @@ pub async fn check_remains(context: &OperationContext) -> Result<(), Diagnostics
     let holders = system_channel::holders(context).await?;
     if let Some((orderer, name)) = holders.first() {
         let message = format!(
-            "{} still has the system channel {name}, with which no orderer of 3.x starts",
+            "{} is still in the system channel {name}, which prevents a Fabric 3.x orderer from starting",
             orderer.name
         );
-        let hint = format!("kubectl chain run {} 2.5", upgrade::NAME);
+        let hint = format!(
+            "to remove the system channel, run: kubectl chain run {} 2.5",
+            upgrade::NAME
+        );
         return Err(refuse_with("system-channel", "", message, hint));
     }
     for channel in &context.channels {
         let old = inherited::without_definition(context, channel).await?;
         if !old.is_empty() {
             let message = format!(
-                "channel {}: {} without a definition since 1.4, and peers of 3.x run no such chaincode",
+                "channel {}: the 1.4 lifecycle is still used by {}, and Fabric 3.x peers cannot run such chaincode",
                 channel.name,
                 comma_separated(&old)
             );
@@ -73,7 +81,7 @@ pub async fn complete(
 ) -> Result<(), Diagnostics> {
     if !left.is_empty() {
         let line = format!(
-            "\n{} left the system channel, which has ended",
+            "\n{} left the system channel, which is now removed",
             comma_separated(left)
         );
         report.text.push_str(&line);
@@ -85,7 +93,7 @@ pub async fn complete(
         create_and_join(context, channel).await?;
         let outcome = make_consenters(context, roster, channel).await?;
         for name in &outcome.added {
-            let line = format!("\n{name} takes part in channel {}", channel.name);
+            let line = format!("\n{name} is a consenter of channel {}", channel.name);
             report.text.push_str(&line);
         }
         if let Some(open) = outcome.pending {
@@ -102,7 +110,8 @@ pub async fn complete(
 
 fn runs_as_before(channel: &str, chaincodes: &[String]) -> Option<Diagnostic> {
     let message = format!(
-        "channel {channel}: {} without a definition since 1.4: peers run that in docker as before, and it can be called but not changed; Fabric 3 has no such chaincode",
+        "channel {channel}: the 1.4 lifecycle is still used by {}; peers run such chaincode in Docker as before, and \
+         you can call it but not change it; Fabric 3 does not support it",
         comma_separated(chaincodes)
     );
     (!chaincodes.is_empty()).then(|| warning("lifecycle", "", message).hint(NEW_LIFECYCLE))
@@ -118,7 +127,7 @@ mod tests {
         let note = runs_as_before("mychannel", &["basic".to_owned()]).unwrap();
         assert!(
             note.message
-                .contains("mychannel: basic without a definition")
+                .contains("mychannel: the 1.4 lifecycle is still used by basic")
         );
         assert!(note.hint.unwrap().contains("ccaas"));
     }

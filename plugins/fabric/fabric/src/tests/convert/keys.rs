@@ -19,7 +19,7 @@ fn domains_with_dots_become_namespaces() {
         }])
     );
     read.must_say(&["line 3", "/PeerOrgs/0/Domain", "org1-example-com"]);
-    read.must_say(&["no organisation orders"]);
+    read.must_say(&["no ordering organization"]);
     let all = read.expanded();
     let peer = all.iter().find(|it| it.name == "peer1.org1").unwrap();
     let about: NodeExtra = extra::of(peer).unwrap();
@@ -56,9 +56,12 @@ PeerOrgs:
         "/PeerOrgs/0/Template",
         "/PeerOrgs/0/Users",
     ] {
-        read.must_say(&[&format!("{at}/PublicKeyAlgorithm"), "keys are ECDSA"]);
+        read.must_say(&[&format!("{at}/PublicKeyAlgorithm"), "keys are always ECDSA"]);
     }
-    let told = read.notes.iter().filter(|it| it.contains("keys are ECDSA"));
+    let told = read
+        .notes
+        .iter()
+        .filter(|it| it.contains("keys are always ECDSA"));
     assert_eq!(told.count(), 4, "{:#?}", read.notes);
 }
 
@@ -110,7 +113,7 @@ OrdererOrgs:
     read.must_say(&["line 5", "/CA/PostalCode"]);
     read.must_say(&["line 9", "/Specs/0/Country"]);
     read.must_say(&["line 21", "/OrdererOrgs/0/Users"]);
-    read.must_say(&["peer-5.org1 is no DNS label"]);
+    read.must_say(&["peer-5.org1 is not a DNS label"]);
     read.expanded();
 }
 
@@ -171,52 +174,60 @@ Profiles:
         [
             "crypto-config.yaml line 5",
             "/PeerOrgs/0/Colour",
-            "no such key",
+            "unknown key",
         ],
-        ["crypto-config.yaml line 8", "/Template/Size", "no such key"],
-        ["crypto-config.yaml line 9", "/Extra", "no such key"],
-        ["configtx.yaml line 7", "AdminPrincipal", "no effect"],
-        ["configtx.yaml line 8", "/Mood", "no such key"],
+        ["crypto-config.yaml line 8", "/Template/Size", "unknown key"],
+        ["crypto-config.yaml line 9", "/Extra", "unknown key"],
+        ["configtx.yaml line 7", "AdminPrincipal", "ignored"],
+        ["configtx.yaml line 8", "/Mood", "unknown key"],
         [
             "configtx.yaml line 10",
             "Policies/Readers",
             "'Org1MSP.peer'",
         ],
-        ["configtx.yaml line 12", "Policies/Mine", "no such policy"],
-        ["configtx.yaml line 13", "/Organizations/1", "no profile"],
+        [
+            "configtx.yaml line 12",
+            "Policies/Mine",
+            "policy is not supported",
+        ],
+        [
+            "configtx.yaml line 13",
+            "/Organizations/1",
+            "no converted profile",
+        ],
         [
             "configtx.yaml line 17",
             "/Capabilities/Unused",
-            "no profile",
+            "no converted profile",
         ],
         [
             "configtx.yaml line 20",
             "/Orderer/BatchTimeout",
-            "no profile",
+            "no converted profile",
         ],
-        ["configtx.yaml line 21", "MaxChannels", "not counted"],
+        ["configtx.yaml line 21", "MaxChannels", "not limited"],
         [
             "configtx.yaml line 22",
             "SmartBFT",
-            "etcdraft do not read it",
+            "etcdraft do not read this section",
         ],
-        ["configtx.yaml line 23", "/Orderer/Spare", "no profile"],
+        [
+            "configtx.yaml line 23",
+            "/Orderer/Spare",
+            "no converted profile",
+        ],
         [
             "configtx.yaml line 30",
             "Capabilities/V1_1",
-            "requires V2_0 here",
+            "use capability V2_0",
         ],
         ["configtx.yaml line 32", "Consenters/0", "no orderer"],
-        ["configtx.yaml line 33", "MaxSizePerMsg", "no such key"],
-        [
-            "configtx.yaml line 39",
-            "ACLs/event~1Block",
-            "usual access rules",
-        ],
+        ["configtx.yaml line 33", "MaxSizePerMsg", "unknown key"],
+        ["configtx.yaml line 39", "ACLs/event~1Block", "default ACLs"],
         [
             "configtx.yaml line 40",
             "/Profiles/One/Thing",
-            "no such key",
+            "unknown key",
         ],
     ] {
         read.must_say(&parts);
@@ -247,7 +258,7 @@ fn anchors_are_peers_by_name() {
         read.spec["orgs"][1]["peers"],
         json!([{"name": "peer0"}, {"name": "peer1", "anchor": true}])
     );
-    read.must_say(&["line 18", "/Port", "listen on 7051"]);
+    read.must_say(&["line 18", "/Port", "listen on port 7051"]);
     let all = read.expanded();
     let anchors: Vec<&str> = all
         .iter()
@@ -282,11 +293,15 @@ Profiles:
     )])
     .unwrap();
     let said = |part: &str| read.notes.iter().filter(|note| note.contains(part)).count();
-    assert_eq!(said("99 MB does not fit"), 1, "{:#?}", read.notes);
+    assert_eq!(said("99 MB is out of range"), 1, "{:#?}", read.notes);
     assert_eq!(said("RequestBatchMaxBytes"), 1, "{:#?}", read.notes);
     assert_eq!(said("RequestBatchMaxCount"), 0, "as it is anyway");
-    assert_eq!(said("orders otherwise than the first one"), 1);
-    read.must_say(&["line 11", "/Profiles/Three/Orderer", "orders otherwise"]);
+    assert_eq!(said("different orderer settings than the first profile"), 1);
+    read.must_say(&[
+        "line 11",
+        "/Profiles/Three/Orderer",
+        "different orderer settings",
+    ]);
     // Orderers of BFT do not read it.
     assert!(read.spec["options"]["batchTimeout"].is_null());
     assert_eq!(read.spec["channels"].as_array().unwrap().len(), 3);
@@ -320,7 +335,7 @@ Profiles:
         read.spec["channels"],
         json!([{"name": "pots", "orgs": ["clay"]}])
     );
-    assert!(!read.says(&["no effect"]), "{:#?}", read.notes);
+    assert!(!read.says(&["ignored"]), "{:#?}", read.notes);
 }
 
 /// Such a policy is of the lifecycle of 2.0: in 1.4 it may stand in the file, and nothing reads it.
@@ -340,7 +355,11 @@ Profiles:
 "#;
     let read = read_all(&[("configtx.yaml", tx)]).unwrap();
     assert_eq!(read.spec["release"], "1.4");
-    read.must_say(&["line 10", "Policies/Endorsement", "nothing in 1.4 reads it"]);
+    read.must_say(&[
+        "line 10",
+        "Policies/Endorsement",
+        "Fabric 1.4 does not use it",
+    ]);
     assert_eq!(
         read.spec["channels"][0]["policies"],
         json!({"LifecycleEndorsement": "OR('RushMSP.member')"})

@@ -134,7 +134,7 @@ fn two_of_one_name_are_two_with_an_id_each() {
     );
     read.must_say(&[
         "line 2",
-        "Reef is the organisation `reef`",
+        "Reef becomes organization `reef`",
         "ReefOrdererMSP",
     ]);
     let all = read.expanded();
@@ -227,7 +227,7 @@ Profiles:
     Application: {Organizations: [*Elm]}
 ";
     let read = read_all(&[("configtx.yaml", tx)]).unwrap();
-    read.must_say(&["line 3", "Elm_1 can be no MSP id", "Elm1MSP"]);
+    read.must_say(&["line 3", "invalid MSP ID Elm_1", "Elm1MSP"]);
     assert_eq!(ids_of(&read)[1].1, "Elm1MSP");
     assert_eq!(read.spec["channels"][0]["orgs"], json!(["elm-1"]));
 }

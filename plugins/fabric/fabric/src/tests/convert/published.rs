@@ -25,13 +25,13 @@ fn the_old_pair_is_a_chain_of_1_4() {
     read.must_say(&[
         "configtx.yaml line 50",
         "/Profiles/Kafka",
-        "left out",
+        "skipped",
         "Solo",
     ]);
-    read.must_say(&["line 33", "Kafka", "solo do not read it"]);
+    read.must_say(&["line 33", "Kafka", "solo do not read this section"]);
     read.must_say(&["line 3", "/Name", "OrdererMSP"]);
     assert!(!read.says(&["Policies"]), "{:#?}", read.notes);
-    assert!(!read.says(&["no such key"]), "{:#?}", read.notes);
+    assert!(!read.says(&["unknown key"]), "{:#?}", read.notes);
 
     let all = read.expanded();
     assert_eq!(ids(&all, "orderer"), ["orderer0.orderer"]);
@@ -66,8 +66,8 @@ fn solo_is_one_orderer_however_many_are_listed() {
         json!([{"name": "orderer", "sans": ["orderer.example.com"]}])
     );
     read.must_say(&[
-        "solo is one orderer, orderer.example-com",
-        "left out are other.example-com, third.example-com",
+        "solo runs only one orderer, orderer.example-com",
+        "skipped: other.example-com, third.example-com",
     ]);
     assert_eq!(ids(&read.expanded(), "orderer"), ["orderer.orderer"]);
 }
@@ -82,7 +82,7 @@ fn brokers_are_as_many_as_are_listed() {
         })
     );
     assert_eq!(read.spec["kafkas"], 3);
-    read.must_say(&["line 33", "brokers and their ensemble are made here"]);
+    read.must_say(&["line 33", "the chain runs its own ZooKeeper ensemble"]);
     assert_eq!(ids(&read.expanded(), "kafka").len(), 3);
 }
 
@@ -100,14 +100,14 @@ fn a_channel_of_2_5_needs_no_system_channel() {
     );
     assert_eq!(read.spec["options"]["absoluteMaxBytes"], 102_760_448);
     assert!(read.spec["options"].get("consortium").is_none());
-    read.must_say(&["line 46", "99 MB does not fit"]);
+    read.must_say(&["line 46", "99 MB is out of range"]);
     read.must_say(&["line 41", "/Host", "orderer0.orgorderer1:7050"]);
-    read.must_say(&["line 42", "/Port", "listen on 7050"]);
-    read.must_say(&["line 10", "127.0.0.1:17050 has no effect"]);
-    read.must_say(&["line 20", "127.0.0.1 has no effect", "anchor"]);
+    read.must_say(&["line 42", "/Port", "listen on port 7050"]);
+    read.must_say(&["line 10", "127.0.0.1:17050 is ignored"]);
+    read.must_say(&["line 20", "127.0.0.1 is ignored", "anchor"]);
     assert!(!read.says(&["Policies"]), "{:#?}", read.notes);
     assert!(!read.says(&["Capabilities"]), "{:#?}", read.notes);
-    assert!(!read.says(&["no such key"]), "{:#?}", read.notes);
+    assert!(!read.says(&["unknown key"]), "{:#?}", read.notes);
     assert_eq!(ids(&read.expanded(), "channel"), ["chan"]);
 }
 
@@ -132,10 +132,14 @@ fn bft_brings_its_orderers() {
         json!([{"name": "bft", "orgs": ["org1"]}])
     );
     // The published files do not belong together: cryptogen's has another organisation that orders.
-    read.must_say(&["crypto-config.yaml line 2", "left out", "lets it order"]);
+    read.must_say(&[
+        "crypto-config.yaml line 2",
+        "skipped",
+        "uses this organization for ordering",
+    ]);
     read.must_say(&[
         "configtx.yaml line 3",
-        "no organisation of crypto-config.yaml is meant",
+        "no organization in crypto-config.yaml matches",
     ]);
     let all = read.expanded();
     assert_eq!(ids(&all, "orderer").len(), 4);
@@ -149,7 +153,7 @@ fn each_file_is_a_chain_alone() {
     let read = crypto(CRYPTO);
     assert!(read.spec.get("release").is_none());
     assert_eq!(read.spec["orgs"].as_array().unwrap().len(), 3);
-    read.must_say(&["there is no channel", "--channel"]);
+    read.must_say(&["the chain has no channel", "--channel"]);
     assert_eq!(ids(&read.expanded(), "peer").len(), 4);
 
     let read = read_all(&[("configtx.yaml", TX_25)]).unwrap();
@@ -161,7 +165,10 @@ fn each_file_is_a_chain_alone() {
             {"name": "org2"},
         ])
     );
-    read.must_say(&["how many peers it has", "as many as is usual"]);
+    read.must_say(&[
+        "defines the peers of this organization",
+        "using the default number",
+    ]);
     assert_eq!(ids(&read.expanded(), "peer").len(), 4);
 }
 
@@ -170,7 +177,7 @@ fn solo_after_1_4_is_raft_and_options_of_bft_are_carried() {
     let read = pair(&TX_14.replace("V1_4_2", "V2_0").replace("V1_4_3", "V2_0"));
     assert_eq!(read.spec["release"], "2.5");
     assert_eq!(read.spec["services"]["orderer"]["plugin"], "orderer_raft");
-    read.must_say(&["of type solo are of release 1.4", "agree by Raft"]);
+    read.must_say(&["type solo is supported only in release 1.4", "uses Raft"]);
     read.must_say(&["/Consortiums", "no system channel"]);
 
     let options = "OrdererType: BFT\n      SmartBFT: {LeaderRotation: 2, DecisionsPerLeader: 3, SyncOnStart: true, RequestBatchMaxCount: 9}";

@@ -10,8 +10,8 @@ fn what_is_no_template_is_refused_with_its_line() {
         )
     };
     for (hostname, part) in [
-        ("{{.Nobody}}", "`{{.Nobody}}` is not understood"),
-        ("{{range .}}x{{end}}", "is not understood"),
+        ("{{.Nobody}}", "unsupported template action `{{.Nobody}}`"),
+        ("{{range .}}x{{end}}", "unsupported template action"),
         ("{{.Index", "without `}}`"),
         (&"{{.Prefix}}".repeat(100), "more than 253 characters"),
     ] {
@@ -26,49 +26,49 @@ fn what_is_no_template_is_refused_with_its_line() {
 #[test]
 fn files_that_cannot_be_read_are_refused_by_place() {
     for (files, part) in [
-        (vec![("a.yaml", "x: 1\n")], "a.yaml line 1: it is neither"),
+        (
+            vec![("a.yaml", "x: 1\n")],
+            "a.yaml line 1: unrecognized file",
+        ),
         (vec![("a.yaml", "PeerOrgs: [")], "a.yaml line "),
         (
             vec![("a.yaml", "PeerOrgs: 5")],
-            "/PeerOrgs: keys with values are expected",
+            "/PeerOrgs: expected a mapping",
         ),
-        (
-            vec![("a.yaml", "PeerOrgs: [5]")],
-            "keys with values are expected",
-        ),
+        (vec![("a.yaml", "PeerOrgs: [5]")], "expected a mapping"),
         (vec![("a.yaml", "PeerOrgs: [{Name: a}]")], "no Domain"),
         (
             vec![(
                 "a.yaml",
                 "PeerOrgs:\n- Domain: a\n  Template:\n    Count: 4294967295\n",
             )],
-            "a.yaml line 4: /PeerOrgs/0/Template/Count: a number from 0 to 1000",
+            "a.yaml line 4: /PeerOrgs/0/Template/Count: expected a number from 0 to 1000",
         ),
         (
             vec![("a.yaml", "PeerOrgs: []\n")],
-            "no organisation is left",
+            "no organization to convert",
         ),
         (
             vec![("a.yaml", TX_14), ("b.yaml", TX_14)],
-            "b.yaml line 1: it is a second",
+            "b.yaml line 1: more than one configtx.yaml",
         ),
         (
             vec![(
                 "a.yaml",
                 &TX_14.replace("OrdererType: solo", "OrdererType: poa"),
             )],
-            "orderers of type \"poa\" are not known",
+            "unknown orderer type \"poa\"",
         ),
         (
             vec![(
                 "a.yaml",
                 &TX_14.replace("BatchTimeout: 2s", "BatchTimeout: soon"),
             )],
-            "a.yaml line 31: /Profiles/Solo/Orderer/BatchTimeout: a length of time",
+            "a.yaml line 31: /Profiles/Solo/Orderer/BatchTimeout: expected a duration",
         ),
         (
             vec![("a.yaml", &TX_14.replace("98 MB", "98 pounds"))],
-            "a size is expected",
+            "expected a size",
         ),
         (
             vec![("a.yaml", &TX_14.replace("ANY Readers", "ANY"))],
@@ -79,15 +79,15 @@ fn files_that_cannot_be_read_are_refused_by_place() {
         assert!(said.contains(part), "{part:?} in {said:?}");
     }
     let fault = Converter::read("helm", vec![blob("f", "")]).unwrap_err();
-    assert_eq!(fault[0].message, "the format helm is not known");
+    assert_eq!(fault[0].message, "unknown format helm");
     let fault = Converter::read(CONFIGTX, Vec::new()).unwrap_err();
-    assert_eq!(fault[0].message, "there is no file");
+    assert_eq!(fault[0].message, "no input file was given");
     let binary = Blob {
         name: "f".to_owned(),
         bytes: vec![0xff],
     };
     let fault = Converter::read(CONFIGTX, vec![binary]).unwrap_err();
-    assert_eq!(fault[0].message, "f is no text");
+    assert_eq!(fault[0].message, "f is not a UTF-8 text file");
 }
 
 #[test]
@@ -101,7 +101,10 @@ fn hostile_files_end_soon() {
     assert!(refused(&[("a.yaml", &bomb)]).contains("counting what aliases bring"));
     let orgs = "- {Domain: d, Template: {Count: 1000}}\n".repeat(20);
     let said = refused(&[("a.yaml", &format!("PeerOrgs:\n{orgs}"))]);
-    assert!(said.contains("more than 10000 nodes"), "{said}");
+    assert!(
+        said.contains("too many nodes: the limit is 10000"),
+        "{said}"
+    );
     // Many profiles over the same section, and organisations of one name.
     let profiles = |count: usize| {
         let one = |n| {
