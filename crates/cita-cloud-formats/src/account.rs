@@ -22,7 +22,7 @@ const ORDER_MINUS_ONE: [u8; 32] = [
 
 /// A scalar that is no SM2 private key.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Error)]
-#[error("not an SM2 private key: the scalar is zero or too large")]
+#[error("invalid SM2 private key: the scalar is zero or too large")]
 pub struct InvalidPrivateKey;
 
 /// An SM2 key pair. The private half is wiped on drop and never shown by `Debug`.

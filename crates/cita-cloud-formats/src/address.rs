@@ -17,7 +17,7 @@ pub struct Address([u8; 20]);
 
 /// A text that is no address.
 #[derive(Debug, Clone, PartialEq, Eq, Error)]
-#[error("address {0:?} is not 0x followed by 40 hex digits")]
+#[error("address {0:?} is invalid: expected 0x followed by 40 hex digits")]
 pub struct AddressError(String);
 
 impl Address {

@@ -31,7 +31,7 @@ impl ChainId {
 
 /// A text that is no chain id.
 #[derive(Debug, Clone, PartialEq, Eq, Error)]
-#[error("chain id {0:?} is not 0x followed by 64 hex digits")]
+#[error("invalid chain ID {0:?}: expected 0x followed by 64 hex digits")]
 pub struct ChainIdError(String);
 
 impl FromStr for ChainId {

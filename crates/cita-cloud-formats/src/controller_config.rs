@@ -14,8 +14,7 @@ pub const BLOCK_DELAY_NUMBER: u32 = 0;
 /// A chain with this delay would stay at height 0.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Error)]
 #[error(
-    "block delay number {0} would keep the chain at height 0: \
-     this controller makes blocks only with {BLOCK_DELAY_NUMBER}"
+    "block delay number {0} would keep the chain at height 0: this controller requires {BLOCK_DELAY_NUMBER}"
 )]
 pub struct BlockDelayError(pub u32);
 
@@ -101,7 +100,7 @@ mod tests {
         assert_eq!(
             error,
             "block delay number 1 would keep the chain at height 0: \
-             this controller makes blocks only with 0"
+             this controller requires 0"
         );
     }
 }

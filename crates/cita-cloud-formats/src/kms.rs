@@ -36,10 +36,12 @@ pub enum Generation {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Error)]
 pub enum PasswordError {
     /// Nothing is left when white space at the end is removed.
-    #[error("kms password is empty")]
+    #[error("the KMS password is empty")]
     Empty,
     /// It begins with white space.
-    #[error("kms password begins with white space, which the kms answers with a password mismatch")]
+    #[error(
+        "the KMS password begins with whitespace, which the KMS rejects as a password mismatch"
+    )]
     LeadingWhitespace,
 }
 
@@ -296,7 +298,7 @@ mod tests {
     fn white_space_at_the_beginning_is_refused() {
         let error = Password::parse(" 123456").unwrap_err();
         assert_eq!(error, PasswordError::LeadingWhitespace);
-        assert!(error.to_string().contains("begins with white space"));
+        assert!(error.to_string().contains("begins with whitespace"));
     }
 
     #[test]

@@ -102,19 +102,19 @@ pub fn render_of(
 #[derive(Debug, Clone, PartialEq, Eq, Error)]
 pub enum KmsDbError {
     /// Other bytes, or a database of something else.
-    #[error("it is no database of a kms")]
+    #[error("the file is not a KMS database")]
     NoDatabase,
     /// It was made by a kms of another family.
-    #[error("it is of the family {0}, and this kms is of {1}")]
+    #[error("the database uses the crypto family {0}, but this KMS uses {1}")]
     Family(String, Family),
     /// The password is another one.
-    #[error("the password does not open it")]
+    #[error("the password does not open the database")]
     Password,
     /// Each generation derives the key of the database otherwise.
-    #[error("it was made by a kms of another generation, and this one would sign with a wrong key")]
+    #[error("the database is from another release, so this KMS would sign with the wrong key")]
     Generation,
     /// There is no key with this number.
-    #[error("it has no key {0}")]
+    #[error("the database has no key {0}")]
     NoKey(i64),
 }
 

@@ -87,8 +87,8 @@ impl Signer {
             refuse_with(
                 "super-admin",
                 "",
-                "the super admin of this chain is an account of your own, whose key is not here",
-                "give it in a file of 64 hex digits: --file private_key",
+                "the super admin is an external account, so the chain does not store its private key",
+                "pass a file that contains the key as 64 hex digits: `--file private_key`",
             )
         })?;
         let private = std::str::from_utf8(&bytes).ok().and_then(parse_private_key);
@@ -102,7 +102,7 @@ impl Signer {
                 })
             })
             .ok_or_else(|| {
-                let message = "the key of the super admin is not a private key of 64 hex digits";
+                let message = "invalid private key for the super admin: expected 64 hex digits";
                 refuse("super-admin", "", message)
             })
     }
@@ -123,34 +123,31 @@ pub fn operations(key: &str) -> Vec<Operation> {
     };
     let vote = |name: &str, summary: &str| {
         let schema =
-            json!({"type": "string", "description": "a node by its name, or an address in hex"});
+            json!({"type": "string", "description": "node name or hex address of the validator"});
         let mut operation = operation(name, summary, "validator", schema);
         if let Some(Value::Object(all)) = operation.args.get_mut("properties") {
-            let allow = json!({"type": "boolean", "description": "do it though too few of the validators are seen to run"});
+            let allow = json!({"type": "boolean", "description": "send the change even if too few validators are running for quorum"});
             all.insert("allowQuorumLoss".to_owned(), allow);
         }
         operation
     };
     vec![
-        vote(
-            ADD_VALIDATOR,
-            "give a node a vote, signed by the super admin",
-        ),
+        vote(ADD_VALIDATOR, "add a validator (signed by the super admin)"),
         vote(
             REMOVE_VALIDATOR,
-            "take a vote away, signed by the super admin",
+            "remove a validator (signed by the super admin)",
         ),
         operation(
             SET_BLOCK_INTERVAL,
-            "change the time between blocks, signed by the super admin",
+            "change the block interval (signed by the super admin)",
             "seconds",
             json!({"type": "integer", "minimum": 1, "maximum": 86400, "description": "seconds between blocks"}),
         ),
         operation(
             EMERGENCY_BRAKE,
-            "let the chain take no transactions but the super admin's, or all again",
+            "turn the emergency brake on or off; while it is on, only the super admin can send transactions",
             "on",
-            json!({"type": "boolean", "description": "whether it takes no others"}),
+            json!({"type": "boolean", "description": "true turns the brake on, false turns it off"}),
         ),
     ]
 }
@@ -183,7 +180,7 @@ impl Update {
                 let length = validators.first().map_or(address.len(), Vec::len);
                 if address.len() != length {
                     let message = format!(
-                        "the validators of this chain have addresses of {length} bytes, and {} has {}",
+                        "validator addresses on this chain have {length} bytes, but {} has {}",
                         hex(address),
                         address.len()
                     );
@@ -196,7 +193,8 @@ impl Update {
             Self::Remove(address) => {
                 validators.retain(|it| it != address);
                 if validators.is_empty() {
-                    let message = "it is the last validator: the chain would stand still for good";
+                    let message =
+                        "cannot remove the last validator: the chain would halt permanently";
                     return Err(refuse("validator", "/validator", message));
                 }
             }
@@ -231,10 +229,10 @@ impl AdminOperation {
                 "release",
                 "",
                 format!(
-                    "a chain of {} cannot change who votes, and lets anybody change the rest",
+                    "release {} cannot change validators, and does not restrict other changes to the super admin",
                     crate::RELEASE
                 ),
-                "release v5.0.0 and 6.7 can, and check who signs",
+                "this operation requires a chain created with release v5.0.0 or 6.7",
             ));
         }
         let arguments: Arguments = serde_json::from_str(&what.args)
@@ -248,7 +246,7 @@ impl AdminOperation {
             let text = node.map_or_else(|| Some(given.clone()), |node| validator(&node.id));
             text.and_then(|text| unhex(&text)).ok_or_else(|| {
                 let message =
-                    format!("{given:?} is neither a node of this chain nor an address in hex");
+                    format!("{given:?} is neither a node of this chain nor a hex address");
                 refuse("validator", "/validator", message)
             })
         };
@@ -261,7 +259,7 @@ impl AdminOperation {
                 return Err(refuse(
                     "operation",
                     "",
-                    format!("there is no operation {other}"),
+                    format!("unknown operation {other}"),
                 ));
             }
         };
@@ -282,7 +280,8 @@ impl AdminOperation {
                 }
                 if is_slow {
                     let message = format!(
-                        "a node is not ready, and the RPC's Service leaves it out, when no block came for {} s, or for two intervals of the genesis if that is more",
+                        "nodes become unready and leave the RPC Service after {} s without a block, or after twice the genesis block \
+                         interval if that is longer",
                         v6::HEALTHY_SECONDS
                     );
                     report
@@ -313,7 +312,7 @@ async fn record(
     }
     let reason = recorded_validators::write(runner, validators).await.err()?;
     let message = format!(
-        "the disruption budget was not updated: {reason}; run this operation again to update it"
+        "the PodDisruptionBudget was not updated: {reason}; run this operation again to update it"
     );
     Some(warning("validators", "", message))
 }
@@ -327,7 +326,7 @@ async fn change(
     checks_quorum: bool,
 ) -> Result<(&'static str, SystemConfig), Diagnostics> {
     let mut found = None;
-    let mut why = "the chain has no node here".to_owned();
+    let mut why = "the chain has no nodes".to_owned();
     for node in chain.nodes.own().take(MAX_ASKED_NODES) {
         let node = node.id.clone();
         match system_config(runner, &node).await {
@@ -343,32 +342,39 @@ async fn change(
     };
     let change = update.change(&config)?;
     if change.is_made(&config) {
-        return Ok(("it is so already", config));
+        return Ok(("already up to date", config));
     }
     if config.admin != signer.address {
         return Err(refuse_with(
             "super-admin",
             "",
             format!(
-                "the super admin of this chain is {}, and this key is that of {}",
+                "the super admin of this chain is {}, but the key belongs to {}",
                 hex(&config.admin),
                 hex(&signer.address)
             ),
-            "give the key of the super admin: --file private_key",
+            "pass the super admin's key with `--file private_key`",
         ));
     }
     if checks_quorum && let Change::Validators(validators) = &change {
         quorum::check(runner, chain, validators).await?;
     }
     let transaction = change.transaction(&config, signer.family, &signer.private, &signer.address);
-    let transaction =
-        transaction.ok_or_else(|| refuse("super-admin", "", "this key cannot sign"))?;
+    let transaction = transaction.ok_or_else(|| {
+        refuse(
+            "super-admin",
+            "",
+            "cannot sign the transaction with this key",
+        )
+    })?;
     let act = rpc::call(rpc::SEND_RAW_TRANSACTION, &transaction);
-    let answer = runner.act(step(&node, "sends the change", act)).await;
+    let answer = runner
+        .act(step(&node, "sending the transaction", act))
+        .await;
     rpc::answer(&answer).map_err(|why| refuse("transaction", "", format!("{node}: {why}")))?;
     let limit_ms = LIMIT_MS.max(config.block_interval.saturating_mul(LIMIT_BLOCKS * 1000));
     let sent_at = runner.now_ms();
-    let mut says = "waits until it is in a block";
+    let mut says = "waiting for the transaction to be committed";
     loop {
         runner
             .sleep(&node, std::mem::take(&mut says), PAUSE_MS)
@@ -376,17 +382,17 @@ async fn change(
         if let Ok(config) = system_config(runner, &node).await
             && change.is_made(&config)
         {
-            return Ok(("it is in a block", config));
+            return Ok(("change committed", config));
         }
         if runner.now_ms().saturating_sub(sent_at) > limit_ms {
             return Err(refuse_with(
                 "transaction",
                 "",
                 format!(
-                    "{node} took the change, and it is in no block after {} s",
+                    "{node} accepted the transaction, but it was not committed within {} s",
                     limit_ms / 1000
                 ),
-                "see whether the chain makes blocks: kubectl chain status --probe",
+                "to check that the chain produces blocks, run: kubectl chain status --probe",
             ));
         }
     }

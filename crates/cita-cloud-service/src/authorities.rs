@@ -29,7 +29,7 @@ impl Authorities {
                 .parse::<Address>()
                 .map_err(|fault| refuse(format!("validator {number}: {fault}")))?;
             if all.contains(&address) {
-                return Err(refuse(format!("{address} stands there twice")));
+                return Err(refuse(format!("{address} is listed twice")));
             }
             all.push(address);
         }
@@ -103,7 +103,7 @@ mod tests {
     fn what_is_no_address_is_refused_with_its_place() {
         for (text, said) in [
             (format!("{},", address(1)), "validator 2: "),
-            (format!("{0},{0}", address(1)), "stands there twice"),
+            (format!("{0},{0}", address(1)), "is listed twice"),
             ("1234".to_owned(), "validator 1: "),
         ] {
             let fault = Authorities::parse(&text).unwrap_err().remove(0);

@@ -109,14 +109,14 @@ fn hex(digits: u8, description: &str) -> Value {
 /// JSON schema of a role's facts about a kind of subject; null when it has none. Further properties are allowed.
 pub fn schema(role: &str, kind: &str) -> Value {
     let grpc_port = || port("gRPC port inside the pod");
-    let address = || hex(40, "address of its key: 0x and 40 hex digits");
-    let key_id = || count("number of its key in the kms");
+    let address = || hex(40, "account address: 0x followed by 40 hex digits");
+    let key_id = || count("ID of the account's key in the KMS");
     let (properties, required) = match (role, kind) {
         ("network", "node") => (
             json!({
                 "grpcPort": grpc_port(),
-                "p2pPort": port("port on which other nodes reach it"),
-                "publicKey": {"type": "string", "description": "public key of its sessions, in hex"},
+                "p2pPort": port("peer-to-peer port"),
+                "publicKey": {"type": "string", "description": "public network key, in hex"},
             }),
             json!(["grpcPort", "p2pPort"]),
         ),
@@ -125,11 +125,11 @@ pub fn schema(role: &str, kind: &str) -> Value {
         }
         ("controller", "chain") => (
             json!({
-                "chainId": hex(64, "id of the chain: 0x and 64 hex digits"),
-                "genesisHash": hex(64, "hash of block 0: 0x and 64 hex digits"),
+                "chainId": hex(64, "chain ID: 0x followed by 64 hex digits"),
+                "genesisHash": hex(64, "hash of the genesis block: 0x followed by 64 hex digits"),
                 "blockInterval": count("seconds between blocks"),
-                "validators": count("how many the genesis names"),
-                "release": {"type": "string", "description": "the release that made the genesis"},
+                "validators": count("number of validators in the genesis block"),
+                "release": {"type": "string", "description": "release that created the genesis block"},
             }),
             json!(["blockInterval", "chainId", "genesisHash"]),
         ),

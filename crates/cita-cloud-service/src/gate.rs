@@ -39,7 +39,7 @@ async fn run(runner: &StepRunner, chain: &ChainInfo, node: &str) -> Result<Repor
     let others = others.filter(|id| *id != node).take(MAX_ASKED_NODES);
     let heights = query::heights(runner, others).await;
     let Some((highest, newest)) = query::highest(&heights) else {
-        return Ok(report("no other node answers".to_owned(), None));
+        return Ok(report("no other node responds".to_owned(), None));
     };
     let config = query::system_config(runner, highest).await;
     let interval = config.unwrap_or_default().block_interval;
@@ -66,7 +66,7 @@ async fn run(runner: &StepRunner, chain: &ChainInfo, node: &str) -> Result<Repor
         }
         Err(state) => {
             let message = format!(
-                "{name} got no new block within {} s of its restart: {state}; run the command again to continue",
+                "{name} received no new block within {} s of its restart: {state}; run the command again to continue",
                 timeout_ms / 1000
             );
             let hint = format!(

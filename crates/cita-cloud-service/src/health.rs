@@ -28,7 +28,7 @@ pub fn start(
     Ok(AsyncOperation::new(request.now_ms, |runner| async move {
         let heights = query::heights(&runner, running.iter()).await;
         let Some((highest, _)) = query::highest(&heights) else {
-            let message = "no node answers, so block production was not checked";
+            let message = "no node responds, so block production was not checked";
             return Ok(report("", vec![warning("no-answer", "", message)]));
         };
         let config = query::system_config(&runner, highest).await;
@@ -245,7 +245,7 @@ impl Check<'_> {
         };
         let names = self.chain.names(&silent);
         let remedy = format!("{verb} {}", self.chain.name(first));
-        let message = format!("{state}; validators that do not answer: {names}");
+        let message = format!("{state}; validators that do not respond: {names}");
         error("halted", "", message).hint(self.chain.command(&remedy))
     }
 }

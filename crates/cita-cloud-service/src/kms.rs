@@ -85,11 +85,11 @@ pub fn descriptor(kind: &Kind) -> Descriptor {
         options: container::options(json!({
             "password": {
                 "type": "string", "x-chain-secret": true, "x-chain-fixed": true,
-                "description": "password of the key databases of all new nodes and accounts; white space at its end is cut off, as the kms does. A strong one for each when absent",
+                "description": "password for the KMS databases of all new nodes and accounts; trailing whitespace is removed (default: a random password for each)",
             },
             "database": {
                 "type": "string", "x-chain-secret": true, "contentEncoding": "base64",
-                "description": "of one node: the kms.db of an account that is there already, with its password; its first key is the node's. Made when absent",
+                "description": "per node: an existing kms.db to import, together with its password; the node uses the first key (default: generated)",
             },
         })),
         kept: vec![
@@ -158,7 +158,7 @@ impl Kms {
             account::create(at, self.kind.family, generation(self.release), keeps_key)?
         };
         let key_id = key_id.parse().map_err(|_| {
-            let message = format!("the kept {KEY_ID} of {} is no number", at.call.subject);
+            let message = format!("the stored {KEY_ID} of {} is not a number", at.call.subject);
             vec![error("kept", "", message)]
         })?;
         let facts = KmsFacts {

@@ -23,7 +23,7 @@ pub fn schema() -> Value {
         "type": "string",
         "enum": names,
         "default": LogLevel::default().name(),
-        "description": "least severe messages that are logged, to logs/ on the volume and to the container's output",
+        "description": "minimum level of the messages written to the container log and to logs/ on the volume",
     })
 }
 

@@ -33,12 +33,12 @@ struct Arguments {
 pub fn operation() -> Operation {
     Operation {
         name: NAME.to_owned(),
-        summary: "make an account for a node or the super admin of a later chain, in a folder with its address; before 6.7 `--file` names a file with the password".to_owned(),
+        summary: "generate a node or super admin account in a directory named after its address; before 6.7, `--file` can supply the password".to_owned(),
         args: json!({
             "type": "object", "additionalProperties": false,
             "properties": {"family": {
                 "type": "string", "enum": ["sm", "eth"],
-                "description": "curve and hash: sm for kms_sm and crypto_sm, which is usual, eth for kms_eth and crypto_eth",
+                "description": "crypto family: sm (default) for kms_sm and crypto_sm, or eth for kms_eth and crypto_eth",
             }},
         }),
         offline: true,
@@ -81,7 +81,7 @@ pub fn create(all: &Topology, what: &Request, usual: Family) -> Result<Report, D
     let password = match what.files.first() {
         None => hex(&random(PASSWORD_BYTES)),
         Some(file) => String::from_utf8(file.bytes.clone())
-            .map_err(|_| refuse("password", "", format!("{} is no text", file.name)))?,
+            .map_err(|_| refuse("password", "", format!("{} is not valid UTF-8", file.name)))?,
     };
     let password =
         Password::parse(&password).map_err(|fault| refuse("password", "", fault.to_string()))?;

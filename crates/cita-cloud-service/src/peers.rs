@@ -123,13 +123,7 @@ impl Peers {
     }
 
     fn dialled_from(&self, from: &Site) -> Result<&[Peer], Diagnostics> {
-        let nobody = || {
-            vec![error(
-                "subject",
-                "",
-                format!("there is no node in {}", from.1),
-            )]
-        };
+        let nobody = || vec![error("subject", "", format!("no node found in {}", from.1))];
         let all = self.lists.get(from).ok_or_else(nobody)?.get_or_init(|| {
             let this = self.nodes.own().find(|node| site(node) == *from);
             let this = this.ok_or_else(nobody)?;

@@ -77,7 +77,7 @@ pub fn highest(heights: &Heights) -> Option<(&str, u64)> {
 pub async fn system_config(runner: &StepRunner, node: &str) -> Result<SystemConfig, String> {
     let outcome = send(runner, node, rpc::GET_SYSTEM_CONFIG, &[]).await;
     SystemConfig::read(rpc::answer(&outcome)?)
-        .ok_or_else(|| "the controller's answer cannot be read".to_owned())
+        .ok_or_else(|| "cannot parse the controller's response".to_owned())
 }
 
 /// The hash of a block, or `None` if the node does not answer or does not have the block.

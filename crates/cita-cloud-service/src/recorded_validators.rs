@@ -55,7 +55,7 @@ pub async fn write(runner: &StepRunner, validators: Vec<String>) -> Result<(), S
         step(CHAIN, "", 0, Act::Remember(state)),
         step(
             CHAIN,
-            "updating the disruption budget",
+            "updating the PodDisruptionBudget",
             APPLY_TIMEOUT_MS,
             Act::Amend("{}".to_owned()),
         ),

@@ -182,7 +182,7 @@ impl Repair {
         }
         let name = self.chain.name(&self.node);
         if self.chain.nodes.own().count() > 1 {
-            let message = format!("{name} must fetch its blocks, but no other node answers");
+            let message = format!("{name} must fetch its blocks, but no other node responds");
             let hint = self.chain.command("start --all");
             return Err(refuse_with(NAME, "", message, hint));
         }

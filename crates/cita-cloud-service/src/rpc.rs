@@ -72,12 +72,9 @@ pub fn answer_of<'a>(who: &str, outcome: &'a Outcome) -> Result<&'a [u8], String
     let response = outcome
         .answer
         .as_ref()
-        .map_err(|failure| format!("the {who} does not answer: {}", failure.message))?;
+        .map_err(|failure| format!("the {who} does not respond: {}", failure.message))?;
     if response.code != 200 {
-        return Err(format!(
-            "the {who} answers with HTTP status {}",
-            response.code
-        ));
+        return Err(format!("the {who} returned HTTP status {}", response.code));
     }
     let more: Value = serde_json::from_str(&response.more).unwrap_or_default();
     let grpc = |key: &str| {
@@ -88,12 +85,10 @@ pub fn answer_of<'a>(who: &str, outcome: &'a Outcome) -> Result<&'a [u8], String
         None | Some("0") => {}
         Some(code) => {
             let message = grpc("grpc-message").unwrap_or_default();
-            return Err(format!(
-                "the {who} answers with gRPC status {code} {message}"
-            ));
+            return Err(format!("the {who} returned gRPC status {code} {message}"));
         }
     }
-    message(&response.body).ok_or_else(|| format!("the {who}'s answer cannot be read"))
+    message(&response.body).ok_or_else(|| format!("cannot parse the {who}'s response"))
 }
 
 /// The height in an answer to [`GET_BLOCK_NUMBER`].
@@ -105,7 +100,7 @@ pub fn block_number(outcome: &Outcome) -> Result<u64, String> {
         // A height of 0 is left out.
         Some([]) => Ok(0),
         Some([(1, protobuf::Value::Number(height))]) => Ok(*height),
-        _ => Err("the controller's answer is no block number".to_owned()),
+        _ => Err("the controller's response is not a block number".to_owned()),
     }
 }
 
@@ -180,6 +175,6 @@ mod tests {
                 message: "refused".to_owned(),
             }),
         };
-        assert!(answer(&away).unwrap_err().contains("does not answer"));
+        assert!(answer(&away).unwrap_err().contains("does not respond"));
     }
 }

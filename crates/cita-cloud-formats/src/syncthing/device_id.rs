@@ -16,16 +16,18 @@ const ALPHABET: &[u8; 32] = b"ABCDEFGHIJKLMNOPQRSTUVWXYZ234567";
 #[derive(Debug, Clone, PartialEq, Eq, Error)]
 pub enum DeviceIdError {
     /// Not eight groups of seven upper-case letters and digits 2 to 7.
-    #[error("device id {0:?} is not eight groups of seven characters A-Z and 2-7 joined by -")]
+    #[error(
+        "invalid device ID {0:?}: expected eight groups of seven characters (A-Z, 2-7), separated by hyphens"
+    )]
     Shape(String),
     /// A check character is wrong, as after a typing error.
-    #[error("device id {0:?} has a wrong check character, so it was mistyped or cut")]
+    #[error("invalid device ID {0:?}: wrong check character; the ID may be mistyped or truncated")]
     Check(String),
 }
 
 /// A certificate that is not one PEM block.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Error)]
-#[error("not a certificate in pem form")]
+#[error("invalid certificate: expected PEM")]
 pub struct CertificateError;
 
 /// A device id in its canonical form: 63 characters with the dashes.

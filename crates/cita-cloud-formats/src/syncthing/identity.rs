@@ -32,10 +32,10 @@ pub enum IdentityError {
     #[error(transparent)]
     Entropy(#[from] EntropyError),
     /// A certificate ends in the year 9999 at the latest.
-    #[error("a certificate cannot begin {0} ms after 1970")]
+    #[error("invalid certificate start time: {0} ms since the Unix epoch")]
     Date(u64),
     /// The encoder refused; does not happen with documents of this size.
-    #[error("cannot write a pem document")]
+    #[error("cannot encode the PEM document")]
     Pem,
 }
 

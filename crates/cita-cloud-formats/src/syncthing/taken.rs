@@ -15,15 +15,15 @@ use super::identity::{Identity, PKCS8_PREFIX};
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Error)]
 pub enum TakenError {
     /// It is not one block `CERTIFICATE`.
-    #[error("the certificate is none in pem form")]
+    #[error("invalid certificate: expected PEM")]
     Certificate,
     /// It is of another kind, or no key.
     #[error(
-        "the key is none of Syncthing: one block EC PRIVATE KEY on the curve P-384, or PRIVATE KEY of Ed25519"
+        "invalid Syncthing key: expected one PEM block, either EC PRIVATE KEY (P-384) or PRIVATE KEY (Ed25519)"
     )]
     Key,
     /// They were not made together.
-    #[error("the key is not that of the certificate")]
+    #[error("the key does not match the certificate")]
     Mismatch,
 }
 

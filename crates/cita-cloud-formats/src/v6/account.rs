@@ -21,7 +21,7 @@ const BLS_ORDER: [u8; 32] = [
 
 /// A scalar that is no private key of this generation.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Error)]
-#[error("not a private key: the scalar is zero, or not below the order of BLS12-381")]
+#[error("invalid private key: the scalar must be nonzero and less than the order of BLS12-381")]
 pub struct InvalidPrivateKey;
 
 /// Makes the account of a scalar: [`Account::sm`] or [`Account::eth`].

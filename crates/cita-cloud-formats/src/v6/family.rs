@@ -21,7 +21,7 @@ pub enum Family {
 
 /// A word that names no family.
 #[derive(Debug, Clone, PartialEq, Eq, Error)]
-#[error("{0:?} is neither sm nor eth")]
+#[error("unknown crypto family {0:?}: expected sm or eth")]
 pub struct FamilyError(String);
 
 impl Family {
@@ -111,6 +111,9 @@ mod tests {
             assert_eq!(family.to_string().parse(), Ok(family));
         }
         let refused = "SM".parse::<Family>().unwrap_err();
-        assert_eq!(refused.to_string(), "\"SM\" is neither sm nor eth");
+        assert_eq!(
+            refused.to_string(),
+            "unknown crypto family \"SM\": expected sm or eth"
+        );
     }
 }

@@ -23,11 +23,11 @@ pub async fn check(
         return Ok(());
     }
     let message = format!(
-        "the chain would halt, since {needed} of {all} validators must run then: {}",
+        "the change would halt the chain, because {needed} of {all} validators must run: {}",
         down.join(", ")
     );
     let hint = format!(
-        "start them with `{}`, or pass allowQuorumLoss=true if they run elsewhere",
+        "start the validators with `{}`, or pass allowQuorumLoss=true if they run elsewhere",
         chain.command("start --all")
     );
     Err(refuse_with("quorum", "/validator", message, hint))
@@ -36,7 +36,7 @@ pub async fn check(
 /// `None` for a validator that runs, and for another party's validator, which cannot be asked.
 async fn why_down(runner: &StepRunner, chain: &ChainInfo, address: &[u8]) -> Option<String> {
     let Some(node) = chain.node_at(address) else {
-        return Some(format!("{} is no node of this chain", hex(address)));
+        return Some(format!("{} is not a node of this chain", hex(address)));
     };
     if node.foreign {
         return None;
@@ -44,5 +44,5 @@ async fn why_down(runner: &StepRunner, chain: &ChainInfo, address: &[u8]) -> Opt
     let height = query::height(runner, &node.id).await;
     height
         .is_err()
-        .then(|| format!("{} does not answer", node.name))
+        .then(|| format!("{} does not respond", node.name))
 }

@@ -269,7 +269,7 @@ fn a_list_of_which_too_few_run_is_not_sent() {
     let mut mistyped = json!({"validator": "ab".repeat(20)});
     let refused = run(&mut alone, ADD_VALIDATOR, &mistyped).unwrap_err();
     assert!(
-        refused.contains("2 of 2 validators must run then: 0xabab"),
+        refused.contains("2 of 2 validators must run: 0xabab"),
         "{refused}"
     );
     assert_eq!(alone.validators, [[9; 20]]);
@@ -293,7 +293,7 @@ fn two_of_three_are_enough_for_raft_alone() {
     for consensus in ["consensus_overlord", "consensus_bft"] {
         let refused = third(consensus).unwrap_err();
         assert!(
-            refused.ends_with("3 of 3 validators must run then: node2 does not answer"),
+            refused.ends_with("3 of 3 validators must run: node2 does not respond"),
             "{refused}"
         );
     }
@@ -306,7 +306,7 @@ fn blocks_that_are_minutes_apart_are_warned_of_and_waited_for() {
         ..chain()
     };
     let said = run(&mut chain, SET_BLOCK_INTERVAL, &json!({"seconds": 600})).unwrap();
-    assert!(said.contains("no block came for 300 s"), "{said}");
+    assert!(said.contains("after 300 s without a block"), "{said}");
     let said = run(&mut chain, SET_BLOCK_INTERVAL, &json!({"seconds": 3})).unwrap();
-    assert_eq!(said, "it is in a block: 3 validators, a block every 3 s");
+    assert_eq!(said, "change committed: 3 validators, a block every 3 s");
 }

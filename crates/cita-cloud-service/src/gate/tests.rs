@@ -33,7 +33,7 @@ fn a_node_that_stays_behind_stops_the_rollout() {
     let mut network = Network::new(4).with(0, Fault::Unreachable, 0);
     let message = gate(&mut network).unwrap_err().remove(0).message;
     assert!(
-        message.contains("block 100: the controller does not answer"),
+        message.contains("block 100: the controller does not respond"),
         "{message}"
     );
 }

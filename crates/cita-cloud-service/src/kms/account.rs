@@ -35,12 +35,12 @@ pub fn create(
     let password = match options.password {
         Some(text) => Password::parse(&text).map_err(|fault| {
             let hint =
-                "a file made with `echo -n` or `printf`, or leave the option out for a strong one";
+                "write the password file with `echo -n` or `printf`, or omit the option to generate a password";
             vec![error("password", "/password", fault.to_string()).hint(hint)]
         })?,
         None if brings_own => {
-            let message = "a database that is there already has a password, which is not given";
-            let hint = "`passwordFile` beside `databaseFile`: the key_file with which it was made";
+            let message = "the imported KMS database requires its password";
+            let hint = "next to `databaseFile`, set `passwordFile` to the account's key_file";
             return Err(vec![error("password", "/password", message).hint(hint)]);
         }
         None => random_password(at)?,
@@ -48,7 +48,10 @@ pub fn create(
     let entropy = |fault: &dyn std::fmt::Display| vec![error("entropy", "", fault.to_string())];
     let (private, public, database) = if let Some(encoded) = options.database {
         let refuse = |fault: KmsDbError| {
-            let message = format!("the database of {}: {fault}", at.call.subject);
+            let message = format!(
+                "cannot import the KMS database of {}: {fault}",
+                at.call.subject
+            );
             vec![error("database", "/database", message)]
         };
         let database = decoded(&encoded).ok_or_else(|| refuse(KmsDbError::NoDatabase))?;
@@ -100,7 +103,10 @@ fn random_password(at: &CallContext<'_>) -> Result<Password, Diagnostics> {
         return Err(vec![error(
             "entropy",
             "",
-            format!("the host gave {} bytes of {PASSWORD_BYTES}", drawn.len()),
+            format!(
+                "the host returned {} random bytes, expected {PASSWORD_BYTES}",
+                drawn.len()
+            ),
         )]);
     }
     Password::parse(&hex(&drawn))

@@ -120,7 +120,7 @@ fn a_lost_volume_needs_another_node_with_the_blocks() {
         .unwrap_err()
         .remove(0)
         .message;
-    assert!(message.contains("no other node answers"), "{message}");
+    assert!(message.contains("no other node responds"), "{message}");
 
     let args = json!({"plan": true, "lostVolumes": ["data"]});
     let report = Network::new(1).run(start, "node/node0", &args).unwrap();

@@ -234,7 +234,7 @@ pub fn options(mut properties: Value) -> Value {
         let names: Vec<&str> = LogLevel::ALL.iter().map(|level| level.name()).collect();
         let level = json!({
             "type": "string", "enum": names, "default": LogLevel::default().name(),
-            "description": "least severe messages that are logged, to the container's output",
+            "description": "minimum level of the messages written to the container log",
         });
         all.insert("logLevel".to_owned(), level);
     }

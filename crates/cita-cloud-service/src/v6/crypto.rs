@@ -118,10 +118,10 @@ pub fn image_warning(at: &CallContext<'_>, plugin: &str, features: &str) -> Opti
     if account.family != Family::Eth.to_string() || !is_published {
         return None;
     }
-    let message =
-        format!("{image} is built for crypto_sm, and a chain of crypto_eth does not work with it");
-    let hint =
-        format!("`--{role}-image` with a build of `--no-default-features --features {features}`");
+    let message = format!("{image} is built for crypto_sm and does not work with crypto_eth");
+    let hint = format!(
+        "set `--{role}-image` to an image built with `--no-default-features --features {features}`"
+    );
     Some(warning("crypto", "", message).hint(hint))
 }
 

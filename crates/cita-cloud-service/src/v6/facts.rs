@@ -89,18 +89,18 @@ pub fn schema(role: &str, kind: &str) -> Value {
         "grpcPort": port("gRPC port inside the pod"),
         "config": {
             "type": "object", "additionalProperties": {"type": "object"},
-            "description": "release 6.7: its sections of `config.toml`, without secrets; an empty `domain` becomes the node's name",
+            "description": "release 6.7: the service's sections of `config.toml`, without secrets; an empty `domain` is replaced with the node's name",
         },
     });
     let mut required = vec!["config", "grpcPort"];
     let more = match (role, kind) {
-        ("network", "node") => Some(("p2pPort", port("port on which other nodes reach it"))),
+        ("network", "node") => Some(("p2pPort", port("peer-to-peer port"))),
         ("consensus", "node") => Some((
             "validatorAddress",
             hex(
                 40,
                 96,
-                "release 6.7: address by which the node votes, 40 or 96 hex digits",
+                "release 6.7: the node's validator address, 40 or 96 hex digits",
             ),
         )),
         ("executor" | "storage" | "controller", "node") => None,
@@ -109,8 +109,8 @@ pub fn schema(role: &str, kind: &str) -> Value {
             return json!({
                 "type": "object",
                 "properties": {
-                    "address": hex(40, 40, "address of its key: 40 hex digits"),
-                    "family": {"type": "string", "enum": ["sm", "eth"], "description": "curve and hash of the chain"},
+                    "address": hex(40, 40, "account address: 40 hex digits"),
+                    "family": {"type": "string", "enum": ["sm", "eth"], "description": "crypto family (curve and hash) of the chain"},
                 },
                 "required": ["address", "family"],
             });

@@ -26,10 +26,10 @@ pub fn schema() -> Value {
         "type": "object", "additionalProperties": false,
         "properties": {"privateKey": {
             "type": "string", "x-chain-secret": true, "contentEncoding": "base64",
-            "description": "of one node: the file private_key of an account that is there already, 64 hex digits. Made when absent",
+            "description": "per node: the private_key file of an existing account, 64 hex digits (default: generated)",
         }, "nodeAddress": {
             "type": "string", "format": "file",
-            "description": "its file node_address, which must be that of the key: a key does not tell of which crypto it is",
+            "description": "per node: the account's node_address file, used to check that the key belongs to the chain's crypto family",
         }},
     })
 }
@@ -47,7 +47,7 @@ pub fn account(
         return Ok(None);
     };
     let refuse = |why: &str| {
-        let message = format!("the private key of {}: {why}", at.call.subject);
+        let message = format!("invalid private key for {}: {why}", at.call.subject);
         vec![error("private-key", "/privateKey", message)]
     };
     // Typed in place of a file it is no base64.
@@ -56,12 +56,12 @@ pub fn account(
     } else {
         let bytes = decoded(&text).unwrap_or_default();
         if bytes.starts_with(SQLITE) {
-            let why = "it is a kms.db, of a release before 6.7; this one reads a file private_key of 64 hex digits";
+            let why = "the file is a kms.db from an earlier release; release 6.7 requires a private_key file with 64 hex digits";
             return Err(refuse(why));
         }
         let file = std::str::from_utf8(&bytes).ok();
         file.and_then(parse_private_key)
-            .ok_or_else(|| refuse("expected a file private_key of 64 hex digits"))?
+            .ok_or_else(|| refuse("expected a private_key file with 64 hex digits"))?
     };
     let account = of_scalar(&scalar).map_err(|fault| refuse(&fault.to_string()))?;
     if let Some(known) = options.node_address.as_deref().map(str::trim)
@@ -71,12 +71,11 @@ pub fn account(
     {
         // Not what the file holds: it may be the key, named by mistake.
         let message = format!(
-            "the private key of {} has the address {} with this crypto, and its node_address is another",
+            "the private key of {} has the address {} with this crypto plugin, which does not match its node_address",
             at.call.subject,
             account.address()
         );
-        let hint =
-            "name the crypto that made the account: `--crypto crypto_eth` or `--crypto crypto_sm`";
+        let hint = "select the crypto plugin that the account was created for: `--crypto crypto_eth` or `--crypto crypto_sm`";
         return Err(vec![
             error("private-key", "/nodeAddress", message).hint(hint),
         ]);

@@ -79,7 +79,7 @@ impl Voters {
             nodes: nodes.all().filter_map(|it| by_address(&it.id)).collect(),
             recorded: recorded_validators::read(host, signer),
             hint: format!(
-                "first remove its vote: {}",
+                "first remove the node from the validator set: {}",
                 command(&nodes, "run remove-validator validator={name}")
             ),
             ready,
@@ -106,7 +106,7 @@ impl Voters {
         let away: Vec<String> = addresses
             .iter()
             .filter(|address| node(address).is_none())
-            .map(|address| format!("{address}, which has no node here"))
+            .map(|address| format!("{address} (not a node of this chain)"))
             .collect();
         let voters = addresses.iter().filter_map(node).chain(away.clone());
         self.done(voters.collect(), away)
@@ -201,7 +201,7 @@ mod tests {
     fn the_controller_knows_who_votes() {
         let quorum = run(Some(&["0b0b", "0c0c"]), recorded(&["0a0a"]));
         assert_eq!(quorum.voters[0], "node/b");
-        assert_eq!(quorum.away, ["0c0c, which has no node here"]);
+        assert_eq!(quorum.away, ["0c0c (not a node of this chain)"]);
     }
 
     #[test]
@@ -227,7 +227,7 @@ mod tests {
         assert_eq!(quorum.voters, ["node/b"]);
         assert_eq!(
             quorum.hint,
-            "first remove its vote: kubectl chain run remove-validator validator={name} --chain test-chain -n default"
+            "first remove the node from the validator set: kubectl chain run remove-validator validator={name} --chain test-chain -n default"
         );
     }
 }

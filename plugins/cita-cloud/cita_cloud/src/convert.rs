@@ -70,16 +70,23 @@ impl Convert for Converter {
             return cloud_config::read(&files);
         }
         if format != SERVICE_CONFIG {
-            let message = format!("the format {format} is not known");
-            let known = format!("known: {SERVICE_CONFIG}, {CLOUD_CONFIG}");
+            let message = format!("unknown format {format}");
+            let known = format!("supported formats: {SERVICE_CONFIG}, {CLOUD_CONFIG}");
             return Err(refuse(message, &known));
         }
         let [file] = files.as_slice() else {
-            let message = format!("{} files are given, expected one", files.len());
-            return Err(refuse(message, "one service-config.toml makes a chain"));
+            let message = format!("expected one file, got {}", files.len());
+            return Err(refuse(
+                message,
+                "pass one service-config.toml for each chain",
+            ));
         };
-        let text = str::from_utf8(&file.bytes)
-            .map_err(|_| refuse(format!("{} is no text", file.name), "save it as UTF-8"))?;
+        let text = str::from_utf8(&file.bytes).map_err(|_| {
+            refuse(
+                format!("{} is not valid UTF-8", file.name),
+                "save the file as UTF-8",
+            )
+        })?;
         let mut reader = Reader {
             name: &file.name,
             text,
@@ -91,7 +98,8 @@ impl Convert for Converter {
             ..warning(
                 SERVICE_CONFIG,
                 "",
-                "the file names the services only: what was on the command line of create_k8s_config.py is set by `--nodes`, `--expose-port` and other flags",
+                "the file defines only the services; replace the arguments of create_k8s_config.py with flags such as \
+                 `--nodes` and `--expose-port` (see docs/guides/migrate-runner-k8s.md)",
             )
         });
         let chain = json!({
@@ -126,10 +134,10 @@ impl Reader<'_> {
     fn services(&mut self) -> Result<Map<String, Value>, Diagnostics> {
         let root = DeTable::parse(self.text).map_err(|fault| {
             let at = fault.span().map_or(0, |span| span.start);
-            let message = format!("no TOML: {}", fault.message());
+            let message = format!("invalid TOML: {}", fault.message());
             refuse(
                 self.message_at(at, "", &message),
-                "see it with an editor that knows TOML",
+                "fix the TOML syntax on that line",
             )
         })?;
         let mut tables = Vec::new();
@@ -151,13 +159,14 @@ impl Reader<'_> {
             let known = ROLES.map(|(role, _)| role).join(", ");
             let text = |key: &str| table.and_then(|it| text(it, key));
             let Some((name, table)) = text("name").zip(table) else {
-                let message = self.message_at(at, &format!("/services/{index}"), "it has no name");
-                return Err(refuse(message, &format!("`name` is one of {known}")));
+                let message =
+                    self.message_at(at, &format!("/services/{index}"), "the service has no name");
+                return Err(refuse(message, &format!("set `name` to one of: {known}")));
             };
             let Some((role, plugin)) = ROLES.into_iter().find(|(role, _)| *role == name.0) else {
-                let message = format!("there is no service {:?}", name.0);
+                let message = format!("unknown service {:?}", name.0);
                 let message = self.message_at(name.1, &format!("/services/{index}/name"), &message);
-                return Err(refuse(message, &format!("one of {known}")));
+                return Err(refuse(message, &format!("use one of: {known}")));
             };
             let service_table = ServiceTable {
                 role,
@@ -168,9 +177,9 @@ impl Reader<'_> {
             };
             let service = self.service(&service_table)?;
             if services.insert(role.to_owned(), service).is_some() {
-                let message = format!("the service {role} stands there twice");
+                let message = format!("the service {role} is defined twice");
                 let message = self.message_at(at, &format!("/services/{index}"), &message);
-                return Err(refuse(message, "take one of them out"));
+                return Err(refuse(message, "remove one of the definitions"));
             }
         }
         let missing: Vec<&str> = ROLES
@@ -179,9 +188,8 @@ impl Reader<'_> {
             .filter(|role| !services.contains_key(*role))
             .collect();
         if !missing.is_empty() {
-            let message = format!("{}: there is no service {}", self.name, missing.join(", "));
-            let hint =
-                "a node has all six: each is a table [[services]] with name, docker_image and cmd";
+            let message = format!("{}: missing services: {}", self.name, missing.join(", "));
+            let hint = "define all six services, each as a [[services]] table with name, docker_image and cmd";
             return Err(refuse(message, hint));
         }
         Ok(services)
@@ -190,10 +198,14 @@ impl Reader<'_> {
     fn service(&mut self, service_table: &ServiceTable<'_>) -> Result<Value, Diagnostics> {
         let path = |key: &str| format!("/services/{}/{key}", service_table.index);
         let Some((image, at)) = text(service_table.table, "docker_image") else {
-            let message = self.message_at(service_table.at, &path("docker_image"), "it is missing");
+            let message = self.message_at(
+                service_table.at,
+                &path("docker_image"),
+                "missing required key",
+            );
             return Err(refuse(
                 message,
-                "`docker_image` names the image of the service",
+                "set `docker_image` to the image of the service",
             ));
         };
         let name = split_tag(image).0.rsplit('/').next();
@@ -220,7 +232,7 @@ impl Reader<'_> {
                 .find(|(role, _)| *role == service_table.role);
             let own = own.map_or("", |(_, command)| command);
             if !command.split_whitespace().eq(own.split_whitespace()) {
-                let reason = format!("it has no effect: the service is started with `{own}`");
+                let reason = format!("ignored: the service always starts with `{own}`");
                 self.warn(at, &path("cmd"), &reason, "");
             }
         }
@@ -253,34 +265,35 @@ impl Reader<'_> {
             .any(|project| place == format!("{project}{name}"));
         if name != service_table.plugin && (of_project || OTHER_IMPLEMENTATIONS.contains(&name)) {
             let reason = format!(
-                "{name} is another implementation than {}, but is started with the command and files of that",
+                "{name} is not {}, but will start with that plugin's command and files",
                 service_table.plugin
             );
-            let hint = format!("an image of {} fits", service_table.plugin);
+            let hint = format!("use a {} image", service_table.plugin);
             self.warn(at, &path, &reason, &hint);
             return false;
         }
         match tag {
             None if of_project => {
                 let reason = format!(
-                    "without a tag it would be the newest image, which no longer works here; the default of the plugin {} is used",
+                    "an image without a tag means `latest`, which is incompatible; using the default image of {}",
                     service_table.plugin
                 );
                 self.info(at, &path, &reason);
                 return true;
             }
             None | Some("latest") => {
-                let reason = "whenever a pod starts it gets the newest image, which works only while that is v4.0.0";
-                self.warn(at, &path, reason, "name the tag");
+                let reason =
+                    "pods will pull the latest image, which works only if that image is v4.0.0";
+                self.warn(at, &path, reason, "pin the image to a version tag");
             }
             Some(tag) => {
                 let generation = generation(tag);
                 let fits = |it: u32| it == 4 || (it == 5 && service_table.role == "executor");
                 if let Some(other) = generation.filter(|it| !fits(*it)) {
                     let reason = format!(
-                        "it is of generation {other}, but is started with the command and files of {RELEASE}"
+                        "the image has major version {other}, but will start with the command and files of {RELEASE}"
                     );
-                    let hint = format!("an image of {} {RELEASE} fits", service_table.plugin);
+                    let hint = format!("use a {} {RELEASE} image", service_table.plugin);
                     self.warn(at, &path, &reason, &hint);
                 }
             }
@@ -289,12 +302,7 @@ impl Reader<'_> {
     }
 
     fn warn_of_unknown_key(&mut self, at: usize, key: &str) {
-        self.warn(
-            at,
-            &format!("/{key}"),
-            "it has no effect: no such key is known here",
-            "",
-        );
+        self.warn(at, &format!("/{key}"), "ignored: unknown key", "");
     }
 
     fn warn(&mut self, at: usize, path: &str, reason: &str, hint: &str) {

@@ -92,7 +92,7 @@ pub fn descriptor() -> Descriptor {
             health("check that the chain produces blocks and that all nodes follow it"),
             metrics(crate::metrics::SUMMARY),
             observe(
-                "newest block of each node, who made it, and whether the nodes are connected",
+                "show each node's latest block, its proposer, and peer connections",
                 &["node"],
             ),
         ]
@@ -125,7 +125,7 @@ pub fn descriptor() -> Descriptor {
         default_release: RELEASE.to_owned(),
         kinds: vec![Kind {
             name: "account".to_owned(),
-            summary: "the super admin's account, unless the option superAdmin names one".to_owned(),
+            summary: "the super admin's account, unless the superAdmin option is set".to_owned(),
             ..Kind::default()
         }],
         rollout: vec![Rollout {
@@ -186,7 +186,7 @@ fn catch_up() -> Operation {
 fn status() -> Operation {
     Operation {
         name: "status".to_owned(),
-        summary: "block height, and whether it advances".to_owned(),
+        summary: "show the block height and whether it is advancing".to_owned(),
         kind: "node".to_owned(),
         hook: "status".to_owned(),
         exec: vec!["controller".to_owned()],

@@ -25,11 +25,11 @@ pub fn identity(at: &CallContext<'_>, node: &Subject) -> Result<Identity, Diagno
         (Some(certificate), Some(key)) => taken::identity(certificate, key)
             .map_err(|fault| refuse("/deviceCertificate", format!("{}: {fault}", node.name)))?,
         (Some(_), None) => {
-            let message = format!("{} has a certificate without its key", node.name);
+            let message = format!("{} has a Syncthing certificate but no key", node.name);
             return Err(refuse("/deviceKey", message));
         }
         (None, Some(_)) => {
-            let message = format!("{} has a key without its certificate", node.name);
+            let message = format!("{} has a Syncthing key but no certificate", node.name);
             return Err(refuse("/deviceCertificate", message));
         }
     };
@@ -41,10 +41,10 @@ pub fn identity(at: &CallContext<'_>, node: &Subject) -> Result<Identity, Diagno
             .map_err(|fault| refuse(path, format!("{}: {fault}", node.name)))?;
         if expected != identity.device_id {
             let message = format!(
-                "{} has the certificate of {}, and not of {expected}",
+                "the Syncthing certificate of {} has the device ID {}, expected {expected}",
                 node.name, identity.device_id
             );
-            let hint = "name the certificate and the key of that device, or leave `deviceId` out";
+            let hint = "use the certificate and key of that device, or omit `deviceId`";
             return Err(vec![error("device", path, message).hint(hint)]);
         }
     }

@@ -53,8 +53,9 @@ pub fn decide(expose: &Value, options: &Options, nodes: u32) -> Result<Exposure,
         None | Some(Value::Null) => None,
         Some(kind) => Some(
             serde_json::from_value::<ServiceType>(kind.clone()).map_err(|_| {
-                let message =
-                    format!("expose type {kind} is none of ClusterIP, NodePort, LoadBalancer");
+                let message = format!(
+                    "invalid expose type {kind}: expected ClusterIP, NodePort or LoadBalancer"
+                );
                 vec![error("expose", "/expose/type", message)]
             })?,
         ),
@@ -83,8 +84,9 @@ pub fn decide(expose: &Value, options: &Options, nodes: u32) -> Result<Exposure,
     }
     if asked.is_some() {
         let message =
-            format!("{nodes} nodes need the NodePorts {base} to {last}, and ports end at 65535");
-        let hint = "a lower port, `exposeExecutor: false`, or `expose: {type: ClusterIP}`";
+            format!("{nodes} nodes need NodePorts {base} to {last}, but the highest port is 65535");
+        let hint =
+            "use a lower port, or set `exposeExecutor: false` or `expose: {type: ClusterIP}`";
         return Err(vec![error("node-port", path, message).hint(hint)]);
     }
     exposure.kind = ServiceType::ClusterIp;
@@ -100,14 +102,20 @@ fn base(expose: &Value, options: &Options) -> Result<(u16, &'static str), Diagno
     let path = "/expose/port";
     let number = port.as_u64().and_then(|port| u16::try_from(port).ok());
     let Some(port) = number.filter(|port| *port > 0) else {
-        return Err(vec![error("expose", path, format!("{port} is no port"))]);
+        return Err(vec![error(
+            "expose",
+            path,
+            format!("invalid port {port}: expected 1 to 65535"),
+        )]);
     };
     if options.node_port != NODE_PORT && options.node_port != port {
         let message = format!(
-            "expose.port is {port}, but the option nodePort is {}",
+            "expose.port is {port}, but the nodePort option is {}",
             options.node_port
         );
-        return Err(vec![error("expose", path, message).hint("say one of them")]);
+        return Err(vec![
+            error("expose", path, message).hint("set only one of the two"),
+        ]);
     }
     Ok((port, path))
 }
@@ -124,7 +132,7 @@ pub fn of(chain: &Subject) -> Result<Exposure, Diagnostics> {
             vec![error(
                 "topology",
                 "",
-                format!("extra of the chain does not fit: {fault}"),
+                format!("invalid `extra` data in the topology: {fault}"),
             )]
         })
 }
@@ -178,10 +186,10 @@ impl Exposure {
     pub fn note(&self) -> Option<Diagnostic> {
         if let Some(last) = self.overflow {
             let message = format!(
-                "the chain is reached inside the cluster only: its block of NodePorts would be {} to {last}, and the range ends at 32767",
+                "the chain is reachable only inside the cluster: it needs NodePorts {} to {last}, but the NodePort range ends at 32767",
                 self.base
             );
-            let hint = "`exposeExecutor: false` leaves one port, the RPC's";
+            let hint = "set `exposeExecutor: false` to use a single NodePort, for the RPC";
             return Some(warning("expose", "/expose", message).hint(hint));
         }
         (self.kind == ServiceType::ClusterIp).then(|| Diagnostic {
@@ -189,7 +197,7 @@ impl Exposure {
             ..warning(
                 "expose",
                 "/expose",
-                "the chain is reached inside the cluster only",
+                "the chain is reachable only inside the cluster",
             )
         })
     }
@@ -253,9 +261,9 @@ mod tests {
             )
         };
         for (port, said) in [
-            (0, "no port"),
+            (0, "invalid port"),
             (65_530, "65530 to 65545"),
-            (70_000, "no port"),
+            (70_000, "invalid port"),
         ] {
             let refused = asked(port).unwrap_err();
             assert!(refused[0].message.contains(said), "{}", refused[0].message);

@@ -188,16 +188,16 @@ impl CitaCloud {
             return Ok(());
         }
         let message = format!(
-            "this chain was made by release {made}, and cannot go on with {asked}: services of another generation would sign with a wrong key without a word, and read other files"
+            "cannot change the release from {made} to {asked}: the new services would read different files and silently sign with the wrong key"
         );
-        let hint = format!("`--release {made}`, or a chain of another name for {asked}");
+        let hint = format!("keep `--release {made}`, or create a new chain with release {asked}");
         Err(vec![error("release", "/release", message).hint(hint)])
     }
 
     /// A note about the release that CITA-Cloud maintains.
     fn newer_release_note(&self) -> Diagnostic {
         let message = format!(
-            "release {} is no longer maintained by CITA-Cloud, release {current} is: for a chain of that one, create it with `--release {current}`",
+            "CITA-Cloud no longer maintains release {}; to use the maintained release, create the chain with `--release {current}`",
             self.nodes.topology.release,
             current = v6::RELEASE
         );
@@ -219,14 +219,16 @@ impl CitaCloud {
         let gone = votes.checked_sub(nodes).filter(|gone| *gone > 0)?;
         let needed = votes / 2 + 1;
         let means = if nodes < needed {
-            format!("a block needs {needed} nodes, and {nodes} are left: the chain stands still")
+            format!(
+                "quorum requires {needed} nodes and only {nodes} remain, so the chain is halted"
+            )
         } else {
-            format!("a block needs {needed} of the {nodes} nodes that are left")
+            format!("quorum requires {needed} of the {nodes} remaining nodes")
         };
         let message = format!(
-            "{gone} of the {votes} validators of the genesis have no node any more. Their votes count for good, since {RELEASE} cannot change its validators: {means}"
+            "{gone} of the {votes} validators no longer have a node, but still count because {RELEASE} cannot change its validators: {means}"
         );
-        let hint = "a chain of release v5.0.0 or 6.7 can: kubectl chain run remove-validator";
+        let hint = "only releases v5.0.0 and 6.7 support `kubectl chain run remove-validator`";
         Some(warning("validators-gone", "", message).hint(hint))
     }
 
@@ -243,17 +245,17 @@ impl CitaCloud {
             return Ok(None);
         }
         let votes = if self.has_fixed_validators() {
-            "follows without a vote, since v4.0.0 cannot change its validators"
+            "cannot vote, because v4.0.0 cannot change its validators"
         } else {
-            "has no vote unless the super admin has given it one: kubectl chain run add-validator NODE"
+            "cannot vote unless the super admin runs `kubectl chain run add-validator NODE`"
         };
         let files = if current::is_current(&self.nodes.topology) {
             ""
         } else {
-            ". The others send blocks to a new node within some two minutes, when the new list of nodes has reached their pods"
+            "; a new node receives blocks after about two minutes, when the other pods have the new node list"
         };
         let message = format!(
-            "{} joined after the genesis, and {votes}{files}",
+            "{} joined after genesis and {votes}{files}",
             late.join(", ")
         );
         Ok(Some(Diagnostic {

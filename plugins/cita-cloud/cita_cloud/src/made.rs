@@ -30,32 +30,32 @@ pub fn operations() -> Vec<Operation> {
     };
     let text = |description: &str| json!({"type": "string", "description": description});
     let name =
-        || text("with what the names of volume and claim begin, such as `local` of local-pvc");
-    let size = || json!({"type": "string", "pattern": "^[1-9][0-9]*(Mi|Gi|Ti)$", "description": "size of the volume; 100Gi when absent"});
+        || text("name prefix of the PersistentVolume and PVC, such as `local` for local-pvc");
+    let size = || json!({"type": "string", "pattern": "^[1-9][0-9]*(Mi|Gi|Ti)$", "description": "size of the volume (default: 100Gi)"});
     vec![
         operation(
             DEVICE,
-            "make the identity of a device of the file exchange, in a folder with its id",
+            "generate a Syncthing identity in a directory named after its device ID",
             &[],
             json!({}),
         ),
         operation(
             LOCAL,
-            "print a StorageClass, a volume on a machine's disk and its claim, for kubectl apply and --storage-claim",
+            "print manifests for a StorageClass, a local PersistentVolume and a PVC to use with --storage-claim",
             &["nodes"],
             json!({
-                "nodes": text("names of the machines that have the folder, separated by commas"),
-                "dataDir": text("the folder there; /home/docker/cita-cloud-datadir when absent"),
+                "nodes": text("comma-separated names of the Kubernetes nodes that have the directory"),
+                "dataDir": text("directory on the Kubernetes nodes (default: /home/docker/cita-cloud-datadir)"),
                 "name": name(), "size": size(),
             }),
         ),
         operation(
             NFS,
-            "print a volume of an NFS server and its claim, for kubectl apply and --storage-claim",
+            "print manifests for an NFS PersistentVolume and a PVC to use with --storage-claim",
             &["server", "path"],
             json!({
-                "server": text("name or address of the server"),
-                "path": text("the folder that it exports"),
+                "server": text("hostname or IP address of the NFS server"),
+                "path": text("exported directory"),
                 "name": name(), "size": size(),
             }),
         ),

@@ -15,7 +15,7 @@ use cita_cloud_service::{CHAIN, v6};
 pub const NAME: &str = "metrics";
 
 /// What it tells, in one line.
-pub const SUMMARY: &str = "blocks that each node executes, and how long that takes";
+pub const SUMMARY: &str = "block execution rate and duration for each node";
 
 /// The executor's histogram of these calls, in milliseconds.
 const EXECUTED: &str = "controller_to_Exec";
@@ -34,7 +34,7 @@ pub fn report(all: &Topology, host: &dyn Host) -> Report {
         (answer(facts.map_or(0, |it| it.block_interval)), Vec::new())
     } else {
         let message = format!(
-            "services of release {} serve no metrics, those of {} do",
+            "release {} does not serve metrics; release {} is required",
             all.release,
             v6::RELEASE
         );

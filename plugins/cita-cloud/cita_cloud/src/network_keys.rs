@@ -16,8 +16,9 @@ pub fn check(at: &CallContext<'_>, nodes: &Nodes) -> Result<(), Diagnostics> {
             continue;
         };
         if let Some(other) = known.insert(key, &node.name) {
-            let message = format!("{other} and {} have one network key", node.name);
-            let hint = "name the file under that node alone: `services: {network: {options: {keyFile: …}}}`";
+            let message = format!("{other} and {} have the same network key", node.name);
+            let hint =
+                "set the key file on one node only: `services: {network: {options: {keyFile: …}}}`";
             return Err(vec![error("network-key", "", message).hint(hint)]);
         }
     }

@@ -78,7 +78,7 @@ impl Query {
             nodes,
         };
         Ok(Report {
-            text: format!("{answering} of {} nodes answer", self.asked.len()),
+            text: format!("{answering} of {} nodes respond", self.asked.len()),
             table: json!(answer).to_string(),
             files: Vec::new(),
             notes: Vec::new(),

@@ -86,51 +86,57 @@ pub fn schema() -> Value {
         "properties": {
             "superAdmin": {
                 "type": "string", "pattern": "^0x[0-9a-fA-F]{40}$", "x-chain-fixed": true,
-                "description": "address of the account that may change validators and block interval later, which v4.0.0 does not check: 0x and 40 hex digits; an account of its own is made for the chain when absent",
+                "description": "address (0x followed by 40 hex digits) of the account that can change validators and the block interval; not \
+                 enforced in v4.0.0 (default: a generated account)",
             },
             "authorities": {
                 "type": "string", "x-chain-fixed": true,
-                "description": "addresses of all validators of the genesis in their order, separated by commas, the same for all parties that found a chain together; those of the chain's own nodes when absent",
+                "description": "comma-separated addresses of all genesis validators; parties that create a chain together must use the same \
+                 list and order (default: the chain's own nodes)",
             },
             "nodePort": {
                 "type": "integer", "minimum": 1, "maximum": 65535, "default": NODE_PORT, "x-chain-claim": "nodeport",
-                "description": "first NodePort of the chain: the RPC; node i has its executor at this + 5 + 5 i; `expose.port` says the same and goes before",
+                "description": "first NodePort of the chain, used for the RPC; the executor of node i uses this port + 5 + 5*i; `expose.port` takes precedence",
             },
             "exposeExecutor": {
                 "type": "boolean", "default": true,
-                "description": "make a Service for the executor of each node (port `call`), and let anyone reach it",
+                "description": "create a Service for each node's executor (port `call`) and allow clients to reach it",
             },
             "portBlocks": {
                 "type": "string",
-                "description": "first of nine ports by which each node is reached at its `host`, separated by commas: network, sync, rpc, call, process, exporter, chaincode, eventhub, debug; the option `portBlock` of a node goes before. Those that the cluster assigns when absent",
+                "description": "comma-separated first ports, one per node, of blocks of nine ports at the node's `host`: network, sync, rpc, \
+                 call, process, exporter, chaincode, eventhub, debug; a node's `portBlock` option takes precedence (default: \
+                 assigned by the cluster)",
             },
             "deviceCertificate": {
                 "type": "string", "format": "file",
-                "description": "of one node: the cert.pem of a device of syncthing that is there already; with `deviceKeyFile`, under `services.stack.options` of the node. Made when absent",
+                "description": "per node: the cert.pem of an existing Syncthing device; set it with `deviceKeyFile` in the node's \
+                 `services.stack.options` (default: generated)",
             },
             "deviceKey": {
                 "type": "string", "x-chain-secret": true,
-                "description": "its key.pem",
+                "description": "per node: the key.pem of the existing Syncthing device",
             },
             "deviceId": {
                 "type": "string",
-                "description": "the id that others know it by, which must be that of the certificate",
+                "description": "per node: the expected Syncthing device ID, which must match the certificate",
             },
             "needMonitor": {
                 "type": "boolean",
-                "description": "before 6.7: beside each node two programs that tell Prometheus about its processes (9256) and its chain (9349)",
+                "description": "before 6.7: add Prometheus exporters for process metrics (port 9256) and chain metrics (port 9349) to each pod",
             },
             "needDebug": {
                 "type": "boolean",
-                "description": "before 6.7: in each pod a container `debug` with a shell, which prints what comes in at port 9999",
+                "description": "before 6.7: add a `debug` container to each pod; it has a shell and logs the data received on port 9999",
             },
             "wholeNodeNames": {
                 "type": "boolean", "x-chain-fixed": true,
-                "description": "call pod and Service of node0 CHAIN-node0 instead of CHAIN-0, for certificates that cloud-config made with such names",
+                "description": "name the pod and Service of node0 CHAIN-node0 instead of CHAIN-0, to match certificates from cloud-config",
             },
             "clientsFrom": {
                 "type": "string", "enum": ["anywhere", "namespace", "chain"], "default": "anywhere",
-                "description": "who may reach RPC and executors, where the cluster's network enforces policies: anybody, pods of the namespace, or the chain's own; `kubectl port-forward` always may",
+                "description": "which clients the NetworkPolicy allows to reach the RPC and executors: any client, pods in the namespace, or \
+                 the chain's own pods; `kubectl port-forward` always works",
             },
         },
     })
@@ -156,7 +162,7 @@ impl Extra {
     /// Reads it from a topology.
     pub fn of(topology: &Topology) -> Result<Self, Diagnostics> {
         serde_json::from_str(&topology.extra).map_err(|fault| {
-            let message = format!("the topology's extra does not fit: {fault}");
+            let message = format!("invalid `extra` data in the topology: {fault}");
             vec![error("topology", "", message)]
         })
     }

@@ -20,10 +20,10 @@ pub fn clash_warning(nodes: &Nodes) -> Result<Option<Diagnostic>, Diagnostics> {
         return Ok(None);
     }
     let message = format!(
-        "{} joined with raft numbers that nodes of another party have, and may make blocks of their own",
+        "{} joined with Raft IDs that another party's nodes already use, which can fork the chain",
         names.join(", ")
     );
-    let hint = "add as many nodes, which get numbers of their own, and take these out of the file when the others are level with the chain";
+    let hint = "add the same number of new nodes, which get unique IDs; when they have caught up, remove the listed nodes from chain.yaml";
     Ok(Some(warning("raft-number", "", message).hint(hint)))
 }
 

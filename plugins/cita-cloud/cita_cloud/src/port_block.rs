@@ -83,7 +83,7 @@ pub fn all(
         && list.len() != spec.nodes.len()
     {
         let message = format!(
-            "{} first ports for {} nodes: expected one for each, in their order",
+            "got {} port blocks for {} nodes: expected one per node, in node order",
             list.len(),
             spec.nodes.len()
         );
@@ -109,7 +109,9 @@ pub fn all(
             .ok()
             .filter(|first| (1..=u16::MAX - MORE).contains(first));
         let Some(first) = first else {
-            let message = format!("`{word}` is no port that eight more can follow");
+            let message = format!(
+                "invalid port block `{word}`: expected the first of nine consecutive ports"
+            );
             return Err(refuse(&path, message));
         };
         let cluster = node.cluster.clone().unwrap_or_default();
@@ -118,8 +120,8 @@ pub fn all(
             .and_then(|it| it.get("host"))
             .and_then(Value::as_str);
         if node.host.as_deref().or(of_cluster).is_none() {
-            let message = format!("the ports from {first} on are reached at no host");
-            let hint = "`host` of the node or of its cluster: a name or an address";
+            let message = format!("the port block at {first} has no host");
+            let hint = "set `host` on the node or its cluster to a hostname or IP address";
             return Err(vec![error("port-block", &path, message).hint(hint)]);
         }
         let block = Block {
@@ -136,14 +138,14 @@ pub fn all(
 
 /// Refuses a block that has ports of another one in its cluster.
 fn check(block: &Block, others: &[Block], taken: Option<(u32, u32)>) -> Result<(), Diagnostics> {
-    let own = format!("the ports {} to {}", block.first, block.last());
+    let own = format!("ports {} to {}", block.first, block.last());
     let same = others
         .iter()
         .filter(|other| other.place == block.place)
         .find(|other| block.overlaps(u32::from(other.first), other.last()));
     if let Some(other) = same {
         let message = format!(
-            "{own} overlap with those of another node, {} to {}",
+            "{own} overlap with another node's ports, {} to {}",
             other.first,
             other.last()
         );
@@ -152,7 +154,7 @@ fn check(block: &Block, others: &[Block], taken: Option<(u32, u32)>) -> Result<(
     match taken.filter(|(first, last)| block.overlaps(*first, *last)) {
         Some((first, last)) => {
             let message = format!(
-                "{own} overlap with {first} to {last}, which the chain has for its RPC and its executors"
+                "{own} overlap with ports {first} to {last}, which the chain uses for its RPC and executors"
             );
             Err(refuse(&block.path, message))
         }
@@ -216,7 +218,7 @@ mod tests {
         let none = || Value::Null;
         let (path, said) = told(Some("31000"), &[none(), none()]).unwrap_err();
         assert_eq!(path, "/options/portBlocks");
-        assert!(said.contains("1 first ports for 2 nodes"), "{said}");
+        assert!(said.contains("1 port blocks for 2 nodes"), "{said}");
         let (path, said) = told(None, &[json!(31000), json!(31008)]).unwrap_err();
         assert_eq!(path, "/nodes/1/options/portBlock");
         assert!(said.contains("31000 to 31008"), "{said}");

@@ -65,7 +65,7 @@ async fn watch(runner: &StepRunner, node: &str, mut interval: u64, intervals: u6
     let due = |interval: u64| interval.saturating_mul(intervals).saturating_add(2);
     let (mut first, mut watched) = (None, 0);
     loop {
-        let answer = ask("asks for the block height", rpc::GET_BLOCK_NUMBER).await;
+        let answer = ask("querying the block height", rpc::GET_BLOCK_NUMBER).await;
         let height = match rpc::block_number(&answer) {
             Ok(height) => height,
             Err(why) => return report(first, "unknown", Some(why)),
@@ -75,20 +75,21 @@ async fn watch(runner: &StepRunner, node: &str, mut interval: u64, intervals: u6
         }
         if watched >= due(interval).min(MAX_WATCHED_SECONDS) {
             // The super admin may have changed it.
-            let answer = ask("asks for the block interval", rpc::GET_SYSTEM_CONFIG).await;
+            let answer = ask("querying the block interval", rpc::GET_SYSTEM_CONFIG).await;
             let config = rpc::answer(&answer).ok().and_then(SystemConfig::read);
             interval = config.map_or(interval, |it| it.block_interval);
         }
         if watched >= due(interval) {
-            let why =
-                format!("no block was added in {watched} s, and one is due every {interval} s");
+            let why = format!(
+                "no block was produced in {watched} s, but the block interval is {interval} s"
+            );
             return report(Some(height), "no", Some(why));
         }
         if watched >= MAX_WATCHED_SECONDS {
             return report(Some(height), "unknown", None);
         }
         runner
-            .sleep(node, "waits for the next block", POLL_INTERVAL_MS)
+            .sleep(node, "waiting for the next block", POLL_INTERVAL_MS)
             .await;
         watched += u64::from(POLL_INTERVAL_MS / 1000);
     }

@@ -80,7 +80,7 @@ pub fn config(at: &CallContext<'_>, nodes: &Nodes) -> Result<String, Diagnostics
             let id: SyncFacts = at.fact(&node.id, STACK_ROLE)?;
             if let Some(other) = known.insert(id.device_id.clone(), &node.name) {
                 let message = format!(
-                    "{other} and {} have one certificate for the exchange of files: each would take the other for itself",
+                    "{other} and {} have the same Syncthing certificate, so they cannot exchange blocks",
                     node.name
                 );
                 return Err(vec![error("device", "", message)]);

@@ -418,12 +418,12 @@ fn validators_without_a_node_are_told_with_what_a_block_needs_now() {
     let message = told(3, Some(4)).unwrap();
     assert!(
         message.starts_with("1 of the 4 validators")
-            && message.ends_with("a block needs 3 of the 3 nodes that are left"),
+            && message.ends_with("quorum requires 3 of the 3 remaining nodes"),
         "{message}"
     );
     let message = told(2, Some(4)).unwrap();
     assert!(
-        message.ends_with("2 are left: the chain stands still"),
+        message.ends_with("only 2 remain, so the chain is halted"),
         "{message}"
     );
 }
@@ -493,7 +493,7 @@ fn a_chain_cannot_go_on_with_the_services_of_another_generation() {
         let refused = stack.check_release(&host.at(&call("chain"))).err();
         assert_eq!(refused.is_none(), fits, "{made:?}");
         if let Some(faults) = refused {
-            assert!(faults[0].message.contains("made by release v5.0.0"));
+            assert!(faults[0].message.contains("release from v5.0.0"));
         }
     }
 }

@@ -42,7 +42,7 @@ pub fn local(asked: &Local) -> Result<String, Diagnostics> {
     let machines: Vec<&str> = asked.nodes.split(',').map(str::trim).collect();
     if machines.iter().any(|machine| machine.is_empty()) {
         let message =
-            "expected names of machines, as `kubectl get nodes` shows them, separated by commas";
+            "expected comma-separated Kubernetes node names, as listed by `kubectl get nodes`";
         return Err(vec![error("nodes", "/nodes", message)]);
     }
     let class = format!("{name}-storage");
@@ -66,7 +66,7 @@ pub fn nfs(asked: &Nfs) -> Result<String, Diagnostics> {
     let name = named(asked.name.as_deref(), "nfs")?;
     let server = asked.server.trim();
     if server.is_empty() || server.contains(['/', ' ']) {
-        let message = format!("`{server}` is no name or address of a server");
+        let message = format!("invalid server `{server}`: expected a hostname or IP address");
         return Err(vec![error("server", "/server", message)]);
     }
     let path = absolute("/path", &asked.path)?;
@@ -79,7 +79,11 @@ pub fn nfs(asked: &Nfs) -> Result<String, Diagnostics> {
 fn named(given: Option<&str>, usual: &str) -> Result<String, Diagnostics> {
     let name = given.unwrap_or(usual);
     match dns_label_error(name) {
-        Some(why) => Err(vec![error("name", "/name", format!("`{name}`: {why}"))]),
+        Some(why) => Err(vec![error(
+            "name",
+            "/name",
+            format!("invalid name `{name}`: {why}"),
+        )]),
         None => Ok(name.to_owned()),
     }
 }
@@ -88,7 +92,7 @@ fn absolute<'a>(at: &str, path: &'a str) -> Result<&'a str, Diagnostics> {
     if path.starts_with('/') && !path.split('/').any(|part| part == "..") {
         return Ok(path);
     }
-    let message = format!("`{path}`: expected a path from the root, such as /srv/chains");
+    let message = format!("invalid path `{path}`: expected an absolute path, such as /srv/chains");
     Err(vec![error("path", at, message)])
 }
 

@@ -69,7 +69,7 @@ impl Plugin for Consensus {
             takes: vec![take(kms_db::FILE_NAME), take(kms::KEY_FILE)],
             operations: vec![quorum(
                 VOTERS,
-                "who votes, and how many must run",
+                "list the validators and the number required for quorum",
                 &["node"],
             )],
             ports: vec![port()],
@@ -78,7 +78,7 @@ impl Plugin for Consensus {
             ..container::descriptor(
                 SERVICE,
                 "consensus_bft",
-                "consensus: against byzantine faults; goes on with more than two thirds of the validators",
+                "consensus: Byzantine fault tolerant; requires more than two thirds of the validators",
                 "citacloud/consensus_bft:v5.0.0",
             )
         }

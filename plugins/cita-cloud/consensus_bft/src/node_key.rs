@@ -20,17 +20,17 @@ pub fn kept(at: &CallContext<'_>) -> Result<Vec<Item>, Diagnostics> {
     }
     let node = &at.call.subject;
     let refuse = |why: String| {
-        let message = format!("{node} has no key with which consensus_bft can sign: {why}");
-        let hint = "it signs with SM2 keys of v5.0.0: `--kms kms_sm`";
+        let message = format!("{node} has no signing key that consensus_bft can use: {why}");
+        let hint = "consensus_bft requires SM2 keys of release v5.0.0; use `--kms kms_sm`";
         vec![error("node-key", "", message).hint(hint)]
     };
     let taken = |name: &str| {
         let bytes = at.host.kept(&reference("kms", node, name));
-        bytes.ok_or_else(|| refuse(format!("the kms keeps no {name}")))
+        bytes.ok_or_else(|| refuse(format!("the KMS has no stored {name}")))
     };
     let database = taken(kms_db::FILE_NAME)?;
     let password = String::from_utf8(taken(kms::KEY_FILE)?)
-        .map_err(|_| refuse("its password is no text".to_owned()))?;
+        .map_err(|_| refuse("the KMS password is not valid UTF-8".to_owned()))?;
     let password = Password::parse(&password).map_err(|fault| refuse(fault.to_string()))?;
     let key = kms_db::open(
         &database,

@@ -66,7 +66,11 @@ impl Plugin for Consensus {
                 phases: vec![Phase::Provision],
             }],
             operations: vec![
-                quorum(VOTERS, "who votes, and how many must run", &["node"]),
+                quorum(
+                    VOTERS,
+                    "list the validators and the number required for quorum",
+                    &["node"],
+                ),
                 repair::operation(false),
             ],
             ports: vec![port()],
@@ -74,7 +78,7 @@ impl Plugin for Consensus {
             ..container::descriptor(
                 SERVICE,
                 "consensus_overlord",
-                "consensus: against byzantine faults; goes on with more than two thirds of the validators",
+                "consensus: Byzantine fault tolerant; requires more than two thirds of the validators",
                 "consensus_overlord",
             )
         }
@@ -137,7 +141,7 @@ fn address_of_node(at: &CallContext<'_>) -> Result<String, Diagnostics> {
         .and_then(|scalar| validator_address(&scalar))
         .ok_or_else(|| {
             let message = format!(
-                "the private key of {} is no key of BLS12-381",
+                "the private key of {} is not a valid BLS12-381 key",
                 at.call.subject
             );
             vec![error("private-key", "", message)]

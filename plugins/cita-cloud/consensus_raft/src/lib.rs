@@ -133,7 +133,7 @@ impl Plugin for Consensus {
             ..container::descriptor(
                 SERVICE,
                 "consensus_raft",
-                "consensus: raft, for parties that trust each other; goes on with a majority of the validators",
+                "consensus: Raft, for parties that trust each other; requires a majority of the validators",
                 IMAGES.v4,
             )
         }

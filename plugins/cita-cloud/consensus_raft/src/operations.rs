@@ -11,7 +11,11 @@ use crate::voters::{self, Voters as FixedVoters};
 
 /// The entries of the descriptor.
 pub fn descriptors() -> Vec<descriptor::Operation> {
-    let voters = quorum(voters::NAME, "who votes, and how many must run", &["node"]);
+    let voters = quorum(
+        voters::NAME,
+        "list the validators and the number required for quorum",
+        &["node"],
+    );
     let mut operations = vec![voters, repair::operation(true)];
     operations.extend(raft::operations());
     operations

@@ -76,7 +76,7 @@ impl Voters {
     fn done(&self, count: usize) -> Turn {
         let name = |number: usize| {
             let node = self.nodes.get(number).cloned();
-            node.unwrap_or_else(|| format!("voter {number}, whose node was removed"))
+            node.unwrap_or_else(|| format!("validator {number} (node removed)"))
         };
         let quorum = Quorum {
             called: "validators".to_owned(),

@@ -220,12 +220,18 @@ impl Controller {
         for node in founders {
             let facts: ServiceFacts = at.fact(&node.id, "consensus")?;
             let address = facts.validator_address.ok_or_else(|| {
-                let message = format!("the consensus gave no validator address of {}", node.id);
+                let message = format!(
+                    "the consensus plugin returned no validator address for {}",
+                    node.id
+                );
                 vec![error("facts", "", message)]
             })?;
             if validators.contains(&address) {
-                let message = format!("{} has the account of another node, {address}", node.id);
-                let hint = "an account that is there already belongs to one node: say its key under that node alone";
+                let message = format!(
+                    "{} has the same account as another node: {address}",
+                    node.id
+                );
+                let hint = "each node needs its own account; set `privateKeyFile` on one node only";
                 return Err(vec![error("account", "", message).hint(hint)]);
             }
             validators.push(address);

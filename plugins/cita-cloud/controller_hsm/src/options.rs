@@ -59,36 +59,36 @@ pub fn schema() -> Value {
         },
         "blockLimit": {
             "type": "integer", "minimum": 1, "maximum": u32::MAX, "default": usual.block_limit, "x-chain-fixed": true,
-            "description": "for how many blocks after the present one a transaction may be valid",
+            "description": "maximum number of future blocks for which a transaction can be valid",
         },
         "quotaLimit": {
             "type": "integer", "minimum": 1, "maximum": u32::MAX, "default": usual.quota_limit, "x-chain-fixed": true,
-            "description": "most quota (gas) that the transactions of a block use together",
+            "description": "maximum total quota (gas) of the transactions in a block",
         },
         "chainId": {
             "type": "string", "pattern": "^(name|(0x)?[0-9a-fA-F]{64})$", "default": "name", "x-chain-fixed": true,
-            "description": "`name` is the SM3 of the chain's name, as cloud-config has it; or an id of 64 hex digits",
+            "description": "chain ID: 64 hex digits, or `name` for the SM3 hash of the chain's name, as in cloud-config",
         },
         // The executor takes a block 0 of time 0 for one that it has not seen, and goes back to it whenever the controller starts.
         "genesisTimestamp": {
             "type": "integer", "minimum": 1, "maximum": 9_007_199_254_740_991_u64, "x-chain-fixed": true,
-            "description": "time of block 0 in milliseconds since 1970, the same for all parties; when the chain was created when absent",
+            "description": "genesis time in milliseconds since the Unix epoch; must be the same for all parties (default: the chain's creation time)",
         },
         "prevhash": {
             "type": "string", "pattern": "^0x[0-9a-fA-F]{64}$", "x-chain-fixed": true,
-            "description": "hash of the block before block 0: 0x and 64 hex digits; zeros when absent",
+            "description": "parent hash of the genesis block: 0x followed by 64 hex digits (default: all zeros)",
         },
         "validators": {
             "type": "string", "pattern": "^(0x)?[0-9a-fA-F]+(,(0x)?[0-9a-fA-F]+)*$", "x-chain-fixed": true,
-            "description": "of a chain that is there already: addresses of the validators of its genesis in their order, separated by commas; those of all first nodes when absent",
+            "description": "comma-separated addresses of the genesis validators of an imported chain, in their original order (default: all initial nodes)",
         },
         "danger": {
             "type": "boolean", "default": false,
-            "description": "take lists of validators of odd length: to repair a chain whose consensus changes",
+            "description": "accept validator addresses of an unexpected length, to repair a chain whose consensus is being changed",
         },
         "txPersistence": {
             "type": "boolean", "default": false,
-            "description": "keep transactions that wait for a block when the controller is started anew",
+            "description": "keep pending transactions when the controller restarts",
         },
     })
 }
@@ -115,16 +115,16 @@ impl Options {
             let address = word.trim_start_matches("0x").to_ascii_lowercase();
             if address.len() != length {
                 return Err(refuse(format!(
-                    "{word} is no validator of this consensus, whose addresses have {length} hex digits"
+                    "invalid validator address {word}: this consensus requires {length} hex digits"
                 )));
             }
             if named.contains(&address) {
-                return Err(refuse(format!("{word} stands there twice")));
+                return Err(refuse(format!("{word} is listed twice")));
             }
             named.push(address);
         }
         if !named.iter().any(|it| founders.contains(it)) {
-            let message = "none of the validators is a node of this chain: give the nodes their accounts, by `privateKeyFile`";
+            let message = "none of the validators is a node of this chain; import each node's account with `privateKeyFile`";
             return Err(refuse(message.to_owned()));
         }
         Ok(named)
@@ -139,7 +139,8 @@ impl Options {
     pub fn prevhash(&self) -> Result<[u8; 32], Diagnostics> {
         let text = self.prevhash_text();
         Genesis::parse_prevhash(text).ok_or_else(|| {
-            let message = format!("prevhash {text:?} is not 0x followed by 64 hex digits");
+            let message =
+                format!("invalid prevhash {text:?}: expected 0x followed by 64 hex digits");
             vec![error("prevhash", "/prevhash", message)]
         })
     }
@@ -162,7 +163,7 @@ impl StackOptions {
             options: Option<StackOptions>,
         }
         let extra: Extra = serde_json::from_str(&topology.extra).map_err(|fault| {
-            let message = format!("the options of the stack do not fit: {fault}");
+            let message = format!("invalid stack options: {fault}");
             vec![error("options", "", message)]
         })?;
         Ok(extra.options.unwrap_or_default())

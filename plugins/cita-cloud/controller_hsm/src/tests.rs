@@ -201,7 +201,7 @@ fn the_published_image_is_warned_of_with_accounts_of_eth() {
     let published = "m.example/citacloud/controller_hsm:v6.7.3";
     assert_eq!(
         hints("eth", published),
-        ["`--controller-image` with a build of `--no-default-features --features eth`"]
+        ["set `--controller-image` to an image built with `--no-default-features --features eth`"]
     );
     let default = &Controller::descriptor().images[0].default;
     assert_eq!(hints("eth", default), hints("eth", published));

@@ -19,23 +19,23 @@ pub fn note(nodes: &Nodes) -> Option<Diagnostic> {
     let exposed = |key: &str| chain.pointer(&format!("/expose/{key}"));
     let (who, close) = match exposed("type").and_then(Value::as_str) {
         Some("ClusterIP") | None => (
-            "every pod of the cluster".to_owned(),
+            "every pod in the cluster".to_owned(),
             "`--clients-from namespace`",
         ),
         Some("NodePort") => {
             let port = exposed("base").and_then(Value::as_u64).unwrap_or_default();
             (
-                format!("whoever reaches port {port} of the cluster's machines"),
-                "`--expose-type ClusterIP`, and for other pods `--clients-from namespace`",
+                format!("anyone who can reach port {port} on a Kubernetes node"),
+                "`--expose-type ClusterIP` and `--clients-from namespace`",
             )
         }
         Some(_) => (
-            "whoever reaches its load balancer".to_owned(),
-            "`--expose-type ClusterIP`, and for other pods `--clients-from namespace`",
+            "anyone who can reach the load balancer".to_owned(),
+            "`--expose-type ClusterIP` and `--clients-from namespace`",
         ),
     };
     let message = format!(
-        "{who} may change the settings of this chain: v4.0.0 does not check who signs that. It is closed by {close}"
+        "{who} can change this chain's settings, because v4.0.0 does not check the signer; restrict access with {close}"
     );
     Some(Diagnostic {
         severity: Severity::Info,

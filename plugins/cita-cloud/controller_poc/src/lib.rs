@@ -224,8 +224,8 @@ impl Controller {
             }
             let own = address(&at.fact::<KmsFacts>(&node.id, "kms")?.address, &node.id)?;
             if validators.contains(&own) {
-                let message = format!("{} has the account of another node, {own}", node.id);
-                let hint = "an account that is there already belongs to one node: say its database under that node alone";
+                let message = format!("{} has the same account as another node: {own}", node.id);
+                let hint = "each node needs its own account; set `databaseFile` on one node only";
                 return Err(vec![error("account", "", message).hint(hint)]);
             }
             validators.push(own);

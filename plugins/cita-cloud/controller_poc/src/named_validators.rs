@@ -15,8 +15,8 @@ pub fn checked(
 ) -> Result<Vec<Address>, Diagnostics> {
     if Options::of(at)?.genesis_timestamp.is_none() {
         let message =
-            "parties that found a chain together have one genesis, and its time is not named";
-        let hint = "`--controller-genesis-timestamp` with the same milliseconds since 1970 for all of them";
+            "a genesis timestamp is required when several parties create a chain together";
+        let hint = "pass the same `--controller-genesis-timestamp` (milliseconds since the Unix epoch) for every party";
         return Err(vec![
             error("genesis-timestamp", "/genesisTimestamp", message).hint(hint),
         ]);
@@ -30,10 +30,11 @@ pub fn checked(
         own.push(format!("{} is {}", node.name, account.address));
     }
     let message = format!(
-        "the option `authorities` names no node of this party: {}",
+        "the `authorities` option lists none of this party's nodes: {}",
         own.join(", ")
     );
-    let hint = "give each node the account whose address you told the others: `databaseFile` and `passwordFile` of its kms; whoever has no vote joins later, with kubectl chain join";
+    let hint = "import the accounts that you shared with the other parties, using the kms options `databaseFile` and \
+     `passwordFile`; a party without validators joins later with `kubectl chain join`";
     Err(vec![error("authorities", "", message).hint(hint)])
 }
 

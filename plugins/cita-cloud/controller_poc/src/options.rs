@@ -41,23 +41,24 @@ pub fn schema() -> Value {
     json!({
         "blockInterval": {
             "type": "integer", "minimum": 1, "maximum": 86400, "default": SysConfig::BLOCK_INTERVAL, "x-chain-fixed": true,
-            "description": "seconds between blocks; the service rounds up by at most one",
+            "description": "seconds between blocks; the actual interval can be up to one second longer",
         },
         "blockDelayNumber": {
             "type": "integer", "minimum": 0, "maximum": u32::MAX, "default": 0,
-            "description": "blocks between proposal and finality; anything but 0 is refused, since this generation then makes no block at all",
+            "description": "blocks between proposal and finality; must be 0, because this release produces no blocks with any other value",
         },
         "chainId": {
             "type": "string", "pattern": "^(seed|name|0x[0-9a-fA-F]{64})$", "default": "seed", "x-chain-fixed": true,
-            "description": "`seed` is 1, which CITA-Cloud's own tool writes for every chain; `name` is the SHA-256 of the chain's name, so that no transaction of another chain is valid here; or an id of 0x and 64 hex digits",
+            "description": "chain ID: `seed` for 1, as in runner_k8s; `name` for the SHA-256 hash of the chain's name, which prevents \
+             replay of transactions from other chains; or 0x followed by 64 hex digits",
         },
         "genesisTimestamp": {
             "type": "integer", "minimum": 0, "maximum": 9_007_199_254_740_991_u64, "x-chain-fixed": true,
-            "description": "time of block 0 in milliseconds since 1970, the same for all parties; when the chain was created when absent",
+            "description": "genesis time in milliseconds since the Unix epoch; must be the same for all parties (default: the chain's creation time)",
         },
         "prevhash": {
             "type": "string", "pattern": "^0x[0-9a-fA-F]{64}$", "x-chain-fixed": true,
-            "description": "hash of the block before block 0: 0x and 64 hex digits; zeros when absent",
+            "description": "parent hash of the genesis block: 0x followed by 64 hex digits (default: all zeros)",
         },
     })
 }
@@ -67,7 +68,10 @@ impl Options {
     pub fn of(at: &CallContext<'_>) -> Result<Self, Diagnostics> {
         let options: Self = at.options()?;
         check_block_delay_number(options.block_delay_number).map_err(|fault| {
-            vec![error("block-delay", "/blockDelayNumber", fault.to_string()).hint("leave it out")]
+            vec![
+                error("block-delay", "/blockDelayNumber", fault.to_string())
+                    .hint("omit the option"),
+            ]
         })?;
         Ok(options)
     }
@@ -88,7 +92,8 @@ impl Options {
         match &self.prevhash {
             None => Ok([0; 32]),
             Some(text) => Genesis::parse_prevhash(text).ok_or_else(|| {
-                let message = format!("prevhash {text:?} is not 0x followed by 64 hex digits");
+                let message =
+                    format!("invalid prevhash {text:?}: expected 0x followed by 64 hex digits");
                 vec![error("prevhash", "/prevhash", message)]
             }),
         }
@@ -112,7 +117,7 @@ impl StackOptions {
             options: Option<StackOptions>,
         }
         let extra: Extra = serde_json::from_str(&topology.extra).map_err(|fault| {
-            let message = format!("the options of the stack do not fit: {fault}");
+            let message = format!("invalid stack options: {fault}");
             vec![error("options", "", message)]
         })?;
         Ok(extra.options.unwrap_or_default())

@@ -25,7 +25,7 @@ impl Plugin for Crypto {
     fn descriptor() -> Descriptor {
         crypto::descriptor(
             "crypto_eth",
-            "crypto: secp256k1 and Keccak-256, as in Ethereum; needs a controller and an executor that are built for them",
+            "crypto: secp256k1 and Keccak-256, as in Ethereum; requires custom controller and executor images",
         )
     }
 

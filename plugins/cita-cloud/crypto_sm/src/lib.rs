@@ -24,7 +24,7 @@ impl Plugin for Crypto {
     fn descriptor() -> Descriptor {
         crypto::descriptor(
             "crypto_sm",
-            "crypto: SM2 and SM3, the Chinese standards; what the services have inside unless they are built otherwise",
+            "crypto: the Chinese standards SM2 and SM3, which the published images use",
         )
     }
 

@@ -44,7 +44,7 @@ impl Plugin for Executor {
             ..container::descriptor(
                 SERVICE,
                 "executor_chaincode",
-                "executor: chaincode of Hyperledger Fabric, which registers on port 7052",
+                "executor: Hyperledger Fabric chaincode, which registers on port 7052",
                 "citacloud/executor_chaincode:v0.2.0",
             )
         }

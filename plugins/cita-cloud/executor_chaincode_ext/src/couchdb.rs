@@ -70,7 +70,7 @@ pub fn kept(at: &CallContext<'_>) -> Result<Vec<Item>, Diagnostics> {
 fn checked(password: &str) -> Result<String, Diagnostics> {
     let fine = |c: char| c.is_ascii_graphic() && c != ';';
     if password.is_empty() || !password.chars().all(fine) {
-        let message = "the password of CouchDB has letters, digits and signs of ASCII, and no blank and no `;`";
+        let message = "invalid CouchDB password: expected printable ASCII characters other than space and `;`";
         return Err(vec![error("password", "/stateDbPassword", message)]);
     }
     Ok(password.to_owned())

@@ -51,22 +51,24 @@ impl Plugin for Executor {
             options: container::options(json!({
                 "stateDbUser": {
                     "type": "string", "pattern": "^[a-z][a-z0-9_]{0,31}$", "default": "citacloud", "x-chain-fixed": true,
-                    "description": "name of the administrator of CouchDB",
+                    "description": "CouchDB administrator name",
                 },
                 "stateDbPassword": {
                     "type": "string", "x-chain-secret": true, "x-chain-fixed": true,
-                    "description": "its password, for all new nodes; a strong one for each when absent",
+                    "description": "CouchDB administrator password for all new nodes (default: a random password for each)",
                 },
             })),
             kept: vec![kept(couchdb::PASSWORD, true), kept(couchdb::USER, false)],
             ports: ports(),
             series: Release::series(),
             resources: container::requests("50m", "64Mi"),
-            notice: "executor_chaincode_ext is closed source: name an image that you have with --executor-image".to_owned(),
+            notice:
+                "executor_chaincode_ext is closed source; pass your own image with --executor-image"
+                    .to_owned(),
             ..container::descriptor(
                 SERVICE,
                 "executor_chaincode_ext",
-                "executor: chaincode of Hyperledger Fabric with events and CouchDB, from an image of your own",
+                "executor: Hyperledger Fabric chaincode with events and CouchDB; requires your own image",
                 "citacloud/executor_chaincode_ext:v4.0.0",
             )
         };

@@ -61,7 +61,8 @@ impl Plugin for Executor {
             options: container::options(json!({
                 "logTo": {
                     "type": "string", "enum": ["log4rs", "flag"], "default": "log4rs",
-                    "description": "what makes the image log to its output: `log4rs` by executor-log4rs.yaml (v5.0.0 and later), `flag` by --stdout (builds of April 2021, which read no such file)",
+                    "description": "how to enable container logs: `log4rs` uses executor-log4rs.yaml (v5.0.0 and later), `flag` passes --stdout \
+                     (builds from April 2021)",
                 },
             })),
             ports: vec![port()],
@@ -70,7 +71,7 @@ impl Plugin for Executor {
             ..container::descriptor(
                 SERVICE,
                 "executor_evm",
-                "executor: Ethereum virtual machine (image v5.0.0, the first tag there is; v4.0.0 had none)",
+                "executor: Ethereum Virtual Machine (release v4.0.0 uses the v5.0.0 image, the earliest tag)",
                 "citacloud/executor_evm:v5.0.0",
             )
         }

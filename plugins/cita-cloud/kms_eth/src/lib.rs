@@ -25,7 +25,7 @@ use cita_cloud_service::release::Images;
 
 static KIND: Kind = Kind {
     name: "kms_eth",
-    summary: "kms: keys and hashes of Ethereum, secp256k1 and Keccak-256",
+    summary: "kms: secp256k1 keys and Keccak-256 hashes, as in Ethereum",
     family: Family::Eth,
     images: Images {
         container: "kms",

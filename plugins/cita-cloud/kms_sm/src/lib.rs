@@ -25,7 +25,7 @@ use cita_cloud_service::release::Images;
 
 static KIND: Kind = Kind {
     name: "kms_sm",
-    summary: "kms: keys and hashes of the Chinese standards SM2, SM3 and SM4",
+    summary: "kms: the Chinese standards SM2, SM3 and SM4",
     family: Family::Sm,
     images: Images {
         container: "kms",

@@ -115,7 +115,7 @@ fn passwords_that_would_not_do_are_refused_at_their_place() {
     for (password, said) in [
         ("", "empty"),
         (" \n", "empty"),
-        (" 123456", "begins with white space"),
+        (" 123456", "begins with whitespace"),
     ] {
         let options = json!({"password": password});
         let refused = provision("node/node0", &options, &TestHost::new()).unwrap_err();
@@ -265,9 +265,9 @@ fn an_account_that_is_there_already_is_taken_as_it_is_or_refused_with_its_reason
     let bytes = |all: &[Item]| item(all, "kms.db").bytes.clone();
     assert_eq!(bytes(&again.keep), bytes(&born.keep));
     for (release, password, path, why) in [
-        ("v5.0.0", Some("own"), "/database", "another generation"),
+        ("v5.0.0", Some("own"), "/database", "another release"),
         ("v4.0.0", Some("other"), "/database", "does not open"),
-        ("v4.0.0", None, "/password", "not given"),
+        ("v4.0.0", None, "/password", "requires its password"),
     ] {
         let fault = taken(release, password).unwrap_err().remove(0);
         assert_eq!(fault.path, path);

@@ -77,7 +77,7 @@ impl Plugin for Network {
             options: container::options(json!({
                 "key": {
                     "type": "string", "x-chain-secret": true,
-                    "description": "of one node: the key of its sessions that is there already, 0x and 64 hex digits. Made when absent",
+                    "description": "per node: an existing network key, 0x followed by 64 hex digits (default: generated)",
                 },
             })),
             kept: vec![kept(KEY, true), kept(PUBLIC_KEY, false)],
@@ -89,7 +89,7 @@ impl Plugin for Network {
             ..container::descriptor(
                 SERVICE,
                 NAME,
-                "network: peer-to-peer over TCP, encrypted by a key of each node",
+                "network: peer-to-peer over TCP, encrypted with a key for each node",
                 IMAGES.v4,
             )
         }
@@ -174,7 +174,7 @@ fn create_key(at: &CallContext<'_>) -> Result<(Vec<Item>, String), Diagnostics> 
         Some(text) => NetworkKey::parse(&text).ok_or_else(|| {
             let node = &at.call.subject;
             let message = format!(
-                "the network key of {node} is not 0x and the 64 hex digits of a key on secp256k1"
+                "invalid network key for {node}: expected a secp256k1 key, 0x followed by 64 hex digits"
             );
             vec![error("network-key", "/key", message)]
         })?,

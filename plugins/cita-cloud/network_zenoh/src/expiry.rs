@@ -48,7 +48,7 @@ pub fn operations() -> Vec<descriptor::Operation> {
             "type": "object", "additionalProperties": false,
             "properties": {"only": {
                 "type": "array", "items": {"type": "string", "minLength": 1},
-                "description": "node names, separated by commas; all nodes when absent",
+                "description": "comma-separated node names (default: all nodes)",
             }},
         }),
         ..descriptor::Operation::default()

@@ -210,10 +210,11 @@ impl Network {
             let names = names.and_then(|bytes| String::from_utf8(bytes).ok());
             if !names.is_some_and(|all| all.lines().any(|name| name == host)) {
                 let message = format!(
-                    "{} is dialled as {host}, and its certificate does not bear this name: the others would refuse it",
+                    "peers connect to {} as {host}, but its TLS certificate does not include that name, so they would reject it",
                     node.id
                 );
-                let hint = "certificates have the names that a node has when it is created; another party's nodes have certificates of another authority";
+                let hint = "a certificate includes only the names that the node had when it was created; nodes of another party use a \
+                 different CA and cannot join";
                 return Err(vec![error("certificate", "", message).hint(hint)]);
             }
             text.push_str(&line);

@@ -34,14 +34,14 @@ pub fn schema() -> Value {
     let secret = |description: &str| json!({"type": "string", "x-chain-secret": true, "description": description});
     let file = |description: &str| json!({"type": "string", "format": "file", "x-chain-fixed": true, "description": description});
     json!({
-        "authorityCertificate": file("certificate of an authority that the chain has already, such as ca_cert/cert.pem of cloud-config. Made when absent"),
-        "authorityKey": secret("its key, which signs certificates of new nodes"),
+        "authorityCertificate": file("an existing CA certificate, such as ca_cert/cert.pem from cloud-config (default: generated)"),
+        "authorityKey": secret("private key of the CA, used to issue certificates for new nodes"),
         "certificate": {
             "type": "string", "format": "file",
-            "description": "of one node: a certificate by that authority, with the name by which the others dial the node. Made when absent",
+            "description": "per node: a TLS certificate issued by the CA for the hostname that peers connect to (default: generated)",
         },
-        "certificateKey": secret("its key"),
-        "config": secret("of one node: the config.toml that cloud-config wrote for it, in place of both"),
+        "certificateKey": secret("per node: private key of the TLS certificate"),
+        "config": secret("per node: the config.toml from cloud-config, as an alternative to the certificate and its key"),
     })
 }
 
@@ -57,7 +57,10 @@ pub fn authority(
     let path = "/authorityCertificate";
     let Some(text) = options.authority_certificate else {
         return match options.authority_key {
-            Some(_) => Err(refuse(path, "the key of the authority has no certificate")),
+            Some(_) => Err(refuse(
+                path,
+                "the CA key is set, but the CA certificate is missing",
+            )),
             None => Ok(None),
         };
     };
@@ -73,7 +76,7 @@ pub fn authority(
     {
         return Err(refuse(
             "/authorityKey",
-            "the key is not that of the certificate",
+            "the key does not match the certificate",
         ));
     }
     Ok(Some((certificate, key)))
@@ -97,22 +100,30 @@ pub fn certificate(
         (Some(_), Some(_)) => {
             return Err(refuse(
                 "/config",
-                "`certificate` is given, too: say one of them",
+                "`config` and `certificate` cannot both be set",
             ));
         }
     };
     let certificate = Certificate::parse_pem(&certificate).map_err(|fault| refuse(path, fault))?;
-    let key = key.ok_or_else(|| refuse("/certificateKey", "the certificate has no key"))?;
+    let key = key.ok_or_else(|| {
+        refuse(
+            "/certificateKey",
+            "the certificate's private key is missing",
+        )
+    })?;
     let key = PrivateKey::parse_pem(&key).map_err(|fault| refuse("/certificateKey", fault))?;
     if !certificate.is_of(key.public()) {
-        return Err(refuse(path, "the key is not that of the certificate"));
+        return Err(refuse(path, "the key does not match the certificate"));
     }
-    certificate
-        .verify_issued_by(authority)
-        .map_err(|fault| refuse(path, format!("it is not of the chain's authority: {fault}")))?;
+    certificate.verify_issued_by(authority).map_err(|fault| {
+        refuse(
+            path,
+            format!("the certificate was not issued by the chain's CA: {fault}"),
+        )
+    })?;
     if !names.iter().any(|name| certificate.covers(name)) {
         let why = format!(
-            "the others dial this node as {}, and the certificate is for {}",
+            "peers connect to this node as {}, but the certificate is for {}",
             names.join(" or "),
             certificate.dns_names().join(", ")
         );
@@ -125,12 +136,12 @@ pub fn certificate(
 fn from_config(text: &str) -> Result<(String, String), Diagnostics> {
     let path = "/config";
     let config = DeTable::parse(text)
-        .map_err(|fault| refuse(path, format!("it is no TOML: {}", fault.message())))?;
+        .map_err(|fault| refuse(path, format!("invalid TOML: {}", fault.message())))?;
     let config = config.get_ref();
     let mut names = config.keys().map(|name| &**name.get_ref());
     if let Some(other) = names.find(|name| !SECTIONS.contains(name)) {
         let why =
-            format!("[{other}]: release 6.7 has no such section, so the file is of another one");
+            format!("[{other}]: release 6.7 has no such section; the file is from another release");
         return Err(refuse(path, why));
     }
     let section = config.get("network_zenoh");
@@ -156,6 +167,6 @@ mod tests {
         let said = |text: &str| from_config(text).unwrap_err().remove(0).message;
         assert!(said(&config("network_tls")).contains("[network_tls]"));
         assert!(said("[controller]").contains("no `cert`"));
-        assert!(said("[").contains("no TOML"));
+        assert!(said("[").contains("invalid TOML"));
     }
 }

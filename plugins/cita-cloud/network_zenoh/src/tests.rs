@@ -125,7 +125,7 @@ fn a_node_that_nobody_could_verify_is_refused() {
     assert!(
         refused[0]
             .message
-            .starts_with("node/node1 is dialled as test-chain-1")
+            .starts_with("peers connect to node/node1 as test-chain-1")
     );
 }
 
@@ -159,7 +159,9 @@ fn an_authority_and_certificates_that_are_there_already_are_taken_over() {
     let refused = given("node/node1", &files).unwrap_err().remove(0);
     assert_eq!(refused.path, "/certificate");
     assert!(
-        refused.message.contains("dial this node as test-chain-1"),
+        refused
+            .message
+            .contains("connect to this node as test-chain-1"),
         "{}",
         refused.message
     );

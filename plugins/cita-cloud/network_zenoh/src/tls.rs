@@ -103,8 +103,8 @@ impl Authority {
             let bytes = at.host.kept(&at.own_of(CHAIN, name));
             bytes.and_then(|bytes| String::from_utf8(bytes).ok())
         };
-        let pem = text(CA_CERTIFICATE)
-            .ok_or_else(|| fault("the certificate of the chain's authority is not there"))?;
+        let pem =
+            text(CA_CERTIFICATE).ok_or_else(|| fault("the chain's CA certificate is missing"))?;
         let key = match text(CA_KEY) {
             Some(key) => Some(PrivateKey::parse_pem(&key).map_err(fault)?),
             // A chain that began without it is lent it for new nodes.
@@ -143,10 +143,10 @@ pub fn certificate(
             ));
         }
         let message = format!(
-            "{} has no certificate, and the key of the chain's authority is not here to make one",
+            "cannot issue a certificate for {}: the chain does not have its CA key",
             node.name
         );
-        let hint = "`authorityKeyFile` beside `authorityCertificate`, or `certificate` and `certificateKeyFile` of the node";
+        let hint = "set `authorityKeyFile` next to `authorityCertificate`, or set `certificate` and `certificateKeyFile` on the node";
         vec![error("certificate", "", message).hint(hint)]
     })?;
     let mut entropy = |length| at.host.entropy(length);

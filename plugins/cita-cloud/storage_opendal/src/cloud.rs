@@ -34,16 +34,17 @@ pub fn schema() -> Value {
     json!({
         "backend": {
             "type": "string", "enum": ["local", "s3", "oss", "obs", "cos", "azblob"], "default": "local", "x-chain-fixed": true,
-            "description": "where old blocks go: `local` keeps them in the node's volume; the others are object stores of Amazon, Aliyun, Huawei, Tencent and Azure, and what speaks the same",
+            "description": "where to store old blocks: `local` for the node's volume, or an object store compatible with Amazon S3, \
+             Aliyun OSS, Huawei OBS, Tencent COS or Azure Blob Storage",
         },
         "endpoint": text("URL of the object store"),
-        "bucket": text("bucket of the object store; the container with azblob"),
-        "root": text("folder in the bucket; the chain's name when absent"),
-        "region": text("region, which s3 needs"),
-        "accessKeyId": text("name of the key; secret id with cos, account with azblob"),
+        "bucket": text("bucket name (the container name for azblob)"),
+        "root": text("path prefix in the bucket (default: the chain's name)"),
+        "region": text("region of the bucket; required for s3"),
+        "accessKeyId": text("access key ID (the secret ID for cos, the account name for azblob)"),
         "secretAccessKey": {
             "type": "string", "minLength": 1, "x-chain-secret": true, "x-chain-fixed": true,
-            "description": "the key itself; secret key with cos, account key with azblob",
+            "description": "secret access key (the secret key for cos, the account key for azblob)",
         },
         "exporter": {
             "type": "string", "pattern": "^https?://",
@@ -65,26 +66,27 @@ impl Options {
         if options.is_local() {
             let alone = given.iter().find(|(_, value)| value.is_some());
             return alone.map_or(Ok(options.clone()), |(path, _)| {
-                let message = "it belongs to an object store, and the backend is local";
+                let message = "this option requires an object store, but the backend is local";
                 Err(refuse_with(
                     "cloud-storage",
                     path,
                     message,
-                    "`--storage-backend s3`, for example",
+                    "select an object store, for example with `--storage-backend s3`",
                 ))
             });
         }
         let missing = given.iter().find(|(_, value)| value.is_none());
         if let Some((path, _)) = missing {
             let message = format!(
-                "the backend {} needs an endpoint, a bucket and an access key id",
+                "the {} backend requires an endpoint, a bucket and an access key ID",
                 options.backend
             );
             return Err(refuse("cloud-storage", path, message));
         }
         if options.backend == "s3" && options.region.is_none() {
-            let message = "the backend s3 needs a region: the service does not start without one";
-            let hint = "`--storage-region`; stores without regions take `us-east-1`";
+            let message = "the s3 backend requires a region";
+            let hint =
+                "pass `--storage-region`; use `us-east-1` if the object store has no regions";
             return Err(refuse_with("cloud-storage", "/region", message, hint));
         }
         Ok(options)
@@ -138,8 +140,8 @@ impl Options {
             return Ok(Vec::new());
         }
         let Some(password) = &self.secret_access_key else {
-            let message = format!("the backend {} needs a secret access key", self.backend);
-            let hint = "`--storage-secret-access-key-file FILE`";
+            let message = format!("the {} backend requires a secret access key", self.backend);
+            let hint = "pass `--storage-secret-access-key-file FILE`";
             return Err(refuse_with(
                 "cloud-storage",
                 "/secretAccessKey",

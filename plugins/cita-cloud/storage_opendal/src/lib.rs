@@ -60,7 +60,7 @@ impl Plugin for Storage {
             ..container::descriptor(
                 SERVICE,
                 "storage_opendal",
-                "storage: RocksDB in the node's volume, and an object store behind it if wanted",
+                "storage: RocksDB in the node's volume, with an optional object store for old blocks",
                 "storage_opendal",
             )
         };
@@ -118,8 +118,8 @@ fn exporter_warning(at: &CallContext<'_>, options: &Options) -> Option<Diagnosti
     if options.exporter.is_none() || !image.ends_with(&format!(":{TAG}")) {
         return None;
     }
-    let message = format!("{image} exports no blocks, and ignores the exporter without a word");
-    let hint = "`--storage-image` with a build of v6.7.4";
+    let message = format!("{image} cannot export blocks and silently ignores the exporter option");
+    let hint = "set `--storage-image` to a v6.7.4 image";
     Some(warning("exporter", "/exporter", message).hint(hint))
 }
 

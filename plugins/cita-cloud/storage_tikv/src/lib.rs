@@ -59,7 +59,8 @@ impl Plugin for Storage {
             options: container::options(json!({
                 "endpoints": {
                     "type": "string", "pattern": "^[A-Za-z0-9.:, {}-]+$", "default": format!("{NODE}-pd:2379"),
-                    "description": "placement drivers of the node's own TiKV cluster, with their ports, separated by commas; {node} stands for the node's name, such as test-chain-0",
+                    "description": "comma-separated HOST:PORT endpoints of the placement drivers (PD) of the node's TiKV cluster; {node} is \
+                     replaced with the node's name, such as test-chain-0",
                 },
             })),
             ports: vec![port()],
@@ -67,7 +68,7 @@ impl Plugin for Storage {
             ..container::descriptor(
                 SERVICE,
                 "storage_tikv",
-                "storage: a TiKV cluster for each node, which is there already",
+                "storage: an existing TiKV cluster for each node",
                 "citacloud/storage_tikv:4.0.0",
             )
         }
@@ -93,10 +94,10 @@ impl Plugin for Storage {
             let theirs = at.fact::<TikvFacts>(&other.id, &at.call.role);
             if theirs.is_ok_and(|theirs| theirs.endpoints == endpoints) {
                 let message = format!(
-                    "{} and {} have one TiKV cluster, {endpoints}: they would overwrite each other's blocks",
+                    "{} and {} use the same TiKV cluster, {endpoints}, and would overwrite each other's blocks",
                     this.name, other.name
                 );
-                let hint = "a cluster for each node, such as `--storage-endpoints {node}-pd:2379`";
+                let hint = "use a separate cluster for each node, for example with `--storage-endpoints {node}-pd:2379`";
                 return Err(vec![error("endpoints", "/endpoints", message).hint(hint)]);
             }
         }
@@ -126,7 +127,7 @@ impl Storage {
         all.sort_unstable();
         all.dedup();
         if all.is_empty() {
-            let message = "no placement driver is named";
+            let message = "at least one placement driver endpoint is required";
             return Err(vec![error("endpoints", "/endpoints", message)]);
         }
         Ok(all.join(","))

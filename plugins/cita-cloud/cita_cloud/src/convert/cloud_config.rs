@@ -70,14 +70,15 @@ const CLOUD_STORAGE: [(&str, &str); 6] = [
 /// Reads the file of one node.
 pub fn read(files: &[Blob]) -> Result<(String, Diagnostics), Diagnostics> {
     let [file] = files else {
-        let message = format!("{} files are given, expected one", files.len());
-        let hint = "the config.toml of any node names all the others";
+        let message = format!("expected one file, got {}", files.len());
+        let hint = "pass the config.toml of one node; that file lists all other nodes";
         return Err(vec![error(CLOUD_CONFIG, "", message).hint(hint)]);
     };
     let reader = Reader { name: &file.name };
-    let text = str::from_utf8(&file.bytes).map_err(|_| reader.refuse("", "it is no text"))?;
+    let text = str::from_utf8(&file.bytes)
+        .map_err(|_| reader.refuse("", "the file is not valid UTF-8"))?;
     let root = DeTable::parse(text)
-        .map_err(|fault| reader.refuse("", format!("no TOML: {}", fault.message())))?;
+        .map_err(|fault| reader.refuse("", format!("invalid TOML: {}", fault.message())))?;
     let root = root.get_ref();
     let mut services: BTreeMap<&str, (&str, Map<String, Value>)> = BTreeMap::new();
     for (key, _) in root {
@@ -86,7 +87,7 @@ pub fn read(files: &[Blob]) -> Result<(String, Diagnostics), Diagnostics> {
             let line = text.get(..key.span().start).unwrap_or_default();
             let line = line.matches('\n').count().saturating_add(1);
             let why = format!(
-                "line {line}: release {} has no such section, so the file is of another one",
+                "line {line}: release {} has no such section; the file is from another release",
                 v6::RELEASE
             );
             return Err(reader.refuse(&format!("/{name}"), why));
@@ -124,7 +125,7 @@ pub fn read(files: &[Blob]) -> Result<(String, Diagnostics), Diagnostics> {
     }
     let version = section("system_config").and_then(|table| value(table, "version"));
     if version.is_some_and(|version| version != 0) {
-        return Err(reader.refuse("/system_config/version", "chains begin with version 0 here"));
+        return Err(reader.refuse("/system_config/version", "only version 0 is supported"));
     }
     let network = section("network_zenoh")
         .ok_or_else(|| reader.refuse("/network_zenoh", "the section is missing"))?;
@@ -179,12 +180,13 @@ fn notes(is_local: bool) -> Diagnostics {
         ..warning(
             CLOUD_CONFIG,
             "",
-            "accounts and certificates are read from the folders of the nodes beside this one. Stop them there first: an identity must never run twice",
+            "accounts and certificates are read from the node directories next to this one; stop the original nodes first, \
+             because an identity must never run twice (see docs/guides/migrate-runner-k8s.md)",
         )
     }];
     if !is_local {
-        let message = "the key of the object store is not taken from the file";
-        let hint = "`--storage-secret-access-key-file`";
+        let message = "the object store's secret access key is not imported from the file";
+        let hint = "pass the key with `--storage-secret-access-key-file FILE`";
         notes.push(warning(CLOUD_CONFIG, "/storage_opendal/cloud_storage", message).hint(hint));
     }
     notes
@@ -221,8 +223,8 @@ impl Reader<'_> {
             Some(Value::String(domain)) => Some(domain),
             _ => None,
         };
-        let own =
-            domain(network).ok_or_else(|| self.refuse("/network_zenoh/domain", "it is missing"))?;
+        let own = domain(network)
+            .ok_or_else(|| self.refuse("/network_zenoh/domain", "missing required key"))?;
         let peers = network
             .get("peers")
             .and_then(|peers| peers.get_ref().as_array());
@@ -238,7 +240,7 @@ impl Reader<'_> {
                 .strip_prefix(&chain)
                 .and_then(|rest| rest.strip_prefix('-'));
             let Some(rest) = rest.filter(|rest| !chain.is_empty() && !rest.is_empty()) else {
-                let why = format!("`{full}` and `{own}` do not begin with the name of one chain");
+                let why = format!("`{full}` and `{own}` do not begin with the same chain name");
                 return Err(self.refuse("/network_zenoh/peers", why));
             };
             short.push(rest.to_owned());

@@ -67,7 +67,9 @@ fn six_services_are_six_roles() {
     );
     assert_eq!(notes.len(), 7, "a tag for each: {notes:#?}");
     assert!(
-        notes[0].starts_with("service-config.toml line 4: /services/0/docker_image: without a tag"),
+        notes[0].starts_with(
+            "service-config.toml line 4: /services/0/docker_image: an image without a tag"
+        ),
         "{notes:#?}"
     );
 }
@@ -102,10 +104,10 @@ fn images_are_those_of_the_file() {
     assert_eq!(image("consensus"), "citacloud/consensus_raft:v5.0.0");
     assert_eq!(image("executor"), "citacloud/executor_evm@sha256:00");
     let told: Vec<(&str, &str)> = [
-        ("line 4: ", "the newest image"),
-        ("line 8: ", "generation 5"),
-        ("line 20: ", "another implementation than storage_sqlite"),
-        ("line 24: ", "another implementation than controller_poc"),
+        ("line 4: ", "the latest image"),
+        ("line 8: ", "major version 5"),
+        ("line 20: ", "is not storage_sqlite"),
+        ("line 24: ", "is not controller_poc"),
     ]
     .into();
     for (line, part) in &told {
@@ -121,9 +123,9 @@ fn other_commands_and_keys_have_no_effect() {
         PUBLISHED.replace("-p 50003", "-p 50003 -e basic-pd:2379") + "is_need_network_key = true\n";
     let (_, notes) = read(&format!("title = 'mine'\n{text}")).unwrap();
     for part in [
-        "line 1: /title: it has no effect",
-        "line 22: /services/3/cmd: it has no effect: the service is started with `storage run -p 50003`",
-        "line 31: /is_need_network_key: it has no effect",
+        "line 1: /title: ignored: unknown key",
+        "line 22: /services/3/cmd: ignored: the service always starts with `storage run -p 50003`",
+        "line 31: /is_need_network_key: ignored: unknown key",
     ] {
         assert!(
             notes.iter().any(|it| it.contains(part)),
@@ -135,32 +137,32 @@ fn other_commands_and_keys_have_no_effect() {
 #[test]
 fn a_file_that_the_original_refuses_is_refused_with_its_place() {
     for (text, part) in [
-        ("[[services]", "service-config.toml line 1: no TOML: "),
-        ("", "there is no service network, consensus, executor"),
+        ("[[services]", "service-config.toml line 1: invalid TOML: "),
+        ("", "missing services: network, consensus, executor"),
         (
             &PUBLISHED.replace("\"kms\"", "\"crypto\""),
-            "line 27: /services/5/name: there is no service \"crypto\"",
+            "line 27: /services/5/name: unknown service \"crypto\"",
         ),
         (
             &PUBLISHED.replace("\"kms\"", "\"storage\""),
-            "line 26: /services/5: the service storage stands there twice",
+            "line 26: /services/5: the service storage is defined twice",
         ),
         (
             &PUBLISHED.replace("docker_image = \"citacloud/kms_sm\"", ""),
-            "/services/5/docker_image: it is missing",
+            "/services/5/docker_image: missing required key",
         ),
         (
             &PUBLISHED.replace("name = \"kms\"", ""),
-            "/services/5: it has no name",
+            "/services/5: the service has no name",
         ),
     ] {
         let said = refused(text);
         assert!(said.contains(part), "{part}: {said}");
     }
     let fault = Converter::read("helm", Vec::new()).unwrap_err();
-    assert_eq!(fault[0].message, "the format helm is not known");
+    assert_eq!(fault[0].message, "unknown format helm");
     let fault = Converter::read(SERVICE_CONFIG, Vec::new()).unwrap_err();
-    assert_eq!(fault[0].message, "0 files are given, expected one");
+    assert_eq!(fault[0].message, "expected one file, got 0");
 }
 
 #[test]
@@ -176,8 +178,5 @@ fn other_implementations_are_their_plugins_and_a_tikv_keeps_its_place() {
         services["storage"],
         json!({"plugin": "storage_tikv", "options": {"endpoints": "basic-pd:2379"}})
     );
-    assert!(
-        !notes.iter().any(|it| it.contains("no effect")),
-        "{notes:#?}"
-    );
+    assert!(!notes.iter().any(|it| it.contains("ignored")), "{notes:#?}");
 }

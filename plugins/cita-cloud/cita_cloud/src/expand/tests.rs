@@ -120,7 +120,7 @@ fn names_that_kubernetes_refuses_are_refused_where_they_stand() {
         let (path, message) = refused(&named(names), &[]);
         assert_eq!(path, "/nodes/1/name", "{message}");
         assert!(
-            message.contains(said) || message.contains("lower-case"),
+            message.contains(said) || message.contains("lowercase"),
             "{message}"
         );
     }

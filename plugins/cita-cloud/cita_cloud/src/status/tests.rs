@@ -115,7 +115,7 @@ fn a_chain_that_stands_still_is_watched_for_longer_than_a_block_takes() {
     let (_, _, errors) = play_all(run(Some(6)), None, |_| at(7));
     assert_eq!(
         errors,
-        ["no block was added in 8 s, and one is due every 6 s"]
+        ["no block was produced in 8 s, but the block interval is 6 s"]
     );
     let (_, _, errors) = play_all(run(Some(6)), None, |asked| at(u8::try_from(asked).unwrap()));
     assert!(errors.is_empty(), "{errors:?}");
@@ -140,7 +140,7 @@ fn a_controller_that_does_not_answer_is_no_failure_of_the_command() {
     assert_eq!(table, json!({"HEIGHT": "-", "ADVANCING": "unknown"}));
     assert_eq!(
         errors,
-        ["the controller does not answer: connection refused"]
+        ["the controller does not respond: connection refused"]
     );
     let status = |_| {
         answer(
@@ -156,7 +156,7 @@ fn the_interval_that_the_super_admin_has_set_counts() {
     let (_, _, errors) = play_all(run(Some(3)), Some(20), |_| at(7));
     assert_eq!(
         errors,
-        ["no block was added in 22 s, and one is due every 20 s"]
+        ["no block was produced in 22 s, but the block interval is 20 s"]
     );
     let (table, asked, errors) = play_all(run(Some(3)), Some(120), |_| at(7));
     assert_eq!(table, json!({"HEIGHT": "7", "ADVANCING": "unknown"}));
