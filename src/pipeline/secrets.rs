@@ -82,7 +82,7 @@ impl Secrets {
             if own {
                 return operation.secrets.iter().any(|it| covers(it, name));
             }
-            let take = |take: &&chain_plugin_sdk::descriptor::Take| {
+            let take = |take: &&chain_plugin_sdk::descriptor::SecretRequest| {
                 take.role == role && take.item == name && take.phases.contains(&Phase::Operate)
             };
             operation.secrets.iter().any(|it| it == name)

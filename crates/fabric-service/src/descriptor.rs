@@ -1,6 +1,6 @@
 //! What the descriptors of Fabric's plugins have in common.
 
-use chain_plugin_sdk::descriptor::{Descriptor, KeptSpec, Take, Volume};
+use chain_plugin_sdk::descriptor::{Descriptor, KeptSpec, SecretRequest, Volume};
 pub use plugin_pods::container::port;
 pub use plugin_pods::descriptor::{need, text_item};
 
@@ -36,8 +36,8 @@ pub fn kept(name: &str, of_kinds: &[&str], secret: bool) -> KeptSpec {
 }
 
 /// A secret of `msp` that a plugin binds into its container.
-pub fn take(item: &str) -> Take {
-    Take {
+pub fn take(item: &str) -> SecretRequest {
+    SecretRequest {
         role: role::MSP.to_owned(),
         item: item.to_owned(),
         phases: Vec::new(),
@@ -45,7 +45,7 @@ pub fn take(item: &str) -> Take {
 }
 
 /// The two secrets of an identity, as [`container::identity`](crate::container::identity) binds them.
-pub fn takes_identity() -> Vec<Take> {
+pub fn takes_identity() -> Vec<SecretRequest> {
     vec![take(item::KEY), take(item::TLS_KEY)]
 }
 

@@ -1,23 +1,23 @@
-//! Operations as asynchronous functions: straight-line code for what the contract says turn by turn.
+//! Write operations as `async` functions instead of state machines.
 //!
 //! ```
 //! use chain_plugin_sdk::async_operation::{AsyncOperation, join_all};
 //! use chain_plugin_sdk::*;
 //!
 //! let mut operation = AsyncOperation::new(0, |runner| async move {
-//!     let naps = ["node/node0", "node/node1"].map(|node| runner.sleep(node, "waits", 100));
-//!     join_all(naps).await;
+//!     let sleeps = ["node/node0", "node/node1"].map(|node| runner.sleep(node, "waiting", 100));
+//!     join_all(sleeps).await;
 //!     Ok(Report { text: "done".into(), table: String::new(), files: vec![], notes: vec![] })
 //! });
 //! assert!(matches!(operation.next(vec![]), Turn::Steps(steps) if steps.len() == 2));
 //! ```
 //!
-//! Steps that are awaited together, by [`join_all`] or [`join`], run in parallel, and each future goes on as soon as its own
-//! step has ended. An implementation of [`Operate`](crate::Operate) holds the [`AsyncOperation`] and forwards
+//! Steps that are awaited together with [`join_all`] or [`join`] run in parallel, and each future resumes as soon as
+//! its own step finishes. Store the [`AsyncOperation`] in your [`Operate`](crate::Operate) type and forward
 //! [`ended`](AsyncOperation::ended) to it.
 //!
-//! No future survives the process: an operation that is run again starts from the beginning, so it first has to find out
-//! what is done already.
+//! Futures do not survive the process. An interrupted operation starts again from the beginning, so it must first check
+//! which work is already done.
 
 use std::cell::RefCell;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
@@ -44,7 +44,7 @@ struct StepQueue {
     now_ms: u64,
 }
 
-/// Gives steps to the host and awaits their outcomes. Clones belong to the same operation.
+/// Sends steps to the host and awaits their outcomes. Clones belong to the same operation.
 #[derive(Clone)]
 pub struct StepRunner(Rc<RefCell<StepQueue>>);
 
@@ -55,7 +55,7 @@ impl fmt::Debug for StepRunner {
 }
 
 impl StepRunner {
-    /// Has the host carry out a step, and returns its outcome. Steps that are awaited together run in parallel.
+    /// Runs a step and returns its outcome. Steps that are awaited together run in parallel.
     pub async fn act(&self, step: Step) -> Outcome {
         let number = {
             let mut queue = self.0.borrow_mut();
@@ -74,7 +74,7 @@ impl StepRunner {
         .await
     }
 
-    /// Waits for `ms` milliseconds. Meanwhile the user sees the text `says` under the name of the subject `on`.
+    /// Waits for `ms` milliseconds, and shows `says` as the progress message of the subject `on`.
     pub async fn sleep(&self, on: &str, says: &str, ms: u32) {
         let step = Step {
             on: on.to_owned(),
@@ -86,7 +86,8 @@ impl StepRunner {
         self.act(step).await;
     }
 
-    /// Time of the newest outcome, in milliseconds since 1970; before the first one, when the operation began.
+    /// Returns the time of the latest outcome, or else the operation's start time, in milliseconds since the Unix
+    /// epoch.
     pub fn now_ms(&self) -> u64 {
         self.0.borrow().now_ms
     }
@@ -105,8 +106,8 @@ impl fmt::Debug for AsyncOperation {
 }
 
 impl AsyncOperation {
-    /// An operation that begins at `now_ms` (see [`Request`](crate::Request)). `work` is given the runner of its steps; what it
-    /// returns ends the operation.
+    /// Creates an operation that starts at `now_ms` (see [`Request`](crate::Request)). `work` receives a [`StepRunner`]
+    /// and returns the result of the operation.
     pub fn new<W>(now_ms: u64, work: impl FnOnce(StepRunner) -> W) -> Self
     where
         W: Future<Output = Result<Report, Diagnostics>> + 'static,
@@ -122,13 +123,13 @@ impl AsyncOperation {
         }
     }
 
-    /// The next turn, given the outcomes of all steps that are under way, in their order.
+    /// Returns the next turn, given the outcomes of all unfinished steps, in order.
     pub fn next(&mut self, outcomes: Vec<Outcome>) -> Turn {
         let numbers: Vec<u32> = self.queue.borrow().under_way.iter().copied().collect();
         self.ended(numbers.into_iter().zip(outcomes).collect())
     }
 
-    /// The next turn, given the outcomes of some steps, each with the number of its step in the whole run, from 0.
+    /// Returns the next turn, given the outcomes of some steps. Steps are numbered from 0 across the whole run.
     pub fn ended(&mut self, outcomes: Vec<(u32, Outcome)>) -> Turn {
         {
             let mut queue = self.queue.borrow_mut();
@@ -147,7 +148,8 @@ impl AsyncOperation {
                 let mut queue = self.queue.borrow_mut();
                 let steps: Vec<Step> = queue.new_steps.drain(..).collect();
                 if queue.under_way.is_empty() {
-                    let message = "the operation awaits a future that is no step of its runner";
+                    let message =
+                        "the operation awaits a future that does not come from its StepRunner";
                     return Turn::Failed(vec![error("operation", "", message)]);
                 }
                 Turn::Steps(steps)
@@ -156,7 +158,7 @@ impl AsyncOperation {
     }
 }
 
-/// Awaits all futures in parallel; the results are in the order of the futures.
+/// Awaits all futures concurrently, and returns their results in the same order.
 pub async fn join_all<F: Future>(all: impl IntoIterator<Item = F>) -> Vec<F::Output> {
     let mut pending: Vec<Option<Pin<Box<F>>>> =
         all.into_iter().map(|one| Some(Box::pin(one))).collect();

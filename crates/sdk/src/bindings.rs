@@ -16,11 +16,13 @@
 #[allow(dead_code, clippy::all)]
 pub mod chain {
     pub mod plugin {
-        /// 1. Frozen for all of 1.x: a record never gains a field, a variant never a case, an exported interface never a function
-        ///    (the imported one may). What may grow sits in a `json`, or comes as a new interface that the host probes by name.
-        /// 2. `json` is JSON text with sorted keys; an integer above 2^53 is written as a string.
-        /// 3. Paths of containers are absolute and normal; names of files, items and folders are relative and normal
-        ///    (letters, digits, `.`, `_`, `-`, `@`, `+`, and `/` between components).
+        /// Types that all interfaces share. These rules apply to the whole contract:
+        /// 1. The contract is frozen for all of 1.x. Records never gain fields, and variants never gain cases.
+        /// 2. Exported interfaces never gain functions. The imported interface `host` may gain functions.
+        /// 3. New features are added inside a `json` value, or as a new interface that the host looks up by name.
+        /// 4. `json` is JSON text with sorted keys. Integers above 2^53 are written as strings.
+        /// 5. Paths in containers are absolute and normalized. Names of files, items and folders are relative and normalized.
+        /// 6. Names may contain letters, digits, `.`, `_`, `-`, `@` and `+`, with `/` between components.
         #[allow(dead_code, async_fn_in_trait, unused_imports, clippy::all)]
         pub mod types {
             #[used]
@@ -28,9 +30,10 @@ pub mod chain {
             static __FORCE_SECTION_REF: fn() = super::super::super::__link_custom_section_describing_imports;
             use super::super::super::_rt;
             pub type Json = _rt::String;
-            /// "chain", "org/org1", "node/org1/peer0", "user/org1/Admin", "channel/mychannel": opaque, stable for life.
+            /// An opaque ID that never changes, such as "chain", "org/org1", "node/org1/peer0" or "channel/mychannel".
             pub type SubjectId = _rt::String;
-            /// How to reach a named port: `service` (with `namespace` of the subject when it differs) inside the cluster, else `outside`.
+            /// The address of a named port. Inside the cluster, use `service`, with the subject's `namespace` if it differs from
+            /// yours. From anywhere else, use `outside`.
             #[derive(Clone, PartialEq)]
             pub struct Endpoint {
                 pub port: _rt::String,
@@ -51,28 +54,31 @@ pub mod chain {
                         .finish()
                 }
             }
-            /// Anything that has an identity or results of its own. `kind` is chain, org, node or one that the stack declares.
+            /// A part of a chain that has its own identity or results. `kind` is "chain", "org", "node", or a kind that the stack
+            /// declares.
             #[derive(Clone, PartialEq)]
             pub struct Subject {
                 pub id: SubjectId,
                 pub kind: _rt::String,
                 pub name: _rt::String,
-                /// Everything but the chain has one; parents are provisioned first.
+                /// Every subject except the chain has a parent. Parents are provisioned before their children.
                 pub parent: Option<SubjectId>,
-                /// Counted per kind from birth, kept in the record, never used again.
+                /// A sequence number per kind, assigned at creation. The host stores it and never reuses it.
                 pub ordinal: u32,
-                /// Birth time in milliseconds since 1970: genesis time, not-before of certificates.
+                /// Creation time in milliseconds since the Unix epoch. Use it as the genesis time and as a certificate's start
+                /// date.
                 pub born_ms: u64,
-                /// Of another party: has facts from its bundle, is never called for.
+                /// True if the subject belongs to another party. Its facts come from a bundle, and no plugin is called for it.
                 pub foreign: bool,
                 pub cluster: _rt::String,
                 pub namespace: _rt::String,
-                /// "statefulset/test-chain-0": the host makes it, and `place.pod` is merged into its pod template.
+                /// The workload that the host creates, such as "statefulset/test-chain-0". Fragments with the place `pod` are
+                /// merged into its pod template.
                 pub workload: Option<_rt::String>,
                 pub endpoints: _rt::Vec<Endpoint>,
-                /// The subject's folder under --output-dir, and in a claim that several subjects share.
+                /// The subject's directory under `--output-dir`, and in a PVC that several subjects share.
                 pub folder: _rt::String,
-                /// The stack's own, for all plugins of the stack to read, e.g. {"mspId": "Org1MSP"}.
+                /// Data that the stack defines and all of its plugins can read, such as `{"mspId": "Org1MSP"}`.
                 pub extra: Json,
             }
             impl ::core::fmt::Debug for Subject {
@@ -97,7 +103,9 @@ pub mod chain {
                         .finish()
                 }
             }
-            /// What every session is opened with. `extra`: {"services": [{role, instance, plugin, version, ports}], "options": the stack's}.
+            /// The chain and all of its subjects. `extra` has two keys:
+            /// - `services`: a list of objects with the keys `role`, `instance`, `plugin`, `version` and `ports`.
+            /// - `options`: the options of the stack.
             #[derive(Clone, PartialEq)]
             pub struct Topology {
                 pub chain: _rt::String,
@@ -155,7 +163,8 @@ pub mod chain {
                     }
                 }
             }
-            /// `path`: JSON pointer into what this call was given (options, args or spec); the host maps it to file and line.
+            /// A message for the user. `path` is a JSON pointer into the input of the call (options, arguments or spec). The host
+            /// maps the pointer to a file and line.
             #[derive(Clone, PartialEq)]
             pub struct Diagnostic {
                 pub severity: Severity,
@@ -194,7 +203,8 @@ pub mod chain {
                         .finish()
                 }
             }
-            /// Who made a thing, about whom, under which name; a name that ends in "/" means the whole tree.
+            /// A reference to a kept item or a file: the role and instance that created it, its subject, and its name. A name
+            /// that ends in "/" refers to a whole directory tree.
             #[derive(Clone, PartialEq)]
             pub struct Ref {
                 pub role: _rt::String,
@@ -216,7 +226,8 @@ pub mod chain {
                 }
             }
         }
-        /// Imported from the host. Reads are pulled, so a call costs what it uses, and the host enforces who sees what.
+        /// Functions that a plugin imports from the host. A plugin requests only the data that it needs, and the host enforces
+        /// access control on each request.
         #[allow(dead_code, async_fn_in_trait, unused_imports, clippy::all)]
         pub mod host {
             #[used]
@@ -280,8 +291,9 @@ pub mod chain {
                 }
             }
             #[allow(unused_unsafe, clippy::all)]
-            /// Only in `provision`: elsewhere the guest's call fails. A stream of its own per (plugin, subject), so order never matters;
-            /// each call goes on where the last one ended. Every host gives 4 KiB a call, some more.
+            /// Returns random bytes. Available only in `provision`: in any other function, the plugin's call fails. Each pair of
+            /// plugin and subject has its own stream, so the order of subjects does not matter. Each request continues the
+            /// stream. Every host supports at least 4 KiB per request.
             #[allow(async_fn_in_trait)]
             pub fn entropy(length: u32) -> _rt::Vec<u8> {
                 unsafe {
@@ -320,8 +332,9 @@ pub mod chain {
                 }
             }
             #[allow(unused_unsafe, clippy::all)]
-            /// Public JSON that a role gave in this phase or an earlier one (one entry per instance); `needs` must declare it.
-            /// What a role gave about one subject in several phases arrives as one object.
+            /// Returns the facts (public JSON) that a role published about a subject in this phase or an earlier one, with one
+            /// entry per instance. The descriptor must list the role under `needs`. Facts from several phases are merged into one
+            /// object.
             #[allow(async_fn_in_trait)]
             pub fn facts(subject: &str, role: &str) -> _rt::Vec<(_rt::String, Json)> {
                 unsafe {
@@ -409,9 +422,10 @@ pub mod chain {
                 }
             }
             #[allow(unused_unsafe, clippy::all)]
-            /// A kept item or a configured file. Public ones: always. Own secrets: provision sees those of a subject that is
-            /// being born and those of its ancestors, render the subject's only, operate what its descriptor names. Another
-            /// role's: only where both descriptors and the user agree.
+            /// Returns a kept item or a file from `configure`. Public items are always readable. Access to the plugin's own
+            /// secrets depends on the phase. `provision` can read those of a new subject and of its ancestors. `render` can read
+            /// those of the current subject. `operate` can read those that the operation declares. Reading another role's secret
+            /// requires the consent of both descriptors and of the user.
             #[allow(async_fn_in_trait)]
             pub fn kept(from: &Ref) -> Option<_rt::Vec<u8>> {
                 unsafe {
@@ -510,7 +524,7 @@ pub mod chain {
                 }
             }
             #[allow(unused_unsafe, clippy::all)]
-            /// What this plugin's operations remembered about a subject.
+            /// Returns the state that this plugin's operations stored about a subject with `remember`.
             #[allow(async_fn_in_trait)]
             pub fn state(subject: &str) -> Option<Json> {
                 unsafe {
@@ -574,8 +588,10 @@ pub mod chain {
 pub mod exports {
     pub mod chain {
         pub mod plugin {
-            /// Optional, stacks only: the user's spec, with resolved services and their ports, becomes subjects. Pure; those in
-            /// `born` keep id, ordinal and birth; new ones count from `next` (kind, ordinal). Options of clusters, orgs, nodes arrive here.
+            /// Optional, for stacks only. `expand` turns the user's spec into subjects, and must be a pure function. The spec
+            /// includes the resolved services with their ports, and the options of clusters, organizations and nodes. `born` lists
+            /// the existing subjects, which must keep their `id`, `ordinal` and `born-ms`. `next` has the next free ordinal of each
+            /// kind.
             #[allow(dead_code, async_fn_in_trait, unused_imports, clippy::all)]
             pub mod stack {
                 #[used]
@@ -1490,7 +1506,8 @@ pub mod exports {
                         * ::core::mem::size_of::<*const u8>()],
                 );
             }
-            /// Optional: other tools' files. Raw bytes, since 0x… addresses do not survive a YAML reader.
+            /// Optional: reads and writes the files of other tools. Files are passed as raw bytes, because YAML parsers read
+            /// hexadecimal addresses as numbers.
             #[allow(dead_code, async_fn_in_trait, unused_imports, clippy::all)]
             pub mod convert {
                 #[used]
@@ -2532,7 +2549,7 @@ pub mod exports {
                         * ::core::mem::size_of::<*const u8>()],
                 );
             }
-            /// Optional: day-2 work, hooks and probes, named in the descriptor.
+            /// Optional: runs the day-2 operations, hooks and probes that the descriptor declares.
             #[allow(dead_code, async_fn_in_trait, unused_imports, clippy::all)]
             pub mod operate {
                 #[used]
@@ -2545,7 +2562,8 @@ pub mod exports {
                 pub type Diagnostic = super::super::super::super::chain::plugin::types::Diagnostic;
                 pub type Blob = super::super::super::super::chain::plugin::types::Blob;
                 pub type Ref = super::super::super::super::chain::plugin::types::Ref;
-                /// seed: 32 fresh bytes, never stored (nonces; keys only in offline operations). files: what the user named on the line.
+                /// The input of an operation. `seed` is 32 new random bytes that are never stored. Use it for nonces; derive keys
+                /// from it only in offline operations. `files` has the files that the user named on the command line.
                 #[derive(Clone, PartialEq)]
                 pub struct Request {
                     pub operation: _rt::String,
@@ -2576,8 +2594,9 @@ pub mod exports {
                             .finish()
                     }
                 }
-                /// tty: the user's own terminal is connected until the command ends, whatever `timeout-ms` says; only in what a user runs.
-                /// Where there is no terminal, standard input is fed to it. The answer is the exit code alone.
+                /// Runs a command in a container. With `tty`, the host attaches the user's terminal (or standard input, if there is
+                /// no terminal) until the command exits, and ignores `timeout-ms`. The response then has only the exit code. `tty` is
+                /// allowed only in operations that a user runs.
                 #[derive(Clone, PartialEq)]
                 pub struct Exec {
                     pub container: _rt::String,
@@ -2598,7 +2617,7 @@ pub mod exports {
                             .finish()
                     }
                 }
-                /// identity: certificate and key; they never pass through the guest.
+                /// TLS settings. `identity` refers to the client certificate and key, which never pass through the plugin.
                 #[derive(Clone, PartialEq)]
                 pub struct Tls {
                     pub server_name: _rt::String,
@@ -2667,15 +2686,15 @@ pub mod exports {
                     Http(Http),
                     Logs(Logs),
                     Sleep(u32),
-                    /// {"object": "statefulset/NAME" or "pod/NAME", "condition": "ready" | "gone"}
+                    /// Waits for an object: `{"object": "statefulset/NAME" or "pod/NAME", "condition": "ready" or "gone"}`.
                     Wait(Json),
-                    /// This plugin's state about the subject, durable before the next step.
+                    /// Stores this plugin's state about the subject. The state is durable before the next step starts.
                     Remember(Json),
-                    /// Merge patch of the user's spec, then the whole pipeline for what changed.
+                    /// Applies a JSON merge patch to the user's spec, then renders and applies the changes.
                     Amend(Json),
-                    /// Provision again with `renew`, then the pipeline.
+                    /// Calls `provision` with these item names in `renew`, then renders and applies the changes.
                     Renew(_rt::Vec<_rt::String>),
-                    /// A kind listed in `host-features`.
+                    /// A step of a kind that the topology lists in `host-features`, and its argument.
                     Other((_rt::String, Json)),
                 }
                 impl ::core::fmt::Debug for Act {
@@ -2728,7 +2747,8 @@ pub mod exports {
                             .finish()
                     }
                 }
-                /// code: exit code or HTTP status; more: {"stderr": …} or {"headers": …, "trailers": …}.
+                /// The result of a step. `code` is the exit code or HTTP status. `more` has the key `stderr` for a command, or the
+                /// keys `headers` and `trailers` for an HTTP request.
                 #[derive(Clone, PartialEq)]
                 pub struct Response {
                     pub code: i32,
@@ -2747,7 +2767,8 @@ pub mod exports {
                             .finish()
                     }
                 }
-                /// kind: timeout, refused, not-found, forbidden, truncated, …
+                /// Why a step has no response. Values of `kind` include "timeout", "refused", "not-found", "forbidden" and
+                /// "truncated".
                 #[derive(Clone, PartialEq)]
                 pub struct Failure {
                     pub kind: _rt::String,
@@ -2800,8 +2821,8 @@ pub mod exports {
                             .finish()
                     }
                 }
-                /// Steps run side by side, with those of earlier turns that have not ended. Without steps, and while some are under way, a
-                /// turn waits. With `done` and `failed` the host lets what is under way end.
+                /// What the host does next. Steps run in parallel with each other and with unfinished steps of earlier turns. An
+                /// empty list waits for unfinished steps. After `done` or `failed`, the host lets unfinished steps complete.
                 #[derive(Clone, PartialEq)]
                 pub enum Turn {
                     Steps(_rt::Vec<Step>),
@@ -2826,7 +2847,8 @@ pub mod exports {
                         }
                     }
                 }
-                /// A pure function of the request and all outcomes so far, fed in pieces; nothing is carried over a crash but `state`.
+                /// One run of an operation. It must be a pure function of the request and of all outcomes so far. Only state that was
+                /// stored with `remember` survives a crash.
                 #[derive(Debug)]
                 #[repr(transparent)]
                 pub struct Run {
@@ -5098,8 +5120,8 @@ pub mod exports {
                         all: Topology,
                         what: Request,
                     ) -> Result<Run, _rt::Vec<Diagnostic>>;
-                    /// Called as soon as any step has ended, at first with none. Each outcome comes once, with the number of its step: 0 is the
-                    /// first of the run, in the order in which turns gave them.
+                    /// Called first with no outcomes, then whenever a step finishes. Each outcome is delivered once, with the number of
+                    /// its step. Steps are numbered from 0 across the whole run, in the order in which they were returned.
                     #[allow(async_fn_in_trait)]
                     fn next(&self, outcomes: _rt::Vec<(u32, Outcome)>) -> Turn;
                 }
@@ -5160,7 +5182,8 @@ pub mod exports {
                 pub type Diagnostic = super::super::super::super::chain::plugin::types::Diagnostic;
                 pub type Blob = super::super::super::super::chain::plugin::types::Blob;
                 pub type Ref = super::super::super::super::chain::plugin::types::Ref;
-                /// now-ms and renew (names of renewable items to make again, over the same key) are for provision alone, else 0 and [].
+                /// The input of one call. `now-ms` and `renew` are set only for `provision`; otherwise they are 0 and empty. `renew`
+                /// names the renewable items to reissue with the same key.
                 #[derive(Clone, PartialEq)]
                 pub struct Call {
                     pub subject: SubjectId,
@@ -5187,7 +5210,8 @@ pub mod exports {
                             .finish()
                     }
                 }
-                /// Made once and then immutable; the host refuses a change but of items that the descriptor calls renewable.
+                /// A kept item, such as a key or a certificate. The host stores it and rejects any later change, unless the
+                /// descriptor marks the item as renewable.
                 #[derive(Clone, PartialEq)]
                 pub struct Item {
                     pub name: _rt::String,
@@ -5208,8 +5232,9 @@ pub mod exports {
                             .finish()
                     }
                 }
-                /// Called again on every run, to derive the facts anew: then the subject's public items are there, its secret ones are
-                /// not, and `keep` is empty (or names what is new: a role that joined later, an item to renew).
+                /// The result of `provision`, which is called on every run to derive the facts. After the first run, the plugin can
+                /// read the subject's public items but not its secrets. `keep` then contains only new items, such as those of a role
+                /// that was added later, and renewed items.
                 #[derive(Clone, PartialEq)]
                 pub struct Provisioned {
                     pub keep: _rt::Vec<Item>,
@@ -5228,8 +5253,8 @@ pub mod exports {
                             .finish()
                     }
                 }
-                /// Public by definition: travels in bundles. `fingerprint` decides whether two parties mean one chain. Made once per
-                /// subject; on later runs the host uses what was made.
+                /// The result of `configure`, which is called once per subject. Later runs reuse the stored result. The result is
+                /// public and is included in bundles. Parties compare `fingerprint` to verify that they are on the same chain.
                 #[derive(Clone, PartialEq)]
                 pub struct Configured {
                     pub files: _rt::Vec<Blob>,
@@ -5294,9 +5319,11 @@ pub mod exports {
                             .finish()
                     }
                 }
-                /// mounted: read-only, at the path; live: a directory of its own that the service rereads (no file shares it with
-                /// another owner's mount); seed-once: copied onto the volume when absent (kms.db); seed-start: copied at every start
-                /// of the pod (a service rewrites it, a new peer changes it).
+                /// How a file reaches the container.
+                /// - `mounted`: mounted read-only at the path.
+                /// - `live`: mounted as a directory that the service rereads. No other owner may mount files in that directory.
+                /// - `seed-once`: copied to the volume if it is missing. Use it for databases.
+                /// - `seed-start`: copied to the volume at every pod start. Use it for files that the service rewrites.
                 #[repr(u8)]
                 #[derive(Clone, Copy, Eq, Ord, PartialEq, PartialOrd)]
                 pub enum Delivery {
@@ -5339,7 +5366,9 @@ pub mod exports {
                         }
                     }
                 }
-                /// roll: a change restarts the pod, in its disruption group; wait: it takes effect at the next start.
+                /// What happens when the source of a binding changes.
+                /// - `roll`: the host restarts the pod, within the limits of its rollout group.
+                /// - `wait`: the change takes effect the next time that the pod starts.
                 #[repr(u8)]
                 #[derive(Clone, Copy, Eq, Ord, PartialEq, PartialOrd)]
                 pub enum Change {
@@ -5370,7 +5399,8 @@ pub mod exports {
                         }
                     }
                 }
-                /// volume: one that a descriptor names, and a folder in it ("" is its root).
+                /// The source of a binding. `volume` is the name of a volume from a descriptor, and a directory in that volume (""
+                /// for its root).
                 #[derive(Clone, PartialEq)]
                 pub enum Source {
                     File(Ref),
@@ -5411,7 +5441,7 @@ pub mod exports {
                         }
                     }
                 }
-                /// Of the plugin's own containers only.
+                /// Makes a file or volume available in a container. A plugin can bind only into its own containers.
                 #[derive(Clone, PartialEq)]
                 pub struct Binding {
                     pub container: _rt::String,
@@ -5434,7 +5464,9 @@ pub mod exports {
                             .finish()
                     }
                 }
-                /// pod: part of the subject's pod template; object: a part of a Kubernetes object, in this cluster or the subject's.
+                /// Where a fragment is merged.
+                /// - `pod`: into the subject's pod template.
+                /// - `object`: into a Kubernetes object in the named cluster, or by default in the subject's cluster.
                 #[derive(Clone, PartialEq)]
                 pub enum Place {
                     Pod,
@@ -5469,7 +5501,8 @@ pub mod exports {
                             .finish()
                     }
                 }
-                /// `claims` are exclusive over all chains that the host can see ("tikv://pd:2379", "nodeport/c1/30004").
+                /// The result of `render`. `claims` reserves resources, such as "tikv://pd:2379" or "nodeport/c1/30004". No two
+                /// chains that the host can see may have the same claim.
                 #[derive(Clone, PartialEq)]
                 pub struct Rendered {
                     pub files: _rt::Vec<File>,
@@ -5492,7 +5525,8 @@ pub mod exports {
                             .finish()
                     }
                 }
-                /// A cache and never a state: the host opens as many as it likes, in each phase, and calls for subjects in any order.
+                /// A session may cache data, but must not hold state. The host can open any number of sessions in each phase, and
+                /// calls them for subjects in any order.
                 #[derive(Debug)]
                 #[repr(transparent)]
                 pub struct Session {
@@ -8376,7 +8410,8 @@ pub mod exports {
                 }
                 pub trait Guest {
                     type Session: GuestSession;
-                    /// The descriptor: a constant. `plugin build` copies it into the section `chain:descriptor`, where the host reads it.
+                    /// Returns the descriptor, which must be constant. `plugin build` copies it into the custom section
+                    /// `chain:descriptor`, where the host reads it.
                     #[allow(async_fn_in_trait)]
                     fn describe() -> Json;
                 }

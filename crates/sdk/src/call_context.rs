@@ -1,4 +1,4 @@
-//! What a plugin has at hand in a call: the call itself, and the functions of the host.
+//! The context of a call: its input and the host functions.
 
 use std::collections::BTreeMap;
 
@@ -10,10 +10,10 @@ use crate::{Call, Ref};
 
 /// The level of a log line.
 ///
-/// Users see only warnings, and only those of `provision`, `configure` and `render`. They are shown when all these calls have
-/// succeeded, under the plugin's name, each text once and cut at 500 characters. All other lines are dropped: no flag of
-/// `kubectl chain` shows them.
-/// For what a user has to know, return a [`Diagnostic`](crate::Diagnostic) in `notes` instead.
+/// Users see only warnings from `provision`, `configure` and `render`. The host prints them under the plugin's name
+/// after all of these calls succeed. It removes duplicates and truncates each line to 500 characters. All other lines
+/// are discarded, and no flag shows them. To give the user important information, return a
+/// [`Diagnostic`](crate::Diagnostic) in `notes`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum LogLevel {
     /// Not shown to users.
@@ -24,8 +24,8 @@ pub enum LogLevel {
     Warning,
 }
 
-/// The functions of the host, see the interface `host` of the contract (`wit/contract.wit`). Plugins call them; in unit tests
-/// [`TestHost`](crate::TestHost) answers.
+/// The functions that the host provides: the interface `host` in `wit/contract.wit`. In unit tests, use
+/// [`TestHost`](crate::TestHost).
 ///
 /// ```
 /// use chain_plugin_sdk::{Host, LogLevel, TestHost};
@@ -45,32 +45,33 @@ pub enum LogLevel {
 pub trait Host {
     /// Logs a line; see [`LogLevel`] for which lines are shown.
     fn log(&self, level: LogLevel, message: &str);
-    /// `length` random bytes, in `provision` alone: in another call the plugin fails. Each request gets other bytes.
+    /// Returns `length` new random bytes. Available only in `provision`: in any other phase, the plugin's call fails.
     fn entropy(&self, length: u32) -> Vec<u8>;
-    /// The facts that the plugins in `role` gave about `subject`: pairs of instance and JSON text.
+    /// Returns the facts that `role` published about `subject`, as pairs of instance name and JSON text.
     fn facts(&self, subject: &str, role: &str) -> Vec<(String, String)>;
-    /// The bytes of a kept item or a configured file; none when there is no such thing, or when the plugin may not see it.
+    /// Returns a kept item or a file from `configure`. Returns `None` if it does not exist or the plugin may not read
+    /// it.
     fn kept(&self, from: &Ref) -> Option<Vec<u8>>;
-    /// The state that this plugin's operations stored about a subject (by `Act::Remember`), as JSON text.
+    /// Returns the state that this plugin's operations stored about a subject with `Act::Remember`, as JSON text.
     fn state(&self, subject: &str) -> Option<String>;
 }
 
-/// The context of one call: the subject that it is about, the options, and the host.
+/// The context of one call: its subject, its options, and the host.
 pub struct CallContext<'a> {
-    /// The call as it came.
+    /// The input of the call.
     pub call: &'a Call,
     /// The host.
     pub host: &'a dyn Host,
 }
 
 impl CallContext<'_> {
-    /// The options as a type of the plugin's own; the host has checked them against the schema and filled in defaults.
+    /// Deserializes the options. The host has already validated them against the schema and applied defaults.
     pub fn options<T: DeserializeOwned>(&self) -> Result<T, Diagnostics> {
         serde_json::from_str(&self.call.options)
-            .map_err(|fault| vec![error("options", "", format!("options do not fit: {fault}"))])
+            .map_err(|fault| vec![error("options", "", format!("invalid options: {fault}"))])
     }
 
-    /// The image called `name` in the descriptor: the one that the user set, or else its default.
+    /// Returns the image that the descriptor declares as `name`: the user's override, or else the default.
     pub fn image(&self, name: &str) -> String {
         self.call
             .images
@@ -80,7 +81,7 @@ impl CallContext<'_> {
             .unwrap_or_default()
     }
 
-    /// The facts of the one plugin that fills `role`, about `subject`.
+    /// Deserializes the facts about `subject` from the first instance of `role`. Fails if they are missing or invalid.
     pub fn fact<T: DeserializeOwned>(&self, subject: &str, role: &str) -> Result<T, Diagnostics> {
         let all = self.host.facts(subject, role);
         let Some((instance, text)) = all.first() else {
@@ -94,12 +95,12 @@ impl CallContext<'_> {
             vec![error(
                 "facts",
                 "",
-                format!("facts of {role}/{instance} about {subject} do not fit: {fault}"),
+                format!("invalid facts about {subject} from {role}/{instance}: {fault}"),
             )]
         })
     }
 
-    /// The facts of all instances of `role` about `subject`.
+    /// Returns the facts about `subject` from every instance of `role`, by instance name.
     pub fn facts(&self, subject: &str, role: &str) -> BTreeMap<String, Value> {
         self.host
             .facts(subject, role)
@@ -108,12 +109,12 @@ impl CallContext<'_> {
             .collect()
     }
 
-    /// A reference to an item or file that this plugin itself made about the subject of the call.
+    /// Returns a reference to one of this plugin's items or files for the current subject.
     pub fn own(&self, name: &str) -> Ref {
         self.own_of(&self.call.subject, name)
     }
 
-    /// A reference to an item or file that this plugin itself made about `subject`.
+    /// Returns a reference to one of this plugin's items or files for `subject`.
     pub fn own_of(&self, subject: &str, name: &str) -> Ref {
         Ref {
             role: self.call.role.clone(),
@@ -123,26 +124,26 @@ impl CallContext<'_> {
         }
     }
 
-    /// The bytes of a kept item of this plugin about the subject of the call, if there are any and they may be seen.
+    /// Returns one of this plugin's kept items for the current subject, if it exists and the plugin may read it.
     pub fn kept(&self, name: &str) -> Option<Vec<u8>> {
         self.host.kept(&self.own(name))
     }
 
-    /// Like [`CallContext::kept`], as text.
+    /// Like [`CallContext::kept`], but returns UTF-8 text.
     pub fn kept_text(&self, name: &str) -> Option<String> {
         self.kept(name)
             .and_then(|bytes| String::from_utf8(bytes).ok())
     }
 
-    /// `N` random bytes, in `provision` alone: in another call the plugin fails. Each request gets other bytes.
+    /// Returns `N` new random bytes. Available only in `provision`: in any other phase, the plugin's call fails.
     ///
     /// # Panics
-    /// When the host gives fewer bytes, as older ones do outside of `provision`: a key made of zeros would be known to everybody.
+    /// Panics if the host returns fewer bytes, as older hosts do outside `provision`. This prevents all-zero keys.
     pub fn entropy<const N: usize>(&self) -> [u8; N] {
         let drawn = self.host.entropy(u32::try_from(N).unwrap_or(u32::MAX));
         assert!(
             drawn.len() == N,
-            "asked for {N} random bytes and got {}: only `provision` has any",
+            "requested {N} random bytes but got {}: entropy is available only in `provision`",
             drawn.len()
         );
         let mut bytes = [0; N];
@@ -187,7 +188,9 @@ mod tests {
     }
 
     #[test]
-    #[should_panic(expected = "asked for 32 random bytes and got 0: only `provision` has any")]
+    #[should_panic(
+        expected = "requested 32 random bytes but got 0: entropy is available only in `provision`"
+    )]
     fn entropy_that_is_not_there_is_never_zeros() {
         let call = TestHost::call("chain", "kms", &json!({}), &[]);
         let context = CallContext {

@@ -1,115 +1,114 @@
 //! The descriptor: what a plugin declares about itself. The host reads it as JSON, without running the plugin.
 //!
-//! A host ignores keys that it does not know, so a field may be added in any release. Every field has a default, so the
-//! shortest descriptor is a name, a stack and a role.
+//! The host ignores unknown keys, so any release may add fields. Every field has a default. A minimal descriptor has a
+//! name, a stack and a role.
 
 use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
-/// What a plugin is, what it needs and what it makes. `kubectl chain plugin build` copies it into the section `chain:descriptor`
-/// of the component.
+/// A plugin's identity, dependencies and outputs. `kubectl chain plugin build` copies it into the component's custom
+/// section `chain:descriptor`.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
 pub struct Descriptor {
-    /// Name by which the user picks it, e.g. `kms_sm`: lower case letters, digits and `_`.
+    /// The name that users select the plugin by, such as `kms_sm`. May contain lowercase letters, digits and `_`.
     pub name: String,
-    /// Other names for it.
+    /// Alternative names.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub aliases: Vec<String>,
-    /// Version of the plugin itself.
+    /// The plugin's version.
     pub version: String,
-    /// One line for `plugin list`.
+    /// A one-line description for `plugin list`.
     pub summary: String,
-    /// SPDX expression.
+    /// The license, as an SPDX expression.
     pub license: String,
-    /// Stack that it belongs to; for a stack plugin, the name of the stack.
+    /// The stack that the plugin belongs to. For a stack plugin, the stack's own name.
     pub stack: String,
-    /// Role that it fills; "" for the stack itself.
+    /// The role that the plugin implements. Empty for a stack plugin.
     #[serde(skip_serializing_if = "String::is_empty")]
     pub role: String,
-    /// Releases of the stack that it works with. A chain has one release, and each of its plugins must list it here.
+    /// The stack releases that the plugin supports. Every plugin of a chain must list the chain's release.
     pub series: Vec<String>,
-    /// JSON schema of its options: an object with `properties`, besides `x-chain-secret`, `x-chain-fixed`,
-    /// `x-chain-scope` and `format: file` in each.
+    /// The JSON Schema of the options: an object with `properties`. A property may also use `x-chain-secret`,
+    /// `x-chain-fixed`, `x-chain-scope` and `format: file`.
     #[serde(skip_serializing_if = "Value::is_null")]
     pub options: Value,
-    /// For `provision`, `configure` and `render`: the kinds of subjects for which the plugin is called in that phase.
+    /// The subject kinds for which the host calls `provision`, `configure` and `render`.
     pub on: BTreeMap<Phase, Vec<String>>,
-    /// Facts of other plugins that it reads; the host makes those first.
+    /// The facts that the plugin reads from other roles. The host computes them first.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub needs: Vec<Need>,
-    /// Items that it keeps. A later version of the plugin may add some, and must not remove or change any.
+    /// The items that the host stores for the plugin. Later versions may add items, but must not remove or change any.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub kept: Vec<KeptSpec>,
-    /// Secret items of other roles that it asks for.
+    /// The secrets that the plugin requests from other roles.
     #[serde(skip_serializing_if = "Vec::is_empty")]
-    pub takes: Vec<Take>,
-    /// Its main container: gets resources and probes from the user's file, and is the one that `logs` shows first.
+    pub takes: Vec<SecretRequest>,
+    /// The name of the main container. The user's resources and probes apply to it, and `logs` shows it first.
     #[serde(skip_serializing_if = "String::is_empty")]
     pub container: String,
-    /// Images, by the name under which they arrive in a call; each can be set by the user.
+    /// The container images. Users can override each image.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub images: Vec<Image>,
-    /// Ports that its containers listen on.
+    /// The ports that the plugin's containers listen on.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub ports: Vec<Port>,
-    /// Volumes that the host makes for each subject with a workload.
+    /// The volumes that the host creates for each subject that has a workload.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub volumes: Vec<Volume>,
-    /// What its main container asks for when the user says nothing: a Kubernetes `resources` object.
+    /// The default Kubernetes `resources` of the main container.
     #[serde(skip_serializing_if = "Value::is_null")]
     pub resources: Value,
-    /// Day-2 work, hooks and probes.
+    /// Day-2 operations, hooks and probes.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub operations: Vec<Operation>,
-    /// Permissions that it asks the user for, e.g. `root`, `hostPath`.
+    /// The permissions that the user must grant, such as `root` or `hostPath`.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub permissions: Vec<String>,
-    /// Larger limits of time and memory, by phase. The user grants them like permissions.
+    /// Higher time and memory limits, by phase. The user must grant them like permissions.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub budget: BTreeMap<Phase, Budget>,
-    /// Other tools' files that `convert` reads or writes.
+    /// The file formats of other tools that `convert` reads or writes.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub formats: Vec<Format>,
-    /// Places where tools keep further files that belong to those of `formats`.
+    /// The locations of companion files, such as keys, that belong to files of `formats`.
     #[serde(skip_serializing_if = "Vec::is_empty")]
-    pub beside: Vec<Beside>,
-    /// One line that whoever creates a chain with the plugin, or looks at one, should read: that nobody maintains its program any
-    /// more, for instance.
+    pub beside: Vec<CompanionLocation>,
+    /// A one-line notice that `create` and `status` show, for example that the software is no longer maintained.
     #[serde(skip_serializing_if = "String::is_empty")]
     pub notice: String,
     /// Stacks only: releases by name.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub releases: BTreeMap<String, Release>,
-    /// Stacks only: other stacks whose plugins fill the roles of this one, too, by name; each with the series of those plugins that
-    /// fit. Such a stack has roles and facts in common with the other, and defaults of its own.
+    /// Stacks only: other stacks whose plugins can also implement this stack's roles, each with the compatible
+    /// `series`. The stacks share roles and facts, but this stack has its own defaults.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub extends: BTreeMap<String, Vec<String>>,
-    /// Stacks only: the release of a chain when the user names none.
+    /// Stacks only: the default release.
     #[serde(skip_serializing_if = "String::is_empty")]
     pub default_release: String,
-    /// Stacks only: by release, those that a chain of it may take by `apply`. Nodes are then replaced one by one; what else an
-    /// upgrade needs is for an operation.
+    /// Stacks only: for each release, the releases that `apply` can upgrade it to. The host replaces nodes one at a
+    /// time. Implement any other upgrade work as an operation.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub upgrades: BTreeMap<String, Vec<String>>,
-    /// Stacks only: kinds of subjects besides `chain` and `node`. An entry for `node` itself adds settings to that kind.
+    /// Stacks only: subject kinds other than `chain` and `node`. An entry named `node` adds settings to that kind.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub kinds: Vec<Kind>,
-    /// Stacks only: kinds of subjects, such as `node`, whose names must be DNS labels. The host converts names in other scripts
-    /// to ASCII before the stack sees them, and tells the user.
+    /// Stacks only: subject kinds, such as `node`, whose names must be DNS labels. The host converts non-ASCII names to
+    /// ASCII before it calls the stack, and notifies the user.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub labels: Vec<String>,
-    /// Stacks only: by kind, keys of a subject's entry in the user's file that cannot change once the subject exists. When the
-    /// file has another value later, the user is told, and the old value stays.
+    /// Stacks only: for each kind, the spec keys that are immutable after a subject is created. If the user changes
+    /// such a key, the host reports it and keeps the old value.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub fixed: BTreeMap<String, Vec<String>>,
-    /// Stacks only: groups of workloads of which only some may be down at once.
+    /// Stacks only: groups of workloads with a limit on how many may be unavailable at once.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub rollout: Vec<Rollout>,
-    /// Stacks only: keys of `nodes`, `expose` and `clusters` in the user's file that this stack does not use. The user is told
-    /// when the file has one.
+    /// Stacks only: keys of `nodes`, `expose` and `clusters` that this stack ignores. The host notifies the user if the
+    /// spec sets one.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub unused: Vec<String>,
 }
@@ -118,221 +117,231 @@ pub struct Descriptor {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub enum Phase {
-    /// Makes secrets, and derives facts.
+    /// Creates secrets and derives facts.
     Provision,
-    /// Makes public results that never change.
+    /// Creates immutable public files.
     Configure,
-    /// Makes files, bindings and parts of Kubernetes objects.
+    /// Renders files, bindings and fragments of Kubernetes objects.
     Render,
     /// Runs operations.
     Operate,
 }
 
-/// Facts of another role that a plugin reads: those that `role` gives in the phase `from` are made before the plugin is called
-/// in `phase`.
+/// A dependency on another role's facts. The host runs the phase `from` of `role` before it calls this plugin in
+/// `phase`.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct Need {
-    /// The phase that needs it.
+    /// The phase that reads the facts.
     pub phase: Phase,
-    /// The role that gives it; `stack` for the stack plugin.
+    /// The role that publishes the facts. Use `stack` for the stack plugin.
     pub role: String,
-    /// The phase that gives it.
+    /// The phase that publishes the facts.
     pub from: Phase,
-    /// Only facts about this kind of subject; any when absent.
+    /// Limits the dependency to one subject kind. If absent, it covers all kinds.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub kind: Option<String>,
-    /// Whether the chain may also have no plugin in that role.
+    /// Whether the chain may omit that role.
     #[serde(default)]
     pub optional: bool,
 }
 
-/// An item that a plugin keeps, such as a key or a certificate: made once, and stored by the host.
+/// Declares a kept item, such as a key or a certificate. The plugin creates the item once, and the host stores it.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
 pub struct KeptSpec {
-    /// Its name; one that ends in `/` covers a tree.
+    /// The item's name. A name that ends in `/` covers a directory tree.
     pub name: String,
-    /// Kinds of subjects that it is about.
+    /// The subject kinds that have this item.
     pub kinds: Vec<String>,
-    /// Whether it is a secret.
+    /// Whether the item is secret.
     pub secret: bool,
-    /// Whether operations may have it made again (`Act::Renew`), such as a certificate.
+    /// Whether operations may reissue the item with `Act::Renew`. Typically set for certificates.
     pub renewable: bool,
-    /// Roles that may read it, if they ask for it under `takes` and the user grants it.
+    /// The roles that may read the item. They must also request it in `takes`, and the user must grant access.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub share: Vec<String>,
 }
 
-/// A secret item of another role that a plugin asks for.
+/// A request for access to another role's secret item.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
-pub struct Take {
-    /// The role that keeps it.
+pub struct SecretRequest {
+    /// The role that owns the item.
     pub role: String,
     /// The item's name.
     pub item: String,
-    /// Phases in which the plugin reads the bytes. To bind the item into a container, none is needed.
+    /// The phases in which the plugin reads the item's content. Leave it empty if you only bind the item into a
+    /// container.
     #[serde(default)]
     pub phases: Vec<Phase>,
 }
 
-/// An image of a plugin.
+/// The name of [`SecretRequest`] in older releases.
+#[deprecated(note = "renamed to `SecretRequest`")]
+pub type Take = SecretRequest;
+
+/// A container image that a plugin uses.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct Image {
-    /// Name under which it arrives in a call; the one named like the container is the user's `image:`.
+    /// The key of the image in a call. The user's `image:` overrides the image that is named after the main container.
     pub name: String,
-    /// What is used when the user says nothing: tagged, never `latest`.
+    /// The default image reference. It must have a tag other than `latest`, or a digest.
     pub default: String,
 }
 
-/// A port of a plugin.
+/// A port that a plugin's container listens on.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
 pub struct Port {
-    /// Unique within the stack, at most 15 characters.
+    /// The port's name: unique within the stack, and at most 15 characters long.
     pub name: String,
-    /// Number inside the pod.
+    /// The port number inside the pod.
     pub number: u16,
-    /// `TCP` or `UDP`; TCP when empty.
+    /// `TCP` (the default) or `UDP`.
     #[serde(skip_serializing_if = "String::is_empty")]
     pub protocol: String,
-    /// Who must reach it: `pod` (containers of the same pod), `cluster` (other pods of the same party, in its cluster), `peers`
-    /// (other nodes, those of other parties too) or `clients`.
+    /// Who connects to the port: `pod` (containers of the same pod), `cluster` (this party's pods in the same cluster),
+    /// `peers` (other nodes, including those of other parties) or `clients`.
     pub reach: String,
-    /// What it is for: `rpc`, `p2p`, `console`, `metrics`, ...
+    /// The port's purpose, such as `rpc`, `p2p`, `console` or `metrics`.
     #[serde(skip_serializing_if = "String::is_empty")]
     pub purpose: String,
-    /// For HTTP: the one path at which it answers, such as `/metrics`. What an empty one means is up to the stack.
+    /// The only HTTP path that the port serves, such as `/metrics`. The stack defines the meaning of an empty path.
     #[serde(skip_serializing_if = "String::is_empty")]
     pub path: String,
-    /// Roles whose operations may connect to it, besides those of the plugin itself, when it is not open to clients; `stack` for
-    /// the stack plugin.
+    /// Other roles whose operations may connect to the port even if it is not open to clients. Use `stack` for the
+    /// stack plugin.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub operators: Vec<String>,
 }
 
-/// A volume that the host makes for each subject with a workload.
+/// A volume that the host creates for each subject that has a workload.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
 pub struct Volume {
-    /// Name by which bindings refer to it.
+    /// The name that bindings refer to.
     pub name: String,
-    /// Size when the user names none, e.g. `10Gi`.
+    /// The default size, such as `10Gi`.
     pub size: String,
-    /// `disk` (a claim that outlives the pod), `scratch` (empty at each start) or `memory`; disk when empty.
+    /// `disk` (the default: a PVC that outlives the pod), `scratch` (empty at each start) or `memory`.
     #[serde(skip_serializing_if = "String::is_empty")]
     pub medium: String,
-    /// Kinds of subjects that have it; all with a workload when empty.
+    /// The subject kinds that have this volume. If empty, all subjects with a workload have it.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub kinds: Vec<String>,
 }
 
-/// Day-2 work, a hook or a probe.
+/// A day-2 operation, a hook or a probe.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
 pub struct Operation {
-    /// Name after `kubectl chain run`.
+    /// The name to pass to `kubectl chain run`.
     pub name: String,
-    /// One line of help.
+    /// A one-line description.
     pub summary: String,
-    /// Kind of subject that it is about: `chain` unless said otherwise.
+    /// The kind of subject that the operation acts on. Defaults to `chain`.
     #[serde(skip_serializing_if = "String::is_empty")]
     pub kind: String,
-    /// For a hook about the chain: kinds of subjects that one run handles together. It runs once, however many of them have to be
-    /// handled.
+    /// For a hook on the chain: the subject kinds that it handles together. The hook runs once, regardless of how many
+    /// of those subjects need it.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub covers: Vec<String>,
-    /// JSON schema of its arguments.
+    /// The JSON Schema of the arguments.
     #[serde(skip_serializing_if = "Value::is_null")]
     pub args: Value,
-    /// Runs without a cluster.
+    /// Whether the operation runs without a cluster.
     pub offline: bool,
-    /// When the host runs it by itself: `before-add`, `after-ready`, `before-change`, `before-remove`, `before-restart`, `gate`,
-    /// `ready`, `quorum`, `metrics`, `observe`, `status`, `health`, `backup` or `repair`. See `docs/plugin-operations.md`.
+    /// The event on which the host runs the operation: `before-add`, `after-ready`, `before-change`, `before-remove`,
+    /// `before-restart`, `gate`, `ready`, `quorum`, `metrics`, `observe`, `status`, `health`, `backup` or `repair`. See
+    /// `docs/guides/plugin-operations.md`.
     #[serde(skip_serializing_if = "String::is_empty")]
     pub hook: String,
-    /// Containers in which its steps may run programs.
+    /// The containers in which the operation may run commands.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub exec: Vec<String>,
-    /// Secret items that it may read.
+    /// The secret items that the operation may read.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub secrets: Vec<String>,
-    /// Whose secrets those are: those of its subject, the subject's ancestors and its descendants; or with `chain`, those of every
-    /// subject.
+    /// The scope of `secrets`. By default, it covers the operation's subject, its ancestors and its descendants. With
+    /// `chain`, it covers every subject.
     #[serde(skip_serializing_if = "String::is_empty")]
     pub secrets_of: String,
-    /// Another way to type it, e.g. `account create`.
+    /// An alternative command name, such as `account create`.
     #[serde(skip_serializing_if = "String::is_empty")]
     pub alias: String,
-    /// For the hook `status`: headers of the columns that it fills, in order.
+    /// For the hook `status`: the headers of the columns that it fills, in order.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub columns: Vec<String>,
 }
 
-/// Larger limits for one phase.
+/// Higher resource limits for one phase.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
 pub struct Budget {
-    /// Memory of the sandbox in MiB.
+    /// The sandbox's memory limit in MiB.
     pub memory_mib: u32,
-    /// Wall time of one call in seconds.
+    /// The time limit of one call in seconds.
     pub seconds: u32,
 }
 
-/// Another tool's file.
+/// A file format of another tool.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
 pub struct Format {
-    /// Name, e.g. `qubernetes`.
+    /// The format's name, such as `qubernetes`.
     pub name: String,
-    /// File names by which it is recognised.
+    /// File names that identify the format.
     pub detect: Vec<String>,
-    /// Top-level keys by which it is recognised whatever its name. Each entry is a list of keys, separated by spaces; a file
-    /// matches when it has all keys of one entry. For files that are not YAML, an entry in brackets, such as `[[services]]`, matches
-    /// a line.
+    /// Top-level keys that identify the format regardless of the file name. Each entry is a space-separated list of
+    /// keys, and a file matches if it has all keys of one entry. For files that are not YAML, an entry in brackets,
+    /// such as `[[services]]`, matches a line.
     pub keys: Vec<String>,
-    /// `convert.read` understands it.
+    /// Whether `convert.read` supports the format.
     pub read: bool,
-    /// `convert.write` produces it.
+    /// Whether `convert.write` supports the format.
     pub write: bool,
 }
 
-/// A place in which another tool keeps further files, such as keys, that belong to a file which `convert.read` understands. The
-/// host lists them for the plugin, see [`beside`](crate::beside).
+/// A location where another tool stores companion files, such as keys. The host lists its files for `convert.read`; see
+/// [`companion_files`](crate::companion_files).
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
-pub struct Beside {
+pub struct CompanionLocation {
     /// Name of the format.
     pub format: String,
-    /// JSON pointers to the fields of the file that may hold the path of the place; the first that is a text counts.
+    /// JSON pointers to the fields that can set the location's path. The first field with a string value is used.
     pub named: Vec<String>,
-    /// The path when none of these fields is set, relative to the folder of the file.
+    /// The default path, relative to the directory of the converted file.
     pub usual: String,
 }
 
-/// One release of a stack: which roles there are.
+/// The name of [`CompanionLocation`] in older releases.
+#[deprecated(note = "renamed to `CompanionLocation`")]
+pub type Beside = CompanionLocation;
+
+/// One release of a stack.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
 pub struct Release {
-    /// In the order in which their containers stand in a pod.
+    /// The release's roles, in the order of their containers in a pod.
     pub roles: Vec<Role>,
 }
 
-/// A role of a stack, which a plugin fills.
+/// A role of a stack, which a plugin implements.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
 pub struct Role {
-    /// Name, e.g. `kms`.
+    /// The role's name, such as `kms`.
     pub name: String,
-    /// The plugin that fills it when the user says nothing; "" for none.
+    /// The default plugin. Empty if there is none.
     #[serde(skip_serializing_if = "String::is_empty")]
     pub default: String,
-    /// How many plugins may fill it: `one` (the default), `optional`, `any`.
+    /// How many plugins the role takes: `one` (the default), `optional` or `any`.
     #[serde(skip_serializing_if = "String::is_empty")]
     pub count: String,
-    /// JSON schema of the facts it gives, by kind of subject.
+    /// The JSON Schema of the facts that the role publishes, by subject kind.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub facts: BTreeMap<String, Value>,
 }
@@ -341,43 +350,43 @@ pub struct Role {
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
 pub struct Kind {
-    /// Name, e.g. `org`.
+    /// The kind's name, such as `org`.
     pub name: String,
-    /// Key under `spec` in the user's file, e.g. `orgs`.
+    /// The key under `spec` in `chain.yaml`, such as `orgs`.
     pub key: String,
-    /// Flag that takes how many (or a comma list of names), without dashes, e.g. `orgs`; "" for none.
+    /// The flag that takes a count or comma-separated names, without dashes, such as `orgs`. Empty for no flag.
     #[serde(skip_serializing_if = "String::is_empty")]
     pub flag: String,
-    /// When the flag also takes `NAME=VALUE`: the key of the subject's entry that gets the value; "" for names alone.
+    /// If set, the flag also accepts `NAME=VALUE`, and stores the value under this key of the subject's entry.
     #[serde(skip_serializing_if = "String::is_empty")]
     pub value: String,
     /// One line of help for the flag.
     #[serde(skip_serializing_if = "String::is_empty")]
     pub summary: String,
-    /// How subjects are named when the user gives a number of them, with the number of the first in braces: `org{1}`, `peer{0}`.
-    /// When it is set, a number on the command line can be combined with a list in the user's file.
+    /// The name pattern for subjects that are given as a count, with the first number in braces: `org{1}`, `peer{0}`.
+    /// If set, users can combine a count on the command line with a list in `chain.yaml`.
     #[serde(skip_serializing_if = "String::is_empty")]
     pub numbered: String,
-    /// Another kind whose entries in the user's file may have the same `key`, such as `peers` of an organisation. A number on the
-    /// command line then applies to each of these entries, except where the entry has 0.
+    /// Another kind whose entries can contain the same `key`, such as the `peers` of an organization. A count on the
+    /// command line then applies to each of those entries, except entries that set 0.
     #[serde(skip_serializing_if = "String::is_empty")]
     pub within: String,
-    /// A number on the command line does not count entries that have these values. A missing key is the same as 0, false or an
+    /// Entries with these values are excluded from a count on the command line. A missing key equals 0, false or an
     /// empty list.
     #[serde(skip_serializing_if = "Value::is_null")]
     pub uncounted: Value,
 }
 
-/// Workloads of which only some may be down at once.
+/// A group of workloads with a limit on how many may be unavailable at once.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
 pub struct Rollout {
-    /// Name of the group, e.g. `validators`.
+    /// The group's name, such as `validators`.
     pub name: String,
-    /// Kinds of subjects in it, in the order in which they stop: when several of them stop together, each waits until the pods of
-    /// those before it are gone.
+    /// The subject kinds in the group, in shutdown order. When several kinds stop together, each kind waits until the
+    /// pods of the earlier kinds have terminated.
     pub kinds: Vec<String>,
-    /// How many may be down at once: a number, or `minority` for (n-1)/2, `third` for (n-1)/3; at least 1. For members that a hook
-    /// [`quorum`](crate::quorum) names as voters, its answer counts instead.
+    /// How many members may be unavailable at once: a number, `minority` for (n-1)/2, or `third` for (n-1)/3. The limit
+    /// is at least 1. For voters, the result of the hook [`quorum`](crate::quorum) takes precedence.
     pub max_unavailable: String,
 }

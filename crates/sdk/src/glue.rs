@@ -156,7 +156,7 @@ impl<T: Stack> stack::Guest for StackShim<T> {
         now_ms: u64,
     ) -> Result<Vec<Subject>, Vec<Diagnostic>> {
         let spec = serde_json::from_str(&spec)
-            .map_err(|fault| vec![error("spec", "", format!("the spec does not fit: {fault}"))])?;
+            .map_err(|fault| vec![error("spec", "", format!("invalid spec: {fault}"))])?;
         T::expand(spec, born, next.into_iter().collect(), now_ms)
     }
 }
@@ -187,7 +187,7 @@ impl<T: Operate> operate::GuestRun for RunShim<T> {
     }
 }
 
-/// Exports a plugin: `export_plugin!(Kms)`, or with what else it has:
+/// Exports a plugin, as in `export_plugin!(Kms)`. Name optional interfaces after the plugin's type:
 /// `export_plugin!(Cita, stack = Cita, operate = Status)`.
 #[macro_export]
 macro_rules! export_plugin {

@@ -1,19 +1,24 @@
 //! The SDK for plugins of `kubectl chain`.
 //!
-//! An author implements [`Plugin`] (and [`Stack`], [`Convert`], [`Operate`] where the plugin has them), names the types in
-//! [`export_plugin!`], and runs `kubectl chain plugin build`. There is no glue to write. A call gets facts, kept items, entropy
-//! and state from its [`CallContext`]. In unit tests a [`TestHost`] provides that context, so they run natively, without
-//! WebAssembly. In the repository, `docs/plugins.md` is the author's guide, `docs/contract.md` the reference, and
-//! `sample-plugins/` has complete plugins.
+//! To write a plugin, implement [`Plugin`] (and optionally [`Stack`], [`Convert`] and [`Operate`]), pass your types to
+//! [`export_plugin!`], and run `kubectl chain plugin build`. Each call reads facts, kept items, entropy and state from
+//! its [`CallContext`]. In unit tests, [`TestHost`] provides the context, so tests run natively, without WebAssembly.
 //!
-//! `kubectl chain plugin new` writes a crate to begin with.
+//! A *stack* is a blockchain platform, such as Fabric. A *role* is a function in a stack, such as storage, that a
+//! plugin implements. A *subject* is a part of a chain, such as a node or an organization. *Facts* are public JSON that
+//! a plugin publishes about a subject. *Kept items* are keys, certificates and other data that the host stores for a
+//! plugin.
 //!
-//! With `default-features = false` only [`backup`], [`beside`], [`change`], [`descriptor`], [`health`], [`metrics`], [`observe`],
-//! [`quorum`], [`repair`] and [`spec`] remain: the types of the JSON that host and plugin exchange.
+//! Run `kubectl chain plugin new` to create a project. In the repository, `docs/guides/write-a-plugin.md` is the guide,
+//! `docs/reference/contract.md` is the reference, and `sample-plugins/` has complete plugins.
+//!
+//! With `default-features = false`, the crate contains only the JSON types that the host and plugins exchange:
+//! [`backup`], [`change`], [`companion_files`], [`descriptor`], [`health`], [`metrics`], [`observe`], [`quorum`],
+//! [`repair`] and [`spec`].
 
 pub mod backup;
-pub mod beside;
 pub mod change;
+pub mod companion_files;
 pub mod descriptor;
 pub mod health;
 pub mod metrics;
@@ -41,6 +46,14 @@ mod test_host;
 
 #[cfg(feature = "guest")]
 pub use call_context::{CallContext, Host, LogLevel};
+
+/// The names of [`companion_files`] in older releases.
+#[deprecated(note = "renamed to `companion_files`")]
+pub mod beside {
+    #[cfg(feature = "guest")]
+    pub use crate::companion_files::take_listing as take;
+    pub use crate::companion_files::{LISTING_NAME as NAME, LocationListing as Found};
+}
 
 /// The name of [`LogLevel`] in older releases.
 #[cfg(feature = "guest")]
@@ -86,15 +99,15 @@ pub use render::{RenderedBuilder, reference};
 #[cfg(feature = "guest")]
 pub use test_host::TestHost;
 
-/// Genesis blocks of the Ethereum family and their hashes: needs the feature `ethereum`.
+/// Ethereum genesis blocks and their hashes. Requires the feature `ethereum`.
 #[cfg(feature = "ethereum")]
 pub use plugin_ethereum as ethereum;
-/// YAML as it was typed, and where: needs the feature `yaml`.
+/// A YAML parser that preserves the text and position of each value. Requires the feature `yaml`.
 #[cfg(feature = "yaml")]
 pub use plugin_yaml as yaml;
 pub use serde_json;
 
-/// The examples of the README compile.
+/// Compiles the README's examples as doctests.
 #[cfg(all(doctest, feature = "guest"))]
 #[doc = include_str!("../README.md")]
 pub struct Readme;

@@ -1,64 +1,64 @@
-//! Which metrics the pods of a chain serve, and what they tell: the result of the hook `metrics`. The plugin gives an [`Answer`] as
-//! the table of its report.
+//! Result of the hook `metrics`, which describes a chain's metrics endpoints, alerts and dashboard panels. The plugin
+//! returns an [`Answer`] as the table of its report.
 //!
-//! The host makes of it what Prometheus and Grafana read. It adds alerts that need no plugin: pods that are down, voters that can
-//! spare nobody, volumes that fill up. In a query `$chain` stands for the labels of this chain, as in `height{$chain} > 0`; the
-//! label `instance` is the name of a node.
+//! The host generates the Prometheus and Grafana configuration from this result. It adds generic alerts for pods that
+//! are down, a quorum with no spare voter, and volumes that are nearly full. In a query, `$chain` expands to the label
+//! matchers of this chain, as in `height{$chain} > 0`. The label `instance` is the node's name.
 
 use serde::{Deserialize, Serialize};
 
-/// The result of the operation: the table of its report.
+/// The result of the operation, returned as the table of its report.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct Answer {
-    /// Where metrics are served.
+    /// The endpoints to scrape.
     pub endpoints: Vec<Endpoint>,
-    /// What somebody should be told.
+    /// The alerting rules.
     pub alerts: Vec<Alert>,
-    /// What is drawn, in this order.
+    /// The dashboard panels, in display order.
     pub panels: Vec<Panel>,
 }
 
-/// A port at which the pods of one kind serve metrics, over plain HTTP.
+/// A port on which the pods of one subject kind serve metrics over plain HTTP.
 #[derive(Debug, Clone, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(default)]
 pub struct Endpoint {
-    /// The kind of their subjects.
+    /// The subject kind, such as `node`.
     pub kind: String,
-    /// Name of the port in the container.
+    /// The name of the container port.
     pub port: String,
-    /// Its number.
+    /// The port number.
     pub number: u16,
-    /// `/metrics`, or another path.
+    /// The HTTP path, such as `/metrics`.
     pub path: String,
 }
 
-/// A rule of Prometheus.
+/// A Prometheus alerting rule.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct Alert {
-    /// Its name, such as `ChainStandsStill`.
+    /// The alert's name, such as `ChainHalted`.
     pub name: String,
-    /// The query; any result is an alert.
+    /// The query. The alert fires if the query returns any result.
     pub query: String,
-    /// For how many seconds that must be so.
+    /// How long the query must return a result before the alert fires, in seconds.
     pub seconds: u32,
-    /// What is wrong, in one line; may have templates, such as `{{ $labels.instance }}`.
+    /// A one-line description. It may contain templates, such as `{{ $labels.instance }}`.
     pub summary: String,
-    /// Whether it can wait until the morning.
+    /// True for a warning, false for a critical alert.
     pub can_wait: bool,
 }
 
-/// A chart over time.
+/// A time series panel.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct Panel {
-    /// Its title.
+    /// The panel's title.
     pub title: String,
     /// The query.
     pub query: String,
-    /// Grafana's unit: `short`, `s`, `bytes`.
+    /// The Grafana unit, such as `short`, `s` or `bytes`.
     pub unit: String,
-    /// The name of a line, with labels: `{{instance}} {{channel}}`.
+    /// The legend template, such as `{{instance}} {{channel}}`.
     pub legend: String,
 }

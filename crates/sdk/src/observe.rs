@@ -1,27 +1,28 @@
-//! What nodes say about their blocks and about each other: arguments and result of the hook `observe`. The plugin gives an
-//! [`Answer`] as the table of its report.
+//! Arguments and result of the hook `observe`, which reports each node's block height and connections. The plugin
+//! returns an [`Answer`] as the table of its report.
 //!
-//! The host calls the hook every few seconds while somebody looks at the chain, so it sends few and small requests, waits for
-//! no block, and gives what it has after some seconds. Whether a node does its work is for the hook `status` to say.
+//! The host calls this hook every few seconds while a user watches the chain. Send only a few small requests, never
+//! wait for a block, and return partial results after a few seconds. Use the hook `status` to report whether a node is
+//! healthy.
 
 use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 
-/// The arguments that the host gives to the operation.
+/// The arguments that the host passes to the operation.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct Arguments {
-    /// Ids of the nodes to ask. They run, and with `peers` they are all that do; else the host asks a few at a time. Absent when a
-    /// user runs the operation: then all nodes are meant.
+    /// IDs of the running nodes to query. If `peers` is set, the list has all running nodes; otherwise the host queries
+    /// a few at a time. Absent when a user runs the operation, which then queries all nodes.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub ready: Option<Vec<String>>,
-    /// Whether to find out who is connected with whom, which may take larger answers.
+    /// Whether to report each node's connections, which can require larger responses.
     pub peers: bool,
 }
 
 impl Arguments {
-    /// Whether a node is to be asked.
+    /// Whether the operation should query this node.
     #[must_use]
     pub fn asks(&self, node: &str) -> bool {
         let ready = self.ready.as_ref();
@@ -29,47 +30,48 @@ impl Arguments {
     }
 }
 
-/// The result of the operation: the table of its report.
+/// The result of the operation, returned as the table of its report.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct Answer {
-    /// What one ledger is called where a chain has several: `channel`.
+    /// The stack's term for a ledger if a chain has several, such as `channel`.
     #[serde(skip_serializing_if = "String::is_empty")]
     pub called: String,
-    /// The nodes that were asked, by id.
+    /// The queried nodes, by ID.
     pub nodes: BTreeMap<String, Node>,
 }
 
-/// What one node says.
+/// The state that one node reports.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct Node {
-    /// Its ledgers by name; the only one of a chain has the name "".
+    /// The node's ledgers by name. If the chain has only one ledger, its name is "".
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub ledgers: BTreeMap<String, Ledger>,
-    /// Who it is connected with: ids of subjects; any other name for somebody who is no subject of the chain. Absent when that is
-    /// not known.
+    /// The subject IDs of the node's peers. Use any other name for a peer that is not a subject of the chain. Absent if
+    /// the peers are unknown.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub peers: Option<Vec<String>>,
-    /// Why it says nothing.
+    /// The error, if the node could not be queried.
     #[serde(skip_serializing_if = "String::is_empty")]
     pub fault: String,
 }
 
-/// One ledger, as a node has it.
+/// One node's copy of a ledger.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
 pub struct Ledger {
-    /// Its height.
+    /// The block height.
     pub height: u64,
-    /// When the block at this height was made, in milliseconds since 1970. Without it the host takes the time at which it saw the
-    /// height grow.
+    /// The timestamp of the block at this height, in milliseconds since the Unix epoch. If absent, the host uses the
+    /// time at which it saw the height increase.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub time_ms: Option<u64>,
-    /// The node's part in the consensus, in the words of the stack: `validator`, `minter`, `consenter`.
+    /// The node's consensus role in the stack's terms, such as `validator`, `minter` or `consenter`.
     #[serde(skip_serializing_if = "String::is_empty")]
     pub part: String,
-    /// Id of the node that leads, as far as this one knows: it made the newest block, or orders all of them.
+    /// The ID of the leader according to this node: the proposer of the latest block, or the node that orders all
+    /// blocks.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub leader: Option<String>,
 }

@@ -1,4 +1,4 @@
-//! The traits that an author implements.
+//! The traits that a plugin implements.
 
 use std::collections::BTreeMap;
 
@@ -9,13 +9,13 @@ use crate::{
     Severity, Subject, Topology, Turn,
 };
 
-/// What went wrong; at least one of them is an error.
+/// A list of diagnostics. When returned as `Err`, it must contain at least one error.
 pub type Diagnostics = Vec<Diagnostic>;
 
-/// What every plugin is: one implementation of one role.
+/// The trait that every plugin implements. A plugin implements one role of a stack.
 ///
-/// A value of the type is a session: a cache and never a state. The host opens as many as it likes, in each phase, and
-/// calls for subjects in any order.
+/// A value of the type is a session. A session may cache data, but must not hold state: the host can open any number of
+/// sessions in each phase, and calls them for subjects in any order.
 ///
 /// ```
 /// use chain_plugin_sdk::descriptor::{Descriptor, Image, Phase};
@@ -57,20 +57,21 @@ pub type Diagnostics = Vec<Diagnostic>;
 /// assert!(rendered.fragments[0].body.contains("example/storage:2.0"));
 /// ```
 pub trait Plugin: Sized + 'static {
-    /// The descriptor: a constant.
+    /// Returns the descriptor, which must be constant.
     fn descriptor() -> Descriptor;
 
-    /// Called once, when the plugin is built: what it leaves in statics (tables of base points behind a `LazyLock`)
-    /// becomes a part of the component, and no session computes it again. It has no host and must draw nothing.
+    /// Precomputes data at build time. Statics that this function initializes, such as tables in a `LazyLock`, are
+    /// saved in the component, so sessions do not recompute them. Host functions, including entropy, are not available.
     fn warm() {}
 
-    /// Opens a session on the whole topology.
+    /// Opens a session for the chain that `topology` describes.
     fn open(topology: Topology) -> Result<Self, Diagnostics>;
 
-    /// Makes the secrets of a subject on the first run, and derives its facts from public items on every run.
+    /// Creates a subject's keys and other kept items on the first run, and derives its facts from public items on every
+    /// run.
     ///
-    /// This is the only call with entropy: a plugin that asks for some in another one fails. On later runs the public items of the
-    /// subject can be read, its secret ones cannot.
+    /// Entropy is available only in this phase. On later runs, the plugin can read the subject's public items but not
+    /// its secrets.
     fn provision(&self, context: &CallContext<'_>) -> Result<Provisioned, Diagnostics> {
         let _ = context;
         Ok(Provisioned {
@@ -80,8 +81,8 @@ pub trait Plugin: Sized + 'static {
         })
     }
 
-    /// Makes the public results about one subject that never change, such as a genesis block. Called once for each subject;
-    /// later runs use what was made.
+    /// Creates a subject's immutable public files, such as a genesis block. Called once per subject; later runs reuse
+    /// the stored result.
     fn configure(&self, context: &CallContext<'_>) -> Result<Configured, Diagnostics> {
         let _ = context;
         Ok(Configured {
@@ -92,8 +93,8 @@ pub trait Plugin: Sized + 'static {
         })
     }
 
-    /// Makes the files of one subject, binds them into containers, and gives its parts of pods and other Kubernetes objects.
-    /// Called on every run; the same input must give the same bytes.
+    /// Renders a subject's files, their bindings, and fragments of its pod and of other Kubernetes objects. Called on
+    /// every run. The same input must produce the same bytes.
     fn render(&self, context: &CallContext<'_>) -> Result<Rendered, Diagnostics> {
         let _ = context;
         Ok(Rendered {
@@ -106,7 +107,7 @@ pub trait Plugin: Sized + 'static {
     }
 }
 
-/// For the plugin of a stack: makes the subjects of a chain out of the user's spec.
+/// Implemented by stack plugins: turns the user's spec into the subjects of a chain.
 ///
 /// ```
 /// use std::collections::BTreeMap;
@@ -123,7 +124,7 @@ pub trait Plugin: Sized + 'static {
 ///         _next: BTreeMap<String, u32>,
 ///         now_ms: u64,
 ///     ) -> Result<Vec<Subject>, Diagnostics> {
-///         // Each node is one more, with a parent, a workload, and the next ordinal of its kind.
+///         // A real stack also returns a subject for each node, with a parent, a workload and an ordinal.
 ///         let known = born.iter().find(|it| it.id == "chain");
 ///         Ok(vec![Subject {
 ///             id: "chain".into(),
@@ -148,8 +149,10 @@ pub trait Plugin: Sized + 'static {
 /// assert_eq!(subjects[0].name, "demo");
 /// ```
 pub trait Stack {
-    /// All subjects that the spec describes. `born` are those that exist already: they keep `id`, `ordinal` and `born_ms`. A
-    /// new one takes the next ordinal of its kind from `next`, and `now_ms` as its `born_ms`. Must be a pure function.
+    /// Returns all subjects that the spec describes. Must be a pure function.
+    ///
+    /// `born` lists the existing subjects, which must keep their `id`, `ordinal` and `born_ms`. A new subject gets the
+    /// next ordinal of its kind from `next`, and `now_ms` as its `born_ms`.
     fn expand(
         spec: ExpandSpec,
         born: Vec<Subject>,
@@ -164,7 +167,7 @@ pub trait Stack {
 /// use chain_plugin_sdk::serde_json::{Value, json};
 /// use chain_plugin_sdk::*;
 ///
-/// /// Files with the name of a node on each line.
+/// /// Reads files that have one node name per line.
 /// struct Names;
 ///
 /// impl Convert for Names {
@@ -183,29 +186,32 @@ pub trait Stack {
 /// assert_eq!(chain, r#"{"spec":{"nodes":[{"name":"anna"},{"name":"bert"}]}}"#);
 /// ```
 pub trait Convert {
-    /// Reads files of `format`. Returns the chain's file as JSON (`{"metadata": …, "spec": …}`), or a bundle
-    /// (`"kind": "Bundle"`) when the files describe another party's subjects; and notes about what was left out.
+    /// Converts files of `format`. Returns JSON, and notes about any settings that were not converted.
+    ///
+    /// The JSON is a chain spec (`{"metadata": …, "spec": …}`), or a bundle (`"kind": "Bundle"`) if the files describe
+    /// another party's subjects.
     fn read(format: &str, files: Vec<Blob>) -> Result<(String, Diagnostics), Diagnostics>;
 
-    /// Writes the chain as files of `format`. The topology is this party's own, with the addresses at which others reach it; the
-    /// host gives the facts that `render` needs.
+    /// Exports the chain as files of `format`. The topology has this party's subjects with their external addresses.
+    /// The host provides the same facts as in `render`.
     fn write(format: &str, all: Topology, host: &dyn Host) -> Result<Vec<Blob>, Diagnostics> {
         let _ = (all, host);
         Err(vec![error(
             "format",
             "",
-            format!("format {format} cannot be written"),
+            format!("writing the format {format} is not supported"),
         )])
     }
 }
 
-/// Runs the operations of a plugin (`kubectl chain run`, hooks and probes), as a pure function of the request and of all
-/// outcomes so far. [`AsyncOperation`](crate::async_operation::AsyncOperation) lets you write one as an `async` function.
+/// Runs a plugin's operations: `kubectl chain run`, hooks and probes. An operation must be a pure function of the
+/// request and of all outcomes so far. Use [`AsyncOperation`](crate::async_operation::AsyncOperation) to write it as an
+/// `async` function.
 ///
 /// ```
 /// use chain_plugin_sdk::*;
 ///
-/// /// Asks the client of one node for its version.
+/// /// Reads the client version of one node.
 /// struct Version {
 ///     node: String,
 /// }
@@ -219,7 +225,7 @@ pub trait Convert {
 ///         let Some(outcome) = outcomes.into_iter().next() else {
 ///             return Turn::Steps(vec![Step {
 ///                 on: self.node.clone(),
-///                 says: "asks for the version".into(),
+///                 says: "reading the version".into(),
 ///                 sensitive: false,
 ///                 timeout_ms: 5000,
 ///                 act: Act::Exec(Exec {
@@ -246,19 +252,21 @@ pub trait Convert {
 /// assert!(matches!(run.next(vec![], &TestHost::new()), Turn::Steps(steps) if steps.len() == 1));
 /// ```
 pub trait Operate: Sized + 'static {
-    /// Begins an operation. After a crash it is started again, and only the state that it stored by `Act::Remember` is left: so
-    /// find out first what is done already.
+    /// Starts an operation. After a crash, the operation starts again with only the state that it stored with
+    /// `Act::Remember`. Make it idempotent: check first which work is already done.
     fn start(all: Topology, what: Request, host: &dyn Host) -> Result<Self, Diagnostics>;
 
-    /// The next turn, given the outcomes of all steps of the last one, in the order of the steps (none at first).
+    /// Returns the next turn. `outcomes` has one entry per step of the previous turn, in order, and is empty in the
+    /// first call.
     fn next(&mut self, outcomes: Vec<Outcome>, host: &dyn Host) -> Turn;
 
-    /// The next turn, called as soon as any step has ended: implement this in place of [`next`](Self::next) where one slow node
-    /// must not hold up the others. Each outcome has the number of its step in the whole run, from 0.
+    /// Returns the next turn as soon as any step finishes. Implement this instead of [`next`](Self::next) if one slow
+    /// node must not delay the others. Each outcome comes with the number of its step, counted from 0 across the whole
+    /// run.
     ///
     /// # Errors
-    /// Returns the outcomes unchanged, as the default does, when the operation wants the outcomes of a whole turn at once: it
-    /// then gets them by [`next`](Self::next).
+    /// Return the outcomes unchanged as `Err` to receive a whole turn at once through [`next`](Self::next). The default
+    /// implementation does this.
     fn ended(
         &mut self,
         outcomes: Vec<(u32, Outcome)>,
@@ -269,7 +277,7 @@ pub trait Operate: Sized + 'static {
     }
 }
 
-/// An error about the value at `path`, a JSON pointer into what the call was given.
+/// Creates an error about the value at `path`, a JSON pointer into the input of the call.
 pub fn error(code: &str, path: &str, message: impl Into<String>) -> Diagnostic {
     Diagnostic {
         severity: Severity::Error,
@@ -280,7 +288,7 @@ pub fn error(code: &str, path: &str, message: impl Into<String>) -> Diagnostic {
     }
 }
 
-/// A warning about the value at `path`.
+/// Creates a warning about the value at `path`.
 pub fn warning(code: &str, path: &str, message: impl Into<String>) -> Diagnostic {
     Diagnostic {
         severity: Severity::Warning,
@@ -289,7 +297,7 @@ pub fn warning(code: &str, path: &str, message: impl Into<String>) -> Diagnostic
 }
 
 impl Diagnostic {
-    /// Adds a hint: what the user should do about it.
+    /// Adds a hint that tells the user how to fix the problem.
     #[must_use]
     pub fn hint(mut self, hint: impl Into<String>) -> Self {
         self.hint = Some(hint.into());

@@ -1,17 +1,18 @@
-//! Which nodes must run so that a chain makes blocks: arguments and result of the hook `quorum`. The plugin gives an
-//! [`Answer`] as the table of its report.
+//! Arguments and result of the hook `quorum`, which reports the nodes that must run for the chain to produce blocks.
+//! The plugin returns an [`Answer`] as the table of its report.
 //!
-//! The host calls the hook before a change removes or restarts voters, and, without running nodes, when it renders the
-//! disruption budgets. The plugin says who votes and how many of them are needed; the host counts those that run.
+//! The host calls the hook before a change removes or restarts voters. It also calls the hook, with no running nodes,
+//! to render pod disruption budgets. The plugin lists the voters and the quorum size, and the host counts the running
+//! voters.
 
 use serde::{Deserialize, Serialize};
 
-/// The arguments that the host gives to the operation.
+/// The arguments that the host passes to the operation.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct Arguments {
-    /// Ids of the nodes that run, to which steps may be sent. When it is empty, answer from facts and remembered state alone.
-    /// Absent when a user runs the operation: then steps may be sent to any node.
+    /// IDs of the running nodes, to which the operation may send steps. If the list is empty, use only facts and stored
+    /// state. Absent when a user runs the operation, which may then send steps to any node.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub ready: Option<Vec<String>>,
 }
@@ -20,38 +21,38 @@ pub struct Arguments {
 #[deprecated(note = "renamed to `Arguments`")]
 pub type Asked = Arguments;
 
-/// The result of the operation: the table of its report.
+/// The result of the operation, returned as the table of its report.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct Answer {
-    /// One for each consensus that the chain has, such as one for each channel.
+    /// One entry per consensus group, for example one per channel.
     pub quorums: Vec<Quorum>,
 }
 
-/// The voters of one consensus, and how many of them must run.
+/// The voters of one consensus group, and how many of them must run.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
 pub struct Quorum {
-    /// What messages call the voters, in the plural: `validators`, `consenters of channel trade`.
+    /// The plural noun for the voters in messages, such as `validators` or `consenters of channel trade`.
     pub called: String,
-    /// All voters: ids of subjects; any other name for a voter that is no subject of the chain.
+    /// The subject IDs of all voters. Use any other name for a voter that is not a subject of the chain.
     pub voters: Vec<String>,
-    /// The voters that are down and whose state the host cannot see: those of other parties, and those without a node here.
+    /// Voters that are down and that the host cannot observe, because they belong to another party or have no node.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub away: Vec<String>,
-    /// How many must run.
+    /// The number of voters that must run.
     pub needed: Needed,
-    /// Whether votes follow the nodes: hooks of the plugin give a node its vote before it starts, and take it away before the
-    /// node is removed.
+    /// Whether the plugin's hooks manage the voter set: they add a node before it starts, and remove it before the node
+    /// is deleted.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub follows: bool,
-    /// What to do before a voter is removed, e.g. `first take its vote away: kubectl chain run …
-    /// validator={name}`; `{name}` stands for the voter's name.
+    /// What the user must do before removing a voter, usually a `kubectl chain run` command. The host replaces `{name}`
+    /// with the voter's name.
     #[serde(skip_serializing_if = "String::is_empty")]
     pub hint: String,
 }
 
-/// How many of n voters must run.
+/// The quorum size for n voters.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Needed {
@@ -60,7 +61,7 @@ pub enum Needed {
     Majority,
     /// Two thirds: 2n/3, rounded up.
     TwoThirds,
-    /// This number, whatever n is.
+    /// A fixed number, independent of n.
     #[serde(untagged)]
     Number(u32),
 }

@@ -7,7 +7,7 @@ use crate::{
     Target,
 };
 
-/// A reference to what the only instance of another role made about `subject`.
+/// Returns a reference to an item or file of `subject` that the only instance of `role` created.
 pub fn reference(role: &str, subject: &str, name: &str) -> Ref {
     Ref {
         role: role.to_owned(),
@@ -17,7 +17,7 @@ pub fn reference(role: &str, subject: &str, name: &str) -> Ref {
     }
 }
 
-/// Collects files, bindings and fragments, and becomes [`Rendered`].
+/// Builds a [`Rendered`] from files, bindings and fragments.
 #[derive(Debug, Default)]
 pub struct RenderedBuilder {
     files: Vec<File>,
@@ -28,12 +28,12 @@ pub struct RenderedBuilder {
 }
 
 impl RenderedBuilder {
-    /// An empty result.
+    /// Creates an empty builder.
     pub fn new() -> Self {
         Self::default()
     }
 
-    /// A public file with mode 0644.
+    /// Adds a public file with mode 0644.
     #[must_use]
     pub fn file(mut self, name: &str, content: impl Into<Vec<u8>>) -> Self {
         self.files.push(File {
@@ -45,7 +45,7 @@ impl RenderedBuilder {
         self
     }
 
-    /// An empty folder with mode 0755.
+    /// Adds an empty directory with mode 0755.
     #[must_use]
     pub fn directory(mut self, name: &str) -> Self {
         self.files.push(File {
@@ -57,7 +57,7 @@ impl RenderedBuilder {
         self
     }
 
-    /// A file with a mode of its own, a secret one, or one whose content is a kept item.
+    /// Adds any file. Use this for a custom mode, a secret file, or a file whose content is a kept item.
     #[must_use]
     #[allow(clippy::should_implement_trait)]
     pub fn add(mut self, file: File) -> Self {
@@ -85,7 +85,8 @@ impl RenderedBuilder {
         self
     }
 
-    /// Mounts a volume of the descriptor at a path in a container of this plugin; with `folder`, only that folder of it.
+    /// Mounts a volume from the descriptor in a container of this plugin. If `folder` is not empty, mounts only that
+    /// subdirectory.
     #[must_use]
     pub fn volume(mut self, container: &str, path: &str, volume: &str, folder: &str) -> Self {
         self.bindings.push(Binding {
@@ -111,7 +112,7 @@ impl RenderedBuilder {
         self
     }
 
-    /// A part of the subject's pod template: `{"metadata": …, "spec": …}`.
+    /// Adds a fragment of the subject's pod template: `{"metadata": …, "spec": …}`.
     #[must_use]
     pub fn pod(mut self, body: &Value) -> Self {
         self.fragments.push(Fragment {
@@ -121,13 +122,13 @@ impl RenderedBuilder {
         self
     }
 
-    /// One container of the subject's pod.
+    /// Adds a container to the subject's pod.
     #[must_use]
     pub fn container(self, container: &Value) -> Self {
         self.pod(&json!({"spec": {"containers": [container]}}))
     }
 
-    /// A part of a Kubernetes object in the subject's cluster.
+    /// Adds a fragment of a Kubernetes object in the subject's cluster.
     #[must_use]
     pub fn object(mut self, body: &Value) -> Self {
         self.fragments.push(Fragment {
@@ -137,8 +138,8 @@ impl RenderedBuilder {
         self
     }
 
-    /// A part of a Kubernetes object in a cluster, by the cluster's name in the spec; "" is the home cluster of the chain. An
-    /// object without a namespace goes to the namespace of the chain in that cluster.
+    /// Adds a fragment of a Kubernetes object in the named cluster of the spec. Use "" for the chain's primary cluster.
+    /// The object's namespace defaults to the chain's namespace in that cluster.
     #[must_use]
     pub fn object_in(mut self, cluster: &str, body: &Value) -> Self {
         self.fragments.push(Fragment {
@@ -148,21 +149,21 @@ impl RenderedBuilder {
         self
     }
 
-    /// Claims something that no other chain which the host can see may use, such as `nodeport/c1/30004`.
+    /// Reserves a resource, such as `nodeport/c1/30004`. No two chains that the host can see may have the same claim.
     #[must_use]
     pub fn claim(mut self, claim: impl Into<String>) -> Self {
         self.claims.push(claim.into());
         self
     }
 
-    /// A warning or a piece of information for the user.
+    /// Adds a warning or an informational message for the user.
     #[must_use]
     pub fn note(mut self, note: Diagnostic) -> Self {
         self.notes.push(note);
         self
     }
 
-    /// The result for the host.
+    /// Returns the finished result.
     pub fn build(self) -> Rendered {
         Rendered {
             files: self.files,

@@ -1,4 +1,4 @@
-//! The user's spec with defaults and plugins filled in, as [`Stack::expand`](crate::Stack::expand) gets it.
+//! The input of [`Stack::expand`](crate::Stack::expand).
 
 use std::collections::BTreeMap;
 
@@ -7,83 +7,83 @@ use serde_json::Value;
 
 use crate::descriptor::Port;
 
-/// The user's spec with resolved services, as `stack.expand` sees it. Keys that the stack's kinds declare
-/// (`orgs`, `channels`, ...) stand in `kinds`.
+/// The user's spec, with defaults applied and plugins resolved. Keys that the stack declares, such as `orgs` and
+/// `channels`, are in `kinds`.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
 pub struct ExpandSpec {
     /// The chain's name.
     pub chain: String,
-    /// Its home namespace.
+    /// The chain's primary namespace.
     pub namespace: String,
     /// Release of the stack.
     pub release: String,
-    /// Nodes, in the user's order; a count arrives as that many entries without a name.
+    /// The nodes, in the user's order. A count is expanded to that many unnamed entries.
     pub nodes: Vec<NodeSpec>,
     /// Services in the order of the stack's roles.
     pub services: Vec<ServiceSpec>,
-    /// The stack's own options, defaults filled in.
+    /// The stack's options, with defaults applied.
     pub options: Value,
-    /// How the user wants the chain to be reached.
+    /// The value of `expose` in the user's spec.
     pub expose: Value,
     /// Clusters by name.
     pub clusters: BTreeMap<String, Value>,
-    /// By the key that a kind declares: what the user wrote under it.
+    /// The user's value for each key that one of the stack's kinds declares.
     pub kinds: BTreeMap<String, Value>,
-    /// Whether the nodes share one claim.
+    /// Whether the nodes share one PVC.
     pub shared_storage: bool,
     /// Subjects of the chain's other parties, from their bundles.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub foreign: Vec<ForeignSpec>,
 }
 
-/// A subject of another party, as that party's stack made it.
+/// A subject that belongs to another party.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
 pub struct ForeignSpec {
-    /// Its id here: `node/beta/node0`.
+    /// The subject's local ID, such as `node/beta/node0`.
     pub id: String,
-    /// Its kind.
+    /// The subject's kind.
     pub kind: String,
-    /// Its name here: `beta-node0`.
+    /// The subject's local name, such as `beta-node0`.
     pub name: String,
-    /// The `extra` that the stack of that party gave it.
+    /// The subject's `extra`, as set by the other party's stack.
     pub extra: Value,
 }
 
-/// One node as the user wrote it.
+/// One entry of `nodes` in the user's spec.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
 pub struct NodeSpec {
-    /// Name, if the user gave one.
+    /// The node's name, if the user set one.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub name: Option<String>,
-    /// Organisation that it belongs to.
+    /// The node's organization.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub org: Option<String>,
-    /// Cluster by its name under `clusters`.
+    /// The node's cluster, as a key of `clusters`.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub cluster: Option<String>,
-    /// Address at which others reach it from outside.
+    /// The node's external address.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub host: Option<String>,
-    /// The stack's own options for this node.
+    /// The stack's options for this node.
     #[serde(skip_serializing_if = "Value::is_null")]
     pub options: Value,
 }
 
-/// One filled role.
+/// A role and the plugin that implements it.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
 pub struct ServiceSpec {
-    /// Role.
+    /// The role's name.
     pub role: String,
-    /// Instance: the role's name when it is the only one.
+    /// The instance name. It equals the role's name if the role has only one instance.
     pub instance: String,
-    /// Plugin that fills it.
+    /// The plugin's name.
     pub plugin: String,
-    /// Its version.
+    /// The plugin's version.
     pub version: String,
-    /// Ports that its descriptor declares.
+    /// The ports that the plugin's descriptor declares.
     pub ports: Vec<Port>,
 }

@@ -1,4 +1,4 @@
-//! A host for native unit tests: it answers with the facts, items and state that the test sets.
+//! A mock host for native unit tests.
 
 use std::cell::RefCell;
 use std::collections::BTreeMap;
@@ -7,7 +7,8 @@ use serde_json::Value;
 
 use crate::{Call, CallContext, Host, Item, LogLevel, Ref, Subject, Topology};
 
-/// A [`Host`] whose answers a test sets. Its entropy is the bytes 1, 2, 3, …, so results are the same in every run.
+/// A mock [`Host`] that returns the facts, items and state that a test sets. Its entropy is the sequence 1, 2, 3, …, so
+/// results are reproducible.
 ///
 /// ```
 /// use chain_plugin_sdk::serde_json::{Value, json};
@@ -30,12 +31,12 @@ pub struct TestHost {
 }
 
 impl TestHost {
-    /// A host without facts, items and state.
+    /// Creates a host with no facts, items or state.
     pub fn new() -> Self {
         Self::default()
     }
 
-    /// Adds the facts that the only instance of `role` gives about `subject`.
+    /// Adds facts about `subject` from the only instance of `role`.
     #[must_use]
     pub fn fact(mut self, subject: &str, role: &str, facts: &Value) -> Self {
         self.facts
@@ -45,7 +46,7 @@ impl TestHost {
         self
     }
 
-    /// Adds items that the only instance of `role` keeps about `subject`.
+    /// Adds kept items for `subject` from the only instance of `role`.
     #[must_use]
     pub fn kept(mut self, subject: &str, role: &str, items: &[Item]) -> Self {
         for item in items {
@@ -64,12 +65,12 @@ impl TestHost {
         self
     }
 
-    /// The lines that the plugin logged so far, of all levels.
+    /// Returns the lines that the plugin has logged, at all levels.
     pub fn lines(&self) -> Vec<String> {
         self.lines.borrow().clone()
     }
 
-    /// A call of the only instance of `role` about `subject`, with `options`.
+    /// Creates a call to the only instance of `role` for `subject`.
     pub fn call(subject: &str, role: &str, options: &Value, images: &[(&str, &str)]) -> Call {
         Call {
             subject: subject.to_owned(),
@@ -85,7 +86,8 @@ impl TestHost {
         }
     }
 
-    /// A topology with subjects of these kinds and ids, such as `("node", "node/node0")`. All but the chain have a workload.
+    /// Creates a topology from pairs of kind and ID, such as `("node", "node/node0")`. Every subject except the chain
+    /// has a workload.
     pub fn topology(subjects: &[(&str, &str)]) -> Topology {
         let subject = |(ordinal, (kind, id)): (usize, &(&str, &str))| {
             let name = id.rsplit('/').next().unwrap_or(id);
@@ -116,7 +118,7 @@ impl TestHost {
         }
     }
 
-    /// The context of `call` on this host, to be given to a session.
+    /// Returns the context to pass to `provision`, `configure` or `render`.
     pub fn at<'a>(&'a self, call: &'a Call) -> CallContext<'a> {
         CallContext { call, host: self }
     }

@@ -10,7 +10,7 @@ mod join;
 use std::collections::BTreeMap;
 
 use chain_plugin_sdk::descriptor::{
-    Descriptor, Image, KeptSpec, Need, Operation, Phase, Port, Take,
+    Descriptor, Image, KeptSpec, Need, Operation, Phase, Port, SecretRequest,
 };
 use chain_plugin_sdk::serde_json::{self, json};
 use chain_plugin_sdk::{
@@ -116,7 +116,7 @@ impl Plugin for Chorus {
                 kinds: node(),
                 ..KeptSpec::default()
             }],
-            takes: vec![Take {
+            takes: vec![SecretRequest {
                 role: "talker".into(),
                 item: "seed".into(),
                 phases: vec![Phase::Provision],

@@ -169,8 +169,9 @@ fn new_requests(check: &mut Check, new: &Descriptor, old: &Descriptor) {
         );
     }
     for take in &new.takes {
-        let same =
-            |it: &&chain_plugin_sdk::descriptor::Take| it.role == take.role && it.item == take.item;
+        let same = |it: &&chain_plugin_sdk::descriptor::SecretRequest| {
+            it.role == take.role && it.item == take.item
+        };
         match old.takes.iter().find(same) {
             None => {
                 let message = format!("it asks for {} of {} now", take.item, take.role);

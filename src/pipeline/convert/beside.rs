@@ -6,7 +6,7 @@ use std::fs;
 use std::io::{Error, ErrorKind, Result};
 use std::path::{Component, Path};
 
-use chain_plugin_sdk::beside::{Found, NAME};
+use chain_plugin_sdk::companion_files::{LISTING_NAME, LocationListing};
 use chain_plugin_sdk::descriptor::Descriptor;
 use plugin_yaml::Node;
 
@@ -60,7 +60,7 @@ fn of(descriptor: &Descriptor, format: &str, file: &Path, text: &str) -> Result<
         let path = said.unwrap_or(&place.usual);
         // A path in the user's file may lead anywhere; the default of a plugin only below the folder of the file.
         let allowed = said.is_some() || below(Path::new(path));
-        found.push(Found {
+        found.push(LocationListing {
             path: path.to_owned(),
             named: said.is_some(),
             files: if allowed {
@@ -71,7 +71,7 @@ fn of(descriptor: &Descriptor, format: &str, file: &Path, text: &str) -> Result<
         });
     }
     Ok(Some(Blob {
-        name: NAME.to_owned(),
+        name: LISTING_NAME.to_owned(),
         bytes: serde_json::to_vec(&found).map_err(Error::other)?,
     }))
 }
@@ -142,13 +142,13 @@ fn walk(
 
 #[cfg(test)]
 mod tests {
-    use chain_plugin_sdk::descriptor::Beside;
+    use chain_plugin_sdk::descriptor::CompanionLocation;
 
     use super::*;
 
-    fn found(folder: &Path, usual: &str, text: &str) -> Found {
+    fn found(folder: &Path, usual: &str, text: &str) -> LocationListing {
         let descriptor = Descriptor {
-            beside: vec![Beside {
+            beside: vec![CompanionLocation {
                 format: "old".to_owned(),
                 named: vec!["/old/keys".to_owned(), "/keys".to_owned()],
                 usual: usual.to_owned(),
@@ -158,8 +158,8 @@ mod tests {
         let file = folder.join("old.yaml");
         assert!(of(&descriptor, "other", &file, text).unwrap().is_none());
         let blob = of(&descriptor, "old", &file, text).unwrap().unwrap();
-        assert_eq!(blob.name, NAME);
-        let mut all: Vec<Found> = serde_json::from_slice(&blob.bytes).unwrap();
+        assert_eq!(blob.name, LISTING_NAME);
+        let mut all: Vec<LocationListing> = serde_json::from_slice(&blob.bytes).unwrap();
         all.remove(0)
     }
 

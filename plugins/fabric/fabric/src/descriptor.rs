@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use chain_plugin_sdk::descriptor::{
-    Descriptor, Kind, Phase, Release as Roles, Role, Rollout, Take,
+    Descriptor, Kind, Phase, Release as Roles, Role, Rollout, SecretRequest,
 };
 use fabric_service::descriptor::{kept, kinds, need};
 use fabric_service::{CHAIN, Release, STACK, facts, item, kind, role};
@@ -54,7 +54,7 @@ pub fn descriptor() -> Descriptor {
             (role::MSP, item::CA_KEY),
             (role::CA, item::CA_PASSWORD),
         ]
-        .map(|(role, item)| Take {
+        .map(|(role, item)| SecretRequest {
             role: role.to_owned(),
             item: item.to_owned(),
             phases: vec![Phase::Operate],

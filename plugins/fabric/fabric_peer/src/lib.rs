@@ -21,7 +21,7 @@ mod options;
 mod overrides;
 mod revocation;
 
-use chain_plugin_sdk::descriptor::{Descriptor, Phase, Take};
+use chain_plugin_sdk::descriptor::{Descriptor, Phase, SecretRequest};
 use chain_plugin_sdk::{
     CallContext, Diagnostics, Plugin, Rendered, RenderedBuilder, Topology, export_plugin,
     reference, warning,
@@ -79,7 +79,7 @@ impl Plugin for Peer {
             }
         }
         let mut takes = takes_identity();
-        takes.push(Take {
+        takes.push(SecretRequest {
             role: role::STATE_DB.to_owned(),
             item: PASSWORD.to_owned(),
             phases: Vec::new(),

@@ -17,7 +17,7 @@ mod take_over;
 use std::error::Error;
 
 use chain_plugin_sdk::descriptor::Format;
-use chain_plugin_sdk::{Blob, Convert, Diagnostics, Host, Topology, beside};
+use chain_plugin_sdk::{Blob, Convert, Diagnostics, Host, Topology, companion_files};
 use quorum_formats::qubernetes::{NodeEntry, Qubernetes, QubernetesError};
 use quorum_service::fault::{refuse, refuse_with};
 use quorum_service::{CLIENT, CONSENSUS, EXPLORER, MONITOR, PRIVACY, RELEASE, STACK};
@@ -64,7 +64,7 @@ pub struct Converter;
 impl Convert for Converter {
     fn read(format: &str, mut files: Vec<Blob>) -> Result<(String, Diagnostics), Diagnostics> {
         known(format)?;
-        let mut found_keys = FoundKeys::new(beside::take(&mut files));
+        let mut found_keys = FoundKeys::new(companion_files::take_listing(&mut files));
         let mut texts = files
             .iter()
             .map(|file| {

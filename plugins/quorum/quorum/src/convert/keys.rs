@@ -4,8 +4,8 @@
 
 use std::collections::BTreeMap;
 
-use chain_plugin_sdk::beside::Found;
-use chain_plugin_sdk::descriptor::Beside;
+use chain_plugin_sdk::companion_files::LocationListing;
+use chain_plugin_sdk::descriptor::CompanionLocation;
 use quorum_formats::qubernetes::{ConsensusKind, NodeEntry, Qubernetes};
 use serde_json::json;
 
@@ -19,8 +19,8 @@ const KEY_FOLDER: &str = "out/config";
 const GENESIS_FILE: &str = "out/config/genesis.json";
 
 /// The keys and the genesis file, for which the host looks beside the converted file. It reports what it found in this order.
-pub fn key_locations() -> Vec<Beside> {
-    let place = |key: &str, usual: &str| Beside {
+pub fn key_locations() -> Vec<CompanionLocation> {
+    let place = |key: &str, usual: &str| CompanionLocation {
         format: QUBERNETES.to_owned(),
         named: ["config", "quorum", "quorum/quorum"]
             .map(|section| format!("/{section}/{key}"))
@@ -36,13 +36,13 @@ pub fn key_locations() -> Vec<Beside> {
 /// What the host found at the [`key_locations`]; nothing at all from a host that does not look.
 #[derive(Debug, Default)]
 pub struct FoundKeys {
-    keys: Option<Found>,
-    genesis: Option<Found>,
+    keys: Option<LocationListing>,
+    genesis: Option<LocationListing>,
 }
 
 impl FoundKeys {
     /// Takes what the host found, in the order of the [`key_locations`].
-    pub fn new(found: Option<Vec<Found>>) -> Self {
+    pub fn new(found: Option<Vec<LocationListing>>) -> Self {
         let mut found = found.into_iter().flatten();
         Self {
             keys: found.next(),
@@ -66,7 +66,7 @@ pub fn use_existing_keys(
     let base = read.existing.key_dir_base.as_deref().unwrap_or(KEY_FOLDER);
     let base = base.trim_end_matches('/');
     let files = match &found_keys.keys {
-        Some(Found {
+        Some(LocationListing {
             files: Some(files), ..
         }) => Some(files),
         Some(found) => {
