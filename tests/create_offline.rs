@@ -595,7 +595,7 @@ fn what_kubernetes_would_refuse_is_refused_before_it_is_asked() {
         ),
         (
             "services: {kms: {plugin: a}, kms: {plugin: b}}",
-            "stands twice",
+            "duplicate key",
         ),
         ("services: {stack: {plugin: a}}", "`images` and `resources`"),
     ] {

@@ -252,7 +252,7 @@ fn a_mistake_is_told_where_it_stands() {
             "net.yaml",
             CRYPTO.replace("Template:", "Domain: x\n    Template:"),
             [
-                "net.yaml:9:5: key \"Domain\" stands twice, first on line 8",
+                "net.yaml:9:5: duplicate key \"Domain\", first defined on line 8",
                 "Domain: x",
             ],
         ),

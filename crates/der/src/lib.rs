@@ -121,7 +121,7 @@ pub enum DerError {
     #[error("truncated")]
     Truncated,
     /// A length that is indefinite, too large, or not in its shortest form.
-    #[error("bad length")]
+    #[error("invalid length")]
     Length,
     /// Another element than expected.
     #[error("unexpected element")]
@@ -130,7 +130,7 @@ pub enum DerError {
     #[error("trailing bytes")]
     Trailing,
     /// The right element with a content that it cannot have.
-    #[error("bad content")]
+    #[error("invalid content")]
     Content,
 }
 

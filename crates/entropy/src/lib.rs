@@ -17,7 +17,7 @@ const MAX_DRAWS: u32 = 64;
 #[derive(Debug, Clone, PartialEq, Eq, Error)]
 pub enum EntropyError {
     /// The source gave another number of bytes than it was asked for.
-    #[error("entropy source gave {got} bytes instead of {wanted}")]
+    #[error("entropy source returned {got} bytes instead of {wanted}")]
     Length {
         /// Bytes asked for.
         wanted: usize,
@@ -25,7 +25,7 @@ pub enum EntropyError {
         got: usize,
     },
     /// The source gave only invalid keys, as a constant source does.
-    #[error("entropy source gave no valid key in {MAX_DRAWS} draws")]
+    #[error("entropy source produced no valid key in {MAX_DRAWS} attempts")]
     NoValidKey,
 }
 

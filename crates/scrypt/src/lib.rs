@@ -28,7 +28,7 @@ const MAX_PAIRED_TABLE: u64 = 16 << 20;
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Error)]
 pub enum ScryptError {
     /// Parameters that RFC 7914 does not allow, or that need more memory than this machine can address.
-    #[error("scrypt does not take n = {n}, r = {r}, p = {p}")]
+    #[error("invalid scrypt parameters: n = {n}, r = {r}, p = {p}")]
     Params {
         /// Cost.
         n: u64,
@@ -38,10 +38,10 @@ pub enum ScryptError {
         p: u32,
     },
     /// An output length that scrypt cannot fill.
-    #[error("scrypt derives between 1 byte and 32 (2^32 - 1), not {0}")]
+    #[error("invalid scrypt output length {0}: expected 1 to 32 * (2^32 - 1) bytes")]
     Output(usize),
     /// The memory could not be allocated.
-    #[error("scrypt needs {0} bytes of memory, more than there is")]
+    #[error("cannot allocate {0} bytes of memory for scrypt")]
     Memory(u64),
 }
 

@@ -22,10 +22,10 @@ pub enum Fault {
     #[error("{0}")]
     Syntax(String),
     /// A tab in the indentation, or after the dash of a list.
-    #[error("a tab in the indentation, where YAML allows only spaces")]
+    #[error("a tab is not allowed in YAML indentation")]
     Tab,
     /// A key that occurs twice in one map.
-    #[error("key {key:?} stands twice, first on line {first}")]
+    #[error("duplicate key {key:?}, first defined on line {first}")]
     Duplicate {
         /// The key.
         key: String,
@@ -33,31 +33,31 @@ pub enum Fault {
         first: usize,
     },
     /// A key that is a list or a map.
-    #[error("a key must be a plain word")]
+    #[error("a key must be a string, not a list or map")]
     Key,
     /// A merge key whose value is neither a map nor a list of maps.
-    #[error("`<<` merges a map or a list of maps")]
+    #[error("the value of `<<` must be a map or a list of maps")]
     Merge,
     /// An alias to an anchor that the document does not have.
-    #[error("there is no anchor `&{0}`")]
+    #[error("anchor `&{0}` is not defined")]
     Anchor(String),
     /// An alias inside of the node that its anchor names.
-    #[error("an alias within its own anchor")]
+    #[error("an alias cannot be used inside its own anchor")]
     Loop,
     /// A second document that is not empty.
-    #[error("a second document begins, expected one")]
+    #[error("expected one YAML document, found a second")]
     Documents,
     /// More bytes than a file may have.
-    #[error("the file has {0} MB, at most {most} fit", most = crate::MAX_BYTES / 1_000_000)]
+    #[error("the file is too large: {0} MB, the limit is {most} MB", most = crate::MAX_BYTES / 1_000_000)]
     Bytes(usize),
     /// More levels than a file may have.
-    #[error("it nests deeper than {MAX_DEPTH} levels")]
+    #[error("the file is nested deeper than {MAX_DEPTH} levels")]
     Deep,
     /// More values than a file may have, usually by aliases.
-    #[error("the file has more than {MAX_NODES} values, counting what aliases bring")]
+    #[error("the file has more than {MAX_NODES} values after expanding aliases")]
     Values,
     /// More text than a file may have, by aliases.
-    #[error("aliases make more than {most} MB of text", most = MAX_TEXT / 1_000_000)]
+    #[error("aliases expand to more than {most} MB of text", most = MAX_TEXT / 1_000_000)]
     Text,
 }
 
@@ -88,42 +88,40 @@ fn plain(kind: &ErrorKind, error: &ScanError) -> String {
         ErrorKind::MappingValueNotAllowed
         | ErrorKind::InvalidColonPlacement
         | ErrorKind::InvalidMappingValueWhitespace => {
-            "a second `:` in one value; text with `: ` in it needs quotes"
+            "a second `:` is not allowed here; quote values that contain `: `"
         }
         ErrorKind::ExpectedBlockMappingKey | ErrorKind::InvalidIndentation => {
-            "this does not line up with the keys above it"
+            "the indentation does not match the keys above"
         }
-        ErrorKind::ExpectedBlockSequenceEntry => "this does not line up with the list above it",
-        ErrorKind::SimpleKeyExpected | ErrorKind::InvalidSimpleKey => "a key without `: ` after it",
-        ErrorKind::UnclosedQuotedScalar => "the quote is not closed",
-        ErrorKind::InvalidQuotedScalarIndent => {
-            "a quote that opened above is not closed before this line"
-        }
+        ErrorKind::ExpectedBlockSequenceEntry => "the indentation does not match the list above",
+        ErrorKind::SimpleKeyExpected | ErrorKind::InvalidSimpleKey => "expected `: ` after the key",
+        ErrorKind::UnclosedQuotedScalar => "missing closing quote",
+        ErrorKind::InvalidQuotedScalarIndent => "missing closing quote before this line",
         ErrorKind::UnclosedFlowCollection { open } => {
             return format!("`{open}` is not closed");
         }
         ErrorKind::MismatchedFlowCollectionEnd { open, close } => {
-            return format!("`{close}` closes nothing: `{open}` is open");
+            return format!("unexpected `{close}`: `{open}` is not closed");
         }
-        ErrorKind::MisplacedFlowCollectionEnd => "a bracket that closes nothing",
+        ErrorKind::MisplacedFlowCollectionEnd => "unmatched closing bracket",
         ErrorKind::UnexpectedEofFlowSequence | ErrorKind::ExpectedFlowSequenceSeparator => {
-            "`,` or `]` is expected"
+            "expected `,` or `]`"
         }
         ErrorKind::UnexpectedEofFlowMapping | ErrorKind::ExpectedFlowMappingSeparator => {
-            "`,` or `}` is expected"
+            "expected `,` or `}`"
         }
         ErrorKind::UnexpectedCharacter { character } => {
             return format!(
-                "no value begins with `{}`; text that does needs quotes",
+                "a value that starts with `{}` must be quoted",
                 character.escape_default()
             );
         }
         ErrorKind::UnknownQuotedScalarEscape => {
-            "an unknown escape: within double quotes a backslash is written `\\\\`"
+            "unknown escape sequence: inside double quotes, write a backslash as `\\\\`"
         }
-        ErrorKind::BlockSequenceEntryNotAllowed => "a list cannot begin here",
+        ErrorKind::BlockSequenceEntryNotAllowed => "a list is not allowed here",
         ErrorKind::DocumentIndicatorInQuotedScalar => {
-            "a document ends within quotes that are not closed"
+            "missing closing quote before the end of the document"
         }
         _ => return error.info(),
     };

@@ -47,16 +47,16 @@ pub fn look_alike(letter: char) -> Option<(&'static str, &'static str)> {
         '\u{ff1a}' => ("a full-width colon", "`:`"),
         '\u{ff0c}' | '\u{3001}' => ("a full-width comma", "`,`"),
         '\u{2013}' | '\u{2014}' | '\u{2212}' | '\u{ff0d}' | '\u{2010}' | '\u{2011}' => {
-            ("another dash", "`-`")
+            ("a non-ASCII dash", "`-`")
         }
         '\u{ff03}' => ("a full-width hash", "`#`"),
         '\u{ff3b}' | '\u{ff3d}' | '\u{3010}' | '\u{3011}' => ("a full-width bracket", "`[` or `]`"),
         '\u{ff5b}' | '\u{ff5d}' => ("a full-width brace", "`{` or `}`"),
         '\u{ff02}' => ("a full-width quote", "`\"`"),
-        '\u{2028}' | '\u{2029}' | '\u{85}' => ("a line end of another kind", "a line end"),
+        '\u{2028}' | '\u{2029}' | '\u{85}' => ("a Unicode line separator", "a line break"),
         _ if quote(letter).is_some() => ("a curly quote", "`\"` or `'`"),
-        _ if is_space(letter) => ("another space", "a space"),
-        _ if is_hidden(letter) => ("a letter that nobody sees", "nothing"),
+        _ if is_space(letter) => ("a special space character", "a space"),
+        _ if is_hidden(letter) => ("an invisible character", "nothing"),
         _ => return None,
     })
 }

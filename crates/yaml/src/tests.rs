@@ -160,48 +160,51 @@ fn faults_name_their_place() {
     for (text, message) in [
         (
             "a: 1\na: 2\n",
-            "line 2, column 1: key \"a\" stands twice, first on line 1",
+            "line 2, column 1: duplicate key \"a\", first defined on line 1",
         ),
         (
             "a: 1\n---\nb: 2\n",
-            "line 3, column 1: a second document begins, expected one",
+            "line 3, column 1: expected one YAML document, found a second",
         ),
         (
             "? [a]\n: 1\n",
-            "line 1, column 3: a key must be a plain word",
+            "line 1, column 3: a key must be a string, not a list or map",
         ),
         (
             "a: 1\nb:\n  <<: word\n",
-            "line 3, column 3: `<<` merges a map or a list of maps",
+            "line 3, column 3: the value of `<<` must be a map or a list of maps",
         ),
         (
             "a:\n  <<: [1]\n",
-            "line 2, column 3: `<<` merges a map or a list of maps",
+            "line 2, column 3: the value of `<<` must be a map or a list of maps",
         ),
         (
             "a: &a [*a]\n",
-            "line 1, column 8: an alias within its own anchor",
+            "line 1, column 8: an alias cannot be used inside its own anchor",
         ),
         (
             "a: *b\nb: &b {c: *b}\n",
-            "line 2, column 11: an alias within its own anchor",
+            "line 2, column 11: an alias cannot be used inside its own anchor",
         ),
         (
             "a: *b\nb: &b {c: *d}\ne: &d [*b]\n",
-            "line 3, column 8: an alias within its own anchor",
+            "line 3, column 8: an alias cannot be used inside its own anchor",
         ),
-        ("a: *none\n", "line 1, column 4: there is no anchor `&none`"),
+        (
+            "a: *none\n",
+            "line 1, column 4: anchor `&none` is not defined",
+        ),
         (
             "a:\n    b: 1\n\tc: 2\n",
-            "line 3, column 1: a tab in the indentation, where YAML allows only spaces",
+            "line 3, column 1: a tab is not allowed in YAML indentation",
         ),
         (
             "a:\n  b: x: y\n",
-            "line 2, column 7: a second `:` in one value; text with `: ` in it needs quotes",
+            "line 2, column 7: a second `:` is not allowed here; quote values that contain `: `",
         ),
         (
             "a: 'x\n",
-            "line 2, column 1: a quote that opened above is not closed before this line",
+            "line 2, column 1: missing closing quote before this line",
         ),
     ] {
         assert_eq!(refused(text), message);

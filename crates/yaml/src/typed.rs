@@ -75,7 +75,7 @@ impl<'de, T: Deserialize<'de>> Visitor<'de> for CountOrListVisitor<T> {
         let count = u64::try_from(count);
         count
             .map(CountOrList::Count)
-            .map_err(|_| E::custom("a number is expected that is not negative"))
+            .map_err(|_| E::custom("expected a number that is not negative"))
     }
 
     fn visit_seq<A: SeqAccess<'de>>(self, list: A) -> Result<Self::Value, A::Error> {
@@ -98,7 +98,7 @@ macro_rules! numbers {
                 _ => {
                     let wanted = match (<$number>::MIN, size_of::<$number>()) {
                         (0, 1 | 2) => format!("a number from 0 to {}", <$number>::MAX),
-                        (0, _) => "a whole number from 0 on".to_owned(),
+                        (0, _) => "a whole number of 0 or more".to_owned(),
                         _ => "a whole number".to_owned(),
                     };
                     Err(here.expected(&wanted))

@@ -45,7 +45,7 @@ impl<'n> LocatedNode<'n, '_> {
     /// The error that something else was expected here.
     pub(super) fn expected(&self, what: &str) -> DeserializeError {
         let found = match &self.node.kind {
-            Kind::Map(_) => "keys with values".to_owned(),
+            Kind::Map(_) => "a map".to_owned(),
             Kind::List(_) => "a list".to_owned(),
             Kind::Scalar { .. } if self.node.is_null() => "nothing".to_owned(),
             Kind::Scalar { text, .. } => quoted(text),
@@ -57,7 +57,7 @@ impl<'n> LocatedNode<'n, '_> {
     pub(super) fn refuse_tag(&self) -> Result<(), DeserializeError> {
         match &self.node.tag {
             Some(tag) => {
-                let message = format!("the tag {} has no meaning here", quoted(tag));
+                let message = format!("the tag {} is not supported", quoted(tag));
                 Err(DeserializeError::custom(message).at(self))
             }
             None => Ok(()),
@@ -76,8 +76,8 @@ pub(super) fn one_of(words: &[&str]) -> String {
 /// The words for an expected map.
 pub(super) fn keys(fields: &[&str]) -> String {
     match fields {
-        [] => "keys with values".to_owned(),
-        [first, ..] => format!("keys with values, such as `{first}: …`"),
+        [] => "a map".to_owned(),
+        [first, ..] => format!("a map, such as `{first}: …`"),
     }
 }
 
@@ -225,7 +225,7 @@ impl<'n, 'b> Variant<'n, 'b> {
 
     fn value(&self) -> Result<LocatedNode<'n, '_>, DeserializeError> {
         let Some(entry) = self.value else {
-            let message = format!("{} needs a value", quoted(self.word));
+            let message = format!("{} requires a value", quoted(self.word));
             return Err(DeserializeError::custom(message).at(self.above));
         };
         Ok(LocatedNode {
@@ -258,7 +258,7 @@ impl<'de> VariantAccess<'de> for Variant<'_, '_> {
     fn unit_variant(self) -> Result<(), DeserializeError> {
         match self.value {
             Some(entry) if !entry.value.is_null() => {
-                let message = format!("{} has no value of its own", quoted(self.word));
+                let message = format!("{} does not take a value", quoted(self.word));
                 Err(DeserializeError::custom(message).at(self.above))
             }
             _ => Ok(()),

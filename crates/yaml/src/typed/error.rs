@@ -100,7 +100,7 @@ fn plain(found: &Unexpected<'_>) -> String {
         Unexpected::Signed(value) => format!("`{value}`"),
         Unexpected::Float(value) => format!("`{value}`"),
         Unexpected::Str(text) => quoted(text),
-        Unexpected::Map => "keys with values".to_owned(),
+        Unexpected::Map => "a map".to_owned(),
         Unexpected::Seq => "a list".to_owned(),
         _ => "nothing".to_owned(),
     }
@@ -143,7 +143,7 @@ impl Error for DeserializeError {
         let all = if known.is_empty() {
             String::new()
         } else {
-            format!("; known: {}", known.join(", "))
+            format!("; valid fields: {}", known.join(", "))
         };
         Self {
             near: near(found, known.iter().copied()).map(str::to_owned),
@@ -156,6 +156,6 @@ impl Error for DeserializeError {
     }
 
     fn duplicate_field(field: &'static str) -> Self {
-        Self::new(format!("`{field}` stands twice"))
+        Self::new(format!("duplicate field `{field}`"))
     }
 }

@@ -98,7 +98,7 @@ fn hostile_files_end_soon() {
         bomb.extend([format!("a{level}: &a{level} [{aliases}]\n")]);
     }
     bomb.push_str("PeerOrgs: *a8\n");
-    assert!(refused(&[("a.yaml", &bomb)]).contains("counting what aliases bring"));
+    assert!(refused(&[("a.yaml", &bomb)]).contains("after expanding aliases"));
     let orgs = "- {Domain: d, Template: {Count: 1000}}\n".repeat(20);
     let said = refused(&[("a.yaml", &format!("PeerOrgs:\n{orgs}"))]);
     assert!(
