@@ -115,20 +115,20 @@ async fn one_command_ends_with_a_chaincode_that_answers() {
     changes(&one, &front);
 }
 
-/// The first commands of `docs/fabric.md`, as they stand there.
+/// Runs the tutorial's commands up to the cleanup. The last one reads the committed value.
 #[tokio::test(flavor = "multi_thread")]
-async fn the_first_ten_minutes_are_as_the_page_says() {
+async fn the_tutorial_commits_a_transaction() {
     let Some(front) = Front::of(plane(), "demo") else {
         return;
     };
     let one = Operator::new(plane(), "firstminutes").await;
-    let page = std::fs::read_to_string("docs/fabric.md").unwrap();
+    let page = std::fs::read_to_string("docs/getting-started/fabric.md").unwrap();
     let blocks = pages::blocks(&page);
-    let begin = |it: &String| Some((pages::chain_file(it)?.to_owned(), pages::commands(it)));
-    let (file, commands) = blocks.iter().find_map(begin).unwrap();
-    one.write_file("chain.yaml", &file);
+    let file = blocks.iter().find_map(|it| pages::chain_file(it)).unwrap();
+    one.write_file("chain.yaml", file);
+    let commands = blocks.iter().flat_map(|it| pages::commands(it));
     let mut said = String::new();
-    for line in commands {
+    for line in commands.take_while(|it| !it.starts_with("kubectl chain delete ")) {
         let words = pages::words(one.home.path(), &line);
         let output = one.command("").args(words).output().unwrap();
         assert!(output.status.success(), "{line}: {output:?}");

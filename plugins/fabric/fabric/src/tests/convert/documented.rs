@@ -1,62 +1,51 @@
-//! The files and operations that the pages on Fabric below `docs/` show.
+//! Checks the files and operations in the Fabric pages below `docs/`.
 
 use super::*;
 
-const PAGE: &str = concat!(
-    include_str!("../../../../../../docs/fabric.md"),
-    include_str!("../../../../../../docs/fabric-migration.md")
+const PAGES: &str = concat!(
+    include_str!("../../../../../../docs/getting-started/fabric.md"),
+    include_str!("../../../../../../docs/guides/fabric.md"),
+    include_str!("../../../../../../docs/guides/migrate-fabric.md"),
+    include_str!("../../../../../../docs/reference/fabric.md")
 );
 
-/// The indented blocks of the page that begin with a line.
-fn blocks(first: &str) -> Vec<String> {
-    let mut all: Vec<String> = Vec::new();
-    let (mut within, mut open) = (false, false);
-    for line in PAGE.lines() {
-        let Some(line) = line.strip_prefix("    ") else {
-            (within, open) = (false, false);
-            continue;
-        };
-        if !within && line.starts_with(first) {
-            all.push(String::new());
-            open = true;
-        }
-        within = true;
-        if open {
-            all.last_mut().unwrap().extend([line, "\n"]);
-        }
-    }
-    all
+/// Returns the YAML blocks that begin with `prefix`.
+fn blocks(prefix: &str) -> Vec<&'static str> {
+    PAGES
+        .split("```yaml\n")
+        .skip(1)
+        .map(|rest| rest.split_once("```").unwrap().0)
+        .filter(|block| block.starts_with(prefix))
+        .collect()
 }
 
 #[test]
-fn what_the_page_says_of_organisations_is_understood() {
-    for first in ["# chain.yaml", "orgs:"] {
-        let text = blocks(first).remove(0);
-        let tree = Node::parse(&text).unwrap().json();
-        let mut spec = tree.get("spec").unwrap_or(&tree).clone();
-        if spec["channels"][0]["orgs"] == json!(["bank", "org1"]) {
-            let orgs = spec["orgs"].as_array_mut().unwrap();
-            orgs.push(json!({"name": "org1"}));
-        }
+fn documented_organizations_expand() {
+    let examples = [
+        ("# chain.yaml\n", "kv"),
+        ("# chain.yaml, under spec\norgs:", "basic"),
+    ];
+    for (prefix, chaincode) in examples {
+        let tree = Node::parse(blocks(prefix)[0]).unwrap().json();
         let read = Read {
-            spec,
+            spec: tree.get("spec").unwrap_or(&tree).clone(),
             notes: Vec::new(),
         };
         let all = read.expanded();
-        assert_eq!(ids(&all, "orderer").len(), 3, "{first}");
-        assert_eq!(ids(&all, "peer").len(), 4, "{first}");
-        assert_eq!(ids(&all, "chaincode"), ["basic"], "{first}");
+        assert_eq!(ids(&all, "orderer").len(), 3, "{prefix}");
+        assert_eq!(ids(&all, "peer").len(), 4, "{prefix}");
+        assert_eq!(ids(&all, "chaincode"), [chaincode], "{prefix}");
     }
 }
 
 #[test]
-fn what_the_page_says_can_be_run_can_be_run() {
+fn documented_operations_exist() {
     let mut operations = crate::descriptor::descriptor().operations;
     operations.extend(
         <kafka_zookeeper::KafkaZooKeeper as chain_plugin_sdk::Plugin>::descriptor().operations,
     );
     let known = |name: &str| operations.iter().any(|it| it.name == name);
-    let table = PAGE.split("| `kubectl chain run ...` | |").nth(1).unwrap();
+    let table = PAGES.split("| Operation | Description |").nth(1).unwrap();
     let rows: Vec<&str> = table
         .lines()
         .skip(2)
@@ -71,12 +60,12 @@ fn what_the_page_says_can_be_run_can_be_run() {
 }
 
 #[test]
-fn kinds_that_the_page_names_are_those_of_the_stack() {
+fn documented_kinds_exist() {
     let kinds = crate::descriptor::descriptor().kinds;
     let under_spec = blocks("# chain.yaml, under spec");
     let mut named = 0;
     for text in under_spec {
-        let tree = Node::parse(&text).unwrap();
+        let tree = Node::parse(text).unwrap();
         for section in tree.entries() {
             let Some(by_kind) = section.value.get("byKind") else {
                 continue;
