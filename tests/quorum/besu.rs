@@ -89,7 +89,7 @@ fn a_chain_of_goquorum_says_in_one_line_that_its_support_has_ended() {
         let output = create(home.path(), line);
         let stderr = String::from_utf8(output.stderr).unwrap();
         stderr
-            .matches("to migrate to Besu, see docs/quorum.md")
+            .matches("to migrate to Besu, see docs/guides/migrate-qubernetes.md")
             .count()
     };
     assert_eq!(told("--stack quorum --nodes 4"), 1);

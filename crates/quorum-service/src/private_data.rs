@@ -57,7 +57,7 @@ impl Operate for PrivateData {
             plan.losses.push(format!(
                 "all private transactions and private contracts of {name}: they were on the lost volume, and the blocks do not \
                  contain them. To recover them, restore a backup, or ask the other participants to resend their copies; see \
-                 \"Private data\" in docs/quorum-recovery.md"
+                 \"Private data\" in docs/guides/evm-recovery.md"
             ));
         }
         Ok(Self {

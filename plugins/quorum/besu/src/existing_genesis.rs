@@ -39,7 +39,7 @@ pub fn read(
             "genesis",
             PATH,
             "the genesis file is in GoQuorum format, which Besu cannot start with",
-            "add `--client-from-goquorum` to translate it; see docs/quorum-migration.md",
+            "add `--client-from-goquorum` to translate it; see docs/guides/migrate-qubernetes.md",
         ));
     }
     let chain_id = setting("chainid")

@@ -55,7 +55,7 @@ pub fn configured(nodes: &Nodes, at: &CallContext<'_>) -> Result<Configured, Dia
                 "genesis",
                 "/fromGoquorum",
                 "migrating from GoQuorum requires the chain's genesis file",
-                "add `--client-genesis FILE`; see docs/quorum-migration.md",
+                "add `--client-genesis FILE`; see docs/guides/migrate-qubernetes.md",
             ));
         }
         None => generate(nodes, at, &options, &consensus)?,

@@ -59,7 +59,7 @@ fn impossible(why: &str) -> Diagnostics {
         "genesis",
         PATH,
         format!("cannot migrate the chain to Besu: its genesis file {why}"),
-        "see docs/quorum-migration.md for the requirements",
+        "see docs/guides/migrate-qubernetes.md for the requirements",
     )
 }
 

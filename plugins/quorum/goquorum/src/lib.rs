@@ -75,7 +75,7 @@ impl Plugin for GoQuorum {
             version: env!("CARGO_PKG_VERSION").to_owned(),
             summary: "client: GoQuorum, with JSON-RPC on port 8545 and WebSocket on port 8546".to_owned(),
             license: "Apache-2.0".to_owned(),
-            notice: "GoQuorum has been unsupported since its repository was archived in June 2026; to migrate to Besu, see docs/quorum.md".to_owned(),
+            notice: "GoQuorum has been unsupported since its repository was archived in June 2026; to migrate to Besu, see docs/guides/migrate-qubernetes.md".to_owned(),
             stack: STACK.to_owned(),
             role: CLIENT.to_owned(),
             series: vec![RELEASE.to_owned()],

@@ -22,7 +22,7 @@ pub fn check(node: &str, written: &Version, version: &Version) -> Result<(), Dia
         "Tessera {version} cannot read the database of {node}, which {written} wrote: the H2 file format has changed"
     );
     let hint = format!(
-        "export the database with the old image and import it with the new image (see docs/quorum-options.md), then \
+        "export the database with the old image and import it with the new image (see docs/reference/evm.md), then \
          add `--privacy-database-version {version}`"
     );
     Err(refuse_with("database", "/databaseVersion", message, hint))
