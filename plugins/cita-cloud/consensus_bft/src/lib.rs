@@ -15,7 +15,7 @@
 
 mod node_key;
 
-use chain_plugin_sdk::descriptor::{Descriptor, KeptSpec, Phase, Port, Take};
+use chain_plugin_sdk::descriptor::{Descriptor, KeptSpec, Phase, Port, SecretRequest};
 use chain_plugin_sdk::{
     CallContext, Change, Delivery, Diagnostics, Host, Operate, Outcome, Plugin, Provisioned,
     Rendered, Request, Topology, Turn, export_plugin,
@@ -51,7 +51,7 @@ impl Plugin for Consensus {
             secret,
             ..KeptSpec::default()
         };
-        let take = |item: &str| Take {
+        let take = |item: &str| SecretRequest {
             role: "kms".to_owned(),
             item: item.to_owned(),
             phases: vec![Phase::Provision],

@@ -15,7 +15,7 @@
 
 use bls12_381::{G1Affine, Scalar};
 use chain_plugin_sdk::async_operation::AsyncOperation;
-use chain_plugin_sdk::descriptor::{Descriptor, KeptSpec, Phase, Port, Take};
+use chain_plugin_sdk::descriptor::{Descriptor, KeptSpec, Phase, Port, SecretRequest};
 use chain_plugin_sdk::serde_json::json;
 use chain_plugin_sdk::{
     CallContext, Diagnostics, Host, Operate, Outcome, Plugin, Provisioned, Rendered, Request,
@@ -60,7 +60,7 @@ impl Plugin for Consensus {
                 kinds: vec!["node".to_owned()],
                 ..KeptSpec::default()
             }],
-            takes: vec![Take {
+            takes: vec![SecretRequest {
                 role: crypto::ROLE.to_owned(),
                 item: file::PRIVATE_KEY.to_owned(),
                 phases: vec![Phase::Provision],

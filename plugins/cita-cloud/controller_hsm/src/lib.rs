@@ -16,7 +16,7 @@
 mod options;
 mod probe;
 
-use chain_plugin_sdk::descriptor::{Descriptor, Phase, Port, Take};
+use chain_plugin_sdk::descriptor::{Descriptor, Phase, Port, SecretRequest};
 use chain_plugin_sdk::serde_json::{Value, json};
 use chain_plugin_sdk::{
     Blob, CallContext, Configured, Diagnostics, Plugin, Provisioned, Rendered, Topology, error,
@@ -67,7 +67,7 @@ impl Plugin for Controller {
                 need(Phase::Render, crypto::ROLE, Phase::Provision, "node", false),
             ],
             // To mount it is enough.
-            takes: vec![Take {
+            takes: vec![SecretRequest {
                 role: crypto::ROLE.to_owned(),
                 item: file::PRIVATE_KEY.to_owned(),
                 phases: Vec::new(),
