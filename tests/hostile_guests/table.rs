@@ -1,4 +1,4 @@
-//! Each way in which a plugin fails, and what its user reads: the table in `docs/contract.md`. All but an endless loop, which has
+//! Each way in which a plugin fails, and what its user reads: the table in `docs/reference/contract.md`. All but an endless loop, which has
 //! the time of a call, are told within two seconds.
 
 use std::fmt::Write as _;
@@ -145,7 +145,7 @@ fn refused_file(bytes: &[u8]) -> String {
 
 #[test]
 fn the_page_has_what_is_said_about_each_failure() {
-    let mut table = "| a plugin that | fails with |\n| --- | --- |\n".to_owned();
+    let mut table = "| Cause | Error |\n| --- | --- |\n".to_owned();
     let mut add = |what: &str, message: &str| {
         let message = message.lines().next().unwrap_or_default();
         writeln!(table, "| {what} | {message} |").unwrap();
@@ -154,22 +154,19 @@ fn the_page_has_what_is_said_about_each_failure() {
     let looped = in_each_call(b'l');
     let usual = format!("within {} s", DEFAULT_CALL_TIME.as_secs());
     assert!(looped.ends_with("it did not end within 1 s"), "{looped}");
-    add("never ends", &looped.replace("within 1 s", &usual));
-    add("traps", &in_each_call(b't'));
+    add("Infinite loop", &looped.replace("within 1 s", &usual));
+    add("Trap", &in_each_call(b't'));
     for (what, guest) in [
-        ("panics", "panic"),
-        ("calls itself for ever", "stack_bomb"),
-        ("takes more and more memory", "memory_bomb"),
-        ("gives back too much", "output_flood"),
-        ("gives back what is not in its memory", "bad_pointer"),
-        ("gives back text that is not UTF-8", "bad_utf8"),
-        (
-            "gives back a value that the contract does not have",
-            "bad_tag",
-        ),
-        ("asks for random bytes where there are none", "entropy_late"),
-        ("imports what no host offers", "forbidden_import"),
-        ("does not export `plugin`", "missing_export"),
+        ("Panic", "panic"),
+        ("Infinite recursion", "stack_bomb"),
+        ("Too much memory", "memory_bomb"),
+        ("Too much output", "output_flood"),
+        ("Invalid pointer", "bad_pointer"),
+        ("Invalid UTF-8", "bad_utf8"),
+        ("Invalid variant", "bad_tag"),
+        ("Entropy outside `provision`", "entropy_late"),
+        ("Unsupported import", "forbidden_import"),
+        ("Missing export `plugin`", "missing_export"),
     ] {
         let plugin = hostile(guest);
         let run = || {
@@ -179,10 +176,7 @@ fn the_page_has_what_is_said_about_each_failure() {
         };
         add(what, &soon(guest, run));
     }
-    add(
-        "gives JSON that cannot be read",
-        &soon("bad_json", unreadable_json),
-    );
+    add("Invalid JSON", &soon("bad_json", unreadable_json));
 
     let whole = hostile_component("good");
     let half = &whole[..whole.len() / 2];
@@ -190,13 +184,13 @@ fn the_page_has_what_is_said_about_each_failure() {
     let noise: Vec<u8> = (1..4096).map(noise).collect();
     let unstamped = wat::parse_str("(component)").unwrap();
     for (what, bytes) in [
-        ("is cut off", half),
-        ("is any other file", noise.as_slice()),
-        ("`plugin build` has not seen", unstamped.as_slice()),
+        ("Truncated file", half),
+        ("Not WebAssembly", noise.as_slice()),
+        ("Not built with `plugin build`", unstamped.as_slice()),
     ] {
         add(what, &soon(what, || refused_file(bytes)));
     }
-    generated::compare("contract.md", "failures", &table);
+    generated::compare("reference/contract.md", "failures", &table);
 }
 
 #[test]

@@ -1,4 +1,4 @@
-//! The facts in `docs/contract.md` are those of the built-in stacks.
+//! The facts in `docs/reference/contract.md` are those of the built-in stacks.
 
 use std::collections::BTreeMap;
 use std::fmt::Write as _;
@@ -27,7 +27,7 @@ fn the_page_has_the_facts_of_each_role() {
     if all.is_empty() {
         return;
     }
-    let mut table = "| stack | role | about | facts |\n| --- | --- | --- | --- |\n".to_owned();
+    let mut table = "| Stack | Role | Subject | Facts |\n| --- | --- | --- | --- |\n".to_owned();
     for ([stack, role, kind], facts) in &all {
         let named = facts.iter().map(|(name, is_required)| {
             if *is_required {
@@ -39,5 +39,5 @@ fn the_page_has_the_facts_of_each_role() {
         let named = named.collect::<Vec<_>>().join(", ");
         writeln!(table, "| {stack} | `{role}` | {kind} | {named} |").unwrap();
     }
-    generated::compare("contract.md", "facts", &table);
+    generated::compare("reference/contract.md", "facts", &table);
 }

@@ -1,5 +1,5 @@
-//! The commands of `docs/plugins.md`, as they stand there, one after the other, by somebody who begins with an empty folder. The
-//! SDK is this checkout, and a registry on loopback stands for `registry.example`.
+//! Runs the commands of `docs/guides/write-a-plugin.md` in order, starting in an empty directory. The SDK is this checkout, and a
+//! registry on loopback replaces `registry.example`.
 
 use std::path::PathBuf;
 use std::process::{Command as Process, Stdio};
@@ -56,7 +56,7 @@ fn shell(line: &str, folder: &Path, home: &Path) -> Process {
 #[test]
 fn the_commands_of_the_guide_lead_to_an_installed_plugin() {
     let checkout = Path::new(env!("CARGO_MANIFEST_DIR"));
-    let guide = std::fs::read_to_string(checkout.join("docs/plugins.md")).unwrap();
+    let guide = std::fs::read_to_string(checkout.join("docs/guides/write-a-plugin.md")).unwrap();
     let registry = OciRegistry::start();
     let (home, work) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
     write_kubectl(home.path());

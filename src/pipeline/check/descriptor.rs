@@ -366,7 +366,7 @@ pub fn permissions(subject: &CheckedPlugin<'_>) -> Check {
             .split_once(':')
             .is_some_and(|(word, name)| PARAMETRIZED.contains(&word) && !name.is_empty());
         if !named && !PERMISSIONS.contains(&permission.as_str()) {
-            let hint = "docs/contract.md lists what there is";
+            let hint = "for the valid values, see docs/reference/contract.md";
             let message = format!("`{permission}` allows nothing that this host knows");
             check.fault(format!("/permissions/{index}"), message, Some(hint));
         }

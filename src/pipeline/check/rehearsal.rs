@@ -304,7 +304,7 @@ async fn rehearse(
 
 /// Adds a finding about a plugin whose results are not always the same.
 fn report(subject: &CheckedPlugin<'_>, check: &mut Check, plugin: &str, message: &str) {
-    let hint = "a session is a cache and never a state, and every map is ordered: docs/contract.md, \"The rules\"";
+    let hint = "do not keep state in a session, and use ordered maps; see the rules in docs/reference/contract.md";
     report_with_hint(subject, check, plugin, message, hint);
 }
 
