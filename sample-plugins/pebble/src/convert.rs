@@ -51,7 +51,7 @@ struct Node {
 
 impl Convert for BeachReader {
     fn read(_format: &str, files: Vec<Blob>) -> Result<(String, Diagnostics), Diagnostics> {
-        let mut found = Err(vec![error(BEACH, "", "there is no file")]);
+        let mut found = Err(vec![error(BEACH, "", "no input file")]);
         for file in files {
             found = read(&file);
         }

@@ -117,7 +117,7 @@ impl SubjectFactory<'_> {
             None | Some(Value::Null) => None,
             Some(Value::String(circle)) if circles.contains(circle) => Some(circle),
             Some(other) => {
-                let fault = error("circle", &pointer, format!("there is no circle {other}"));
+                let fault = error("circle", &pointer, format!("circle {other} not found"));
                 return Err(vec![
                     fault.hint(format!("known circles: {}", circles.join(", "))),
                 ]);
@@ -136,7 +136,7 @@ impl SubjectFactory<'_> {
             (Some(old), _) if !circles.iter().any(|it| it == old) => Err(vec![error(
                 "circle",
                 "/circles",
-                format!("circle {old} cannot go while {name} is in it: remove the node first"),
+                format!("cannot remove circle {old}: remove its node {name} first"),
             )]),
             (Some(old), _) => Ok(old.to_owned()),
             (None, Some(wanted)) => Ok(wanted.clone()),
@@ -246,6 +246,6 @@ mod tests {
             PebbleStack::expand(spec(2, json!(["a", "b"])), vec![], BTreeMap::new(), 0).unwrap();
         let fault =
             PebbleStack::expand(spec(2, json!(["a"])), before, BTreeMap::new(), 0).unwrap_err();
-        assert!(fault[0].message.contains("circle b cannot go"));
+        assert!(fault[0].message.contains("cannot remove circle b"));
     }
 }

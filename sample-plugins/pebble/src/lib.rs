@@ -45,13 +45,13 @@ pub fn descriptor() -> Descriptor {
                     Role {
                         name: "talker".into(),
                         default: "pebble_talker".into(),
-                        facts: fact("node", "id", "name by which other nodes know it"),
+                        facts: fact("node", "id", "Name that other nodes use for this node"),
                         ..Role::default()
                     },
                     Role {
                         name: "chorus".into(),
                         default: "pebble_chorus".into(),
-                        facts: fact("chain", "kind", "how members take turns"),
+                        facts: fact("chain", "kind", "Order in which members take turns"),
                         ..Role::default()
                     },
                 ],
@@ -61,7 +61,7 @@ pub fn descriptor() -> Descriptor {
             name: "circle".into(),
             key: "circles".into(),
             flag: "circles".into(),
-            summary: "How many circles the nodes are spread over, or their names".into(),
+            summary: "Number of circles to spread the nodes over, or their names".into(),
             ..Kind::default()
         }],
         rollout: vec![Rollout {

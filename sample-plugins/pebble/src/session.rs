@@ -22,7 +22,7 @@ impl Pebble {
             .subjects
             .iter()
             .find(|it| it.id == id)
-            .ok_or_else(|| vec![error("subject", "", format!("there is no {id}"))])
+            .ok_or_else(|| vec![error("subject", "", format!("subject {id} not found"))])
     }
 }
 
@@ -59,7 +59,7 @@ impl Plugin for Pebble {
                             vec![error(
                                 "root",
                                 "",
-                                format!("the root of {circle} cannot be read"),
+                                format!("cannot read the root of {circle}"),
                             )]
                         })?;
                     let badge = badge(&root, &subject.id);

@@ -59,7 +59,7 @@ impl Operate for Invite {
                 notes: Vec::new(),
             }),
             Some(Err(failure)) => Turn::Failed(vec![error("amend", "", failure.message)]),
-            None => Turn::Failed(vec![error("amend", "", "the host did not answer")]),
+            None => Turn::Failed(vec![error("amend", "", "the host returned no outcome")]),
         }
     }
 }

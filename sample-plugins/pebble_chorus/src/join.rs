@@ -46,7 +46,7 @@ impl Operate for Join {
             return Err(vec![error(
                 "id",
                 "",
-                format!("the id of {node} is not known"),
+                format!("cannot find the ID of {node}"),
             )]);
         };
         let own = all
@@ -105,10 +105,9 @@ impl Join {
                     None => Turn::Steps(Vec::new()),
                     Some((_, outcome)) => match outcome.answer {
                         Ok(_) => done(&format!("{} took seat {seat}", self.node)),
-                        Err(failure) => refused(format!(
-                            "the seat could not be remembered: {}",
-                            failure.message
-                        )),
+                        Err(failure) => {
+                            refused(format!("cannot store the seat: {}", failure.message))
+                        }
                     },
                 }
             }
@@ -152,7 +151,7 @@ impl Join {
                     }
                     format!("answered `{}`", text.chars().take(60).collect::<String>())
                 }
-                Ok(answer) => format!("ended with code {}", answer.code),
+                Ok(answer) => format!("exited with code {}", answer.code),
                 Err(failure) => failure.message,
             };
             self.refusals.insert(number, reason);
@@ -173,7 +172,7 @@ impl Join {
         self.stage = Stage::StoringSeat(seat);
         Turn::Steps(vec![Step {
             on: self.node.clone(),
-            says: format!("remembering seat {seat}"),
+            says: format!("storing seat {seat}"),
             sensitive: false,
             timeout_ms: 0,
             act: Act::Remember(json!(State { seat }).to_string()),
@@ -193,6 +192,6 @@ fn done(text: &str) -> Turn {
 fn refused(why: String) -> Turn {
     Turn::Failed(vec![
         error("no-seat", "", format!("no node gave a seat: {why}"))
-            .hint("see that the others run, and try again"),
+            .hint("check that the other nodes are running, then try again"),
     ])
 }

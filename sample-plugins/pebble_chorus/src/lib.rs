@@ -136,7 +136,7 @@ impl Plugin for Chorus {
             operations: vec![
                 Operation {
                     name: "invite".into(),
-                    summary: "Grows the chain by as many nodes as there are guests".into(),
+                    summary: "Add one node to the chain for each guest".into(),
                     args: json!({
                         "type": "object",
                         "properties": {"guests": {"type": "integer", "minimum": 1, "default": 1}},
@@ -146,7 +146,7 @@ impl Plugin for Chorus {
                 },
                 Operation {
                     name: "join".into(),
-                    summary: "Asks a living node to give the new one a seat".into(),
+                    summary: "Request a seat for a new node from a running node".into(),
                     kind: "node".into(),
                     hook: "before-add".into(),
                     exec: vec!["chorus".into()],

@@ -43,7 +43,7 @@ impl Operate for Greet {
                 files: Vec::new(),
                 notes: Vec::new(),
             }),
-            Some(Ok(answer)) => failed(format!("it answered {}", answer.code)),
+            Some(Ok(answer)) => failed(format!("the node returned status {}", answer.code)),
             Some(Err(failure)) => failed(failure.message),
             None => failed("no answer".to_owned()),
         }

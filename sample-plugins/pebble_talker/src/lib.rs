@@ -63,7 +63,7 @@ impl Plugin for Talker {
                     },
                     "logLevel": {
                         "type": "string", "default": "info", "enum": ["debug", "info", "error"],
-                        "description": "How much the client says",
+                        "description": "Log level of the client",
                     },
                 },
             }),
@@ -131,7 +131,7 @@ impl Plugin for Talker {
             resources: json!({"requests": {"cpu": "50m", "memory": "64Mi"}}),
             operations: vec![Operation {
                 name: "greet".into(),
-                summary: "Says the greeting to a node, as the node itself".into(),
+                summary: "Send the greeting to a node, using the node's own identity".into(),
                 kind: "node".into(),
                 secrets: vec!["seed".into()],
                 ..Operation::default()

@@ -208,7 +208,7 @@ impl Plugin for Plain {
 impl Plain {
     fn subject(&self, id: &str) -> Result<&Subject, Diagnostics> {
         let found = self.all.subjects.iter().find(|it| it.id == id);
-        found.ok_or_else(|| vec![error("subject", "", format!("there is no {id}"))])
+        found.ok_or_else(|| vec![error("subject", "", format!("subject {id} not found"))])
     }
 }
 

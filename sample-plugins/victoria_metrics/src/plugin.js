@@ -18,7 +18,7 @@ const descriptor = {
         type: 'string',
         pattern: '^[0-9]+[dwy]$',
         default: '30d',
-        description: 'how long metrics are kept: days, weeks or years',
+        description: 'How long to keep metrics, in days, weeks or years',
       },
     },
   },
