@@ -100,7 +100,7 @@ async fn keys(of: &Operator) -> BTreeMap<String, Value> {
 
 /// The commands of the page, as they stand there, with the namespaces of the test.
 fn commands(home: &Operator, west: &Operator) -> Vec<Vec<String>> {
-    let page = std::fs::read_to_string("docs/backup.md").unwrap();
+    let page = std::fs::read_to_string("docs/guides/backup.md").unwrap();
     let blocks = pages::blocks(&page);
     let lines = blocks.iter().flat_map(|it| pages::commands(it));
     let typed = |line: String| {
