@@ -1,4 +1,4 @@
-//! The contract grows, and never breaks what was built for 1.0.0; `docs/contract.md` has its functions.
+//! The contract grows, and never breaks what was built for 1.0.0; `docs/reference/contract.md` has its functions.
 
 #![allow(
     missing_docs,
@@ -244,10 +244,10 @@ fn the_page_has_the_functions_of_the_contract() {
     }
     let lines =
         |rows: BTreeMap<Option<usize>, String>| rows.into_values().collect::<Vec<_>>().join("\n");
-    let head = "| function | takes | gives | |\n| --- | --- | --- | --- |";
+    let head = "| Function | Parameters | Result | Description |\n| --- | --- | --- | --- |";
     let table = format!("{head}\n{}", lines(imports));
-    generated::compare("contract.md", "imports", &table);
-    let head = "| function | takes | gives |\n| --- | --- | --- |";
+    generated::compare("reference/contract.md", "imports", &table);
+    let head = "| Function | Parameters | Result |\n| --- | --- | --- |";
     let table = format!("{head}\n{}", lines(exports));
-    generated::compare("contract.md", "exports", &table);
+    generated::compare("reference/contract.md", "exports", &table);
 }
