@@ -2,6 +2,9 @@
 //!
 //! It reads metrics, without a key. They count connections and name none: a node that counts all others of its channel is
 //! connected with each of them; of one that counts fewer nobody knows with whom.
+//!
+//! No metric names the orderer from which a peer pulls blocks, and the peer can switch at any time. A peer that keeps up
+//! with a channel is therefore linked to every consenter of that channel.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -20,6 +23,9 @@ use crate::report::report;
 
 /// The name of the hook.
 pub const NAME: &str = "observe";
+
+/// A peer that is more than this many blocks behind an orderer is not linked to that orderer.
+const MAX_DELIVERY_LAG: u64 = 10;
 
 /// The nodes to ask.
 #[derive(Debug)]
@@ -107,7 +113,7 @@ fn ledgers(id: &str, metrics: &Metrics) -> BTreeMap<String, Ledger> {
     channels.collect()
 }
 
-/// The ids of the nodes of the same kind with which one is connected, over all channels.
+/// The IDs of the orderers and peers that a node is linked to, over all channels.
 fn peers(
     id: &str,
     port: &str,
@@ -125,8 +131,29 @@ fn peers(
         if connections(channel).is_some_and(|it| it >= others.len()) {
             found.extend(others);
         }
+        for (other, of, metrics) in all {
+            let known = metrics.as_ref().ok();
+            let Some(theirs) = known.and_then(|it| it.channels.get(name)) else {
+                continue;
+            };
+            let (orderer, member) = if port == port::ORDERER_OPS {
+                (channel, theirs)
+            } else {
+                (theirs, channel)
+            };
+            if *of != port && delivers(orderer, member) {
+                found.insert(*other);
+            }
+        }
     }
     found.into_iter().map(str::to_owned).collect()
+}
+
+/// Whether an orderer is a consenter of a channel and a peer keeps up with its blocks.
+fn delivers(orderer: &Channel, peer: &Channel) -> bool {
+    let heights = height(orderer).zip(height(peer));
+    matches!(orderer.relation, None | Some(Relation::Consenter))
+        && heights.is_some_and(|(ordered, held)| ordered.saturating_sub(held) <= MAX_DELIVERY_LAG)
 }
 
 /// How many others of its kind a node can reach in a channel.
@@ -167,10 +194,10 @@ mod tests {
             let (id, port, metrics) = &all[at];
             peers(id, port, metrics.as_ref().unwrap(), &all)
         };
-        assert_eq!(of(0), ["orderer/o1"]);
-        assert_eq!(of(1), [""; 0], "it reaches nobody");
-        assert_eq!(of(2), ["peer/p1"]);
-        assert_eq!(of(3), [""; 0]);
+        assert_eq!(of(0), ["orderer/o1", "peer/p0", "peer/p1"]);
+        assert_eq!(of(1), ["peer/p0", "peer/p1"], "it reaches no orderer");
+        assert_eq!(of(2), ["orderer/o0", "orderer/o1", "peer/p1"]);
+        assert_eq!(of(3), ["orderer/o0", "orderer/o1"], "it knows no peer");
         let ledger = |at: usize| ledgers(all[at].0, all[at].2.as_ref().unwrap())["a"].clone();
         assert_eq!(ledger(0).height, 5);
         assert_eq!(ledger(0).leader.as_deref(), Some("orderer/o0"));
@@ -179,5 +206,19 @@ mod tests {
             ("consenter", None)
         );
         assert_eq!((ledger(2).height, ledger(2).part.as_str()), (5, ""));
+    }
+
+    #[test]
+    fn followers_and_lagging_peers_have_no_delivery_link() {
+        let channel = |relation, blocks| Channel {
+            relation,
+            height: Some(blocks),
+            ..Channel::default()
+        };
+        let consenter = channel(Some(Relation::Consenter), 50);
+        assert!(delivers(&consenter, &channel(None, 40)));
+        assert!(!delivers(&consenter, &channel(None, 39)));
+        let follower = channel(Some(Relation::Follower), 50);
+        assert!(!delivers(&follower, &channel(None, 50)));
     }
 }
