@@ -1,4 +1,4 @@
-# Runs the scenarios of `make test-real` on kind with the official images: docs/testing.md.
+# Runs the scenarios of `make test-real` on kind with the official images: docs/contributing/testing.md.
 name: real
 
 on:

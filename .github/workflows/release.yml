@@ -1,4 +1,4 @@
-# Builds a release when its tag is pushed, and publishes it when all archives are there: docs/releasing.md.
+# Builds a release when its tag is pushed, and publishes it when all archives are there: docs/contributing/releasing.md.
 name: release
 
 on:

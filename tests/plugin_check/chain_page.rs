@@ -1,18 +1,22 @@
-//! The keys in `docs/chain-yaml.md` are those that a file can have, with what the schemas say of each.
+//! Generates the key tables of `docs/reference/chain-yaml.md` from the schemas of the host and the built-in plugins.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write as _;
+use std::sync::LazyLock;
 
 use kubectl_chain::pipeline::options::is_secret;
-use kubectl_chain::pipeline::role_example::example;
 use kubectl_chain::spec::schema::host_schema;
 
 use super::*;
 
-/// Parts of an entry of `nodes` that stand under `spec`, too.
-const SAID_BEFORE: [&str; 3] = ["placement", "services", "storage"];
+/// Example values by key. They take precedence over the examples in the schemas.
+static EXAMPLES: LazyLock<Value> =
+    LazyLock::new(|| serde_yaml::from_str(include_str!("chain_page_examples.yaml")).unwrap());
 
-/// What a value is, in words.
+/// The keys of a `nodes` entry whose subkeys are already listed under `spec`.
+const SHARED_KEYS: [&str; 3] = ["placement", "services", "storage"];
+
+/// Describes the type or the allowed values of a schema.
 fn kind(schema: &Value) -> String {
     let words = |all: &[Value], word: &dyn Fn(&Value) -> String| {
         let mut seen = BTreeSet::new();
@@ -33,9 +37,9 @@ fn kind(schema: &Value) -> String {
         return words(all, &|it| kind(&json!({ "type": it })));
     }
     let word = match schema["type"].as_str() {
-        Some("string") => "text",
+        Some("string") => "string",
         Some("integer" | "number") => "number",
-        Some("boolean") => "true or false",
+        Some("boolean") => "boolean",
         Some("array") => "list",
         Some("object") => "map",
         _ => "any",
@@ -43,7 +47,7 @@ fn kind(schema: &Value) -> String {
     word.to_owned()
 }
 
-/// A value as YAML on one line.
+/// Formats a value as YAML on one line.
 fn flow(value: &Value) -> String {
     let is_plain = |text: &str| {
         text.starts_with(|c: char| c.is_ascii_alphanumeric() || c == '.')
@@ -68,7 +72,7 @@ fn flow(value: &Value) -> String {
     }
 }
 
-/// A cell with a piece of code, or an empty one.
+/// Formats a table cell as code, unless it is empty.
 fn code(text: &str) -> String {
     if text.is_empty() {
         String::new()
@@ -77,7 +81,7 @@ fn code(text: &str) -> String {
     }
 }
 
-/// The rows of the keys below `at`.
+/// Adds a row for each key below `at`.
 fn keys(schema: &Value, at: &str, rows: &mut Vec<String>) {
     for (name, below) in schema["properties"].as_object().into_iter().flatten() {
         let key = if at.is_empty() {
@@ -89,7 +93,7 @@ fn keys(schema: &Value, at: &str, rows: &mut Vec<String>) {
             keys(below, &key, rows);
             continue;
         }
-        // What is inside is said with the key around it.
+        // A key without a description is covered by its parent.
         let Some(text) = below["description"].as_str() else {
             continue;
         };
@@ -98,10 +102,10 @@ fn keys(schema: &Value, at: &str, rows: &mut Vec<String>) {
             "| `{key}` | {} | {} | {} | {} |",
             kind(below),
             code(&default),
-            code(&flow(&below["examples"][0])),
+            code(&example(&key, below)),
             text.replace('|', "\\|")
         ));
-        let is_known = at == "spec.nodes[]" && SAID_BEFORE.contains(&name.as_str());
+        let is_known = at == "spec.nodes[]" && SHARED_KEYS.contains(&name.as_str());
         if name != "byKind" && !is_known {
             keys(below, &key, rows);
         }
@@ -123,28 +127,31 @@ fn keys(schema: &Value, at: &str, rows: &mut Vec<String>) {
     }
     let before = rows.len();
     for one in schema["anyOf"].as_array().into_iter().flatten() {
-        // A list of services has the keys of one.
+        // A list of services has the same keys as a single service.
         if rows.len() == before {
             keys(one, at, rows);
         }
     }
 }
 
-/// An example that is not the default, where there is another.
-fn other_example(schema: &Value) -> Value {
-    let default = schema.get("default");
-    let listed = schema["examples"].as_array().into_iter().flatten();
-    let listed = listed.chain(schema["enum"].as_array().into_iter().flatten());
-    if let Some(other) = listed.into_iter().find(|it| Some(*it) != default) {
-        return other.clone();
+/// Returns an example that the key's schema accepts. It is empty if there is only a placeholder or the default.
+fn example(key: &str, schema: &Value) -> String {
+    let Some(value) = EXAMPLES.get(key).or_else(|| schema.pointer("/examples/0")) else {
+        return String::new();
+    };
+    assert!(
+        jsonschema::is_valid(schema, value),
+        "the example of {key} is invalid: {value}"
+    );
+    let text = flow(value);
+    let has_placeholder = ["NAME", "ROLE", "…"].iter().any(|it| text.contains(it));
+    if has_placeholder || schema.get("default") == Some(value) {
+        return String::new();
     }
-    if let Some(Value::Bool(default)) = default {
-        return json!(!default);
-    }
-    default.cloned().unwrap_or_else(|| example(schema))
+    text
 }
 
-/// The rows of a schema of options; each ends with the plugins that have it.
+/// Adds a row for each option of a plugin. Plugins with an identical option share the row.
 fn options(at: &str, plugin: &SharedPlugin, rows: &mut BTreeMap<String, Vec<String>>) {
     let all = plugin.descriptor.options["properties"].as_object();
     for (name, schema) in all.into_iter().flatten() {
@@ -154,17 +161,17 @@ fn options(at: &str, plugin: &SharedPlugin, rows: &mut BTreeMap<String, Vec<Stri
             .unwrap_or_default()
             .to_owned();
         if is_secret(schema) {
-            write!(text, "; a secret, also as `{name}File` or `{name}Env`").unwrap();
+            write!(text, " (secret; also `{name}File` or `{name}Env`)").unwrap();
         }
         if schema["x-chain-fixed"] == true {
-            text.push_str("; it cannot change later");
+            text.push_str(" (immutable)");
         }
-        let example = flow(&other_example(schema));
+        let key = format!("{at}.{name}");
         let row = format!(
-            "| `{at}.{name}` | {} | {} | {} | {} |",
+            "| `{key}` | {} | {} | {} | {} |",
             kind(schema),
             code(&default),
-            code(example.trim_matches('"')),
+            code(&example(&key, schema)),
             text.replace('|', "\\|").replace('\n', " ")
         );
         rows.entry(row).or_default().push(plugin.name().to_owned());
@@ -176,9 +183,10 @@ fn the_page_has_every_key_of_the_host() {
     let mut rows = Vec::new();
     keys(&host_schema(), "", &mut rows);
     assert!(rows.len() > 50, "{}", rows.len());
-    let head = "| key | type | default | example | changes |\n| --- | --- | --- | --- | --- |\n";
+    let head =
+        "| Key | Type | Default | Example | Description |\n| --- | --- | --- | --- | --- |\n";
     let table = format!("{head}{}\n", rows.join("\n"));
-    generated::compare("chain-yaml.md", "keys", &table);
+    generated::compare("reference/chain-yaml.md", "keys", &table);
 }
 
 #[test]
@@ -196,21 +204,25 @@ fn the_page_has_every_option_of_the_built_in_plugins() {
         }
         writeln!(text, "### {name}\n").unwrap();
         for other in stack.descriptor.extends.keys() {
-            writeln!(text, "Plugins of `{other}` fill its roles, too.\n").unwrap();
+            writeln!(
+                text,
+                "This stack also uses the plugins of the `{other}` stack.\n"
+            )
+            .unwrap();
         }
         let kinds = stack.descriptor.kinds.iter();
         for kind in kinds.filter(|it| !it.key.is_empty() && !it.summary.is_empty()) {
             writeln!(text, "- `spec.{}`: {}", kind.key, kind.summary).unwrap();
         }
-        text.push_str("\n| key | type | default | example | changes | plugin |\n");
+        text.push_str("\n| Key | Type | Default | Example | Description | Plugins |\n");
         text.push_str("| --- | --- | --- | --- | --- | --- |\n");
         for (row, plugins) in rows {
             writeln!(text, "{row} {} |", plugins.join(", ")).unwrap();
         }
         text.push('\n');
     }
-    // A build without plugins has nothing to compare; CI never makes one.
+    // A build without plugins has nothing to compare. CI always builds the plugins.
     if !text.is_empty() {
-        generated::compare("chain-yaml.md", "options", &text);
+        generated::compare("reference/chain-yaml.md", "options", &text);
     }
 }

@@ -1,4 +1,4 @@
-// Package real tests kubectl-chain with real blockchain nodes while a client sends transactions. See docs/testing.md.
+// Package real tests kubectl-chain with real blockchain nodes while a client sends transactions. See docs/contributing/testing.md.
 package real
 
 import (

@@ -23,7 +23,7 @@ type network struct {
 	others []string
 	// roundChange is the longest time that the consensus needs to replace one leader or proposer.
 	roundChange time.Duration
-	// secondRound is the length of a second round change, if the node software sometimes needs one. See docs/testing.md.
+	// secondRound is the length of a second round change, if the node software sometimes needs one. See docs/contributing/testing.md.
 	secondRound time.Duration
 	// remedy is the operation that `status` may name after an outage, because the consensus is slow to resume by itself.
 	remedy    string

@@ -44,7 +44,7 @@ func apply(b bench) []figure {
 	ours, theirs := inTurn(3, b.running("chain diff bench"), b.running("kubectl diff --server-side --force-conflicts -f objects.yaml"))
 	return []figure{
 		b.besideApply("`create` of 400 objects", 3, line),
-		b.delayed().besideApply("`create` of 400 objects, 20 ms away", 3, line),
+		b.delayed().besideApply("`create` of 400 objects, 20 ms latency", 3, line),
 		timed("`diff` of 400 objects", ours, "`diff`", theirs),
 	}
 }

@@ -6,10 +6,10 @@ import (
 	"strings"
 )
 
-// The figures that count stand on this page alone.
-const page = "docs/speed.md"
+// page holds the reference figures.
+const page = "docs/reference/performance.md"
 
-const tableHead = "| work | measured | beside | ratio |\n| --- | --- | --- | --- |"
+const tableHead = "| Benchmark | Result | Baseline | Ratio |\n| --- | --- | --- | --- |"
 
 // A figure may be this much worse than on the page.
 const tolerance = 1.15

@@ -15,7 +15,7 @@ func TestAFigureIsHeldAgainstTheRowThatWasPrintedForIt(t *testing.T) {
 		memory(229):                        "",
 		memory(231):                        "memory: 231, where 230 is allowed",
 		{work: "load", value: 2, limit: 1}: "load: 2, where 1 is allowed",
-		{work: "other", value: 1}:          "other: docs/speed.md has no such row",
+		{work: "other", value: 1}:          "other: docs/reference/performance.md has no such row",
 	} {
 		if got := kept.complaint(figure); got != want {
 			t.Errorf("%s: %q, not %q", figure.row(), got, want)

@@ -1,4 +1,4 @@
-// Command tools is the benchmark behind tests/bench/run; docs/speed.md has its
+// Command tools is the benchmark behind tests/bench/run; docs/reference/performance.md has its
 // method. It runs in the root of the checkout.
 //
 //	tools PROGRAM FOLDER-OF-COMPONENTS [GROUP]...

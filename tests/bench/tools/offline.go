@@ -52,7 +52,7 @@ func quorum(b bench) []figure {
 	return []figure{
 		b.time("GoQuorum and Tessera, 4 nodes", 7, render(goquorum+"4")),
 		b.time("GoQuorum and Tessera, 100 nodes", 3, render(goquorum+"100")),
-		b.time("GoQuorum and Tessera, 100 nodes, into their folder again", 5, folder),
+		b.time("GoQuorum and Tessera, 100 nodes, existing output folder", 5, folder),
 		b.time("Besu, 100 nodes", 7, render("--stack evm --nodes 100")),
 	}
 }
@@ -78,9 +78,9 @@ func plugins(b bench) []figure {
 	b.listHundredPlugins()
 	return []figure{
 		install,
-		timed("CITA-Cloud, 4 nodes, with that one", installed, "built in", builtIn),
-		b.time("`plugin list`, 100 installed", 15, "chain plugin list"),
-		b.time("`create --help`, 100 installed", 15, "chain create --help"),
+		timed("CITA-Cloud, 4 nodes, installed `kms_sm`", installed, "built in", builtIn),
+		b.time("`plugin list`, 100 plugins installed", 15, "chain plugin list"),
+		b.time("`create --help`, 100 plugins installed", 15, "chain create --help"),
 	}
 }
 
@@ -102,5 +102,5 @@ func (b bench) listHundredPlugins() {
 }
 
 func size(b bench) []figure {
-	return []figure{{work: "size of the program", value: float64(must(os.Stat(b.program)).Size()) / 1e6, unit: "MB", limit: 40}}
+	return []figure{{work: "binary size", value: float64(must(os.Stat(b.program)).Size()) / 1e6, unit: "MB", limit: 40}}
 }

@@ -80,7 +80,7 @@ func (b bench) requests(work, line string) figure {
 	if count == 0 {
 		panic("kubectl proxy has logged no request")
 	}
-	return figure{work: work + ": its own requests", value: float64(count), unit: "requests"}
+	return figure{work: work + ": API requests", value: float64(count), unit: "requests"}
 }
 
 // started starts a command, and gives its output.

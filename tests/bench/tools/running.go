@@ -23,7 +23,7 @@ func status(b bench) []figure {
 	far := b.delayed()
 	figures := []figure{
 		besideGet(b, work, 11, b.running(line)),
-		besideGet(far, work+", 20 ms away", 11, far.running(line)),
+		besideGet(far, work+", 20 ms latency", 11, far.running(line)),
 		b.requests(work, line),
 		b.dashboardLoad(),
 	}
@@ -31,8 +31,8 @@ func status(b bench) []figure {
 	nodes := 100
 	oneMore := func() string { nodes++; return fmt.Sprint("chain apply bench --nodes ", nodes) }
 	return append(figures,
-		b.requests("one node more than 100", oneMore()),
-		besideGet(b, "one node more than 100", 5, func() sample { return b.run(oneMore()) }))
+		b.requests("add a node to 100 nodes", oneMore()),
+		besideGet(b, "add a node to 100 nodes", 5, func() sample { return b.run(oneMore()) }))
 }
 
 // dashboardLoad is what an open page adds to the processor time of the API
