@@ -1,5 +1,4 @@
-//! The commands of the pages below `docs/`: the tool takes each of them as it stands there, operations and their arguments
-//! are those that plugins have, and what can be created without a cluster is.
+//! Checks the documentation against the program: commands, example files, tables of operations, and links.
 #![allow(
     missing_docs,
     clippy::unwrap_used,
@@ -7,41 +6,81 @@
     clippy::panic
 )]
 
+#[path = "pages/links.rs"]
+mod links;
+#[path = "pages/operations.rs"]
+mod operations;
 #[path = "support/pages.rs"]
 mod support;
 
-use std::collections::BTreeMap;
+use std::collections::BTreeSet;
+use std::num::NonZero;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Output, Stdio};
-use std::sync::LazyLock;
+use std::sync::Mutex;
+use std::sync::atomic::{AtomicUsize, Ordering};
 
-use serde_json::Value;
-use support::{blocks, chain_file, commands, words};
+use support::{blocks, chain_file, commands, fenced, words};
 
-/// An operation of a plugin that is run by name.
-struct Operation {
-    plugin: String,
-    /// Whether it is about somebody in the chain.
-    has_subject: bool,
-    args: Vec<String>,
-    /// Whether one of them is needed, and no other: it may stand without its name.
-    one_needed: bool,
-    /// Whether an optional one may stand without its name.
-    has_positional: bool,
+const ROOT: &str = env!("CARGO_MANIFEST_DIR");
+
+/// A text file of the repository.
+struct Page {
+    /// The path from the root of the repository.
+    path: String,
+    text: String,
 }
 
-/// A page, and a folder in which its commands run.
-struct Page {
-    name: String,
-    text: String,
-    folder: tempfile::TempDir,
+/// Returns all text files of the repository, except build output and test fixtures that are not Markdown.
+fn text_files() -> Vec<Page> {
+    let mut all = Vec::new();
+    let mut folders = vec![PathBuf::from(ROOT)];
+    while let Some(folder) = folders.pop() {
+        for entry in std::fs::read_dir(folder).unwrap().map(Result::unwrap) {
+            let full = entry.path();
+            let path = full
+                .strip_prefix(ROOT)
+                .unwrap()
+                .to_str()
+                .unwrap()
+                .to_owned();
+            if entry.file_type().unwrap().is_dir() {
+                let is_output = path == "dist"
+                    || [".git", "target", "node_modules"]
+                        .iter()
+                        .any(|it| full.ends_with(it));
+                if !is_output {
+                    folders.push(full);
+                }
+            } else if (is_markdown(&path) || !path.starts_with("tests/fixtures/"))
+                && let Ok(text) = std::fs::read_to_string(&full)
+            {
+                all.push(Page { path, text });
+            }
+        }
+    }
+    all.sort_by(|left, right| left.path.cmp(&right.path));
+    all
+}
+
+fn is_markdown(path: &str) -> bool {
+    Path::new(path).extension().is_some_and(|it| it == "md")
+}
+
+/// Returns the Markdown files below `docs/` and at the top level.
+fn pages() -> Vec<Page> {
+    let mut all = text_files();
+    all.retain(|it| {
+        is_markdown(&it.path) && (it.path.starts_with("docs/") || !it.path.contains('/'))
+    });
+    all
 }
 
 fn tool(folder: &Path, words: &[String]) -> Output {
     Command::new(assert_cmd::cargo::cargo_bin("kubectl-chain"))
         .args(words)
         .current_dir(folder)
-        // One for all: what is compiled once stays compiled.
+        // A shared home keeps the cache of compiled plugins between commands.
         .env("HOME", Path::new(env!("CARGO_TARGET_TMPDIR")).join("pages"))
         .env("KUBECONFIG", folder.join("none"))
         .env_remove("XDG_CACHE_HOME")
@@ -51,195 +90,154 @@ fn tool(folder: &Path, words: &[String]) -> Output {
         .unwrap()
 }
 
-/// Runs the tool; what it says, when it fails.
-fn refused(folder: &Path, words: &[String]) -> Option<String> {
-    let output = tool(folder, words);
-    let said = String::from_utf8_lossy(&output.stderr).into_owned();
-    (!output.status.success()).then_some(said)
-}
-
 fn owned(words: &[&str]) -> Vec<String> {
     words.iter().map(|it| (*it).to_owned()).collect()
 }
 
-/// All operations of built-in plugins that are run by name, by that name. Several plugins may use one name.
-static OPERATIONS: LazyLock<BTreeMap<String, Vec<Operation>>> = LazyLock::new(|| {
-    let folder = tempfile::tempdir().unwrap();
-    let folder = folder.path();
-    let listed = tool(folder, &owned(&["plugin", "list", "-o", "name"]));
-    let mut all: BTreeMap<String, Vec<Operation>> = BTreeMap::new();
-    for plugin in String::from_utf8(listed.stdout).unwrap().lines() {
-        let told = tool(folder, &owned(&["plugin", "info", plugin, "-o", "json"]));
-        let told: Value = serde_json::from_slice(&told.stdout).unwrap();
-        for it in told["operations"].as_array().into_iter().flatten() {
-            if it.get("hook").is_some_and(|hook| hook != "") {
-                continue;
+/// Fails with all problems at once.
+#[track_caller]
+fn assert_none(problems: &[String]) {
+    assert!(problems.is_empty(), "\n{}", problems.join("\n"));
+}
+
+/// The results of checking commands, shared between threads.
+#[derive(Default)]
+struct Checker {
+    /// The distinct commands that were parsed. Many pages repeat a command.
+    parsed: Mutex<BTreeSet<Vec<String>>>,
+    rendered: AtomicUsize,
+    problems: Mutex<Vec<String>>,
+}
+
+impl Checker {
+    fn check_page(&self, page: &Page) {
+        let folder = tempfile::tempdir().unwrap();
+        let folder = folder.path();
+        // The commands that were rendered with the current `chain.yaml`.
+        let mut done = BTreeSet::new();
+        for block in blocks(&page.text) {
+            let mut lines = commands(&block);
+            if let Some(file) = chain_file(&block) {
+                std::fs::write(folder.join("chain.yaml"), file).unwrap();
+                done.clear();
+                // Rendering for several clusters needs the addresses that those clusters assign.
+                let output = if file.contains("  clusters:") {
+                    " -o spec"
+                } else {
+                    ""
+                };
+                lines.push(format!("kubectl chain create -f chain.yaml{output}"));
             }
-            let args = it["args"]["properties"].as_object();
-            let operation = Operation {
-                plugin: plugin.to_owned(),
-                has_subject: it["kind"].as_str().is_some_and(|kind| !kind.is_empty()),
-                args: args.map_or_else(Vec::new, |it| it.keys().cloned().collect()),
-                has_positional: it["args"].get("x-chain-positional").is_some(),
-                one_needed: it["args"]["required"]
-                    .as_array()
-                    .is_some_and(|all| all.len() == 1),
-            };
-            let name = it["name"].as_str().unwrap().to_owned();
-            all.entry(name).or_default().push(operation);
+            for line in lines {
+                let args = words(folder, &line);
+                let mut problems = Vec::new();
+                if self.parsed.lock().unwrap().insert(args.clone()) {
+                    problems.extend(failure(folder, &with_help(&args)));
+                }
+                if args[0] == "run" {
+                    problems.extend(operations::check(page, &args[1..]).err());
+                }
+                if let Some(offline) = without_cluster(folder, &args)
+                    && done.insert(offline.clone())
+                {
+                    problems.extend(failure(folder, &offline));
+                    self.rendered.fetch_add(1, Ordering::Relaxed);
+                }
+                let located = problems
+                    .iter()
+                    .map(|it| format!("{}: {line}\n{it}", page.path));
+                self.problems.lock().unwrap().extend(located);
+            }
         }
     }
-    all
-});
+}
 
-fn pages() -> Vec<Page> {
-    let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("docs");
-    let mut paths: Vec<PathBuf> = std::fs::read_dir(folder)
-        .unwrap()
-        .map(|it| it.unwrap().path())
-        .filter(|it| it.is_file())
-        .collect();
-    paths.sort();
-    paths
-        .into_iter()
-        .map(|path| Page {
-            name: path.file_name().unwrap().to_string_lossy().into_owned(),
-            text: std::fs::read_to_string(path).unwrap(),
-            folder: tempfile::tempdir().unwrap(),
-        })
+/// Runs the program and returns its error output if it fails.
+fn failure(folder: &Path, args: &[String]) -> Option<String> {
+    let output = tool(folder, args);
+    (!output.status.success()).then(|| String::from_utf8_lossy(&output.stderr).into_owned())
+}
+
+/// Adds `--help` as the last flag. The program reports invalid arguments before it prints help.
+fn with_help(args: &[String]) -> Vec<String> {
+    let before_command = args.iter().take_while(|it| *it != "--");
+    before_command
+        .cloned()
+        .chain(["--help".to_owned()])
         .collect()
 }
 
-impl Page {
-    /// The first cells of tables that are one piece of code, and the words in it.
-    fn rows(&self) -> Vec<Vec<String>> {
-        let cells = self.text.lines().filter_map(|it| it.strip_prefix("| `"));
-        cells
-            .filter_map(|it| it.split_once("` |"))
-            .map(|(code, _)| code.split_whitespace().map(str::to_owned).collect())
-            .collect()
+/// Returns a form of the command that renders its chain without a cluster.
+///
+/// Returns `None` for other commands, and for commands that need a file that the page does not provide.
+fn without_cluster(folder: &Path, args: &[String]) -> Option<Vec<String>> {
+    let writes_folder = args.iter().any(|it| it == "--output-dir");
+    let is_provided = |file: &str| folder.join(file).metadata().is_ok_and(|it| it.len() > 0);
+    let lacks_file = args
+        .windows(2)
+        .any(|it| (it[0] == "-f" || it[1].contains(".wasm")) && !is_provided(&it[1]));
+    if lacks_file || !(args[0] == "create" || writes_folder) {
+        return None;
     }
-
-    /// An operation is one that there is, with a subject where it needs one, and with arguments that it takes.
-    fn judge(&self, words: &[String]) {
-        let said = words.join(" ");
-        let (mut subjects, mut named) = (0, false);
-        let mut rest = words.iter();
-        let Some(name) = rest.next() else {
-            return;
-        };
-        let candidates = OPERATIONS
-            .get(name)
-            .unwrap_or_else(|| panic!("{}: there is no operation {name}: {said}", self.name));
-        // A page about a stack means the operation of that stack's own plugin.
-        let mut own = candidates.iter();
-        let own = own.find(|operation| self.name.starts_with(&operation.plugin));
-        let operation = own.or(candidates.last()).unwrap();
-        while let Some(word) = rest.next() {
-            if word.starts_with("--") {
-                rest.next();
-            } else if let Some((arg, _)) = word.split_once('=') {
-                let known = operation.args.iter().any(|it| it == arg);
-                assert!(known, "{}: {name} takes no {arg}: {said}", self.name);
-                named = true;
-            } else if word != "..." {
-                subjects += 1;
-            }
-        }
-        let wanted = usize::from(operation.has_subject);
-        let takes_one_more = operation.has_positional || (operation.one_needed && !named);
-        let fits = subjects == wanted || (takes_one_more && subjects == wanted + 1);
-        assert!(fits, "{}: {subjects} subjects of {said}", self.name);
+    let mut args = args.to_vec();
+    args.retain(|it| it != "--wait" && !it.starts_with("--dry-run"));
+    if !writes_folder {
+        args.push("--dry-run=client".to_owned());
     }
+    Some(args)
 }
 
 #[test]
-fn commands_of_the_pages_are_taken_as_they_stand() {
-    let (mut taken, mut created) = (0, 0);
-    for page in pages() {
-        for block in blocks(&page.text) {
-            let folder = page.folder.path();
-            if let Some(file) = chain_file(&block) {
-                std::fs::write(folder.join("chain.yaml"), file).unwrap();
-            }
-            for line in commands(&block) {
-                let mut said = words(folder, &line);
-                // A plugin that the reader has made, and names that the reader gives.
-                if said[0] == "create" && line.contains(".wasm") {
-                    continue;
+fn commands_are_accepted_and_examples_render() {
+    let checker = Checker::default();
+    let queue = Mutex::new(pages());
+    let next = || queue.lock().unwrap().pop();
+    std::thread::scope(|scope| {
+        for _ in 0..std::thread::available_parallelism().map_or(1, NonZero::get) {
+            scope.spawn(|| {
+                while let Some(page) = next() {
+                    checker.check_page(&page);
                 }
-                for word in &mut said {
-                    if word == "NAME" {
-                        "demo".clone_into(word);
-                    }
-                }
-                // Whatever is wrong with a word is told before help is.
-                let mut asked = said.clone();
-                asked.push("--help".to_owned());
-                let refusal = refused(folder, &asked);
-                assert_eq!(refusal, None, "{}: {line}", page.name);
-                taken += 1;
-                if said[0] == "run" {
-                    page.judge(&said[1..]);
-                }
-                let file = said
-                    .iter()
-                    .position(|it| it == "-f")
-                    .map(|it| &said[it + 1]);
-                let there =
-                    |file: &String| folder.join(file).metadata().is_ok_and(|it| it.len() > 0);
-                let writes_folder = said.iter().any(|it| it == "--output-dir");
-                if (said[0] == "create" || writes_folder) && file.is_none_or(there) {
-                    said.retain(|it| it != "--wait" && it != "--dry-run=client");
-                    if !writes_folder {
-                        said.push("--dry-run=client".to_owned());
-                    }
-                    let refusal = refused(folder, &said);
-                    assert_eq!(refusal, None, "{}: {line}", page.name);
-                    created += 1;
-                }
-            }
+            });
         }
-    }
-    assert!(taken >= 40 && created >= 8, "{taken} {created}");
+    });
+    assert_none(&checker.problems.into_inner().unwrap());
+    let parsed = checker.parsed.into_inner().unwrap().len();
+    let rendered = checker.rendered.into_inner();
+    assert!(
+        parsed >= 120 && rendered >= 15,
+        "parsed {parsed} commands and rendered {rendered} chains"
+    );
 }
 
 #[test]
-fn tables_of_operations_are_true_and_whole() {
-    let mut judged = 0;
+fn commands_are_in_blocks_that_a_test_reads() {
+    // Other tests run the `console` blocks of these pages.
+    let sessions = ["README.md", "docs/guides/write-a-plugin.md"];
+    let mut problems = Vec::new();
     for page in pages() {
-        for row in page.rows() {
-            if OPERATIONS.contains_key(&row[0]) {
-                page.judge(&row);
-                judged += 1;
-            }
-        }
-        let all = OPERATIONS.iter();
-        for (name, operation) in all.flat_map(|(name, all)| all.iter().map(move |it| (name, it))) {
-            let told = match page.name.as_str() {
-                "fabric.md" if operation.plugin == "fabric" => {
-                    page.rows().iter().any(|it| it[0] == *name)
-                }
-                "quorum.md"
-                    if ["quorum", "goquorum", "raft"].contains(&operation.plugin.as_str()) =>
-                {
-                    page.text.contains(name)
-                }
-                _ => true,
+        for (language, code) in fenced(&page.text) {
+            let is_read = match language {
+                // Output can contain suggested commands.
+                "sh" | "text" => true,
+                "console" => sessions.contains(&page.path.as_str()),
+                _ => false,
             };
-            assert!(told, "{} says nothing of {name}", page.name);
+            if !is_read && !commands(&code.replace("$ ", "")).is_empty() {
+                problems.push(format!("{}: use an `sh` block for:\n{code}", page.path));
+            }
         }
     }
-    assert!(judged >= 27, "{judged}");
+    assert_none(&problems);
 }
 
 #[test]
-fn files_and_crates_that_the_architecture_names_are_there() {
+fn the_architecture_page_names_existing_files_and_every_crate() {
     let root = Path::new(env!("CARGO_MANIFEST_DIR"));
-    let page = std::fs::read_to_string(root.join("docs/architecture.md")).unwrap();
+    let page = std::fs::read_to_string(root.join("docs/contributing/architecture.md")).unwrap();
     let mut named = 0;
     for row in page.lines().filter(|it| it.starts_with('|')) {
-        // `merge.rs` after `src/manifest/assemble.rs` lies beside it.
+        // `merge.rs` after `src/manifest/assemble.rs` is in the same folder.
         let mut folder = PathBuf::new();
         for code in row.split('`').skip(1).step_by(2) {
             let is_path =

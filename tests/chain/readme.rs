@@ -1,6 +1,9 @@
-//! The commands of README.md, as they stand there, one after the other in one namespace.
+//! Runs the commands of README.md in order, in one namespace.
 
 use super::*;
+
+#[path = "../support/pages.rs"]
+mod pages;
 
 #[tokio::test(flavor = "multi_thread")]
 async fn the_commands_of_the_readme_work() {
@@ -9,23 +12,15 @@ async fn the_commands_of_the_readme_work() {
     let tool = Tool::new(&admin.namespace);
     let folder = tempfile::tempdir().unwrap();
     let binary = assert_cmd::cargo::cargo_bin("kubectl-chain");
-    let readme = std::fs::read_to_string("README.md").unwrap();
-    let mut ran = 0;
-    let blocks = readme
-        .split("```console\n")
-        .skip(1)
-        .map(|rest| rest.split("```").next().unwrap());
-    for line in blocks.flat_map(str::lines) {
-        let Some(command) = line.strip_prefix("$ ") else {
-            continue;
-        };
-        let rest = command
+    // Returns stdout, and both streams together.
+    let run = |command: &str| {
+        let args = command
             .strip_prefix("kubectl chain ")
-            .expect("a command of kubectl chain");
+            .expect("a kubectl chain command");
         let output = std::process::Command::new("bash")
             .arg("-c")
             .arg(format!(
-                "exec '{}' -n '{}' {rest}",
+                "exec '{}' -n '{}' {args}",
                 binary.display(),
                 admin.namespace
             ))
@@ -35,17 +30,38 @@ async fn the_commands_of_the_readme_work() {
             .stdin(std::process::Stdio::null())
             .output()
             .unwrap();
-        let said = format!("{}{}", text(&output.stdout), text(&output.stderr));
-        assert!(output.status.success(), "{command}\n{said}");
-        if command.ends_with("kubectl chain create") {
-            assert!(
-                text(&output.stdout)
-                    .lines()
-                    .all(|line| line.ends_with(" unchanged")),
-                "{said}"
-            );
+        let both = format!("{}{}", text(&output.stdout), text(&output.stderr));
+        assert!(output.status.success(), "{command}\n{both}");
+        (text(&output.stdout), both)
+    };
+    let readme = std::fs::read_to_string("README.md").unwrap();
+
+    let blocks = pages::fenced(&readme);
+    let sessions = blocks.iter().filter(|(language, _)| *language == "console");
+    let (mut ran, mut printed) = (0, String::new());
+    for line in sessions.flat_map(|(_, code)| code.lines()) {
+        if let Some(command) = line.strip_prefix("$ ") {
+            printed = run(command).1;
+            if ran == 0 {
+                let (repeated, both) = run(command.trim_end_matches(" --wait"));
+                assert!(
+                    repeated.lines().all(|it| it.ends_with(" unchanged")),
+                    "a second create changes objects:\n{both}"
+                );
+            }
+            ran += 1;
+        } else if line != "..." {
+            assert!(printed.contains(line), "{line:?} is not in:\n{printed}");
         }
-        ran += 1;
     }
-    assert!(ran >= 15, "only {ran} commands were found");
+    assert!(ran >= 15, "found only {ran} commands");
+
+    let cells = readme
+        .lines()
+        .filter_map(|it| it.strip_suffix("` |")?.rsplit_once('`'));
+    let stacks: Vec<_> = cells.map(|(_, command)| command).collect();
+    assert_eq!(stacks.len(), 4, "{stacks:?}");
+    for command in stacks {
+        run(&format!("{command} --dry-run=client"));
+    }
 }

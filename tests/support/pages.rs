@@ -1,48 +1,75 @@
-//! Finds the commands and files in the pages below `docs/`, for tests that run them.
+//! Extracts commands and files from documentation pages, for the tests that run them.
 
 #![allow(dead_code)]
 
 use std::path::Path;
 use std::process::Command;
 
-/// The indented code blocks of a page, without the indentation.
-pub fn blocks(page: &str) -> Vec<String> {
-    let mut all = vec![String::new()];
-    for line in page.lines() {
-        match line.strip_prefix("    ") {
-            Some(code) => {
-                let last = all.last_mut().unwrap();
-                last.push_str(code);
-                last.push('\n');
-            }
-            None if line.trim().is_empty() => all.last_mut().unwrap().push('\n'),
-            None => all.push(String::new()),
+/// Returns the language and the content of each fenced code block, without the indentation of the fence.
+pub fn fenced(page: &str) -> Vec<(&str, String)> {
+    let mut all = Vec::new();
+    let mut lines = page.lines();
+    while let Some(opening) = lines.next() {
+        let Some(language) = opening.trim_start().strip_prefix("```") else {
+            continue;
+        };
+        let indentation = opening.split('`').next().unwrap();
+        let mut code = String::new();
+        for line in lines.by_ref().take_while(|it| it.trim() != "```") {
+            code.push_str(line.strip_prefix(indentation).unwrap_or(line));
+            code.push('\n');
         }
+        all.push((language, code));
     }
     all
 }
 
-/// The `chain.yaml` at the beginning of a block; none when the block does not begin with one.
-pub fn chain_file(block: &str) -> Option<&str> {
-    let begins = block.trim_start().starts_with("# chain.yaml\n");
-    begins.then(|| block.split("kubectl ").next().unwrap())
-}
-
-/// The `kubectl chain` commands in a block, each on one line.
-pub fn commands(block: &str) -> Vec<String> {
-    let whole = block.replace("\\\n", " ");
-    whole
-        .lines()
-        .filter(|it| it.starts_with("kubectl chain ") && !it.contains(" ["))
-        .map(str::to_owned)
+/// Returns the blocks that a reader pastes or saves: those in `sh` and `yaml`.
+pub fn blocks(page: &str) -> Vec<String> {
+    fenced(page)
+        .into_iter()
+        .filter(|(language, _)| ["sh", "yaml"].contains(language))
+        .map(|(_, code)| code)
         .collect()
 }
 
-/// The arguments after `kubectl chain` in a command line, as bash splits them in this folder.
+/// Returns the block if it is a complete `chain.yaml`.
+pub fn chain_file(block: &str) -> Option<&str> {
+    block.starts_with("# chain.yaml\n").then_some(block)
+}
+
+/// Returns the `kubectl chain` commands in a block, including their continuation lines.
+pub fn commands(block: &str) -> Vec<String> {
+    let joined = block.replace("\\\n", " ");
+    let mut lines = joined.lines().map(str::trim_start);
+    let mut all = Vec::new();
+    while let Some(line) = lines.next() {
+        if !line.starts_with("kubectl chain ") {
+            continue;
+        }
+        let mut command = line.to_owned();
+        // A quoted script continues to its closing quote.
+        if line.ends_with(" '") {
+            for next in lines.by_ref() {
+                command.push('\n');
+                command.push_str(next);
+                if next.contains('\'') {
+                    break;
+                }
+            }
+        }
+        all.push(command);
+    }
+    all
+}
+
+/// Returns the arguments after `kubectl chain`, as bash splits them in `folder`. The rest of a pipeline is not run.
 pub fn words(folder: &Path, line: &str) -> Vec<String> {
     let split = r#"kubectl() { shift; printf '%s\0' "$@" >&9; }"#;
-    // A reader has the folder into which a command writes.
-    if let Some((_, file)) = line.rsplit_once(" > ") {
+    let line = line.split(" | ").next().unwrap();
+    // The page assumes that the folder of a redirection exists.
+    if let Some((_, target)) = line.rsplit_once(" > ") {
+        let file = target.split_whitespace().next().unwrap();
         std::fs::create_dir_all(folder.join(file).parent().unwrap()).unwrap();
     }
     let output = Command::new("bash")
