@@ -5,6 +5,7 @@
 //! Kubernetes, only `plugin` knows wasmtime.
 
 pub mod backup;
+mod certificate_error;
 pub mod cli;
 pub mod cluster;
 pub mod commands;
@@ -13,6 +14,7 @@ pub mod manifest;
 pub mod parallel;
 pub mod pipeline;
 pub mod plugin;
+pub mod proxy;
 pub mod spec;
 pub mod state;
 pub mod suggestion;
