@@ -15,31 +15,31 @@ use crate::cluster::Connection;
 use crate::cluster::status::ChainStatus;
 use crate::state::Head;
 
-/// Draw a chain: its nodes, and who is connected with whom
+/// Print a diagram of a chain's nodes and connections
 ///
-/// The nodes are asked for their connections, heights and leaders, through their
-/// plugins; with --offline they are drawn as the cluster shows them.
+/// The command queries each node for its connections, block height and leader.
+/// With --offline, the diagram shows only the status that Kubernetes reports.
 #[derive(Debug, Clone, Args)]
 #[command(after_help = "Examples:
-  # For a Markdown file, between ```mermaid and ```
+  # Print a Mermaid diagram to paste into a Markdown file
   kubectl chain graph test-chain
 
-  # A drawing
+  # Save an SVG image
   kubectl chain graph test-chain -o svg > test-chain.svg
 
-  # By Graphviz
+  # Create a PDF with Graphviz
   kubectl chain graph test-chain -o dot | dot -Tpdf > test-chain.pdf")]
 pub struct Graph {
-    /// The chain, when the namespace has several
+    /// Name of the chain; required if the namespace has several chains
     #[arg(value_name = "CHAIN")]
     pub chain: Option<String>,
     /// Output format
     #[arg(short, long, value_enum, default_value = "mermaid")]
     pub output: Format,
-    /// Ask no node
+    /// Do not query the nodes
     #[arg(long)]
     pub offline: bool,
-    /// A plugin that is not built in
+    /// Load a plugin from a WebAssembly file (repeatable)
     #[arg(long = "plugin", value_name = "FILE.wasm")]
     pub plugins: Vec<std::path::PathBuf>,
 }
@@ -47,11 +47,11 @@ pub struct Graph {
 /// `-o` of `graph`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
 pub enum Format {
-    /// Text that Markdown viewers draw
+    /// Mermaid flowchart, for Markdown files
     Mermaid,
-    /// The language of Graphviz
+    /// Graphviz DOT
     Dot,
-    /// A drawing
+    /// SVG image
     Svg,
 }
 
@@ -71,7 +71,7 @@ impl Graph {
         let [chain] = seen.chains.as_slice() else {
             let names = seen.chains.iter().map(|it| it.name.as_str());
             bail!(
-                "namespace {:?} has several chains: {}\nhint: name one of them",
+                "namespace {:?} has several chains: {}\nhint: pass the name of one chain as an argument",
                 connection.namespace,
                 names.collect::<Vec<_>>().join(", ")
             );
@@ -109,7 +109,7 @@ async fn asked(
     match asked.await {
         Ok(graph) => graph,
         Err(fault) => {
-            let why = format!("the nodes of chain {} are not asked: {fault:#}", chain.name);
+            let why = format!("cannot query the nodes of chain {}: {fault:#}", chain.name);
             context.printer.warning(&why);
             NetworkGraph::new(chain, Some(head), &Observations::default())
         }
@@ -120,11 +120,11 @@ async fn asked(
 fn remarks(node: &Node) -> Vec<String> {
     let state = match node.health {
         Health::Ready => None,
-        Health::Silent => Some("silent".to_owned()),
+        Health::Silent => Some("not responding".to_owned()),
         _ => Some(node.status.clone()),
     };
     let ledgers = node.ledgers.iter().map(|it| {
-        let leads = if it.leads { ", leads" } else { "" };
+        let leads = if it.leads { ", leader" } else { "" };
         format!("{} {}{leads}", it.name, it.height)
             .trim()
             .to_owned()

@@ -24,29 +24,30 @@ use crate::state::labels;
 /// The group and version of Prometheus' operator.
 const OPERATOR: &str = "monitoring.coreos.com/v1";
 
-/// Print what Prometheus and Grafana need to watch a chain
+/// Print Prometheus and Grafana manifests for a chain
 ///
-/// Manifests for kubectl: where metrics are read, when somebody is told, and
-/// charts as a ConfigMap that Grafana's sidecar loads. They restart nothing, and
-/// hold for nodes that are added later. After a change of the chain's settings or
-/// certificates, make them again.
+/// The manifests contain scrape targets, alerting rules, and a dashboard in a
+/// ConfigMap that the Grafana sidecar loads. Applying them does not restart any
+/// node, and they also cover nodes that you add later. Generate them again after
+/// you change the chain's settings or certificates.
 #[derive(Debug, Clone, Args)]
 #[command(after_help = "Examples:
+  # Set up monitoring for a chain
   kubectl chain metrics test-chain | kubectl apply -f -
 
-  # For the chart kube-prometheus-stack, installed as `watch`
+  # Add the label that a kube-prometheus-stack release named `watch` selects
   kubectl chain metrics test-chain --label release=watch | kubectl apply -f -")]
 pub struct Metrics {
-    /// The chain, when the namespace has several
+    /// Name of the chain; required if the namespace has several chains
     #[arg(value_name = "CHAIN")]
     pub chain: Option<String>,
-    /// How Prometheus finds the pods; what the cluster has when not given
+    /// How Prometheus discovers the pods; defaults to operator if the Prometheus Operator is installed
     #[arg(long, value_enum, value_name = "HOW")]
     pub scrape: Option<Scrape>,
-    /// A label for all objects; may be repeated
+    /// Add a label to all objects (repeatable)
     #[arg(long = "label", value_name = "KEY=VALUE")]
     pub labels: Vec<String>,
-    /// A plugin that is not built in
+    /// Load a plugin from a WebAssembly file (repeatable)
     #[arg(long = "plugin", value_name = "FILE.wasm")]
     pub plugins: Vec<std::path::PathBuf>,
 }
@@ -54,9 +55,9 @@ pub struct Metrics {
 /// How Prometheus finds pods.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
 pub enum Scrape {
-    /// By a `PodMonitor` and a `PrometheusRule` of its operator
+    /// Use the `PodMonitor` and `PrometheusRule` resources of the Prometheus Operator
     Operator,
-    /// By the annotations prometheus.io/scrape of Services
+    /// Use Services with prometheus.io/scrape annotations
     Annotations,
 }
 
@@ -137,7 +138,7 @@ impl Metrics {
         let texts = texts.context("cannot write the manifests as YAML")?;
         context.printer.data(texts.join("---\n").as_bytes())?;
         if told.endpoints.is_empty() {
-            let why = "its nodes serve no metrics: only those of Kubernetes are watched";
+            let why = "the nodes expose no metrics, so the manifests use only Kubernetes metrics";
             context
                 .printer
                 .note(&format!("chain {}: {why}", watched.name));
@@ -150,7 +151,7 @@ impl Metrics {
         for label in &self.labels {
             let (key, value) = label
                 .split_once('=')
-                .with_context(|| format!("--label {label}: expected KEY=VALUE"))?;
+                .with_context(|| format!("invalid --label {label}: expected KEY=VALUE"))?;
             all.insert(key.to_owned(), value.to_owned());
         }
         Ok(all)

@@ -103,6 +103,7 @@ async fn the_page_has_what_the_nodes_say_and_nobody_else_reads_it() {
     let node = &chain["nodes"][0];
     assert_eq!(node["health"], "ready");
     assert_eq!(node["ledgers"][0]["part"], "validator");
+    assert!(node["endpoints"][0]["inside"].is_string(), "{node}");
 
     let (code, log) = get(&format!("{}log?chain=tide&node=node0", page.url), "");
     let log: Value = serde_json::from_str(&log).unwrap();
@@ -125,7 +126,7 @@ async fn the_picture_is_the_same_for_other_tools() {
     let text = one.run("graph");
     assert!(text.starts_with("graph LR\n"), "{text}");
     assert_eq!(text.matches(" --- ").count(), 6, "{text}");
-    assert_eq!(text.matches(", leads").count(), 1, "{text}");
+    assert_eq!(text.matches(", leader").count(), 1, "{text}");
     assert_eq!(one.run("graph tide -o dot").matches(" -- ").count(), 6);
     assert_eq!(one.run("graph -o svg").matches("<path ").count(), 6);
     let quiet = one.run("graph --offline");
@@ -177,7 +178,7 @@ async fn blocks_of_cita_cloud_are_counted_where_its_release_serves_metrics() {
     }
     one.run(&format!("create four {small}"));
     let (_, manifests, said) = one.output("metrics four --scrape operator");
-    assert!(said.contains("v4.0.0 serve no metrics"), "{said}");
+    assert!(said.contains("v4.0.0 does not serve metrics"), "{said}");
     assert!(manifests.contains("ChainNodeDown") && !manifests.contains("PodMonitor"));
 }
 
@@ -219,6 +220,10 @@ async fn a_chain_is_looked_at_in_a_browser_by_keyboard_and_on_a_phone() {
         0
     );
 
+    browser.wait("document.querySelector('.chart').innerText.includes('Time between blocks')");
+    browser.wait("/^0 to [0-9.]+ m?s$/.test(document.querySelector('.chart .scale').innerText)");
+    browser.wait("document.querySelector('#links').textContent.startsWith('4 of 4 nodes ready')");
+
     // Height and chart go on by themselves.
     let height = "document.querySelector('#ledgers .height').textContent";
     let before = browser.evaluate(height);
@@ -233,6 +238,7 @@ async fn a_chain_is_looked_at_in_a_browser_by_keyboard_and_on_a_phone() {
         browser.evaluate("document.querySelector('#node-name').textContent"),
         "node0"
     );
+    browser.wait("document.querySelector('#endpoints').innerText.includes(':8545')");
     browser.look(390, 844, false);
     let inside = "document.querySelector('dialog').getBoundingClientRect().width <= innerWidth";
     assert_eq!(browser.evaluate(inside), true);
@@ -243,7 +249,7 @@ async fn a_chain_is_looked_at_in_a_browser_by_keyboard_and_on_a_phone() {
 
     // When the program ends, the page says so.
     drop(page);
-    browser.wait("document.querySelector('#notice').textContent.includes('does not answer')");
+    browser.wait("document.querySelector('#notice').textContent.includes('Cannot connect')");
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -15,6 +15,9 @@ async fn channels_and_organisations_are_seen_in_a_browser() {
         "create shown --stack fabric --orgs swa,swb --orderer-org swo --peers 2 --orderers 3 \
          --channel trade --chaincode kv=example/kv:1 --wait",
     );
+    // Each of the 4 peers is linked to all 3 orderers. Nodes of the same kind account for at most 9 links.
+    let graph = one.run("graph shown");
+    assert!(graph.matches(" --- ").count() >= 12, "{graph}");
     let page = Dashboard::start(&one);
     let Some(mut browser) = show(&page, "fabric") else {
         return;

@@ -9,6 +9,11 @@ use std::process::{Child, Command, Stdio};
 use super::browser::Browser;
 use super::operator::Operator;
 
+/// An expression that lists the node names that take more than one line, or that are not on the line of their status dot.
+const WRAPPED_NAMES: &str = "[...document.querySelectorAll('#nodes .name')].filter((name) => \
+    name.offsetHeight > 40 || name.offsetLeft < name.previousElementSibling.offsetLeft + 11) \
+    .map((name) => name.textContent).join()";
+
 /// The command; it ends with the test.
 pub struct Dashboard {
     process: Child,
@@ -66,6 +71,7 @@ pub fn show(page: &Dashboard, stack: &str) -> Option<Browser> {
     browser.wait("document.querySelectorAll('#nodes tr.ready').length > 3");
     browser.wait("document.querySelector('#ledgers .height')");
     browser.wait("document.querySelectorAll('#ring-links path').length > 0");
+    browser.wait("/:[0-9]+/.test(document.querySelector('#nodes .addresses code')?.innerText)");
     let folder = screenshots();
     for (name, width, height, dark) in [
         ("light", 1280, 800, false),
@@ -79,6 +85,8 @@ pub fn show(page: &Dashboard, stack: &str) -> Option<Browser> {
             wide.as_i64().unwrap() <= 0,
             "{name}: the page is {wide} too wide"
         );
+        let wrapped = browser.evaluate(WRAPPED_NAMES);
+        assert_eq!(wrapped, "", "{name}: node names wrap");
         let picture = browser.screenshot(width < 600);
         let file = folder.join(format!("dashboard-{stack}-{name}.png"));
         std::fs::write(file, picture).unwrap();

@@ -63,7 +63,7 @@ mod tests {
           edge [color="#5a6761"];
           subgraph "cluster_0" {
             label="org1";
-            n0 [label="p0.org1\na 12, leads", fillcolor="#0f7a55", fontcolor="#ffffff"];
+            n0 [label="p0.org1\na 12, leader", fillcolor="#0f7a55", fontcolor="#ffffff"];
             n1 [label="p1.org1", fillcolor="#0f7a55", fontcolor="#ffffff"];
           }
           subgraph "cluster_1" {

@@ -71,7 +71,7 @@ mod tests {
         insta::assert_snapshot!(render(&super::super::sample()), @r#"
         graph LR
           subgraph g0["org1"]
-          n0["p0.org1<br>a 12, leads"]:::ready
+          n0["p0.org1<br>a 12, leader"]:::ready
           n1["p1.org1"]:::ready
           end
           subgraph g1["org2"]

@@ -10,7 +10,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde::Serialize;
 
-use crate::cluster::status::{ChainStatus, Fault, NodeStatus};
+use crate::cluster::status::{ChainStatus, EndpointStatus, Fault, NodeStatus};
 use crate::state::Head;
 
 pub use layout::{Place, SIZE};
@@ -33,7 +33,7 @@ pub struct NetworkGraph {
     pub activity: Option<String>,
     /// What is wrong with it, except for its nodes.
     pub faults: Vec<Fault>,
-    /// Nodes that are ready.
+    /// The number of nodes whose health is [`Health::Ready`]. A ready pod does not count if its node does not respond.
     pub ready: usize,
     /// What one ledger is called, where there are several; else "".
     pub ledger_word: String,
@@ -104,6 +104,8 @@ pub struct Node {
     pub created: Option<String>,
     /// The Kubernetes node that it runs on.
     pub host: Option<String>,
+    /// The Service ports at which the node is reachable.
+    pub endpoints: Vec<EndpointStatus>,
     /// Where it is drawn.
     pub place: Place,
     /// Its ledgers.
@@ -192,7 +194,7 @@ impl NetworkGraph {
             stack: stack.join(" "),
             activity: status.activity.clone(),
             faults: unreached.chain(status.faults.iter().cloned()).collect(),
-            ready: status.ready,
+            ready: nodes.iter().filter(|it| it.health == Health::Ready).count(),
             ledger_word: seen.called.clone(),
             links: links(&nodes, seen),
             ledgers: ledgers(&nodes, seen),
@@ -280,6 +282,7 @@ impl Node {
             restarts: node.restarts,
             created: node.created.clone(),
             host: node.host.clone(),
+            endpoints: node.endpoints.clone(),
             id,
             ..Self::default()
         }

@@ -33,13 +33,20 @@ export function times(ledger) {
 }
 
 /**
+ * The milliseconds that a full-height bar represents: twice the average, so that a late block stands out.
+ * @param {Ledger} ledger
+ */
+function scale(ledger) {
+  return 2 * (ledger.blockTimeMs || 1);
+}
+
+/**
  * @param {SVGSVGElement} chart
  * @param {Ledger} ledger
  */
 function draw(chart, ledger) {
   const all = times(ledger);
-  // The usual block is half as high as the chart, and a late one stands out.
-  const usual = ledger.blockTimeMs || 1;
+  const full = scale(ledger);
   const first = BARS - all.length;
   list(
     chart,
@@ -47,11 +54,11 @@ function draw(chart, ledger) {
     (block) => String(block.height),
     () => shape("rect", { width: STEP - 3, rx: 1.5 }, shape("title")),
     (bar, { at, height, ms }) => {
-      const tall = Math.max(2, Math.min(1, ms / usual / 2) * HEIGHT);
+      const tall = Math.max(2, Math.min(1, ms / full) * HEIGHT);
       bar.setAttribute("x", String((first + at) * STEP));
       bar.setAttribute("y", String(HEIGHT - tall));
       bar.setAttribute("height", String(tall));
-      bar.setAttribute("class", ms > usual * 3 ? "late" : "");
+      bar.setAttribute("class", ms > full * 1.5 ? "late" : "");
       if (bar.firstElementChild) {
         write(bar.firstElementChild, `Block ${number(height)}: ${span(ms)}`);
       }
@@ -62,15 +69,27 @@ function draw(chart, ledger) {
 /** @param {Ledger} ledger */
 function create(ledger) {
   const chart = shape("svg", { viewBox: `0 0 ${WIDTH} ${HEIGHT}`, class: "bars", role: "img" });
-  chart.setAttribute("aria-label", "Time for each of the newest blocks");
+  chart.setAttribute("preserveAspectRatio", "none");
+  chart.setAttribute("aria-label", "Bar chart of the time between recent blocks");
   return element(
     "article",
     "ledger",
     element("h3", "ledger-name", ledger.name),
-    element("p", "height"),
-    element("p", "pace muted", element("span", "every"), element("span", "", "newest ", element("span", "newest"))),
-    chart,
-    element("p", "leader muted"),
+    element("p", "", element("span", "height"), " ", element("span", "muted", "block height")),
+    element(
+      "p",
+      "pace muted",
+      element("span", "every"),
+      element("span", "", "Latest block: ", element("span", "newest")),
+      element("span", "leader"),
+    ),
+    element(
+      "figure",
+      "chart muted",
+      element("figcaption", "", element("span", "", "Time between blocks"), element("span", "scale")),
+      chart,
+      element("p", "axis", element("span", "", "older"), element("span", "", "latest")),
+    ),
   );
 }
 
@@ -84,12 +103,14 @@ function update(article, ledger) {
   write(part(".height"), number(ledger.height));
   toggle(part(".ledger-name"), ledger.name !== "");
   const { blockTimeMs, leader } = ledger;
-  write(part(".every"), blockTimeMs === null ? "" : `one every ${span(blockTimeMs)}`);
+  write(part(".every"), blockTimeMs === null ? "" : `Average block time: ${span(blockTimeMs)}`);
   const newest = ledger.blocks.at(-1);
   if (newest) {
     since(part(".newest"), newest.timeMs);
   }
-  write(part(".leader"), leader === null ? "" : `${leader} leads`);
+  write(part(".leader"), leader === null ? "" : `Leader: ${leader}`);
+  toggle(part(".chart"), ledger.blocks.length > 1);
+  write(part(".scale"), `0 to ${span(scale(ledger))}`);
   const chart = article.querySelector("svg");
   if (chart) {
     draw(chart, ledger);

@@ -38,7 +38,7 @@ export async function openLog(chain, node, container) {
   opened += 1;
   const own = opened;
   const page = byId("log");
-  page.replaceChildren("Reading…");
+  page.replaceChildren("Loading…");
   const query = new URLSearchParams({ chain, node, container });
   while (own === opened) {
     /** @type {{problem?: string, container?: string, lines?: Line[]}} */
@@ -46,7 +46,7 @@ export async function openLog(chain, node, container) {
     try {
       answer = await (await fetch(`log?${query}`)).json();
     } catch {
-      answer = { problem: "The program does not answer." };
+      answer = { problem: "Cannot connect to kubectl chain dashboard." };
     }
     if (own !== opened) {
       return;
@@ -65,7 +65,7 @@ function show(page, { problem, container, lines }) {
     /** @type {HTMLSelectElement} */ (byId("container")).value = container;
   }
   const text = problem ?? (lines ?? []).map((line) => line.text).join("\n");
-  const shown = text || "It has said nothing yet.";
+  const shown = text || "No log output yet.";
   if (page.textContent === shown) {
     return;
   }

@@ -119,7 +119,7 @@ export function showNetwork(chain, open) {
     if (!title || !halo || !body || !text) {
       return;
     }
-    write(title, `${node.name}: ${state(node)}${leads ? ", leads" : ""}`);
+    write(title, `${node.name}: ${state(node)}${leads ? ", leader" : ""}`);
     for (const [circle, radius] of /** @type {[Element, number][]} */ ([[halo, size + 7], [body, size]])) {
       circle.setAttribute("cx", String(node.place.x));
       circle.setAttribute("cy", String(node.place.y));
@@ -141,7 +141,13 @@ export function showNetwork(chain, open) {
     }
     text.setAttribute("y", y.toFixed(1));
   });
-  const ready = `${chain.ready} of ${counted(count, "node")} ready`;
-  const known = chain.nodes.some((node) => node.peers !== null);
-  write(byId("links"), known ? `${ready}, ${counted(chain.links.length, "connection")}` : ready);
+  const summary = [`${chain.ready} of ${counted(count, "node")} ready`];
+  const silent = chain.nodes.filter((node) => node.health === "silent").length;
+  if (silent > 0) {
+    summary.push(`${silent} not responding`);
+  }
+  if (chain.nodes.some((node) => node.peers !== null)) {
+    summary.push(counted(chain.links.length, "connection"));
+  }
+  write(byId("links"), summary.join(", "));
 }

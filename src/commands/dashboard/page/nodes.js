@@ -14,12 +14,15 @@ const MANY = 12;
 /** Ledgers that a cell names. */
 const NAMED = 2;
 
+/** The maximum number of endpoint lines in a row. The node's dialog lists all endpoints. */
+const ADDRESSES = 3;
+
 /**
  * The heights of a node: `1,042`, or `trade 1,042, market 17`.
  * @param {ChainNode} node
  */
 export function heights(node) {
-  const all = node.ledgers.slice(0, NAMED).map((it) => `${it.name} ${number(it.height)}`.trim());
+  const all = node.ledgers.slice(0, NAMED).map((it) => `${it.name}\u00a0${number(it.height)}`.trim());
   const more = node.ledgers.length - all.length;
   return more > 0 ? `${all.join(", ")} and ${more} more` : all.join(", ");
 }
@@ -29,8 +32,20 @@ export function heights(node) {
  * @param {ChainNode} node
  */
 export function parts(node) {
-  const all = node.ledgers.map((it) => (it.leads ? `${it.part || "node"}, leads` : it.part));
+  const all = node.ledgers.map((it) => (it.leads ? `${it.part} (leader)`.trim() : it.part));
   return [...new Set(all.filter((part) => part !== ""))].join("; ");
+}
+
+/**
+ * The endpoints to show in a node's row: one per port, and only the external endpoints if the node has any.
+ * @param {ChainNode} node
+ * @returns {string[]}
+ */
+export function addresses(node) {
+  const external = node.endpoints.filter((it) => it.outside);
+  const all = external.length > 0 ? external : node.endpoints;
+  const distinct = all.filter((it, at) => all.findIndex((other) => other.port === it.port) === at);
+  return distinct.map((it) => `${it.port} ${it.outside ?? it.inside}`);
 }
 
 /**
@@ -54,7 +69,7 @@ function create(open) {
     const row = element(
       "tr",
       "",
-      element("th", "", element("i", "dot"), name),
+      element("th", "", element("i", "dot"), name, element("span", "addresses muted")),
       element("td", "", element("span", "state"), element("span", "reason muted")),
       element("td", "number", element("span"), element("span", "behind")),
       element("td", "middle"),
@@ -80,6 +95,11 @@ function update(row, node) {
     return;
   }
   name.firstElementChild?.setAttribute("class", `dot ${node.health}${leads ? " leads" : ""}`);
+  if (name.lastElementChild) {
+    const all = addresses(node);
+    const shown = all.length > ADDRESSES ? [...all.slice(0, ADDRESSES - 1), `and ${all.length - ADDRESSES + 1} more`] : all;
+    list(name.lastElementChild, shown, (it) => it, (it) => element("code", "", it), () => {});
+  }
   const [word, reason] = how.children;
   const [blocks, behind] = height.children;
   if (word && reason && blocks && behind) {
@@ -121,13 +141,13 @@ export function showFacts(node) {
   toggle(hint, node.hint !== null);
   /** @type {[string, string][]} */
   const facts = [
-    ["State", state(node)],
+    ["Status", state(node)],
     ["Height", heights(node)],
-    ["Part", parts(node)],
-    ["Peers", node.peers === null ? "" : number(node.peers)],
-    ["Started", node.created === null ? "" : ago(Date.parse(node.created))],
+    ["Role", parts(node)],
+    ["Connections", node.peers === null ? "" : number(node.peers)],
+    ["Created", node.created === null ? "" : ago(Date.parse(node.created))],
     ["Restarts", number(node.restarts)],
-    ["Host", node.host ?? ""],
+    ["Kubernetes node", node.host ?? ""],
   ];
   list(
     byId("node-facts"),
@@ -135,5 +155,13 @@ export function showFacts(node) {
     ([name]) => name,
     ([name]) => element("div", "", element("dt", "muted", name), element("dd")),
     (line, [, value]) => write(line.lastElementChild ?? line, value),
+  );
+  toggle(byId("node-endpoints"), node.endpoints.length > 0);
+  list(
+    byId("endpoints"),
+    node.endpoints,
+    (it) => JSON.stringify(it),
+    (it) => element("tr", "", ...[it.port, it.inside, it.outside ?? "none"].map((text) => element("td", "", text))),
+    () => {},
   );
 }

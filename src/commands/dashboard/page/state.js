@@ -7,11 +7,12 @@
  * @typedef {{name: string, height: number, leader: string | null, blockTimeMs: number | null, blocks: Block[]}} Ledger
  * @typedef {{name: string, height: number, behind: number, part: string, leads: boolean}} NodeLedger
  * @typedef {"ready" | "starting" | "silent" | "failed" | "stopped"} Health
+ * @typedef {{service: string, port: string, inside: string, outside?: string}} Endpoint
  * @typedef {{x: number, y: number, angle: number}} Place
  * @typedef {{
  *   id: string, name: string, label: string, kind: string, group: number, health: Health, status: string,
  *   why: string | null, hint: string | null, containers: string[], restarts: number, created: string | null,
- *   host: string | null, place: Place, ledgers: NodeLedger[], peers: number | null,
+ *   host: string | null, place: Place, ledgers: NodeLedger[], peers: number | null, endpoints: Endpoint[],
  * }} ChainNode
  * @typedef {{
  *   timeMs: number, warning: boolean, reason: string, message: string, object: string, node: string | null, count: number,

@@ -83,7 +83,7 @@ export function state(node) {
     case "ready":
       return "ready";
     case "silent":
-      return "silent";
+      return "not responding";
     case "stopped":
       return "stopped";
     default:

@@ -101,6 +101,7 @@ fn one_end_of_a_connection_is_enough_and_who_is_down_has_none() {
             Health::Starting
         ]
     );
+    assert_eq!(graph.ready, 2, "d has a ready pod but does not respond");
     let leader = &graph.nodes[1];
     assert!(leader.leads() && !graph.nodes[0].leads());
     assert_eq!(
