@@ -153,7 +153,7 @@ fn peers(
 fn delivers(orderer: &Channel, peer: &Channel) -> bool {
     let heights = height(orderer).zip(height(peer));
     matches!(orderer.relation, None | Some(Relation::Consenter))
-        && heights.is_some_and(|(ordered, held)| ordered.saturating_sub(held) <= MAX_DELIVERY_LAG)
+        && heights.is_some_and(|(latest, held)| latest.saturating_sub(held) <= MAX_DELIVERY_LAG)
 }
 
 /// How many others of its kind a node can reach in a channel.
