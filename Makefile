@@ -65,7 +65,7 @@ endif
 			passed, failed, ignored, programs }' $(TARGET)/test.log; \
 	exit $$status
 
-## test-real     test-real-cluster and test-real-programs: tests with real nodes, see docs/testing.md
+## test-real     test-real-cluster and test-real-programs: tests with real nodes, see docs/contributing/testing.md
 .PHONY: test-real
 test-real: test-real-cluster test-real-programs
 
@@ -150,7 +150,7 @@ test-registry: plugins
 	@$(CARGO_DEV) $(CRASHING) --bin kubectl-chain
 	@packaging/test-registry $(TARGET)/debug/kubectl-chain
 
-## bench         measure time, memory and size; fails where they are worse than in docs/speed.md
+## bench         measure time, memory and size; fails where they are worse than in docs/reference/performance.md
 .PHONY: bench
 bench: build
 	@tests/bench/run

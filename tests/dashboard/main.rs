@@ -172,7 +172,7 @@ async fn blocks_of_cita_cloud_are_counted_where_its_release_serves_metrics() {
     for part in [
         "port: executor-m",
         "max(rate(controller_to_Exec_count{",
-        "no block was made in 200 s",
+        "no block was produced in 200 s",
     ] {
         assert!(manifests.contains(part), "{part}\n{manifests}");
     }

@@ -109,7 +109,7 @@ fn alerts(names: MetricNames, silence: Option<u64>) -> Vec<Alert> {
     };
     let stands_still = silence.map(|silence| {
         let query = format!("max(delta({height}{{$chain}}[{silence}s])) <= 0");
-        let summary = format!("no block was made in {silence} s");
+        let summary = format!("no block was produced in {silence} s");
         alert("ChainStandsStill", query, 60, &summary)
     });
     let behind = alert(
@@ -122,7 +122,7 @@ fn alerts(names: MetricNames, silence: Option<u64>) -> Vec<Alert> {
         "ChainNodeAlone",
         format!("{peers}{{$chain}} == 0"),
         300,
-        "{{ $labels.instance }} is connected with nobody",
+        "{{ $labels.instance }} has no peers",
     );
     stands_still.into_iter().chain([behind, alone]).collect()
 }

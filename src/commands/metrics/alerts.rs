@@ -74,14 +74,14 @@ fn usual(chain: &Watched<'_>) -> [Alert; 4] {
             "ChainQuorumAtItsEdge",
             format!("kube_poddisruptionbudget_status_pod_disruptions_allowed{{{budget}}} == 0"),
             300,
-            "it stands still when one more voter goes down",
+            "the chain halts if one more voter goes down",
             false,
         ),
         alert(
             "ChainNodeRestarts",
             format!("increase(kube_pod_container_status_restarts_total{{{pod}}}[1h]) > 3"),
             0,
-            "container {{ $labels.container }} of {{ $labels.pod }} restarts again and again",
+            "container {{ $labels.container }} of {{ $labels.pod }} keeps restarting",
             true,
         ),
         alert(
@@ -91,7 +91,7 @@ fn usual(chain: &Watched<'_>) -> [Alert; 4] {
                  and predict_linear(kubelet_volume_stats_available_bytes{{{claim}}}[6h], 4 * 86400) < 0"
             ),
             3600,
-            "volume {{ $labels.persistentvolumeclaim }} is full within four days",
+            "volume {{ $labels.persistentvolumeclaim }} will be full within four days",
             true,
         ),
     ]

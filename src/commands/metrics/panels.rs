@@ -67,7 +67,7 @@ fn usual(chain: &Watched<'_>) -> [Panel; 3] {
     };
     [
         panel(
-            "Processors",
+            "CPU",
             format!(
                 "sum by (pod) (rate(container_cpu_usage_seconds_total{{container!=\"\",{pod}}}[5m]))"
             ),
@@ -81,7 +81,7 @@ fn usual(chain: &Watched<'_>) -> [Panel; 3] {
             "{{pod}}",
         ),
         panel(
-            "Volumes, free",
+            "Free volume space",
             format!("kubelet_volume_stats_available_bytes{{{claim}}}"),
             "bytes",
             "{{persistentvolumeclaim}}",

@@ -80,19 +80,19 @@ fn answer(block_interval: u32) -> Answer {
                 "ChainStandsStill",
                 format!("max({blocks}) == 0"),
                 60,
-                &format!("no block was made in {silence} s"),
+                &format!("no block was produced in {silence} s"),
             ),
             alert(
                 "ChainNodeBehind",
                 format!("{blocks} == 0 and on() max({blocks}) > 0"),
                 300,
-                "{{ $labels.instance }} executes no block, while others do",
+                "{{ $labels.instance }} executes no blocks, but other nodes do",
             ),
         ],
         panels: vec![
-            panel("Blocks a minute", format!("60 * {blocks}"), "short"),
+            panel("Blocks per minute", format!("60 * {blocks}"), "short"),
             panel(
-                "Time to execute a block",
+                "Block execution time",
                 format!("{} / {blocks}", rate("sum")),
                 "ms",
             ),

@@ -67,7 +67,7 @@ fn alerts() -> Vec<Alert> {
             "ChannelWithoutLeader",
             "sum by (channel) (consensus_etcdraft_is_leader{$chain}) == 0",
             60,
-            "channel {{ $labels.channel }} has no leader: nothing is ordered",
+            "channel {{ $labels.channel }} has no leader, so it orders no transactions",
         ),
         alert(
             "ChannelMissesOrderers",
@@ -90,7 +90,7 @@ fn certificate(end: i64, node: &str) -> Alert {
         name: "CertificateEnds".to_owned(),
         query: format!("vector({end} - time()) < {CERTIFICATE_NOTICE}"),
         seconds: 0,
-        summary: format!("a certificate of {node} ends in {{{{ $value | humanizeDuration }}}}"),
+        summary: format!("a certificate of {node} expires in {{{{ $value | humanizeDuration }}}}"),
         can_wait: true,
     }
 }
@@ -118,7 +118,7 @@ fn panels() -> Vec<Panel> {
             each,
         ),
         panel(
-            "Peers that are known",
+            "Known peers",
             "gossip_membership_total_peers_known{$chain}",
             "short",
             each,

@@ -23,13 +23,13 @@ pub fn alerts(network: &Network) -> Vec<Alert> {
             "BftStandsStill",
             "min by (channel) (consensus_smartbft_pool_count_of_elements{$chain}) > 0 and on (channel) max by (channel) (delta(consensus_BFT_committed_block_number{$chain}[2m])) == 0",
             60,
-            "channel {{ $labels.channel }} makes no block, and {{ $value }} requests or more wait on each orderer",
+            "channel {{ $labels.channel }} produces no blocks, and each orderer has at least {{ $value }} pending requests",
         ),
         alert(
             "BftOrdererHangs",
             "consensus_smartbft_pool_count_of_elements{$chain} > 0 and on (channel) min by (channel) (consensus_smartbft_pool_count_of_elements{$chain}) == 0",
             600,
-            "{{ $labels.instance }} holds {{ $value }} requests of channel {{ $labels.channel }}, and others hold none: restart it",
+            "only {{ $labels.instance }} has pending requests ({{ $value }}) in channel {{ $labels.channel }}; restart this orderer",
         ),
     ];
     // Orderers of other parties take part, and tell nothing here.
@@ -62,7 +62,7 @@ pub fn panels(network: &Network) -> Vec<Panel> {
             "none",
         ),
         panel(
-            "Requests that wait (BFT)",
+            "Pending requests (BFT)",
             "consensus_smartbft_pool_count_of_elements{$chain}",
             "short",
         ),
