@@ -141,7 +141,7 @@ mod tests {
         assert_eq!(alert.query, "vector(1800000000 - time()) < 2592000");
         assert_eq!(
             alert.summary,
-            "a certificate of peer0.org1 ends in {{ $value | humanizeDuration }}"
+            "a certificate of peer0.org1 expires in {{ $value | humanizeDuration }}"
         );
         let all = topology(Release::V2_5, Size::default(), &ROLES);
         let report = metrics(&all, &TestHost::new()).unwrap();
