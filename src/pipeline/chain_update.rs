@@ -8,6 +8,7 @@
 mod changed_options;
 mod checks;
 mod commit;
+mod defaults;
 mod differs;
 pub mod draining;
 mod entries;
@@ -141,6 +142,10 @@ pub async fn prepare_from<S: Store>(
         .unwrap_or_else(|| new_head(resolved, settings));
     let (last, mut public) = load_last_revision(store, &head).await?;
     public.init_limits |= super::init_limits::can_enable(&resolved.spec, last.as_ref());
+    let with_defaults = last
+        .as_ref()
+        .and_then(|last| defaults::keep_previous(resolved, last));
+    let resolved = with_defaults.as_ref().unwrap_or(resolved);
     let fixed = last
         .as_ref()
         .and_then(|last| entries::keep_fixed_keys(resolved, &head, last, &public));

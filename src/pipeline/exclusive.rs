@@ -88,7 +88,7 @@ fn option_for_claim<'a>(
         .map(|(name, schema)| (name.as_str(), schema))
 }
 
-fn place_of(service: &ResolvedService, option: &str) -> String {
+pub(super) fn place_of(service: &ResolvedService, option: &str) -> String {
     if service.role == STACK_ROLE {
         format!("/options/{option}")
     } else {

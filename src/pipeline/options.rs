@@ -6,7 +6,7 @@
 
 mod violations;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 use std::io::Read as _;
 use std::path::Path;
@@ -43,6 +43,8 @@ pub struct Options {
     pub public: Map<String, Value>,
     /// What may not, by property.
     pub secret: BTreeMap<String, Secret>,
+    /// The names of the options that the user set.
+    pub given: BTreeSet<String>,
 }
 
 impl Options {
@@ -92,6 +94,9 @@ pub fn is_secret(schema: &Value) -> bool {
 /// whose object names do not begin with the chain's name.
 pub const NAME_TAKEN: &str = "x-chain-name-taken";
 
+/// The key in an option's schema for its default in earlier releases. A chain that has this value keeps it.
+pub const PREVIOUS_DEFAULT: &str = "x-chain-previous-default";
+
 /// The stack's hint under [`NAME_TAKEN`]; empty when it has none.
 pub fn name_taken(schema: &Value) -> &str {
     properties(schema)
@@ -114,7 +119,10 @@ pub fn check(
     given: &Map<String, Value>,
     folder: &Path,
 ) -> Result<Options, Vec<OptionFault>> {
-    let mut options = Options::default();
+    let mut options = Options {
+        given: given.keys().cloned().collect(),
+        ..Options::default()
+    };
     let mut faults = Vec::new();
     let known: BTreeMap<&str, &Value> = properties(schema)
         .map(|(name, schema)| (name.as_str(), schema))
@@ -166,6 +174,7 @@ pub fn unchanged_defaults(schema: &Value, given: &Map<String, Value>) -> Option<
             .all(|(name, value)| public.get(name) == Some(value));
     is_unchanged.then(|| Options {
         public,
+        given: given.keys().cloned().collect(),
         ..Options::default()
     })
 }

@@ -41,4 +41,9 @@ fn chains_of_format_1_keep_every_key_and_their_genesis() {
             after.keys()
         );
     }
+    // The default of this option has changed. The stored chain keeps the old value until it is set.
+    let spec = || std::fs::read_to_string(place.path().join("fb/chain.yaml")).unwrap();
+    assert!(spec().contains("tickInterval: 500ms"), "{}", spec());
+    place.run("apply fb --output-dir fb --orderer-tick-interval 200ms");
+    assert!(spec().contains("tickInterval: 200ms"), "{}", spec());
 }

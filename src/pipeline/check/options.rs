@@ -6,11 +6,11 @@ use serde_json::{Map, Value, json};
 
 use super::{Check, CheckedPlugin};
 use crate::pipeline::exclusive;
-use crate::pipeline::options::{NAME_TAKEN, is_secret, properties, validator};
+use crate::pipeline::options::{NAME_TAKEN, PREVIOUS_DEFAULT, is_secret, properties, validator};
 use crate::plugin::flags;
 
 /// The keys that begin with `x-chain-` and have a meaning for this host.
-const KEYS: [&str; 7] = [
+const KEYS: [&str; 8] = [
     "x-chain-secret",
     "x-chain-fixed",
     "x-chain-scope",
@@ -18,6 +18,7 @@ const KEYS: [&str; 7] = [
     "x-chain-addresses",
     exclusive::CLAIM_KEY,
     NAME_TAKEN,
+    PREVIOUS_DEFAULT,
 ];
 
 /// The schema of the options.

@@ -153,12 +153,17 @@ pub struct Raft {
 
 impl Plugin for Raft {
     fn descriptor() -> Descriptor {
+        let mut tick_interval =
+            options::duration_option(TICK_INTERVAL, "duration of one Raft tick");
+        if let Some(schema) = tick_interval.as_object_mut() {
+            schema.insert("x-chain-previous-default".to_owned(), json!("500ms"));
+        }
         let mut all = descriptor::descriptor(
             "orderer_raft",
             "orderers: Raft, which works while a majority of the orderers is running",
             &SERIES,
             json!({
-                "tickInterval": options::duration_option(TICK_INTERVAL, "duration of one Raft tick"),
+                "tickInterval": tick_interval,
                 "electionTick": options::integer_option(1, 10, "ticks without a leader before an election starts; must be greater than heartbeatTick"),
                 "heartbeatTick": options::integer_option(1, 1, "ticks between leader heartbeats"),
                 "maxInflightBlocks": options::integer_option(1, 5, "maximum number of blocks in flight to followers"),
