@@ -34,6 +34,8 @@ pub struct Scope {
     pub namespace: Option<String>,
     /// The chain that the command works on.
     pub chain: Option<String>,
+    /// The flags with which the command writes to a folder instead of a cluster, as separate words.
+    pub folder: Vec<String>,
 }
 
 /// A process runs one command. Errors are formatted far from the parsed flags, so the scope is global.
@@ -60,6 +62,14 @@ impl Scope {
         }
     }
 
+    /// Records the flags that select a folder, so that a suggested `create` or `apply` does not change a cluster.
+    pub fn select_folder(flags: Vec<String>) {
+        let mut scope = SCOPE.write().unwrap_or_else(PoisonError::into_inner);
+        if let Some(scope) = scope.as_mut() {
+            scope.folder = flags;
+        }
+    }
+
     /// Returns the quoted flags that a command with these arguments lacks.
     fn missing_flags(&self, arguments: &[&str]) -> Vec<String> {
         let has = |names: &[&str]| {
@@ -72,6 +82,9 @@ impl Scope {
         }
         let lacks = |flags: &[String]| flags.first().is_some_and(|flag| !has(&[flag]));
         let mut words: Vec<&str> = Vec::new();
+        if matches!(arguments, ["create" | "apply" | "join", ..]) && lacks(&self.folder) {
+            words.extend(self.folder.iter().map(String::as_str));
+        }
         if lacks(&self.identity) {
             words.extend(self.identity.iter().map(String::as_str));
         }
@@ -121,10 +134,10 @@ impl Suggestion {
 
     /// A command of `kubectl` itself.
     pub fn kubectl(arguments: impl IntoIterator<Item = impl Into<String>>) -> Self {
-        Self {
-            program: "kubectl",
-            ..Self::chain(arguments)
-        }
+        let mut suggestion = Self::chain(arguments);
+        suggestion.program = "kubectl";
+        suggestion.scope.folder.clear();
+        suggestion
     }
 
     /// Adds more arguments.
@@ -187,6 +200,7 @@ mod tests {
             context: Some("west".into()),
             namespace: Some("staging".into()),
             chain: Some("demo".into()),
+            folder: Vec::new(),
         }
     }
 

@@ -128,7 +128,7 @@ impl ConnectFlags {
             server,
             context: self.context.clone(),
             namespace: self.namespace.clone(),
-            chain: None,
+            ..Scope::default()
         }
     }
 

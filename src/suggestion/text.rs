@@ -93,6 +93,10 @@ fn flags_for(arguments: &[&str], is_chain: bool, scope: &Scope) -> Vec<String> {
     let chain = scope.chain.as_deref();
     let chain = chain.filter(|name| is_chain && is_in(CHAIN_VERBS, verb) && !selects_chain(name));
     let chain = chain.map(|name| format!("--chain {}", super::quote(name)));
+    let mut scope = scope.clone();
+    if !is_chain {
+        scope.folder.clear();
+    }
     let flags = chain.into_iter().chain(scope.missing_flags(arguments));
     flags.collect()
 }

@@ -93,6 +93,7 @@ fn counts_that_cannot_work_are_refused_before_any_work() {
             total,
         ),
         ("stack: fabric, orgs: 1000, peers: 1000", total),
+        ("stack: evm, nodes: 10000", "node list"),
         (
             "stack: fabric, orgs: 101, channels: 1, chaincodes: 1000",
             "too many chaincode servers",

@@ -101,7 +101,9 @@ impl Tool {
     }
 
     pub fn output(&self, line: &str) -> Output {
-        self.command(line).output().unwrap()
+        let output = self.command(line).output().unwrap();
+        hints::check(line, &output);
+        output
     }
 
     pub fn path(&self, name: &str) -> PathBuf {

@@ -2,6 +2,9 @@
 
 #![allow(dead_code)]
 
+#[path = "hints.rs"]
+mod hints;
+
 use std::collections::BTreeMap;
 use std::path::PathBuf;
 
@@ -93,6 +96,7 @@ impl Operator {
     /// Runs the command, and returns exit code, stdout and stderr.
     pub fn output(&self, line: &str) -> (Option<i32>, String, String) {
         let output = self.command(line).output().unwrap();
+        hints::check(line, &output);
         let text = |bytes: &[u8]| String::from_utf8_lossy(bytes).into_owned();
         (
             output.status.code(),

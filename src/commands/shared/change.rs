@@ -46,7 +46,7 @@ use crate::plugin::{Catalog, Runtime};
 use crate::spec::names::invalid_namespace;
 use crate::spec::{ChainFile, LoadedSpec, Metadata};
 use crate::state::{ClusterRecord, RevisionCommand, Store, StoredHead};
-use crate::suggestion::suggest;
+use crate::suggestion::{Scope, suggest};
 use crate::ui::{Message, Printer};
 
 /// `--dry-run`.
@@ -302,6 +302,11 @@ impl Change {
         party: Option<PartyChange>,
         context: &mut Context,
     ) -> anyhow::Result<bool> {
+        if let Some(folder) = &self.output_dir {
+            let mut flags = vec!["--output-dir".to_owned(), folder.display().to_string()];
+            flags.extend(self.no_secrets.then(|| "--no-secrets".to_owned()));
+            Scope::select_folder(flags);
+        }
         let mut request = self.resolve_request(verb, name, files, context).await?;
         request.party = party;
         self.execute(verb, &mut request, context).await
