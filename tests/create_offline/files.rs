@@ -311,13 +311,16 @@ fn entries_may_be_names_and_numbers_may_be_quoted() {
             "  orgs: 1\n  channels:\n    trade: {orgs: [org1]}\n",
             [
                 "chain.yaml:4: channels[0]: unknown field `trade`",
-                "such as `channels: [{name: mychannel",
+                "for example, `channels: [{name: mychannel",
             ],
         ),
         ("  peers: many: 2\n", ["chain.yaml:3:", "a second `:`"]),
         (
             "  orgs: 9999\n",
-            ["chain.yaml:3: orgs: a number from 0 to 1000", "error:"],
+            [
+                "chain.yaml:3: orgs: expected a number from 0 to 1000",
+                "error:",
+            ],
         ),
     ] {
         place.save("chain.yaml", format!("spec:\n  stack: fabric\n{text}"));

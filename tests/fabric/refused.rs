@@ -63,7 +63,7 @@ async fn what_cannot_work_is_refused_by_its_name() {
         "kind: Chain\nmetadata: {name: bad}\nspec:\n  stack: fabric\n  orgs:\n  - {name: a, mspId: X}\n  - name: b\n    mspId: X\n",
     );
     let said = one.fails("create -f chain.yaml --dry-run=client -o name");
-    assert!(said.contains("both X"), "{said}");
+    assert!(said.contains("the same MSP ID, X"), "{said}");
     // An even number of orderers works, and is warned of.
     let (code, _, said) =
         one.output("create even --stack fabric --orderers 2 --channel c --dry-run=client -o name");

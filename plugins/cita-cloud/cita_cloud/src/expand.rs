@@ -58,8 +58,8 @@ pub fn expand(
     let blocks = port_block::all(spec, options.port_blocks.as_deref(), exposure.range(count))?;
     exposure.peers = clusters.len() > 1 && exposure.kind != ServiceType::ClusterIp;
     if is_current && exposure.peers {
-        let message = "release 6.7 cannot wait for the addresses that clusters assign: a node is known by a name in its certificate, which is made before";
-        let hint = "give each node or cluster a `host` that leads to port 40000 (UDP) of its node, and take `--expose-type ClusterIP`";
+        let message = "release 6.7 cannot use addresses that clusters assign later, because each node's certificate must include its hostname";
+        let hint = "set `host` on each node or cluster to an address that reaches the node's UDP port 40000, and use `--expose-type ClusterIP`";
         return Err(vec![error("clusters", "/clusters", message).hint(hint)]);
     }
     let chain_born = find(existing, CHAIN).map_or(now_ms, |chain| chain.born_ms);
@@ -127,7 +127,7 @@ fn options(spec: &ExpandSpec) -> Result<Options, Diagnostics> {
         vec![error(
             "options",
             "/options",
-            format!("options do not fit: {fault}"),
+            format!("invalid options: {fault}"),
         )]
     })?;
     if let Some(admin) = &options.super_admin {
@@ -147,8 +147,8 @@ fn options(spec: &ExpandSpec) -> Result<Options, Diagnostics> {
     if spec.release == v6::RELEASE
         && let Some((name, _)) = older.into_iter().find(|(_, is_set)| *is_set)
     {
-        let message = format!("`{name}` is for releases before 6.7");
-        let hint = "metrics of 6.7 are served by its services: kubectl chain metrics; a shell is in each container: kubectl chain exec";
+        let message = format!("`{name}` is supported only in releases before 6.7");
+        let hint = "in release 6.7, use the `metrics` command for metrics and the `exec` command for a shell";
         return Err(vec![
             error("release", &format!("/options/{name}"), message).hint(hint),
         ]);
@@ -156,13 +156,12 @@ fn options(spec: &ExpandSpec) -> Result<Options, Diagnostics> {
     if let Some(named) = &options.authorities {
         Authorities::parse(named)?;
         if spec.release == v6::RELEASE {
-            let message = "parties of release 6.7 cannot found a chain together, since each would have an authority of its own for certificates";
+            let message = "release 6.7 does not support several parties, because each party would have its own certificate authority";
             return Err(vec![error("authorities", "/options/authorities", message)]);
         }
         if options.super_admin.is_none() {
-            let message =
-                "parties that found a chain together have one super admin, and none is named";
-            let hint = "`--super-admin` with the same address for all of them";
+            let message = "a super admin is required when several parties create a chain together";
+            let hint = "pass the same `--super-admin` address for every party";
             return Err(vec![
                 error("super-admin", "/options/superAdmin", message).hint(hint),
             ]);
@@ -190,7 +189,7 @@ fn check_removed(existing: &[Subject], places: &[PlannedNode<'_>]) -> Result<(),
     };
     let last = existing_nodes.last().map_or("", |it| it.name.as_str());
     let message = format!(
-        "node {} cannot be removed: raft counts its nodes from 0 without a gap, so only the last one, {last}, can go",
+        "node {} cannot be removed: raft IDs must be consecutive, so only the last node, {last}, can be removed",
         gone.name
     );
     Err(vec![
@@ -231,7 +230,12 @@ fn check_names(
             ];
             let mut own = own.into_iter().chain(monitor);
             let taken = own.find(|name| !services.insert(name.clone()));
-            taken.map(|name| format!("node name {}: another Service is called {name}", place.name))
+            taken.map(|name| {
+                format!(
+                    "node name {}: another Service is already named {name}",
+                    place.name
+                )
+            })
         };
         faults.extend(why.map(|why| error("name", &place.name_pointer(), why)));
     }
@@ -259,7 +263,7 @@ fn node(
         return Err(vec![error(
             "cluster",
             &path,
-            format!("there is no cluster {cluster}"),
+            format!("unknown cluster {cluster}"),
         )]);
     }
     let setting = |key: &str| settings.and_then(|it| it.get(key)).and_then(Value::as_str);

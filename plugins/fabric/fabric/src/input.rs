@@ -233,7 +233,7 @@ fn refused(key: &str, fault: &DeserializeError) -> Diagnostics {
     let inner = field.rsplit(['.', ']']).next().unwrap_or_default();
     let like = |key: &str| EXAMPLES.into_iter().find(|(name, _)| *name == key);
     match like(inner).or_else(|| like(key)) {
-        Some((_, like)) => refuse_with(key, &path, message, format!("such as `{like}`")),
+        Some((_, like)) => refuse_with(key, &path, message, format!("for example, `{like}`")),
         None => refuse(key, &path, message),
     }
 }
@@ -249,7 +249,7 @@ pub fn several<T: DeserializeOwned>(
     let read = Tree::of_json(said).read();
     let read: Several<T> = read.map_err(|fault| refused(key, &fault))?;
     if matches!(read, Several::Count(count) if u64::from(count) > MOST) {
-        let message = format!("{key}: a number from 0 to {MOST} is expected");
+        let message = format!("{key}: expected a number from 0 to {MOST}");
         return Err(refuse(key, &format!("/{key}"), message));
     }
     Ok(Some(read))
@@ -279,8 +279,10 @@ pub fn count(spec: &ExpandSpec, key: &str) -> Result<Option<u32>, Diagnostics> {
             _ => Err(refuse_with(
                 key,
                 &format!("/{key}"),
-                format!("{key}: a number from 0 to {MOST} is expected"),
-                format!("nodes that differ are listed in their organisation: `orgs[].{key}`"),
+                format!("{key}: expected a number from 0 to {MOST}"),
+                format!(
+                    "to configure nodes individually, list them under their organization: `orgs[].{key}`"
+                ),
             )),
         },
     }

@@ -99,7 +99,7 @@ pub fn read(spec: &ExpandSpec, options: &Options) -> Result<Vec<Org>, Diagnostic
         let path = "/options/ordererOrg";
         if entries.iter().any(|org| org.name == options.orderer_org) {
             let message = format!(
-                "organisation {} is to order, and is listed without `ordering: true`",
+                "organization {} is the ordering organization, but is listed without `ordering: true`",
                 options.orderer_org
             );
             return Err(refuse(key::ORGS, path, message));
@@ -134,7 +134,7 @@ fn resolve_org(
     entry: input::Org,
     identities: &mut IdentityCount,
 ) -> Result<Org, Diagnostics> {
-    check_name(&entry.name, "organisation", &format!("{path}/name"))?;
+    check_name(&entry.name, "organization", &format!("{path}/name"))?;
     let namespace = match (&entry.namespace, options.namespaces) {
         (Some(namespace), _) => namespace.clone(),
         (None, Namespaces::PerOrg) => entry.name.clone(),
@@ -149,7 +149,7 @@ fn resolve_org(
     } else {
         if entry.orderers.is_some() {
             let message = format!(
-                "organisation {} lists `orderers` without `ordering: true`",
+                "organization {} lists `orderers` without `ordering: true`",
                 entry.name
             );
             let hint = "add `ordering: true`, or remove `orderers`";
@@ -238,7 +238,7 @@ fn check_name(name: &str, what: &str, path: &str) -> Result<(), Diagnostics> {
         return Err(refuse("name", path, message));
     }
     let hint = format!(
-        "it names a Service or a namespace, so it is a DNS label, such as `{near}`; its name in channels is `mspId`"
+        "use a DNS label such as `{near}`, because the name is used for a Service or a namespace; `mspId` sets the name in channels"
     );
     Err(refuse_with("name", path, message, hint))
 }
@@ -249,21 +249,23 @@ fn check_distinct(orgs: &[Org]) -> Result<(), Diagnostics> {
     for org in orgs {
         let name = org.entry.name.as_str();
         if !names.insert(name) {
-            let message = format!("two organisations are named {name}");
+            let message = format!("two organizations are named {name}");
             return Err(refuse(key::ORGS, "/orgs", message));
         }
         if let Some(why) = names::not_an_msp_id(&org.msp_id) {
-            let message = format!("organisation {name}: {:?} is no MSP id: {why}", org.msp_id);
-            let hint = "such as `Org1MSP`: channels and policies use it";
+            let message = format!(
+                "organization {name}: invalid MSP ID {:?}: {why}",
+                org.msp_id
+            );
+            let hint = "use an ID such as `Org1MSP`; channels and policies refer to it";
             return Err(refuse_with("mspId", "/orgs", message, hint));
         }
         if let Some(other) = ids.insert(&org.msp_id, name) {
             let message = format!(
-                "organisations {other} and {name} are both {} in channels",
+                "organizations {other} and {name} have the same MSP ID, {}",
                 org.msp_id
             );
-            let hint =
-                "give one of them another `mspId`: a channel tells organisations apart by it";
+            let hint = "set a different `mspId` for one of them; channels identify organizations by MSP ID";
             return Err(refuse_with("mspId", "/orgs", message, hint));
         }
     }
@@ -358,7 +360,7 @@ fn pod(
             ((of_kind, node.name.as_str()), path)
         }
         _ if org.has_own_namespace => ((CHAIN, chain.as_str()), "/chain".to_owned()),
-        _ => (("organisation", org.entry.name.as_str()), org.path.clone()),
+        _ => (("organization", org.entry.name.as_str()), org.path.clone()),
     };
     crate::names::check_workload(&workload, part, &path)?;
     let full = format!("{}.{}", node.name, org.entry.name);

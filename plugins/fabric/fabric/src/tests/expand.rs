@@ -211,7 +211,7 @@ fn what_cannot_work_is_refused_with_a_reason() {
         ),
         (
             json!({"orgs": [{"name": "a", "mspId": "X"}, {"name": "b", "mspId": "X"}]}),
-            &["both X", "mspId"],
+            &["the same MSP ID, X", "mspId"],
         ),
         (
             json!({"orgs": [{"name": "a", "peers": -1}]}),
@@ -288,7 +288,7 @@ fn what_cannot_work_is_refused_with_a_reason() {
         ),
         (
             json!({"orgs": [{"name": "a", "mspId": "Org_1"}]}),
-            &["organisation a", "`_`", "no MSP id"],
+            &["organization a", "`_`", "invalid MSP ID"],
         ),
         (
             json!({"channels": [{"name": "c"}], "chaincodes": [{"name": "1basic", "image": "x"}]}),
@@ -296,7 +296,7 @@ fn what_cannot_work_is_refused_with_a_reason() {
         ),
         (
             json!({"orgs": [{"name": "a"}, {"name": "a"}]}),
-            &["two organisations"],
+            &["two organizations"],
         ),
         (json!({"orgs": [{"nam": "a"}]}), &["/orgs/0", "nam"]),
         (
