@@ -62,7 +62,7 @@ impl Clusters {
         if let NamespaceState::Exists { uid, .. } =
             namespace_state(&self.home, &self.home.namespace).await?
         {
-            known.insert(uid, "the home of the chain".to_owned());
+            known.insert(uid, "the chain's primary namespace".to_owned());
         }
         for (name, record) in records {
             let Some(connection) = self.others.get(name) else {

@@ -26,7 +26,7 @@ pub enum CopyError {
     #[error(transparent)]
     Exec(#[from] ExecError),
     /// It ended with an error: there may be no such file, or no `tar` in the image.
-    #[error("tar in {at} ended with exit code {code}: {said}")]
+    #[error("tar in {at} failed with exit code {code}: {said}")]
     Failed {
         /// `pod/container`.
         at: String,
@@ -36,7 +36,7 @@ pub enum CopyError {
         said: String,
     },
     /// The connection ended without an exit status.
-    #[error("the connection to tar in {at} broke{}", after_colon(stderr))]
+    #[error("lost the connection to tar in {at}{}", after_colon(stderr))]
     Disconnected {
         /// `pod/container`.
         at: String,
@@ -45,7 +45,7 @@ pub enum CopyError {
     },
     /// No data was transferred for too long.
     #[error(
-        "tar in {at} transferred no data for {} s{}\nhint: check that the volume is not full; --timeout sets a longer limit",
+        "tar in {at} transferred no data for {} s{}\nhint: check that the volume is not full, or increase --timeout",
         after.as_secs(),
         after_colon(stderr)
     )]
@@ -333,7 +333,7 @@ async fn pack(from: &Path, name: &str, archive: &mut (impl AsyncWrite + Unpin)) 
             tokio::io::BufReader::new(FileReader(std::fs::File::open(&path)?)).take(entry.size);
         if tokio::io::copy(&mut file, archive).await? < entry.size {
             return Err(io::Error::other(format!(
-                "{} became shorter",
+                "{} was truncated during the copy",
                 path.display()
             )));
         }

@@ -35,7 +35,7 @@ pub(super) fn to_object(
     {
         return git_head::to_object(head, applied, &version.token);
     }
-    let what = format!("the head of chain {:?}", head.chain);
+    let what = format!("the state ConfigMap of chain {:?}", head.chain);
     let bytes = to_json(&what, head)?;
     let object = applyset_parent(HEAD, &head.chain, &head.uid, namespace, &head.group_kinds);
     let (map, key, value, size) = if bytes.len() <= PLAIN_LIMIT {
@@ -66,7 +66,7 @@ pub(super) fn to_object(
 pub(super) fn to_text(what: &str, json: Vec<u8>) -> Result<String, StoreError> {
     String::from_utf8(json).map_err(|_| StoreError::CannotStore {
         what: what.to_owned(),
-        why: "its JSON is not UTF-8".to_owned(),
+        why: "the JSON is not valid UTF-8".to_owned(),
     })
 }
 
@@ -147,11 +147,11 @@ pub(super) fn stored_json(object: &Value) -> Result<Vec<u8>, StoreError> {
     } else if let Some(packed) = entry("binaryData", PACKED_KEY) {
         let packed = BASE64
             .decode(packed)
-            .map_err(|_| damaged("head.json.gz is not base64"))?;
+            .map_err(|_| damaged("head.json.gz is not valid base64"))?;
         gunzip(&what, &packed)
     } else {
         Err(damaged(
-            "it holds no head.json; it is not the head of a chain",
+            "head.json is missing, so this is not the state ConfigMap of a chain",
         ))
     }
 }

@@ -16,7 +16,7 @@ pub(super) fn to_object(
     namespace: &str,
     version: Option<&str>,
 ) -> Result<Value, StoreError> {
-    let what = format!("the signpost of chain {:?}", reference.chain);
+    let what = format!("the reference ConfigMap of chain {:?}", reference.chain);
     let text = to_text(&what, to_json(&what, reference)?)?;
     let HomeReference {
         chain,
@@ -41,7 +41,7 @@ pub(super) fn from_object(object: &Value) -> Result<HomeReference, StoreError> {
         .and_then(Value::as_str)
         .ok_or_else(|| StoreError::Damaged {
             what: what.clone(),
-            why: format!("it holds no {KEY}"),
+            why: format!("{KEY} is missing"),
         })?;
     from_json(&what, text.as_bytes())
 }

@@ -19,6 +19,7 @@ use crate::state::store::check_home_reference;
 use crate::state::{
     ClusterNamespace, Head, HomeLocation, HomeReference, Phase, Store as _, StoreError,
 };
+use crate::suggestion::{Suggestion, suggest};
 
 /// Namespaces read or written at once.
 const MAX_CONCURRENT: usize = 16;
@@ -184,8 +185,10 @@ impl ClusterStore {
                 Err(ClusterError::AlreadyExists { .. } | ClusterError::Conflict { .. }) => {}
                 Err(error) if error.is_not_found() && is_there => {}
                 Err(error) => {
-                    let action =
-                        format!("write the signpost of chain {:?} in {location}", self.chain);
+                    let action = format!(
+                        "write the reference ConfigMap of chain {:?} in {location}",
+                        self.chain
+                    );
                     return Err(backend(action, error.of_cluster(location.cluster)));
                 }
             }
@@ -209,7 +212,10 @@ impl ClusterStore {
             .get(&self.config_map, location.namespace, &name)
             .await
             .map_err(|error| {
-                let action = format!("see whether {location} is free for chain {:?}", self.chain);
+                let action = format!(
+                    "check whether {location} is available for chain {:?}",
+                    self.chain
+                );
                 backend(action, error.of_cluster(location.cluster))
             })?;
         let Some(object) = found else {
@@ -236,46 +242,46 @@ impl ClusterStore {
         owner: &Owner,
     ) -> StoreError {
         let (chain, name) = (&self.chain, head_name(&self.chain));
-        let near = if location.cluster.is_empty() || context.is_empty() {
-            String::new()
+        let context = if location.cluster.is_empty() {
+            ""
         } else {
-            format!(" --context {context}")
+            context
         };
-        let other = |way: &str| {
-            format!(
-                "give this chain another name, or delete the other: kubectl chain delete {chain} {way}"
-            )
-        };
-        let here = format!("-n {}{near}", location.namespace);
-        let (whose, hint) = match owner {
-            Owner::HomeReference(there) => {
-                let home = &there.home;
-                let way = match home.context {
-                    None => format!("-n {}{near}", home.namespace),
-                    Some(_) => home.flags(),
-                };
-                let whose = format!("belongs to another chain {chain:?}, whose home is {home}");
-                (whose, other(&way))
+        let here =
+            |command: Suggestion| command.in_namespace(location.namespace).in_context(context);
+        let delete = suggest!("delete", chain);
+        let (whose, remedy) = match owner {
+            Owner::HomeReference(reference) => {
+                let home = &reference.home;
+                let delete = delete.in_namespace(&home.namespace);
+                let delete = delete.in_context(home.context.as_deref().unwrap_or(context));
+                (
+                    format!("belongs to another chain {chain:?}, which is managed from {home}"),
+                    format!("to delete the other chain, run: {delete}"),
+                )
             }
             Owner::Head(head) if head.phase == Phase::Tombstone => (
                 format!(
-                    "is the head of another chain {chain:?}, which was deleted and keeps its keys"
+                    "holds the state of another chain {chain:?}, which was deleted but keeps its keys"
                 ),
                 format!(
-                    "give this chain another name, or, if nobody needs the other's keys and volumes: kubectl chain delete {chain} --purge {here}"
+                    "if the keys and volumes of the other chain are no longer needed, run: {}",
+                    here(delete.with(["--purge"]))
                 ),
             ),
             Owner::Head(_) => (
-                format!("is the head of another chain {chain:?}"),
-                other(&here),
+                format!("holds the state of another chain {chain:?}"),
+                format!("to delete the other chain, run: {}", here(delete)),
             ),
             Owner::Unreadable(_) | Owner::Unknown => (
-                "belongs to no known chain".to_owned(),
+                "does not belong to a known chain".to_owned(),
                 format!(
-                    "give this chain another name, or, if nobody needs it: kubectl delete configmap {name} {here}"
+                    "if the ConfigMap is no longer needed, run: {}",
+                    here(Suggestion::kubectl(["delete", "configmap", name.as_str()]))
                 ),
             ),
         };
+        let hint = format!("give this chain another name, or, {remedy}");
         StoreError::NamespaceTaken {
             chain: chain.clone(),
             place: location.to_string(),

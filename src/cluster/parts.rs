@@ -45,7 +45,9 @@ pub(super) fn gunzip(what: &str, bytes: &[u8]) -> Result<Vec<u8>, StoreError> {
         .read_to_end(&mut out)
         .map_err(|error| damaged(error.to_string()))?;
     if out.len() as u64 > MAX_DECOMPRESSED {
-        return Err(damaged(format!("it grows beyond {MAX_DECOMPRESSED} bytes")));
+        return Err(damaged(format!(
+            "the decompressed data exceeds {MAX_DECOMPRESSED} bytes"
+        )));
     }
     Ok(out)
 }
@@ -68,11 +70,11 @@ pub(super) fn decode_part(what: &str, part: &Value) -> Result<Vec<u8>, StoreErro
         .and_then(Value::as_str)
         .ok_or_else(|| StoreError::Damaged {
             what: what.to_owned(),
-            why: format!("no {PART_KEY}"),
+            why: format!("{PART_KEY} is missing"),
         })?;
     let compressed = BASE64.decode(text).map_err(|_| StoreError::Damaged {
         what: what.to_owned(),
-        why: format!("{PART_KEY} is not base64"),
+        why: format!("{PART_KEY} is not valid base64"),
     })?;
     gunzip(what, &compressed)
 }
@@ -104,6 +106,6 @@ mod tests {
         let bomb = gzip(&vec![0_u8; 65 << 20]);
         assert!(bomb.len() < 100_000);
         let error = gunzip("head", &bomb).unwrap_err().to_string();
-        assert!(error.contains("grows"), "{error}");
+        assert!(error.contains("exceeds"), "{error}");
     }
 }

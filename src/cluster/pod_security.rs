@@ -9,8 +9,7 @@ use super::labels::meta;
 use super::preflight::Finding;
 
 /// What to do about a pod that a namespace does not allow.
-pub(super) const HINT: &str =
-    "use a namespace that allows it, or images that run without these rights";
+pub(super) const HINT: &str = "use a namespace with a less strict Pod Security level, or images that run without these privileges";
 
 /// The violations of a level, `baseline` or `restricted`, by one object's pod template; none for kinds without one.
 pub(super) fn violations(object: &Value, level: &str) -> Option<Finding> {
@@ -73,7 +72,7 @@ pub(super) fn violations(object: &Value, level: &str) -> Option<Finding> {
     }
     Some(Finding::error(
         format!(
-            "{}/{}: its pods violate the pod security level {level:?} that namespace {:?} enforces: {}",
+            "{}/{}: the pods violate the Pod Security level {level:?} that namespace {:?} enforces: {}",
             kind.to_lowercase(),
             meta(object, "name"),
             meta(object, "namespace"),
@@ -127,13 +126,13 @@ fn container_faults(pod: &Value, container: &Value, restricted: bool) -> Vec<Str
             .collect()
     };
     if !listed("/capabilities/drop").contains(&"ALL") {
-        faults.push("capabilities.drop must have ALL".to_owned());
+        faults.push("capabilities.drop must include ALL".to_owned());
     }
     if listed("/capabilities/add")
         .iter()
         .any(|c| *c != "NET_BIND_SERVICE")
     {
-        faults.push("capabilities.add may only have NET_BIND_SERVICE".to_owned());
+        faults.push("capabilities.add may only include NET_BIND_SERVICE".to_owned());
     }
     faults
 }

@@ -106,10 +106,10 @@ pub fn not_ready_reason<'a>(
         }
     }
     if !state.observed {
-        return Some("the controller has not seen the change yet".to_owned());
+        return Some("the controller has not observed the change yet".to_owned());
     }
     if own.is_empty() && state.wanted > 0 {
-        return Some("there is no pod yet".to_owned());
+        return Some("no pod has been created yet".to_owned());
     }
     Some(format!(
         "{} of {} pods are ready",
@@ -405,7 +405,7 @@ mod tests {
         );
         assert_eq!(
             not_ready_reason(&sts(0, 1), &[], &[]).unwrap(),
-            "there is no pod yet"
+            "no pod has been created yet"
         );
     }
 }

@@ -273,12 +273,12 @@ async fn update_group<H: Hooks>(
                 member: update
                     .todo
                     .first()
-                    .map_or_else(|| "its end".to_owned(), |next| show_object(&next.id)),
+                    .map_or_else(|| "completion".to_owned(), |next| show_object(&next.id)),
                 reason: format!(
-                    "{} was updated and did not become ready within {} s: {}",
+                    "{} was updated but did not become ready within {} s: {}",
                     show_object(id),
                     timeout.as_secs(),
-                    down.get(id).map_or("no reason seen", String::as_str),
+                    down.get(id).map_or("no reason reported", String::as_str),
                 ),
             });
         }
@@ -318,7 +318,7 @@ async fn update_group<H: Hooks>(
                 limit.why.clone()
             } else {
                 format!(
-                    "{} of {} members are down, {} may be: {}",
+                    "{} of {} members are down (at most {} allowed): {}",
                     others.len(),
                     limit.members.len(),
                     limit.most,

@@ -155,7 +155,8 @@ async fn wait_ready(
             return Err(ClusterError::NotReady {
                 what: kind.show(name),
                 after: timeout,
-                why: why.unwrap_or_else(|| "the storage says nothing of it".to_owned()),
+                why: why
+                    .unwrap_or_else(|| "the storage driver has not reported a status".to_owned()),
             });
         }
         tokio::time::sleep(POLL).await;

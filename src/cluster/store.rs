@@ -137,7 +137,12 @@ impl Store for ClusterStore {
             .connection
             .get(&self.config_map, &self.namespace, &head_name(&self.chain))
             .await
-            .map_err(|error| backend(format!("read the head of chain {:?}", self.chain), error))?;
+            .map_err(|error| {
+                backend(
+                    format!("read the state ConfigMap of chain {:?}", self.chain),
+                    error,
+                )
+            })?;
         let Some(object) = found else {
             return Ok(None);
         };
@@ -172,7 +177,7 @@ impl Store for ClusterStore {
                 }),
             },
             Err(error) => Err(backend(
-                format!("write the head of chain {:?}", self.chain),
+                format!("write the state ConfigMap of chain {:?}", self.chain),
                 error,
             )),
         }
@@ -199,7 +204,7 @@ impl Store for ClusterStore {
                 _ => Ok(HeadPut::Conflict),
             },
             Err(error) => Err(backend(
-                format!("write the head of chain {:?}", self.chain),
+                format!("write the state ConfigMap of chain {:?}", self.chain),
                 error,
             )),
         }
@@ -219,7 +224,7 @@ impl Store for ClusterStore {
             Ok(_) => Ok(HeadPut::Written(version.clone())),
             Err(ClusterError::Conflict { .. }) => Ok(HeadPut::Conflict),
             Err(error) => Err(backend(
-                format!("delete the head of chain {:?}", self.chain),
+                format!("delete the state ConfigMap of chain {:?}", self.chain),
                 error,
             )),
         }
@@ -245,7 +250,12 @@ impl Store for ClusterStore {
             namespaces: &namespaces,
         };
         let found = find_claim_holder(&self.connection, own, claims).await;
-        found.map_err(|error| backend("list the heads of other chains".to_owned(), error))
+        found.map_err(|error| {
+            backend(
+                "list the state ConfigMaps of other chains".to_owned(),
+                error,
+            )
+        })
     }
 
     async fn read_vault(
@@ -294,7 +304,7 @@ impl Store for ClusterStore {
             .of(location)?
             .get(&self.secret, location.namespace, name)
             .await
-            .map_err(|error| backend(format!("read vault {name:?}"), error))?;
+            .map_err(|error| backend(format!("read key Secret {name:?}"), error))?;
         found.as_ref().map(vault_object::from_object).transpose()
     }
 
@@ -304,7 +314,7 @@ impl Store for ClusterStore {
         name: &str,
         vault: &Vault,
     ) -> Result<VaultCreation, StoreError> {
-        let what = format!("vault {name:?} of subject {:?}", vault.subject);
+        let what = format!("key Secret {name:?} of {:?}", vault.subject);
         let mut object = vault_object::to_object(&self.chain, location.namespace, name, vault)?;
         if let (Some(born), Some(annotations)) = (
             self.births.get(&vault.subject),
@@ -342,7 +352,7 @@ impl Store for ClusterStore {
         if digest_of(&json) != digest {
             return Err(StoreError::Damaged {
                 what: chunked.what,
-                why: "its digest differs".to_owned(),
+                why: "digest mismatch".to_owned(),
             });
         }
         from_json(&chunked.what, &json)
@@ -355,7 +365,7 @@ impl Store for ClusterStore {
         if differing.iter().any(Option::is_some) {
             return Err(StoreError::Damaged {
                 what: chunked.what,
-                why: "another ConfigMap of that name is there".to_owned(),
+                why: "a different ConfigMap with the same name already exists".to_owned(),
             });
         }
         Ok(digest)

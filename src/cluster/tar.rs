@@ -176,13 +176,13 @@ fn number(field: &[u8]) -> io::Result<u64> {
         return Ok(0);
     }
     u64::from_str_radix(digits, 8)
-        .map_err(|_| io::Error::other("what the container sends is no archive of tar"))
+        .map_err(|_| io::Error::other("the container sent an invalid tar archive"))
 }
 
 /// The content of an entry that is about the next one.
 async fn content(from: &mut (impl AsyncRead + Unpin), size: u64) -> io::Result<Vec<u8>> {
     if size > MAX_NAME {
-        return Err(io::Error::other("a name in the archive is too long"));
+        return Err(io::Error::other("a file name in the archive is too long"));
     }
     let mut bytes = Vec::new();
     let whole = size + padding(size);

@@ -38,7 +38,7 @@ pub(super) fn to_object(
     name: &str,
     vault: &Vault,
 ) -> Result<Value, StoreError> {
-    let what = format!("vault {name:?} of subject {:?}", vault.subject);
+    let what = format!("key Secret {name:?} of {:?}", vault.subject);
     let mut data = Map::new();
     let mut index = Vec::new();
     let mut size = 0;
@@ -48,7 +48,7 @@ pub(super) fn to_object(
         if key == INDEX || data.contains_key(&key) {
             return Err(StoreError::CannotStore {
                 what,
-                why: format!("two items would have the key {key:?}"),
+                why: format!("two items map to the same data key {key:?}"),
             });
         }
         size += key.len() + kept.bytes.len();
@@ -109,21 +109,21 @@ pub(super) fn from_object(object: &Value) -> Result<Vault, StoreError> {
         why,
     };
     if object.get("type").and_then(Value::as_str) != Some(VAULT_TYPE) {
-        return Err(damaged(format!("it is not of type {VAULT_TYPE}")));
+        return Err(damaged(format!("expected type {VAULT_TYPE}")));
     }
     let bytes = |key: &str| -> Result<Vec<u8>, StoreError> {
         let text = object
             .get("data")
             .and_then(|d| d.get(key))
             .and_then(Value::as_str)
-            .ok_or_else(|| damaged(format!("it has no key {key:?}")))?;
+            .ok_or_else(|| damaged(format!("data key {key:?} is missing")))?;
         BASE64
             .decode(text)
-            .map_err(|_| damaged(format!("key {key:?} is not base64")))
+            .map_err(|_| damaged(format!("data key {key:?} is not valid base64")))
     };
     let index: Vec<Entry> = serde_json::from_slice(&bytes(INDEX)?).map_err(|error| {
         damaged(format!(
-            "{INDEX}: line {} column {}",
+            "{INDEX} is invalid at line {} column {}",
             error.line(),
             error.column()
         ))

@@ -51,7 +51,7 @@ impl fmt::Display for LostVault {
         } = self;
         let state = match state {
             VaultState::Missing => "is missing",
-            VaultState::Replaced => "is not the one that the chain remembers",
+            VaultState::Replaced => "has been replaced",
             VaultState::Terminating => "is being deleted",
         };
         write!(
@@ -62,8 +62,7 @@ impl fmt::Display for LostVault {
 }
 
 /// The hint for lost vaults, as it is printed after `hint:`.
-pub const RESTORE: &str =
-    "lost keys cannot be made again: restore the Secret from a backup with kubectl create -f FILE";
+pub const RESTORE: &str = "lost keys cannot be regenerated: restore the Secret from a backup with `kubectl create -f FILE`";
 
 /// The Secrets of one namespace by name, each with its metadata; none where they may not be listed.
 pub type Secrets = Option<BTreeMap<String, Value>>;

@@ -43,7 +43,7 @@ pub enum WaitCondition {
 pub enum WaitError {
     /// The request is malformed.
     #[error(
-        "cannot wait for {0}: it must be {{\"object\": \"statefulset/NAME\" or \"pod/NAME\", \"condition\": \"ready\" or \"gone\"}}"
+        "cannot wait for {0}: expected {{\"object\": \"statefulset/NAME\" or \"pod/NAME\", \"condition\": \"ready\" or \"gone\"}}"
     )]
     Request(String),
     /// It took too long.
@@ -168,7 +168,7 @@ enum WaitState {
 fn wait_state(object: Option<&Value>, until: WaitCondition) -> WaitState {
     match (object, until) {
         (None, WaitCondition::Gone) => WaitState::Met,
-        (None, WaitCondition::Ready) => WaitState::NotMet(Some("it is not there".to_owned())),
+        (None, WaitCondition::Ready) => WaitState::NotMet(Some("it does not exist".to_owned())),
         (Some(_), WaitCondition::Gone) => WaitState::NotMet(None),
         (Some(object), WaitCondition::Ready) if is_pod(object) => pod_is_ready(object),
         (Some(object), WaitCondition::Ready) => {

@@ -55,7 +55,7 @@ pub async fn call<T: DeserializeOwned, A: StepExecutor>(
         let plugin = service.plugin.name().to_owned();
         let table = serde_json::from_str(&report.table).map_err(|fault| PluginError::Refused {
             plugin: plugin.clone(),
-            what: format!("the table of operation `{}`", operation.name),
+            what: format!("a table for operation `{}`", operation.name),
             why: fault.to_string(),
         })?;
         answers.push(HookAnswer {

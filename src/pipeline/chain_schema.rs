@@ -33,7 +33,10 @@ pub fn chain_schema(catalog: &Catalog) -> Value {
             "$schema".to_owned(),
             "http://json-schema.org/draft-07/schema#".into(),
         );
-        map.insert("title".to_owned(), "A chain of kubectl chain".into());
+        map.insert(
+            "title".to_owned(),
+            "Chain specification for kubectl chain".into(),
+        );
     }
     schema
 }
@@ -167,8 +170,8 @@ pub fn options_schema(schema: &Value) -> Value {
         if let Some(Value::Object(properties)) = map.get_mut("properties") {
             for name in secrets {
                 for (suffix, source) in [
-                    ("File", "the path of a file with"),
-                    ("Env", "the environment variable with"),
+                    ("File", "Path of a file that contains"),
+                    ("Env", "Name of an environment variable that contains"),
                 ] {
                     let text = format!("{source} `{name}`");
                     let added = json!({"type": "string", "description": text});

@@ -140,7 +140,7 @@ impl<S: Store> StepExecutor for ClusterExecutor<'_, S> {
         };
         if tty {
             if self.amend.is_none() {
-                let why = "only an operation that a user runs may have the terminal";
+                let why = "only an operation that a user runs can use the terminal";
                 return Err(fault("unsupported", why));
             }
             self.printer.flush().map_err(|it| fault("broken", it))?;
@@ -209,7 +209,7 @@ impl<S: Store> StepExecutor for ClusterExecutor<'_, S> {
         let reading = collect(&self.to(on)?.client, target, since_ms, limit as usize);
         let collected = tokio::time::timeout(timeout, reading)
             .await
-            .map_err(|_| fault("timeout", "the log did not end in time"))?
+            .map_err(|_| fault("timeout", "timed out reading the log"))?
             .map_err(|it| fault("refused", it))?;
         let more = json!({"truncated": collected.truncated}).to_string();
         Ok(Response {

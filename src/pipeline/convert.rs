@@ -23,12 +23,13 @@ use crate::plugin::sandbox::EmptyView;
 use crate::plugin::{Catalog, PluginError, Runtime, Sandbox, SharedPlugin};
 use crate::spec::{LoadedSpec, RawFile, SpecError};
 use crate::state::bundle::{self, Bundle};
+use crate::suggestion::suggest;
 
 /// Why another tool's file is not read.
 #[derive(Debug, thiserror::Error)]
 pub enum ConvertError {
     /// No plugin knows it.
-    #[error("{file}: no plugin reads the format `{format}`{}\nhint: kubectl chain plugin list shows the plugins in sight; a .wasm file brings its own with --stack", shown(.known))]
+    #[error("{file}: no plugin reads the format `{format}`{}\nhint: pass a plugin's .wasm file with --stack, or list the available plugins: {}", shown(.known), suggest!("plugin", "list"))]
     Unknown {
         /// The file.
         file: String,
@@ -47,7 +48,7 @@ pub enum ConvertError {
         source: PluginError,
     },
     /// What the plugin made is no chain.
-    #[error("{file}: {plugin} made neither a chain nor a bundle of it: {cause}")]
+    #[error("{file}: plugin {plugin} did not convert the file to a valid chain or bundle: {cause}")]
     NoChain {
         /// The file.
         file: String,
@@ -57,7 +58,7 @@ pub enum ConvertError {
         cause: String,
     },
     /// A format that the stack does not write.
-    #[error("stack `{stack}` does not write the format `{format}`{}", shown(.known))]
+    #[error("stack `{stack}` cannot write the format `{format}`{}", shown(.known))]
     Unwritten {
         /// The stack.
         stack: String,
@@ -75,7 +76,7 @@ fn shown(formats: &[String]) -> String {
     if formats.is_empty() {
         String::new()
     } else {
-        format!("; known: {}", formats.join(", "))
+        format!("; supported formats: {}", formats.join(", "))
     }
 }
 

@@ -29,7 +29,7 @@ pub fn check(
     let compiled = parallel::map(schemas, 2, |(role, kind, schema)| {
         let validator = validator(schema).map_err(|fault| PluginError::Refused {
             plugin: stack.name().to_owned(),
-            what: format!("the schema of facts of role `{role}` about a {kind}"),
+            what: format!("a facts schema for role `{role}` and kind {kind}"),
             why: fault.to_string(),
         })?;
         Ok(((role, kind), validator))

@@ -14,13 +14,13 @@ pub type Task = (Phase, usize);
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum GraphError {
     /// The needs have a cycle.
-    #[error("plugins need each other in a circle: {}", path.join(" -> "))]
+    #[error("dependency cycle between plugins: {}", path.join(" -> "))]
     Loop {
         /// `plugin (phase)`, the first again at the end.
         path: Vec<String>,
     },
     /// A plugin needs a role that has no plugin in this chain.
-    #[error("plugin {plugin} needs role `{role}` in {phase}, but no service fills it")]
+    #[error("plugin {plugin} needs role `{role}` in {phase}, but no service fills that role")]
     Missing {
         /// Who needs it.
         plugin: String,
@@ -217,7 +217,7 @@ mod tests {
         let fault = levels(&services).unwrap_err().to_string();
         assert_eq!(
             fault,
-            "plugins need each other in a circle: client (configure) -> consensus (configure) -> client (configure)"
+            "dependency cycle between plugins: client (configure) -> consensus (configure) -> client (configure)"
         );
     }
 

@@ -30,7 +30,7 @@ pub async fn run_offline(
         consents: &Consents::new(),
     };
     let nobody = Refusing {
-        why: "there is no cluster",
+        why: "this operation runs without a cluster",
         now_ms,
     };
     run_operation(call, &scope, runtime, &nobody).await

@@ -17,7 +17,7 @@ const CHAIN: &str = "chain";
 pub enum PartyError {
     /// It is of another chain, stack or release.
     #[error(
-        "the bundle of party `{party}`: {field}: it says `{theirs}`, here it is `{ours}`\nhint: {hint}"
+        "the bundle of party `{party}` does not match this chain: {field} is `{theirs}`, expected `{ours}`\nhint: {hint}"
     )]
     Differs {
         /// The party.
@@ -33,7 +33,8 @@ pub enum PartyError {
     },
     /// It is our own.
     #[error(
-        "the bundle of party `{party}` is this chain's own\nhint: give it to the other party, and take theirs"
+        "the bundle of party `{party}` was exported from this chain\nhint: send this bundle to the other party, and \
+         use the bundle that they export"
     )]
     Own {
         /// The party.
@@ -42,7 +43,7 @@ pub enum PartyError {
     /// Nobody of that name is a party.
     #[error(
         "no party `{party}` has joined this chain\nhint: {}",
-        if known.is_empty() { "none has".to_owned() } else { format!("the others are {}", known.join(", ")) }
+        if known.is_empty() { "this chain has no other parties".to_owned() } else { format!("known parties: {}", known.join(", ")) }
     )]
     Unknown {
         /// The party.
@@ -52,7 +53,7 @@ pub enum PartyError {
     },
     /// The name is taken.
     #[error(
-        "another party has joined as `{party}` already\nhint: give this one another name with --party"
+        "another party has already joined as `{party}`\nhint: choose a different name with --party"
     )]
     Taken {
         /// The party.
@@ -164,11 +165,11 @@ pub fn join(
     }
     let stack = &resolved.stack.plugin.descriptor.stack;
     if theirs.stack != *stack {
-        let hint = "parties of one chain run the same stack";
+        let hint = "all parties of a chain must run the same stack";
         return Err(differs("/spec/stack", &theirs.stack, stack, hint));
     }
     if theirs.release != resolved.release {
-        let hint = "name the release of the others with --release";
+        let hint = "use --release to select the release that the other parties run";
         return Err(differs(
             "/spec/release",
             &theirs.release,
@@ -179,7 +180,7 @@ pub fn join(
     if let (Some(theirs), Some(ours)) = (&theirs.fingerprint, &head.fingerprint)
         && theirs != ours
     {
-        let hint = "both must have been made from the same genesis: a chain joins another one when it is created, with kubectl chain join";
+        let hint = "all parties must share the same genesis: to join an existing chain, create your part with the `join` command";
         return Err(differs("/spec/fingerprint", theirs, ours, hint));
     }
     if let Some(known) = public.parties.get(party)
@@ -261,7 +262,7 @@ mod tests {
         let said = leave(&mut public, "beta", false).unwrap_err().to_string();
         assert_eq!(
             said,
-            "no party `beta` has joined this chain\nhint: the others are gamma"
+            "no party `beta` has joined this chain\nhint: known parties: gamma"
         );
     }
 

@@ -19,7 +19,7 @@ pub(super) struct Refusing {
 
 /// For a chain that does not run, or is not asked.
 pub(super) const NOT_ASKED: Refusing = Refusing {
-    why: "the chain is not asked now",
+    why: "requests to the chain are not available in this call",
     now_ms: 0,
 };
 

@@ -63,7 +63,7 @@ pub struct RunState {
 
 /// A plugin gave another value for a fact that it had given before.
 #[derive(Debug, thiserror::Error)]
-#[error("fact `{key}` of {role}/{instance} about {subject} was {old} and is now {new}")]
+#[error("fact `{key}` of {role}/{instance} about {subject} changed from {old} to {new}")]
 pub struct FactConflict {
     subject: String,
     role: String,
@@ -298,14 +298,14 @@ impl GuestView for ServiceView {
     fn facts(&self, subject: &str, role: &str) -> Result<Vec<(String, String)>, String> {
         if role != self.role {
             let kinds = self.needs.get(role).ok_or_else(|| {
-                format!("plugin {} asked for facts of role `{role}`, which its descriptor does not need", self.plugin)
+                format!("plugin {} requested facts of role `{role}`, which its descriptor does not list under `needs`", self.plugin)
             })?;
             let kind = self.run_state.kinds.get(subject);
             if let (Some(kinds), Some(kind)) = (kinds, kind)
                 && !kinds.contains(kind)
             {
                 return Err(format!(
-                    "plugin {} asked for facts of `{role}` about a {kind}, which its descriptor does not need",
+                    "plugin {} requested facts of `{role}` about kind {kind}, which its descriptor does not list under `needs`",
                     self.plugin
                 ));
             }
@@ -332,7 +332,7 @@ impl GuestView for ServiceView {
         }
         if !self.may_see(from) {
             return Err(format!(
-                "plugin {} asked for the secret `{}` of {} about {}, which it may not see",
+                "plugin {} is not allowed to read the secret `{}` of {} for {}",
                 self.plugin, from.name, from.role, from.subject
             ));
         }

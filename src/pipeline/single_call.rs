@@ -101,10 +101,10 @@ pub struct CallOutput {
 #[derive(Debug, thiserror::Error)]
 pub enum SingleCallError {
     /// The input does not have the form of the contract.
-    #[error("the input does not fit: {0}")]
+    #[error("invalid input: {0}")]
     Input(#[from] serde_json::Error),
     /// The input lacks what the function takes.
-    #[error("`{function}` needs `{key}` in its input")]
+    #[error("`{function}` requires `{key}` in its input")]
     Missing {
         /// The function.
         function: String,

@@ -14,7 +14,7 @@ use crate::state::{Head, Phase, Revision};
 #[derive(Debug, thiserror::Error, PartialEq, Eq)]
 pub enum StopError {
     /// No subject has this name.
-    #[error("the chain has no `{name}`\nhint: {hint}")]
+    #[error("`{name}` not found in the chain\nhint: {hint}")]
     Unknown {
         /// The name.
         name: String,
@@ -22,7 +22,7 @@ pub enum StopError {
         hint: String,
     },
     /// Several subjects have this name.
-    #[error("`{name}` may mean {}\nhint: name one of them like this", ids.join(" or "))]
+    #[error("`{name}` is ambiguous: it matches {}\nhint: use one of these full names", ids.join(" or "))]
     Ambiguous {
         /// The name.
         name: String,
@@ -65,7 +65,12 @@ pub fn find<'a>(name: &str, subjects: &'a [Subject]) -> Result<&'a str, StopErro
             Err(StopError::Unknown {
                 name: name.to_owned(),
                 hint: nearest(name, known()).map_or_else(
-                    || format!("there is {}", known().collect::<Vec<_>>().join(", ")),
+                    || {
+                        format!(
+                            "available names: {}",
+                            known().collect::<Vec<_>>().join(", ")
+                        )
+                    },
                     |near| format!("did you mean `{near}`?"),
                 ),
             })
@@ -192,7 +197,7 @@ mod tests {
     fn a_name_that_means_nobody_or_several_is_refused() {
         let text = |names: &[&str]| of(names).unwrap_err().to_string();
         assert!(text(&["p1"]).contains("did you mean `p0`?"));
-        assert!(text(&["two"]).contains("`two` may mean org/two or user/two"));
+        assert!(text(&["two"]).contains("`two` is ambiguous: it matches org/two or user/two"));
     }
 
     #[test]

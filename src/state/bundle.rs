@@ -124,7 +124,9 @@ pub enum BundleError {
     #[error("{0}")]
     Shape(String),
     /// A value was changed after the export.
-    #[error("{path}: {what}\nhint: ask for the file again; nothing in it may be changed by hand")]
+    #[error(
+        "{path}: {what}\nhint: ask the other party for a new copy; a bundle must not be edited"
+    )]
     Changed {
         /// JSON pointer.
         path: String,
@@ -166,7 +168,7 @@ impl Bundle {
             .get("checks")
             .cloned()
             .and_then(|checks| serde_json::from_value(checks).ok())
-            .ok_or_else(|| changed("/checks", "the checksums are missing or broken"))?;
+            .ok_or_else(|| changed("/checks", "the checksums are missing or invalid"))?;
         let whole = |key: &str| tree.get(key).cloned().unwrap_or_default();
         let content = content(&whole("metadata"), &whole("spec"));
         let found = leaf_checksums(&content);
@@ -178,39 +180,45 @@ impl Bundle {
                 _ if intact => {
                     return Err(changed(
                         &format!("/checks/{}", escape(path)),
-                        "this checksum was changed",
+                        "this checksum was changed after the export",
                     ));
                 }
-                Some(_) => return Err(changed(path, "this is not what was exported")),
-                None => return Err(changed(path, "this was added")),
+                Some(_) => return Err(changed(path, "this value was changed after the export")),
+                None => return Err(changed(path, "this value was added after the export")),
             }
         }
         if let Some(path) = checks.keys().find(|path| !found.contains_key(*path)) {
             return Err(if intact {
                 changed(
                     &format!("/checks/{}", escape(path)),
-                    "this checksum was added",
+                    "this checksum was added after the export",
                 )
             } else {
-                changed(path, "this was removed")
+                changed(path, "this value was removed after the export")
             });
         }
         if !intact {
-            return Err(changed("/digest", "this is not the digest of the bundle"));
+            return Err(changed("/digest", "the digest does not match the bundle"));
         }
         for (key, expected) in [("apiVersion", API_VERSION), ("kind", KIND)] {
             if tree.get(key).and_then(Value::as_str) != Some(expected) {
-                return Err(changed(&format!("/{key}"), "this is not what was exported"));
+                return Err(changed(
+                    &format!("/{key}"),
+                    "this value was changed after the export",
+                ));
             }
         }
         let known = ["apiVersion", "kind", "metadata", "spec", "checks", "digest"];
         let mut keys = tree.as_object().into_iter().flatten();
         if let Some((key, _)) = keys.find(|(key, _)| !known.contains(&key.as_str())) {
-            return Err(changed(&format!("/{key}"), "this was added"));
+            return Err(changed(
+                &format!("/{key}"),
+                "this value was added after the export",
+            ));
         }
         serde_json::from_value(tree.clone()).map_err(|fault| {
             BundleError::Shape(format!(
-                "the file is no bundle that this version can read: {fault}"
+                "the file is not a bundle that this version can read: {fault}"
             ))
         })
     }

@@ -82,7 +82,7 @@ impl DirectoryStore {
         head: &Head,
         existing: Existing,
     ) -> Result<Option<HeadVersion>, StoreError> {
-        let bytes = pretty("the head", head)?;
+        let bytes = pretty("the state record", head)?;
         let written = self
             .folder
             .write("", HEAD, DEFAULT_MODE, &bytes, existing)?;
@@ -101,7 +101,7 @@ impl DirectoryStore {
         let Some(bytes) = self.folder.read(VAULTS, &file)? else {
             return Ok(None);
         };
-        let what = format!("vault {name:?}");
+        let what = format!("key file {name:?}");
         // What serde says about a broken vault may quote it, so only the place is told.
         let parsed: VaultFile =
             serde_json::from_slice(&bytes).map_err(|error| StoreError::Damaged {
@@ -133,8 +133,8 @@ fn vault_file(name: &str) -> Result<String, StoreError> {
         Ok(format!("{name}.json"))
     } else {
         Err(StoreError::CannotStore {
-            what: format!("vault {name:?}"),
-            why: "its name is not a Kubernetes name".to_owned(),
+            what: format!("key file {name:?}"),
+            why: "the name is not a valid Kubernetes name".to_owned(),
         })
     }
 }
@@ -170,7 +170,7 @@ impl VaultFile {
         for item in self.items {
             let bytes = BASE64.decode(&item.data).map_err(|_| StoreError::Damaged {
                 what: what.to_owned(),
-                why: format!("item {:?} is not base64", item.name),
+                why: format!("item {:?} is not valid base64", item.name),
             })?;
             vault.items.insert(
                 (item.role, item.instance, item.name),
@@ -292,7 +292,7 @@ impl Store for DirectoryStore {
     }
 
     async fn read_public(&self, digest: &str) -> Result<PublicData, StoreError> {
-        let what = format!("public part {digest}");
+        let what = format!("public data {digest}");
         let bytes = self
             .folder
             .read(PUBLIC, &public_file(digest)?)?
@@ -300,7 +300,7 @@ impl Store for DirectoryStore {
         if digest_of(&bytes) != digest {
             return Err(StoreError::Damaged {
                 what,
-                why: "its digest differs".to_owned(),
+                why: "digest mismatch".to_owned(),
             });
         }
         from_json(&what, &bytes)
@@ -308,7 +308,7 @@ impl Store for DirectoryStore {
 
     async fn write_public(&self, public: &PublicData) -> Result<String, StoreError> {
         let digest = public_digest(public)?;
-        let bytes = to_json("the public part", public)?;
+        let bytes = to_json("the public data", public)?;
         self.folder.write(
             PUBLIC,
             &public_file(&digest)?,
@@ -387,8 +387,8 @@ fn public_file(digest: &str) -> Result<String, StoreError> {
         Ok(format!("{digest}.json"))
     } else {
         Err(StoreError::CannotStore {
-            what: format!("public part {digest:?}"),
-            why: "its digest is not 64 hex digits".to_owned(),
+            what: format!("public data {digest:?}"),
+            why: "invalid digest: expected 64 hex digits".to_owned(),
         })
     }
 }

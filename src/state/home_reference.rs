@@ -40,11 +40,13 @@ impl HomeLocation {
     pub fn hint(&self) -> String {
         let flags = self.flags();
         match self.context.as_deref() {
-            None => format!("add to the command: {flags}"),
-            Some("") => format!("add to the command: {flags}, and a --context of that cluster"),
+            None => format!("run the command again with {flags}"),
+            Some("") => {
+                format!("run the command again with {flags} and the --context of that cluster")
+            }
             Some(_) => {
                 format!(
-                    "add to the command: {flags}; your context of that cluster may have another name"
+                    "run the command again with {flags} (the context may have a different name in your kubeconfig)"
                 )
             }
         }

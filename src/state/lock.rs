@@ -13,7 +13,7 @@ use crate::suggestion::suggest;
 pub enum LockError {
     /// Somebody else holds it.
     #[error(
-        "chain {chain:?} is being changed by {by} ({operation}, since {}, until {} at the latest)",
+        "chain {chain:?} is being changed by {by} ({operation}, since {}; the lock expires at {})",
         format_time(*since_ms), format_time(*expires_ms)
     )]
     Held {
@@ -29,13 +29,13 @@ pub enum LockError {
         expires_ms: u64,
     },
     /// This run held it, and nobody does now: it expired, and another run took it and released it.
-    #[error("the operation lock of chain {chain:?} is no longer held by this run")]
+    #[error("this command no longer holds the lock on chain {chain:?}")]
     Lost {
         /// The chain.
         chain: String,
     },
     /// The chain was deleted.
-    #[error("chain {chain:?} was deleted meanwhile")]
+    #[error("chain {chain:?} was deleted while this command was running")]
     Gone {
         /// The chain.
         chain: String,
@@ -50,7 +50,7 @@ impl LockError {
     pub fn hint(&self) -> Option<String> {
         match self {
             Self::Held { .. } => {
-                Some("wait until it is done and run the same command again; a lock left by a killed run expires".into())
+                Some("wait for that change to finish, then run the same command again; if that process was killed, its lock expires automatically".into())
             }
             Self::Lost { .. } => Some("run the same command again".into()),
             Self::Gone { chain } => Some(format!("run: {}", suggest!("create", chain))),

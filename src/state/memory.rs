@@ -161,7 +161,7 @@ impl Store for MemoryStore {
             .publics
             .get(digest)
             .cloned()
-            .ok_or_else(|| self.missing(format!("public part {digest}")))
+            .ok_or_else(|| self.missing(format!("public data {digest}")))
     }
 
     async fn write_public(&self, public: &PublicData) -> Result<String, StoreError> {

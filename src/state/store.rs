@@ -250,7 +250,7 @@ where
     for _ in 0..ATTEMPTS {
         let Some(StoredHead { mut head, version }) = store.load_head().await? else {
             return Err(StoreError::Missing {
-                what: "the head".to_owned(),
+                what: "the state record".to_owned(),
                 chain: store.chain().to_owned(),
             }
             .into());
@@ -277,7 +277,7 @@ where
 /// # Errors
 /// A value cannot be written as JSON (a map with keys that are no strings).
 pub fn public_digest(public: &PublicData) -> Result<String, StoreError> {
-    Ok(digest_of(&to_json("the public part", public)?))
+    Ok(digest_of(&to_json("the public data", public)?))
 }
 
 /// This host's version.
@@ -300,7 +300,7 @@ fn newer_host(schema: u32, minimum_host: &str) -> Option<String> {
     if schema > SCHEMA {
         Some(format!("schema {schema} > {SCHEMA}"))
     } else if semver(minimum_host) > semver(THIS_HOST) {
-        Some(format!("it needs {minimum_host} or later"))
+        Some(format!("requires {minimum_host} or later"))
     } else {
         None
     }
@@ -357,7 +357,7 @@ pub(crate) fn check_vault(
         why,
     };
     if vault.subject != subject {
-        return Err(differs(format!("it is of subject {:?}", vault.subject)));
+        return Err(differs(format!("it belongs to {:?}", vault.subject)));
     }
     let digest = vault.digest();
     if digest != listed.digest {

@@ -74,7 +74,7 @@ fn config(settings: &TlsSettings) -> Result<ClientConfig, ForwardError> {
     let chain = certificates(&identity.certificates, "identity")?;
     // The reader's error could quote what it read, so it is not passed on.
     let key = PrivateKeyDer::from_pem_slice(&identity.key)
-        .map_err(|_| unusable("identity", "its key is not PEM of a private key"))?;
+        .map_err(|_| unusable("identity", "invalid private key: expected PEM"))?;
     builder
         .with_client_auth_cert(chain, key)
         .map_err(|error| unusable("identity", error))
@@ -87,7 +87,7 @@ fn certificates(
     let found: Result<Vec<_>, _> = CertificateDer::pem_slice_iter(pem).collect();
     let found = found.map_err(|error| unusable(what, error))?;
     if found.is_empty() {
-        return Err(unusable(what, "there is no certificate in the PEM"));
+        return Err(unusable(what, "the PEM data contains no certificate"));
     }
     Ok(found)
 }
@@ -117,7 +117,7 @@ mod tests {
         assert!(!format!("{settings:?}").contains("118, 101"));
         assert_eq!(
             config(&settings).unwrap_err().to_string(),
-            "cannot use the roots: there is no certificate in the PEM"
+            "cannot use the roots: the PEM data contains no certificate"
         );
     }
 

@@ -81,7 +81,7 @@ impl DownMembers {
 
 fn why_down(live: &LiveObjects, id: &ObjectId) -> Option<String> {
     let Some(workload) = live.get(id) else {
-        return Some("it is not there".to_owned());
+        return Some("the workload is missing".to_owned());
     };
     let state = readiness(workload);
     if !state.ready {

@@ -51,7 +51,7 @@ impl RecordedChain<'_> {
         if head.phase == Phase::Tombstone {
             let revive = suggest!("create", head.chain).in_namespace(self.home);
             chain.fault(
-                "it was deleted; its keys and volumes are kept".to_owned(),
+                "the chain was deleted; its keys and volumes are kept".to_owned(),
                 Some(head.replaced_hint(self.home).unwrap_or(revive.to_string())),
             );
             return;
@@ -221,7 +221,7 @@ fn objects<'a>(
     }
     let has_data = |id: &&ObjectId| id.kind == "PersistentVolumeClaim";
     let (volumes, others): (Vec<_>, Vec<_>) = missing.iter().copied().partition(has_data);
-    chain.fault_for_objects("not there", &others, apply_command.cloned());
+    chain.fault_for_objects("missing", &others, apply_command.cloned());
     let mut by_node: BTreeMap<Option<String>, Vec<&ObjectId>> = BTreeMap::new();
     for claim in volumes {
         // A PVC is named WORKLOAD-VOLUME.
@@ -237,13 +237,13 @@ fn objects<'a>(
         let hint = apply_command.map(|apply_command| {
             let repair = node.map(|node| repair_command(&node, &chain.name, home));
             let command = repair.as_ref().unwrap_or(apply_command);
-            format!("restore the volume from a backup first, or rebuild the node on an empty one: {command}")
+            format!("restore the volume from a backup first, or rebuild the node on an empty volume: {command}")
         });
-        chain.fault_for_objects("not there, and with it the data of a node", &claims, hint);
+        chain.fault_for_objects("missing, including a node's data", &claims, hint);
     }
     let (volumes, others): (Vec<_>, Vec<_>) = leaving.into_iter().partition(has_data);
     chain.fault_for_objects("being deleted", &others, apply_command.cloned());
-    let deleted = "being deleted, with the data of a node, once its pod ends";
+    let deleted = "being deleted, including a node's data, as soon as the pod terminates";
     let hint = "copy the data now: the deletion cannot be undone";
     chain.fault_for_objects(deleted, &volumes, Some(hint.to_owned()));
     chain.missing = missing.into_iter().cloned().collect();
@@ -261,7 +261,7 @@ impl NodeStatus {
         self.is_stopped = false;
         self.is_ready = false;
         self.why = Some(format!(
-            "{} is scaled to {replicas} instead of {wanted}, and not by kubectl chain {verb}",
+            "{} was scaled to {replicas} without the `{verb}` command (expected {wanted})",
             self.workload
         ));
         SCALED.clone_into(&mut self.status);
@@ -282,7 +282,7 @@ impl NodeStatus {
     /// Marks a node without a workload. If it still has a pod, no controller replaces it.
     fn mark_without_workload(&mut self) {
         self.is_ready = false;
-        self.why = Some("it has no StatefulSet or Deployment".to_owned());
+        self.why = Some("the node has no StatefulSet or Deployment".to_owned());
         MISSING.clone_into(&mut self.status);
     }
 }

@@ -352,7 +352,7 @@ fn who_should_run_and_does_not_is_missed() {
     assert_eq!(chain.faults.len(), 1, "{:?}", chain.faults);
     assert_eq!(
         chain.faults[0].message,
-        "not there: service/c, statefulset.apps/c-node2"
+        "missing: service/c, statefulset.apps/c-node2"
     );
     let hint = Some("kubectl chain apply c -n default --force-conflicts".to_owned());
     assert_eq!(chain.faults[0].hint, hint);

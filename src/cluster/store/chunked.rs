@@ -57,7 +57,7 @@ impl RecordOwner<'_> {
                 digest.get(..16).unwrap_or(digest)
             ),
             record: "public",
-            what: format!("public part {digest} of chain {:?}", self.chain),
+            what: format!("public data {digest} of chain {:?}", self.chain),
         }
     }
 
@@ -83,7 +83,7 @@ impl RecordOwner<'_> {
         &self,
         public: &PublicData,
     ) -> Result<(String, Vec<Value>), StoreError> {
-        let json = to_json("the public part", public)?;
+        let json = to_json("the public data", public)?;
         let digest = digest_of(&json);
         let objects = self.part_objects(&self.public_parts(&digest), &json, &[])?;
         Ok((digest, objects))
@@ -194,7 +194,7 @@ impl ClusterStore {
             )?);
         }
         if digest_of(&json) != digest {
-            return Err(damaged("its digest differs".to_owned()));
+            return Err(damaged("digest mismatch".to_owned()));
         }
         Ok(json)
     }
@@ -274,7 +274,7 @@ impl ClusterStore {
             .await
             .map_err(|error| {
                 backend(
-                    format!("list the {record}s of chain {:?}", self.chain),
+                    format!("list the {record} ConfigMaps of chain {:?}", self.chain),
                     error,
                 )
             })

@@ -88,14 +88,14 @@ fn fixed_key_note(
     let show = |value: Option<&Value>| match value {
         Some(Value::String(text)) => text.clone(),
         Some(value) => value.to_string(),
-        None => "nothing".to_owned(),
+        None => "no value".to_owned(),
     };
     Diagnostic {
         severity: Severity::Info,
         code: "fixed".to_owned(),
         path: format!("/{}", kind.key),
         message: format!(
-            "{} {name} keeps its `{key}`, {}: it cannot change any more, and the file has {}",
+            "`{key}` of {} {name} cannot be changed: keeping {}, although the file has {}",
             kind.name,
             show(is),
             show(said)

@@ -37,7 +37,8 @@ pub enum ChainUpdateError {
     },
     /// The chain was deleted, and only `create` brings it back.
     #[error(
-        "chain `{chain}` was deleted, and keeps its keys and volumes\nhint: to create a new chain, use another name; to recreate this one, run: {}",
+        "chain `{chain}` was deleted, but its keys and volumes are kept\nhint: to create a new chain, use another \
+         name; to recreate this one, run: {}",
         suggest!("create", chain)
     )]
     Deleted {
@@ -73,7 +74,7 @@ pub enum ChainUpdateError {
     },
     /// A node is given the address of another party's node.
     #[error(
-        "{node} is to be reached at {address}, which is the address of {other} of another party\nhint: give it a `host` that leads to it"
+        "the address {address} of {node} is already used by {other} of another party\nhint: set `host` to an address that reaches your node"
     )]
     AddressTaken {
         /// The node of this party.
@@ -88,7 +89,8 @@ pub enum ChainUpdateError {
     Stopped(#[from] StopError),
     /// A vault of that name belongs to somebody else.
     #[error(
-        "vault `{name}` of {subject} exists and is not of this chain\nhint: delete it if nobody needs its keys, or name the chain differently"
+        "key Secret `{name}` of {subject} already exists and does not belong to this chain\nhint: give the chain \
+         another name, or delete the Secret if its keys are no longer needed"
     )]
     ForeignVault {
         /// The Secret.
@@ -98,7 +100,8 @@ pub enum ChainUpdateError {
     },
     /// Another chain is being made at the same moment, and wants what this one wants for itself.
     #[error(
-        "{claim:?} is claimed by chain `{chain}` in namespace `{namespace}`, which is being made at the same moment\nhint: run the same command again"
+        "{claim:?} is claimed by chain `{chain}` in namespace `{namespace}`, which is being created at the same \
+         time\nhint: run the same command again"
     )]
     Claimed {
         /// What both want.
@@ -110,7 +113,9 @@ pub enum ChainUpdateError {
     },
     /// A tool applies the chain from Git, and would put back what is changed here.
     #[error(
-        "chain `{chain}` is applied from Git, which would undo this\nhint: change the chain's folder and commit it; to stop nodes, list them under `stopped` in chain.yaml\nhint: add your flags, and run: {}\nhint: if Argo CD or Flux no longer applies the chain, run: {}",
+        "chain `{chain}` is applied from Git, so the next sync would undo this change\nhint: edit the chain's \
+         directory and commit it; to stop nodes, list them under `stopped` in chain.yaml\nhint: add your flags, and \
+         run: {}\nhint: if Argo CD or Flux no longer applies the chain, run: {}",
         suggest!("apply", chain, "--output-dir", "DIR"),
         Suggestion::kubectl(["annotate", "configmap", &head_name(chain), "chain.dev/gitops-"])
     )]
@@ -119,7 +124,9 @@ pub enum ChainUpdateError {
         chain: String,
     },
     /// The head changed while the plan was made.
-    #[error("chain `{chain}` is being changed by somebody else\nhint: run the same command again")]
+    #[error(
+        "chain `{chain}` is being changed by another command\nhint: run the same command again"
+    )]
     HeadConflict {
         /// The chain.
         chain: String,

@@ -21,8 +21,9 @@ pub fn check(new: &Descriptor, old: &Descriptor) -> Check {
         ("/role", &old.role, &new.role),
     ] {
         if was != is {
-            let message =
-                format!("it was `{was}`, and is `{is}`: existing chains would not find it");
+            let message = format!(
+                "changed from `{was}` to `{is}`: existing chains would not find the plugin"
+            );
             check.fault(path, message, None);
         }
     }
@@ -31,7 +32,7 @@ pub fn check(new: &Descriptor, old: &Descriptor) -> Check {
         check.warn(
             "/version",
             format!(
-                "{} is the version of a different build already",
+                "version {} is already used by a different build",
                 old.version
             ),
             Some(hint),
@@ -41,10 +42,10 @@ pub fn check(new: &Descriptor, old: &Descriptor) -> Check {
     options(&mut check, new, old);
     let dropped = old.series.iter().filter(|it| !new.series.contains(it));
     for series in dropped {
-        let hint = "chains of that release keep the earlier plugin";
+        let hint = "chains on that release keep using the earlier plugin";
         check.warn(
             "/series",
-            format!("it is no longer of series {series}"),
+            format!("series {series} is no longer supported"),
             Some(hint),
         );
     }
@@ -53,10 +54,10 @@ pub fn check(new: &Descriptor, old: &Descriptor) -> Check {
         .keys()
         .filter(|it| !new.releases.contains_key(*it))
     {
-        let hint = "chains of that release can no longer be changed";
+        let hint = "chains on that release can no longer be changed";
         check.warn(
             "/releases",
-            format!("release {release} is gone"),
+            format!("release {release} was removed"),
             Some(hint),
         );
     }
@@ -73,13 +74,13 @@ fn kept(check: &mut Check, new: &Descriptor, old: &Descriptor) {
             .enumerate()
             .find(|(_, it)| it.name == item.name)
         else {
-            let hint = "kept items are append-only; give a new one another name beside it";
-            check.fault("/kept", format!("`{}` is gone", item.name), Some(hint));
+            let hint = "kept items are append-only: keep the old item, and add the new item under another name";
+            check.fault("/kept", format!("`{}` was removed", item.name), Some(hint));
             continue;
         };
         let path = format!("/kept/{index}");
         for kind in item.kinds.iter().filter(|it| !now.kinds.contains(it)) {
-            let message = format!("`{}` is no longer about a {kind}", item.name);
+            let message = format!("`{}` no longer applies to kind {kind}", item.name);
             check.fault(format!("{path}/kinds"), message, None);
         }
         if item.secret != now.secret {
@@ -93,12 +94,12 @@ fn kept(check: &mut Check, new: &Descriptor, old: &Descriptor) {
         if item.renewable && !now.renewable {
             check.warn(
                 format!("{path}/renewable"),
-                format!("`{}` was renewable", item.name),
+                format!("`{}` is no longer renewable", item.name),
                 None,
             );
         }
         for role in now.share.iter().filter(|it| !item.share.contains(it)) {
-            let message = format!("`{}` is shared with role `{role}` now", item.name);
+            let message = format!("`{}` is now shared with role `{role}`", item.name);
             check.warn(format!("{path}/share"), message, None);
         }
     }
@@ -108,8 +109,12 @@ fn options(check: &mut Check, new: &Descriptor, old: &Descriptor) {
     for (name, was) in properties(&old.options) {
         let path = format!("/options/properties/{name}");
         let Some((_, is)) = properties(&new.options).find(|(it, _)| *it == name) else {
-            let hint = "files and specs that name it are refused";
-            check.warn("/options", format!("option `{name}` is gone"), Some(hint));
+            let hint = "specs that set this option will be rejected";
+            check.warn(
+                "/options",
+                format!("option `{name}` was removed"),
+                Some(hint),
+            );
             continue;
         };
         for key in [
@@ -123,8 +128,8 @@ fn options(check: &mut Check, new: &Descriptor, old: &Descriptor) {
             let (before, now) = (was.get(key), is.get(key));
             let narrower = key != "enum" || narrows(before, now);
             if before != now && narrower {
-                let show = |it: Option<&Value>| it.map_or("nothing".to_owned(), Value::to_string);
-                let message = format!("`{name}`: it was {}, and is {}", show(before), show(now));
+                let show = |it: Option<&Value>| it.map_or("unset".to_owned(), Value::to_string);
+                let message = format!("`{name}`: changed from {} to {}", show(before), show(now));
                 check.warn(format!("{path}/{key}"), message, None);
             }
         }
@@ -135,10 +140,10 @@ fn options(check: &mut Check, new: &Descriptor, old: &Descriptor) {
         words.map(ToOwned::to_owned).collect()
     };
     for name in required(new).difference(&required(old)) {
-        let hint = "existing chains do not have it: give it a default";
+        let hint = "existing chains do not set this option: give it a default";
         check.warn(
             "/options/required",
-            format!("`{name}` must be given now"),
+            format!("`{name}` is now required"),
             Some(hint),
         );
     }
@@ -156,7 +161,7 @@ fn narrows(before: Option<&Value>, now: Option<&Value>) -> bool {
 
 /// Permissions, secrets and budgets that users must agree to again.
 fn new_requests(check: &mut Check, new: &Descriptor, old: &Descriptor) {
-    let hint = Some("users are asked again: say why in its changelog");
+    let hint = Some("users must approve the plugin again: explain why in its changelog");
     for permission in new
         .permissions
         .iter()
@@ -164,7 +169,7 @@ fn new_requests(check: &mut Check, new: &Descriptor, old: &Descriptor) {
     {
         check.warn(
             "/permissions",
-            format!("it asks for {permission} now"),
+            format!("the plugin now requests {permission}"),
             hint,
         );
     }
@@ -173,13 +178,13 @@ fn new_requests(check: &mut Check, new: &Descriptor, old: &Descriptor) {
             |it: &&chain_plugin_sdk::descriptor::Take| it.role == take.role && it.item == take.item;
         match old.takes.iter().find(same) {
             None => {
-                let message = format!("it asks for {} of {} now", take.item, take.role);
+                let message = format!("the plugin now requests {} of {}", take.item, take.role);
                 check.warn("/takes", message, hint);
             }
             Some(before) => {
                 for phase in take.phases.iter().filter(|it| !before.phases.contains(it)) {
                     let message = format!(
-                        "it reads {} of {} in {} now",
+                        "the plugin now reads {} of {} in {}",
                         take.item,
                         take.role,
                         phase_name(*phase)
@@ -192,7 +197,10 @@ fn new_requests(check: &mut Check, new: &Descriptor, old: &Descriptor) {
     for (phase, budget) in &new.budget {
         let before = old.budget.get(phase).copied().unwrap_or_default();
         if budget.memory_mib > before.memory_mib || budget.seconds > before.seconds {
-            let message = format!("it asks for more in {} than before", phase_name(*phase));
+            let message = format!(
+                "the plugin now requests a larger budget in {}",
+                phase_name(*phase)
+            );
             check.warn(format!("/budget/{}", phase_name(*phase)), message, hint);
         }
     }

@@ -41,13 +41,13 @@ pub fn check(subject: &CheckedPlugin<'_>, runtime: &Runtime) -> Check {
             continue;
         }
         let hint = if name.starts_with("wasi:") {
-            "build it for wasm32-unknown-unknown: kubectl chain plugin build"
+            "to build for wasm32-unknown-unknown, run: kubectl chain plugin build"
         } else {
-            "a plugin has nothing but what wit/contract.wit offers"
+            "a plugin can only import the interfaces in wit/contract.wit"
         };
         check.fault(
             "",
-            format!("it imports {name}, which no host offers"),
+            format!("the plugin imports {name}, which the host does not provide"),
             Some(hint),
         );
     }
@@ -57,16 +57,16 @@ pub fn check(subject: &CheckedPlugin<'_>, runtime: &Runtime) -> Check {
             Some(interface) => own.push(interface),
             None => check.fault(
                 "",
-                format!("it exports {name}, which is not of the contract"),
-                Some("export the interfaces of wit/contract.wit alone"),
+                format!("the plugin exports {name}, which is not part of the contract"),
+                Some("export only the interfaces in wit/contract.wit"),
             ),
         }
     }
     if !own.contains(&"plugin") {
         check.fault(
             "",
-            "it does not export the interface `plugin`",
-            Some("export_plugin!(MyPlugin) of the SDK does"),
+            "the component does not export the interface `plugin`",
+            Some("call the SDK macro export_plugin!(MyPlugin)"),
         );
     }
     check.detail = format!("{major}.{minor}.{patch}; exports {}", own.join(", "));
@@ -88,7 +88,7 @@ pub fn describe(subject: &CheckedPlugin<'_>, runtime: &Runtime) -> Check {
     if first != second {
         check.fault(
             "",
-            "`describe` returns something else the second time",
+            "`describe` returned a different descriptor on the second call",
             Some("return the same descriptor every time"),
         );
     }
@@ -100,11 +100,11 @@ pub fn describe(subject: &CheckedPlugin<'_>, runtime: &Runtime) -> Check {
     if !same {
         check.fault(
             "",
-            "the section `chain:descriptor` is not what `describe` gives",
-            Some("stamp it again: kubectl chain plugin build"),
+            "the section `chain:descriptor` does not match the result of `describe`",
+            Some("to update the section, run: kubectl chain plugin build"),
         );
     }
-    check.detail = "the same as its section".to_owned();
+    check.detail = "matches the embedded descriptor".to_owned();
     check
 }
 

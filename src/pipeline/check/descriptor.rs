@@ -47,34 +47,31 @@ pub fn phases(subject: &CheckedPlugin<'_>) -> Check {
     let mut check = Check::new("phases");
     let it = subject.descriptor();
     let Some(kinds) = subject.kinds() else {
-        let why = format!(
-            "stack `{}` is not in sight: name its .wasm file too",
-            it.stack
-        );
+        let why = format!("stack `{}` not found: pass its .wasm file too", it.stack);
         return Check::skipped("phases", why);
     };
     let known = |kind: &str| kinds.iter().any(|it| it == kind);
     let all = format!("kinds of the stack: {}", kinds.join(", "));
     if it.on.values().all(Vec::is_empty) && it.operations.is_empty() && it.formats.is_empty() {
-        let hint = "name the kinds of subjects for each phase that it implements";
-        check.warn("/on", "it is called in no phase", Some(hint));
+        let hint = "list the subject kinds for each phase that the plugin implements";
+        check.warn("/on", "the plugin is not called in any phase", Some(hint));
     }
     for (phase, of) in &it.on {
         let path = format!("/on/{}", phase_name(*phase));
         if *phase == Phase::Operate {
-            check.fault(&path, "operations are named under `operations`", None);
+            check.fault(&path, "declare operations under `operations`", None);
         }
         for kind in of.iter().filter(|kind| !known(kind)) {
-            check.fault(&path, format!("there is no kind `{kind}`"), Some(&all));
+            check.fault(&path, format!("unknown kind `{kind}`"), Some(&all));
         }
         if let Some((_, kind)) = first_duplicate(of.iter().map(String::as_str)) {
-            check.fault(&path, format!("`{kind}` stands there twice"), None);
+            check.fault(&path, format!("`{kind}` is listed twice"), None);
         }
     }
     for (index, need) in it.needs.iter().enumerate() {
         let path = format!("/needs/{index}");
         if !matches!(need.from, Phase::Provision | Phase::Configure) {
-            let hint = "facts come from provision and configure";
+            let hint = "only provision and configure produce facts";
             check.fault(
                 &path,
                 format!(
@@ -86,7 +83,7 @@ pub fn phases(subject: &CheckedPlugin<'_>) -> Check {
             continue;
         }
         if let Some(kind) = need.kind.as_ref().filter(|kind| !known(kind)) {
-            check.fault(&path, format!("there is no kind `{kind}`"), Some(&all));
+            check.fault(&path, format!("unknown kind `{kind}`"), Some(&all));
         }
         let called = need.phase == Phase::Operate
             || it
@@ -96,7 +93,7 @@ pub fn phases(subject: &CheckedPlugin<'_>) -> Check {
         if !called {
             check.warn(
                 &path,
-                format!("it is never called in {}", phase_name(need.phase)),
+                format!("the plugin is never called in {}", phase_name(need.phase)),
                 None,
             );
         }
@@ -129,7 +126,7 @@ fn check_need(
     if need.role == "stack" {
         if !gives(&stack.descriptor) && !need.optional {
             let message = format!(
-                "the stack gives nothing in {} about {about}",
+                "the stack produces no facts in {} about {about}",
                 phase_name(need.from)
             );
             check.fault(path, message, None);
@@ -152,15 +149,19 @@ fn check_need(
     }
     let makers: Vec<_> = subject.of_role(&need.role).collect();
     if makers.is_empty() {
-        let message = format!("no plugin in sight fills role `{}`", need.role);
-        check.warn(path, message, Some("name its .wasm file too"));
+        let message = format!("no available plugin fills role `{}`", need.role);
+        check.warn(path, message, Some("pass the plugin's .wasm file too"));
     } else if !need.optional && !makers.iter().any(|it| gives(it)) {
         let message = format!(
-            "no plugin of role `{}` gives facts in {} about {about}",
+            "no plugin of role `{}` produces facts in {} about {about}",
             need.role,
             phase_name(need.from)
         );
-        check.fault(path, message, Some("or say that it is `optional`"));
+        check.fault(
+            path,
+            message,
+            Some("if the plugin works without these facts, set `optional`"),
+        );
     }
 }
 
@@ -172,7 +173,7 @@ pub fn kept(subject: &CheckedPlugin<'_>) -> Check {
     if let Some((index, name)) = first_duplicate(it.kept.iter().map(|it| it.name.as_str())) {
         check.fault(
             format!("/kept/{index}/name"),
-            format!("`{name}` stands there twice"),
+            format!("`{name}` is listed twice"),
             None,
         );
     }
@@ -187,33 +188,34 @@ pub fn kept(subject: &CheckedPlugin<'_>) -> Check {
     for (index, item) in it.kept.iter().enumerate() {
         let path = format!("/kept/{index}");
         if !is_path(item.name.trim_end_matches('/')) {
-            let hint = "letters, digits, `.`, `_`, `-`, `@`, `+`, and `/` between components";
-            let message = format!("`{}` is not relative and normal", item.name);
+            let hint =
+                "use letters, digits, `.`, `_`, `-`, `@` and `+`, with `/` between path components";
+            let message = format!("`{}` is not a normalized relative path", item.name);
             check.fault(format!("{path}/name"), message, Some(hint));
         }
         if item.kinds.is_empty() {
             check.fault(
                 format!("{path}/kinds"),
-                "it is about no kind of subject",
+                "the item lists no subject kind",
                 None,
             );
         }
         for kind in item.kinds.iter().filter(|kind| !provisioned.contains(kind)) {
-            let message = format!("`{}` is never made for a {kind}", item.name);
-            let hint = "provision is not called for that kind: see `on`";
+            let message = format!("`{}` is never created for kind {kind}", item.name);
+            let hint = "add the kind to the provision phase under `on`";
             check.fault(format!("{path}/kinds"), message, Some(hint));
         }
         if !item.share.is_empty() && !item.secret {
             check.warn(
                 format!("{path}/share"),
-                "everybody reads what is no secret",
+                "`share` has no effect: every plugin can read an item that is not secret",
                 None,
             );
         }
         for role in item.share.iter().filter(|role| !is_role(role)) {
             check.fault(
                 format!("{path}/share"),
-                format!("there is no role `{role}`"),
+                format!("unknown role `{role}`"),
                 None,
             );
         }
@@ -226,7 +228,7 @@ pub fn kept(subject: &CheckedPlugin<'_>) -> Check {
     for (index, take) in it.takes.iter().enumerate() {
         let path = format!("/takes/{index}");
         if !is_role(&take.role) {
-            check.fault(path, format!("there is no role `{}`", take.role), None);
+            check.fault(path, format!("unknown role `{}`", take.role), None);
             continue;
         }
         let stack = subject.stack().filter(|_| take.role == "stack");
@@ -240,16 +242,17 @@ pub fn kept(subject: &CheckedPlugin<'_>) -> Check {
         });
         if !makers.is_empty() && !shares {
             let message = format!(
-                "no plugin of role `{}` shares `{}` with it",
+                "no plugin of role `{}` shares `{}` with this plugin",
                 take.role, take.item
             );
-            let hint = "its maker lists this role under `share` of the item";
+            let hint =
+                "the plugin that creates the item must list this plugin's role under `share`";
             check.fault(path, message, Some(hint));
         }
     }
     let secrets = it.kept.iter().filter(|item| item.secret).count();
     check.detail = format!(
-        "{}, {secrets} of them secret; takes {}",
+        "{} ({secrets} secret); takes {}",
         it.kept.len(),
         it.takes.len()
     );
@@ -275,9 +278,8 @@ pub fn pods(subject: &CheckedPlugin<'_>) -> Check {
         if let Some(why) = invalid_image(&image.default) {
             check.fault(&path, why, None);
         } else if !is_pinned(&image.default) {
-            let message = format!("`{}` names no version", image.default);
-            let hint =
-                "a tag that is not `latest`, or a digest: what runs must not change by itself";
+            let message = format!("`{}` is not pinned to a version", image.default);
+            let hint = "use a digest or a tag other than `latest`, so that the image does not change unexpectedly";
             check.fault(&path, message, Some(hint));
         }
     }
@@ -298,7 +300,7 @@ pub fn pods(subject: &CheckedPlugin<'_>) -> Check {
     for (list, duplicate) in names {
         if let Some((index, name)) = duplicate {
             let path = format!("/{list}/{index}/name");
-            check.fault(path, format!("`{name}` stands there twice"), None);
+            check.fault(path, format!("`{name}` is listed twice"), None);
         }
     }
     for (index, port) in it.ports.iter().enumerate() {
@@ -309,16 +311,19 @@ pub fn pods(subject: &CheckedPlugin<'_>) -> Check {
         if port.number == 0 {
             check.fault(
                 format!("{path}/number"),
-                "a port has a number from 1 to 65535",
+                "the port number must be from 1 to 65535",
                 None,
             );
         }
         if !["", "TCP", "UDP"].contains(&port.protocol.as_str()) {
-            let message = format!("`{}` is neither TCP nor UDP", port.protocol);
+            let message = format!("invalid protocol `{}`: expected TCP or UDP", port.protocol);
             check.fault(format!("{path}/protocol"), message, None);
         }
         if !["pod", "cluster", "peers", "clients"].contains(&port.reach.as_str()) {
-            let message = format!("`{}` is none of pod, cluster, peers, clients", port.reach);
+            let message = format!(
+                "invalid reach `{}`: expected pod, cluster, peers or clients",
+                port.reach
+            );
             check.fault(format!("{path}/reach"), message, None);
         }
     }
@@ -329,7 +334,10 @@ pub fn pods(subject: &CheckedPlugin<'_>) -> Check {
         }
         let is_disk = ["", "disk"].contains(&volume.medium.as_str());
         if !is_disk && !["scratch", "memory"].contains(&volume.medium.as_str()) {
-            let message = format!("`{}` is none of disk, scratch, memory", volume.medium);
+            let message = format!(
+                "invalid medium `{}`: expected disk, scratch or memory",
+                volume.medium
+            );
             check.fault(format!("{path}/medium"), message, None);
         }
         if (is_disk || !volume.size.is_empty())
@@ -366,8 +374,8 @@ pub fn permissions(subject: &CheckedPlugin<'_>) -> Check {
             .split_once(':')
             .is_some_and(|(word, name)| PARAMETRIZED.contains(&word) && !name.is_empty());
         if !named && !PERMISSIONS.contains(&permission.as_str()) {
-            let hint = "docs/contract.md lists what there is";
-            let message = format!("`{permission}` allows nothing that this host knows");
+            let hint = "see \"Permissions\" in docs/reference/contract.md";
+            let message = format!("unknown permission `{permission}`");
             check.fault(format!("/permissions/{index}"), message, Some(hint));
         }
     }
@@ -376,12 +384,12 @@ pub fn permissions(subject: &CheckedPlugin<'_>) -> Check {
         // The host would silently give less, and the plugin fail for lack of it.
         let most = MAX_MEMORY >> 20;
         if budget.memory_mib as usize > most {
-            let message = format!("{} MiB: at most {most} are given", budget.memory_mib);
+            let message = format!("{} MiB exceeds the limit of {most} MiB", budget.memory_mib);
             check.fault(format!("{path}/memoryMib"), message, None);
         }
         let most = MAX_CALL_TIME.as_secs();
         if u64::from(budget.seconds) > most {
-            let message = format!("{} s: at most {most} are given", budget.seconds);
+            let message = format!("{} s exceeds the limit of {most} s", budget.seconds);
             check.fault(format!("{path}/seconds"), message, None);
         }
     }

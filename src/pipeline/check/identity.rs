@@ -10,28 +10,31 @@ pub fn check(subject: &CheckedPlugin<'_>) -> Check {
     let words = [("/name", &it.name), ("/stack", &it.stack)];
     for (path, word) in words {
         if !is_word(word) {
-            let message = format!("`{word}` is not 1 to 63 lower-case letters, digits, `_` or `-`");
+            let message = format!(
+                "invalid name `{word}`: expected 1 to 63 lowercase letters, digits, `_` or `-`"
+            );
             check.fault(path, message, None);
         }
     }
     if !it.role.is_empty() && !is_word(&it.role) {
         let message = format!(
-            "`{}` is not lower-case letters, digits, `_` or `-`",
+            "invalid role `{}`: expected lowercase letters, digits, `_` or `-`",
             it.role
         );
         check.fault("/role", message, None);
     }
     if it.role == "stack" {
-        let hint = "leave it out: the plugin of a stack fills no role";
+        let hint = "omit `role`: a stack plugin does not fill a role";
         check.fault(
             "/role",
-            "`stack` is the name by which the stack itself is found",
+            "the role name `stack` is reserved for the stack itself",
             Some(hint),
         );
     }
     for (index, alias) in it.aliases.iter().enumerate() {
         if !is_word(alias) {
-            let message = format!("`{alias}` is not lower-case letters, digits, `_` or `-`");
+            let message =
+                format!("invalid alias `{alias}`: expected lowercase letters, digits, `_` or `-`");
             check.fault(format!("/aliases/{index}"), message, None);
         }
     }
@@ -40,7 +43,7 @@ pub fn check(subject: &CheckedPlugin<'_>) -> Check {
             "`{}` is the name of a built-in plugin of stack {}",
             it.name, built_in.descriptor.stack
         );
-        let hint = "choose another name: `create` refuses a file with this one";
+        let hint = "choose another name: the `create` command rejects a plugin file with this name";
         check.fault("/name", message, Some(hint));
     }
     let taken = subject
@@ -52,7 +55,7 @@ pub fn check(subject: &CheckedPlugin<'_>) -> Check {
             .chain(other.descriptor.aliases.iter().map(String::as_str));
         for name in names {
             if name == it.name || it.aliases.iter().any(|alias| alias == name) {
-                let message = format!("`{name}` is a name of plugin {} too", other.name());
+                let message = format!("the name `{name}` is also used by plugin {}", other.name());
                 check.fault("/aliases", message, None);
             }
         }
@@ -63,9 +66,9 @@ pub fn check(subject: &CheckedPlugin<'_>) -> Check {
         ("/summary", &it.summary),
     ] {
         if text.is_empty() {
-            check.warn(path, "it is empty", None);
+            check.warn(path, "must not be empty", None);
         } else if text.chars().any(char::is_control) {
-            check.fault(path, "it is not one line of text", None);
+            check.fault(path, "must be a single line of text", None);
         }
     }
     check.detail = format!("{} {}", it.name, it.version).trim_end().to_owned();

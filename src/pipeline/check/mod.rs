@@ -187,7 +187,7 @@ pub async fn check(subject: &CheckedPlugin<'_>, runtime: &Runtime) -> Vec<Check>
     all.push(if runs {
         contract::describe(subject, runtime)
     } else {
-        Check::skipped("describe", "it does not keep the contract")
+        Check::skipped("describe", "the plugin does not conform to the contract")
     });
     all.push(identity::check(subject));
     all.push(descriptor::phases(subject));
@@ -201,7 +201,7 @@ pub async fn check(subject: &CheckedPlugin<'_>, runtime: &Runtime) -> Vec<Check>
     all.push(if all.iter().all(Check::passed) {
         rehearsal::check(subject, runtime).await
     } else {
-        Check::skipped("rehearsal", "fix the faults above first")
+        Check::skipped("rehearsal", "fix the errors above first")
     });
     if let Some(before) = subject.against {
         all.push(against::check(subject.descriptor(), &before.descriptor));

@@ -30,7 +30,7 @@ pub fn check(subject: &CheckedPlugin<'_>, runtime: &Runtime) -> Check {
     let it = subject.descriptor();
     if let Some((index, name)) = first_duplicate(it.operations.iter().map(|it| it.name.as_str())) {
         let path = format!("/operations/{index}/name");
-        check.fault(path, format!("`{name}` stands there twice"), None);
+        check.fault(path, format!("`{name}` is listed twice"), None);
     }
     for (index, operation) in it.operations.iter().enumerate() {
         check_operation(
@@ -60,11 +60,16 @@ pub fn check(subject: &CheckedPlugin<'_>, runtime: &Runtime) -> Check {
             match (wanted, exports(name)) {
                 (true, false) => {
                     let message = format!("the component does not export the interface `{name}`");
-                    check.fault(path, message, Some("export_plugin! of the SDK takes it"));
+                    check.fault(
+                        path,
+                        message,
+                        Some("add the interface to the SDK macro export_plugin!"),
+                    );
                 }
                 (false, true) => {
-                    let message =
-                        format!("the component exports `{name}`, and nothing here asks for it");
+                    let message = format!(
+                        "the component exports `{name}`, but the descriptor does not use it"
+                    );
                     check.warn(path, message, None);
                 }
                 _ => {}
@@ -73,7 +78,7 @@ pub fn check(subject: &CheckedPlugin<'_>, runtime: &Runtime) -> Check {
     }
     if let Some((index, name)) = first_duplicate(it.formats.iter().map(|it| it.name.as_str())) {
         let path = format!("/formats/{index}/name");
-        check.fault(path, format!("`{name}` stands there twice"), None);
+        check.fault(path, format!("`{name}` is listed twice"), None);
     }
     let hooks = it
         .operations
@@ -81,7 +86,7 @@ pub fn check(subject: &CheckedPlugin<'_>, runtime: &Runtime) -> Check {
         .filter(|it| !it.hook.is_empty())
         .count();
     check.detail = format!(
-        "{}, {hooks} of them hooks; formats {}",
+        "{} (hooks: {hooks}); formats {}",
         it.operations.len(),
         it.formats.len()
     );
@@ -97,13 +102,13 @@ fn check_operation(
     let it = subject.descriptor();
     if !is_word(&operation.name) {
         let message = format!(
-            "`{}` is not lower-case letters, digits and `-`",
+            "invalid name `{}`: expected lowercase letters, digits, `_` or `-`",
             operation.name
         );
         check.fault(format!("{path}/name"), message, None);
     }
     if operation.summary.is_empty() && operation.hook.is_empty() {
-        check.warn(format!("{path}/summary"), "it is empty", None);
+        check.warn(format!("{path}/summary"), "must not be empty", None);
     }
     let about = if operation.kind.is_empty() {
         "chain"
@@ -115,47 +120,50 @@ fn check_operation(
             if !kinds.iter().any(|it| it == kind) {
                 check.fault(
                     format!("{path}/kind"),
-                    format!("there is no kind `{kind}`"),
+                    format!("unknown kind `{kind}`"),
                     None,
                 );
             }
         }
     }
     if !operation.hook.is_empty() && !HOOKS.contains(&operation.hook.as_str()) {
-        let message = format!("`{}` is not a hook", operation.hook);
+        let message = format!("unknown hook `{}`", operation.hook);
         let hint = format!("hooks: {}", HOOKS.join(", "));
         check.fault(format!("{path}/hook"), message, Some(&hint));
     }
     if !operation.covers.is_empty() && (operation.hook.is_empty() || about != "chain") {
         check.fault(
             format!("{path}/covers"),
-            "it is for a hook about the chain",
+            "`covers` only applies to a hook on the whole chain",
             None,
         );
     }
     if operation.hook == QUORUM && operation.covers.is_empty() {
         check.fault(
             format!("{path}/covers"),
-            "the hook `quorum` names no kind of subjects that vote",
-            Some("such as `node`: it is asked when one of them goes, stops or restarts"),
+            "the hook `quorum` must list the subject kinds that vote",
+            Some("add a kind such as `node`; the hook is called when a subject of that kind is removed, stopped or restarted"),
         );
     }
     if operation.hook == OBSERVE && operation.covers.is_empty() {
         check.fault(
             format!("{path}/covers"),
-            "the hook `observe` names no kind of subjects that it asks",
-            Some("such as `node`"),
+            "the hook `observe` must list the subject kinds that it queries",
+            Some("add a kind such as `node`"),
         );
     }
     if !operation.columns.is_empty() && operation.hook != STATUS {
         check.fault(
             format!("{path}/columns"),
-            "they are for the hook `status`",
+            "`columns` only applies to the hook `status`",
             None,
         );
     }
     if !["", "chain"].contains(&operation.secrets_of.as_str()) {
-        let message = format!("`{}` is neither empty nor `chain`", operation.secrets_of);
+        let message = format!(
+            "invalid value `{}`: expected `chain` or an empty string",
+            operation.secrets_of
+        );
         check.fault(format!("{path}/secretsOf"), message, None);
     }
     for name in &operation.secrets {
@@ -169,13 +177,13 @@ fn check_operation(
             .any(|take| take.item == *name && take.phases.contains(&Phase::Operate));
         if !own && !taken {
             let message = format!(
-                "`{name}` is neither a secret that it keeps nor one that it takes in operate"
+                "`{name}` is not a secret that the plugin keeps, or takes in the operate phase"
             );
             check.fault(format!("{path}/secrets"), message, None);
         }
     }
     if !operation.secrets.is_empty() && HOOKS_WITHOUT_SECRETS.contains(&operation.hook.as_str()) {
-        let message = format!("the hook `{}` reads no secret", operation.hook);
+        let message = format!("the hook `{}` cannot read secrets", operation.hook);
         check.fault(format!("{path}/secrets"), message, None);
     }
     check_schema(check, &format!("{path}/args"), &operation.args);

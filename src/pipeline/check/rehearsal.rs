@@ -40,7 +40,7 @@ pub async fn check(subject: &CheckedPlugin<'_>, runtime: &Runtime) -> Check {
     let name = "rehearsal";
     let Some(stack) = subject.stack() else {
         let why = format!(
-            "stack `{}` is not in sight: name its .wasm file too",
+            "stack `{}` not found: pass its .wasm file too",
             subject.descriptor().stack
         );
         return Check::skipped(name, why);
@@ -52,7 +52,7 @@ pub async fn check(subject: &CheckedPlugin<'_>, runtime: &Runtime) -> Check {
         all.into_iter().map(|(name, _)| Some(name)).collect()
     };
     if releases.is_empty() {
-        return Check::skipped(name, "its stack in sight has no release that it belongs to");
+        return Check::skipped(name, "the stack has no release that this plugin supports");
     }
     let mut check = Check::new(name);
     let mut seen = Vec::new();
@@ -72,7 +72,7 @@ pub async fn check(subject: &CheckedPlugin<'_>, runtime: &Runtime) -> Check {
                     .unwrap_or_default();
                 let (message, hint) = message_and_hint(fault.as_ref());
                 let hint = hint.unwrap_or_else(|| {
-                    "a chain of three nodes with everything at its default was made; -f FILE names another".to_owned()
+                    "the rehearsal used a three-node chain with default options; to use another chain, pass -f FILE".to_owned()
                 });
                 check.fault("", format!("{of}{message}"), Some(&hint));
             }
@@ -228,7 +228,7 @@ async fn rehearse(
             subject,
             check,
             &resolved.stack.plugin.descriptor.name,
-            "expand: it gives other subjects the second time",
+            "expand: returned different subjects on the second call",
         );
     }
     let variants = [
@@ -236,13 +236,13 @@ async fn rehearse(
         (
             1,
             CallOrder::OneSessionPerCall,
-            "with a session of its own for every call",
+            "with a separate session for each call",
         ),
-        (1, CallOrder::Shuffled(1), "in another order"),
+        (1, CallOrder::Shuffled(1), "in a different order"),
         (
             2,
             CallOrder::Shuffled(2),
-            "in another order, by two threads",
+            "in a different order on two threads",
         ),
     ];
     let mut first: Option<BTreeMap<OutputKey, String>> = None;
@@ -268,7 +268,7 @@ async fn rehearse(
             }
             Some(first) => {
                 for (plugin, what) in changed_outputs(&resolved, first, &made) {
-                    let message = format!("{what} differs {variant}");
+                    let message = format!("{what} changed when called {variant}");
                     report(subject, check, &plugin, &message);
                 }
             }
@@ -282,7 +282,7 @@ async fn rehearse(
     }
     let calls = first.map_or(0, |made| {
         made.keys()
-            .filter(|it| it.what == "what is rendered")
+            .filter(|it| it.what == "the rendered output")
             .count()
     });
     let mut summary = format!(
@@ -304,7 +304,7 @@ async fn rehearse(
 
 /// Adds a finding about a plugin whose results are not always the same.
 fn report(subject: &CheckedPlugin<'_>, check: &mut Check, plugin: &str, message: &str) {
-    let hint = "a session is a cache and never a state, and every map is ordered: docs/contract.md, \"The rules\"";
+    let hint = "use a session only as a cache, and use ordered maps; see \"Rules\" in docs/reference/contract.md";
     report_with_hint(subject, check, plugin, message, hint);
 }
 
@@ -324,7 +324,7 @@ fn report_with_hint(
             Some(hint),
         );
     } else {
-        let message = format!("plugin {plugin} beside it: {message}");
+        let message = format!("other plugin {plugin}: {message}");
         check.find(FindingSeverity::Warning, String::new(), message, None);
     }
 }

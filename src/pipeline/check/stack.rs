@@ -19,20 +19,20 @@ pub fn check(subject: &CheckedPlugin<'_>) -> Check {
     if !it.releases.is_empty() || !it.kinds.is_empty() || !it.rollout.is_empty() {
         check.fault(
             "/releases",
-            "releases, kinds and rollout belong to a stack: one without a role",
+            "only a stack (a plugin without a role) can declare releases, kinds and rollout",
             None,
         );
     }
     if it.series.is_empty() {
-        let hint = "the releases of its stack with which it works";
+        let hint = "list the stack releases that the plugin supports";
         check.fault(
             "/series",
-            "it names no release, so no chain can use it",
+            "no release is listed, so no chain can use the plugin",
             Some(hint),
         );
     }
     let Some(stack) = subject.stack() else {
-        let message = format!("there is no stack `{}` in sight", it.stack);
+        let message = format!("stack `{}` not found", it.stack);
         check.fault("/stack", message, Some(&known_stacks(subject)));
         return check;
     };
@@ -40,12 +40,12 @@ pub fn check(subject: &CheckedPlugin<'_>) -> Check {
     for (index, series) in it.series.iter().enumerate() {
         match stack.releases.get(series) {
             None => {
-                let message = format!("stack `{}` in sight has no release {series}", stack.stack);
+                let message = format!("stack `{}` has no release {series}", stack.stack);
                 check.warn(format!("/series/{index}"), message, None);
             }
             Some(release) if !release.roles.iter().any(|role| role.name == it.role) => {
                 let names: Vec<&str> = release.roles.iter().map(|it| it.name.as_str()).collect();
-                let hint = format!("its roles: {}", names.join(", "));
+                let hint = format!("available roles: {}", names.join(", "));
                 let message = format!("release {series} has no role `{}`", it.role);
                 check.fault("/role", message, Some(&hint));
             }
@@ -57,7 +57,10 @@ pub fn check(subject: &CheckedPlugin<'_>) -> Check {
         for (index, port) in it.ports.iter().enumerate() {
             // Two plugins of the same role are never used together.
             if other.role != it.role && other.ports.iter().any(|it| it.name == port.name) {
-                let message = format!("port `{}` is one of plugin {} too", port.name, other.name);
+                let message = format!(
+                    "port `{}` is also declared by plugin {}",
+                    port.name, other.name
+                );
                 check.fault(format!("/ports/{index}/name"), message, None);
             }
         }
@@ -72,24 +75,24 @@ fn known_stacks(subject: &CheckedPlugin<'_>) -> String {
         let stacks = subject.catalog.stacks();
         stacks.map(|it| it.descriptor.stack.as_str())
     };
-    let file = "name its .wasm file after that of the plugin";
+    let file = "pass the stack's .wasm file after the plugin's file";
     if let Some(near) = nearest(&subject.descriptor().stack, known()) {
         return format!("did you mean `{near}`? If not, {file}");
     }
     match known().collect::<Vec<_>>().join(", ") {
         none if none.is_empty() => file.to_owned(),
-        all => format!("{file}; without one there are {all}"),
+        all => format!("{file}; available stacks: {all}"),
     }
 }
 
 fn releases(subject: &CheckedPlugin<'_>, check: &mut Check) {
     let it = subject.descriptor();
     if it.releases.is_empty() {
-        check.fault("/releases", "a stack has a release at least", None);
+        check.fault("/releases", "a stack must have at least one release", None);
     } else if !it.releases.contains_key(&it.default_release) {
         let known: Vec<&str> = it.releases.keys().map(String::as_str).collect();
-        let hint = format!("one of {}", known.join(", "));
-        let message = format!("there is no release `{}`", it.default_release);
+        let hint = format!("available releases: {}", known.join(", "));
+        let message = format!("unknown release `{}`", it.default_release);
         check.fault("/defaultRelease", message, Some(&hint));
     }
     for (name, release) in &it.releases {
@@ -99,7 +102,7 @@ fn releases(subject: &CheckedPlugin<'_>, check: &mut Check) {
         {
             check.fault(
                 format!("{path}/{index}/name"),
-                format!("`{name}` stands there twice"),
+                format!("`{name}` is listed twice"),
                 None,
             );
         }
@@ -119,27 +122,30 @@ fn check_role(
     role: &Role,
 ) {
     if !is_word(&role.name) || role.name == "stack" {
-        let message = format!("`{}` cannot be the name of a role", role.name);
+        let message = format!("invalid role name `{}`", role.name);
         check.fault(format!("{path}/name"), message, None);
     }
     if !["", "one", "optional", "any"].contains(&role.count.as_str()) {
-        let message = format!("`{}` is none of one, optional, any", role.count);
+        let message = format!(
+            "invalid count `{}`: expected one, optional or any",
+            role.count
+        );
         check.fault(format!("{path}/count"), message, None);
     }
     let mut filling = subject.of_role(&role.name);
     if !role.default.is_empty() {
         match filling.find(|it| it.name == role.default) {
             Some(plugin) if !fits_release(plugin, subject.descriptor(), release) => {
-                let message = format!("plugin {} is not of series {release}", role.default);
+                let message = format!("plugin {} does not support series {release}", role.default);
                 check.fault(format!("{path}/default"), message, None);
             }
             Some(_) => {}
             None => {
-                let message = format!("plugin {} is not in sight", role.default);
+                let message = format!("plugin {} not found", role.default);
                 check.warn(
                     format!("{path}/default"),
                     message,
-                    Some("name its .wasm file too"),
+                    Some("pass the plugin's .wasm file too"),
                 );
             }
         }
@@ -148,7 +154,7 @@ fn check_role(
     for (kind, schema) in &role.facts {
         let path = format!("{path}/facts/{kind}");
         if !kinds.contains(kind) {
-            check.fault(&path, format!("there is no kind `{kind}`"), None);
+            check.fault(&path, format!("unknown kind `{kind}`"), None);
         }
         check_schema(check, &path, schema);
     }
@@ -158,19 +164,19 @@ fn kinds(it: &Descriptor, check: &mut Check) {
     if let Some((index, name)) = first_duplicate(it.kinds.iter().map(|it| it.name.as_str())) {
         check.fault(
             format!("/kinds/{index}/name"),
-            format!("`{name}` stands there twice"),
+            format!("`{name}` is listed twice"),
             None,
         );
     }
     for (index, kind) in it.kinds.iter().enumerate() {
         let path = format!("/kinds/{index}");
         if !is_word(&kind.name) {
-            let message = format!("`{}` cannot be the name of a kind", kind.name);
+            let message = format!("invalid kind name `{}`", kind.name);
             check.fault(format!("{path}/name"), message, None);
         }
         if HOST_KEYS.contains(&kind.key.as_str()) && kind.name != "node" {
-            let message = format!("`spec.{}` is kubectl chain's own", kind.key);
-            check.fault(format!("{path}/key"), message, Some("another key"));
+            let message = format!("`spec.{}` is reserved by the host", kind.key);
+            check.fault(format!("{path}/key"), message, Some("choose another key"));
         }
     }
     for (index, group) in it.rollout.iter().enumerate() {
@@ -179,14 +185,15 @@ fn kinds(it: &Descriptor, check: &mut Check) {
             if kind != "node" && !it.kinds.iter().any(|it| it.name == *kind) {
                 check.fault(
                     format!("{path}/kinds"),
-                    format!("there is no kind `{kind}`"),
+                    format!("unknown kind `{kind}`"),
                     None,
                 );
             }
         }
         let many = &group.max_unavailable;
         if !["", "minority", "third"].contains(&many.as_str()) && many.parse::<u32>().is_err() {
-            let message = format!("`{many}` is neither a number, `minority` nor `third`");
+            let message =
+                format!("invalid value `{many}`: expected a number, `minority` or `third`");
             check.fault(format!("{path}/maxUnavailable"), message, None);
         }
     }

@@ -134,7 +134,9 @@ fn walk(
             )?;
         }
         if files.len() > MOST {
-            return Err(Error::other(format!("there are more than {MOST} files")));
+            return Err(Error::other(format!(
+                "too many files (the limit is {MOST})"
+            )));
         }
     }
     Ok(())

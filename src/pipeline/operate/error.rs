@@ -4,6 +4,7 @@ use super::MOST_TURNS;
 use crate::plugin::PluginError;
 use crate::plugin::contract::Diagnostic;
 use crate::state::StoreError;
+use crate::suggestion::complete;
 
 /// Why an operation failed.
 #[derive(Debug, thiserror::Error)]
@@ -26,7 +27,7 @@ pub enum OperateError {
     },
     /// It returned no step, and none is under way, so it would wait for ever.
     #[error(
-        "operation {operation} of {plugin} neither ended nor asked for another step; this is a fault in the plugin"
+        "operation {operation} of {plugin} neither finished nor requested another step; this is a bug in the plugin"
     )]
     Idle {
         /// The operation.
@@ -36,8 +37,11 @@ pub enum OperateError {
     },
     /// It took longer than the user wants to wait.
     #[error(
-        "operation {operation} of {plugin} about {subject} did not end within {} s\nhint: kubectl chain status --probe tells what the nodes lack; the same command goes on from here, without --timeout for as long as the plugin waits",
-        after.as_secs()
+        "operation {operation} of {plugin} for {subject} timed out after {} s\n\
+         hint: run the same command again to resume; without --timeout, the plugin's own time limit applies\n\
+         hint: to check the nodes, run: {}",
+        after.as_secs(),
+        complete("kubectl chain status --probe")
     )]
     Timeout {
         /// The operation.
@@ -50,7 +54,7 @@ pub enum OperateError {
         after: std::time::Duration,
     },
     /// It never ends.
-    #[error("operation {operation} of {plugin} did not end within {MOST_TURNS} turns")]
+    #[error("operation {operation} of {plugin} did not finish within {MOST_TURNS} turns")]
     Endless {
         /// The operation.
         operation: String,
@@ -68,7 +72,7 @@ fn lines(diagnostics: &[Diagnostic]) -> String {
         }
     }
     if all.is_empty() {
-        "it did not say why".to_owned()
+        "the plugin gave no reason".to_owned()
     } else {
         all.join("\n")
     }

@@ -51,7 +51,7 @@ pub fn example(
         function: function.name(),
         hint,
     };
-    let no_format = || never("`formats` in its descriptor names none for that");
+    let no_format = || never("the descriptor lists no matching format under `formats`");
     if function == Function::Describe {
         return Ok(CallInput::default());
     }
@@ -75,7 +75,8 @@ pub fn example(
     let chain = SampleChain::make(file, catalog, SEED, runtime)?;
     let mut services = chain.resolved.all();
     let service = services.find(|service| service.plugin.digest == plugin.digest);
-    let service = service.ok_or_else(|| never("the small chain has another plugin in its role"))?;
+    let service =
+        service.ok_or_else(|| never("the sample chain uses another plugin for this role"))?;
     let example = Example {
         chain: &chain,
         service,
@@ -91,7 +92,9 @@ pub fn example(
         Function::Provision => Phase::Provision,
         Function::Configure => Phase::Configure,
         Function::Render => Phase::Render,
-        Function::Expand if !it.role.is_empty() => return Err(never("only a stack expands")),
+        Function::Expand if !it.role.is_empty() => {
+            return Err(never("only a stack plugin implements `expand`"));
+        }
         Function::Expand => {
             return Ok(CallInput {
                 arguments: Arguments {
@@ -111,7 +114,7 @@ pub fn example(
         Function::Start | Function::Next => {
             let by_name = it.operations.iter().find(|it| it.hook.is_empty());
             let operation = by_name.or(it.operations.first());
-            let operation = operation.ok_or_else(|| never("it has no `operations`"))?;
+            let operation = operation.ok_or_else(|| never("the descriptor has no `operations`"))?;
             let request = example.request(operation);
             input.host = example.answers(Phase::Operate, None);
             input.arguments.request = Some(request);
@@ -120,8 +123,9 @@ pub fn example(
         Function::Open | Function::Describe | Function::Read => return Ok(input),
     };
     let subject = example.subject(phase);
-    let subject =
-        subject.ok_or_else(|| never("`on` in its descriptor names the calls that it gets"))?;
+    let subject = subject.ok_or_else(|| {
+        never("the host only calls the phases that the descriptor lists under `on`")
+    })?;
     input.host = example.answers(phase, Some(&subject.id));
     input.arguments.call = Some(example.call(phase, subject));
     Ok(input)

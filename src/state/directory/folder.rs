@@ -57,7 +57,7 @@ impl Folder {
             Ok(_) => {
                 return Err(file_error("use")(io::Error::new(
                     io::ErrorKind::NotADirectory,
-                    "not a folder (links are not followed)",
+                    "not a directory (symbolic links are not followed)",
                 )));
             }
             Err(error) if error.kind() == io::ErrorKind::NotFound => {
@@ -66,7 +66,7 @@ impl Folder {
                 builder.recursive(true);
                 #[cfg(unix)]
                 std::os::unix::fs::DirBuilderExt::mode(&mut builder, 0o700);
-                builder.create(path).map_err(file_error("make"))?;
+                builder.create(path).map_err(file_error("create"))?;
                 crash::point(format_args!("after mkdir {}", path.display()));
             }
             Err(error) => return Err(file_error("open")(error)),
@@ -165,7 +165,7 @@ impl Folder {
             Ok(_) => {
                 return Err(self.file_error("use", path)(io::Error::new(
                     io::ErrorKind::NotADirectory,
-                    "not a folder (links are not followed)",
+                    "not a directory (symbolic links are not followed)",
                 )));
             }
             Err(error) if error.kind() == io::ErrorKind::NotFound && make.is_some() => {
@@ -175,7 +175,7 @@ impl Folder {
                 crash::point(format_args!("before mkdir {name}"));
                 match self.root.create_dir_with(path, &builder) {
                     Err(error) if error.kind() != io::ErrorKind::AlreadyExists => {
-                        return Err(self.file_error("make", path)(error));
+                        return Err(self.file_error("create", path)(error));
                     }
                     _ => {}
                 }
@@ -208,7 +208,7 @@ impl Folder {
             Ok(found) if found.is_file() && found.len() <= LARGEST_FILE => {}
             Ok(_) => {
                 return Err(self.file_error("read", &relative)(io::Error::other(
-                    "not a plain file of a usual size (links are not followed)",
+                    "not a regular file, or too large (symbolic links are not followed)",
                 )));
             }
             Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(None),

@@ -6,7 +6,9 @@ use crate::state::home_reference::HomeReference;
 #[derive(Debug, thiserror::Error)]
 pub enum StoreError {
     /// The head was written by a newer host.
-    #[error("chain {chain:?} was last written by a newer kubectl chain ({why}), this is {this}")]
+    #[error(
+        "chain {chain:?} was last written by a newer version of kubectl-chain ({why}); this is version {this}"
+    )]
     Newer {
         /// The chain.
         chain: String,
@@ -16,7 +18,7 @@ pub enum StoreError {
         this: &'static str,
     },
     /// The chain uses this namespace, but its head is in another one.
-    #[error("chain {chain:?} is not managed from namespace {namespace:?}: its home is {}", .home_reference.home)]
+    #[error("chain {chain:?} is not managed from namespace {namespace:?}, but from {}", .home_reference.home)]
     HomeElsewhere {
         /// The chain.
         chain: String,
@@ -26,7 +28,7 @@ pub enum StoreError {
         home_reference: Box<HomeReference>,
     },
     /// A namespace that the chain needs belongs to another chain.
-    #[error("chain {chain:?} cannot use {place}: configmap {name:?} there {whose}")]
+    #[error("chain {chain:?} cannot use {place}: configmap {name:?} {whose}")]
     NamespaceTaken {
         /// The chain.
         chain: String,
@@ -40,7 +42,7 @@ pub enum StoreError {
         hint: String,
     },
     /// A vault that the head lists is not there.
-    #[error("vault {name:?} of subject {subject:?} is missing in {place}")]
+    #[error("key Secret {name:?} of {subject:?} is missing in {place}")]
     VaultMissing {
         /// The subject whose keys it holds.
         subject: String,
@@ -50,7 +52,7 @@ pub enum StoreError {
         place: String,
     },
     /// A vault that the head lists may not be read.
-    #[error("vault {name:?} of subject {subject:?} in {place} cannot be read")]
+    #[error("cannot read key Secret {name:?} of {subject:?} in {place}")]
     VaultUnreadable {
         /// The subject whose keys it holds.
         subject: String,
@@ -66,7 +68,7 @@ pub enum StoreError {
     },
     /// A vault does not hold what the head says.
     #[error(
-        "vault {name:?} of subject {subject:?} in {place} is not the one that the chain remembers: {why}"
+        "key Secret {name:?} of {subject:?} in {place} does not match the chain's state: {why}"
     )]
     VaultDiffers {
         /// The subject whose keys it should hold.
@@ -79,7 +81,7 @@ pub enum StoreError {
         why: String,
     },
     /// Something stored is not what it should be.
-    #[error("{what} is damaged: {why}")]
+    #[error("{what} is corrupted: {why}")]
     Damaged {
         /// The object or file.
         what: String,
@@ -87,7 +89,7 @@ pub enum StoreError {
         why: String,
     },
     /// A revision or its public part is not there.
-    #[error("{what} of chain {chain:?} is not there")]
+    #[error("{what} of chain {chain:?} is missing")]
     Missing {
         /// `revision 3`, `public part ...`.
         what: String,
@@ -95,7 +97,7 @@ pub enum StoreError {
         chain: String,
     },
     /// A revision of that number was written by somebody else.
-    #[error("revision {number} of chain {chain:?} was written by somebody else meanwhile")]
+    #[error("revision {number} of chain {chain:?} was written by another command at the same time")]
     RevisionTaken {
         /// The chain.
         chain: String,
@@ -103,7 +105,7 @@ pub enum StoreError {
         number: u32,
     },
     /// It does not fit into one object of the cluster.
-    #[error("{what} has {bytes} bytes, more than the {limit} that one object may have")]
+    #[error("{what} is too large: {bytes} bytes exceeds the limit of {limit} bytes per object")]
     TooLarge {
         /// What.
         what: String,
@@ -121,7 +123,7 @@ pub enum StoreError {
         why: String,
     },
     /// The folder is writable by others, who could replace files in it.
-    #[error("folder {path} can be written to by others (mode {mode:04o})")]
+    #[error("directory {path} is writable by other users (mode {mode:04o})")]
     WritableByOthers {
         /// The folder.
         path: String,
@@ -129,7 +131,9 @@ pub enum StoreError {
         mode: u32,
     },
     /// Each attempt to change the head lost against another writer.
-    #[error("the head of chain {chain:?} was changed by somebody else {attempts} times in a row")]
+    #[error(
+        "cannot update the state of chain {chain:?}: another command changed it {attempts} times in a row"
+    )]
     Busy {
         /// The chain.
         chain: String,
@@ -165,15 +169,15 @@ impl StoreError {
     pub fn hint(&self) -> Option<String> {
         match self {
             Self::Newer { .. } => Some(
-                "install the newer kubectl chain; get, status and logs work with this one".into(),
+                "upgrade kubectl-chain; the `get`, `status` and `logs` commands still work with this version".into(),
             ),
             Self::HomeElsewhere { home_reference, .. } => Some(home_reference.home.hint()),
             Self::NamespaceTaken { hint, .. } => Some(hint.clone()),
             Self::VaultMissing { name, .. } => Some(format!(
-                "keys are never made twice: restore {name:?} from a backup, or delete the chain with --purge"
+                "keys are never regenerated: restore Secret {name:?} from a backup, or delete the chain with --purge"
             )),
             Self::VaultDiffers { .. } => Some(
-                "restore the vault that the chain remembers; it is never replaced by another"
+                "restore the original key Secret from a backup; it is never replaced automatically"
                     .into(),
             ),
             Self::WritableByOthers { path, .. } => Some(format!("run: chmod go-w {path}")),

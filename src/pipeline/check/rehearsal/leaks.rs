@@ -20,7 +20,7 @@ use crate::pipeline::resolve::service_key;
 use crate::pipeline::run::Outcome;
 use crate::plugin::contract::{Content, Place};
 
-const HINT: &str = "others read this: keep a secret under `kept` with `secret: true`, and bind it by reference, `at.own(NAME)`";
+const HINT: &str = "this output is not secret: declare the secret under `kept` with `secret: true`, and bind it by reference with `at.own(NAME)`";
 /// As much of a secret as is looked for in a line: a log cuts long lines, and drops the line ends of a key in PEM.
 const LINE_BEGINNING: usize = 128;
 
@@ -117,7 +117,7 @@ pub fn check(
             .in_bytes(line.as_bytes())
             .or_else(|| line_scanner.in_bytes(&one_line(line.as_bytes(), usize::MAX)));
         if let Some(leak) = leak {
-            tell(plugin, "a line that users see".to_owned(), leak);
+            tell(plugin, "a message shown to users".to_owned(), leak);
         }
     }
 
@@ -138,11 +138,11 @@ fn kept_items(outcome: &Outcome) -> (Vec<SecretItem<'_>>, Vec<PublicItem<'_>>) {
         for ((role, instance, name), item) in &vault.items {
             let bytes = item.bytes.as_slice();
             if !item.secret {
-                let what = format!("`{name}` about {}", vault.subject);
+                let what = format!("`{name}` for {}", vault.subject);
                 public.push((service_key(role, instance), what, bytes));
             } else if bytes.iter().any(|byte| *byte != 0) {
                 // Zeros stand in many places, and are found as a secret that everybody knows.
-                let what = format!("the secret `{name}` of {role} about {}", vault.subject);
+                let what = format!("the secret `{name}` of {role} for {}", vault.subject);
                 secrets.push((what, bytes));
             }
         }

@@ -12,8 +12,7 @@ use crate::pipeline::check::{Check, CheckedPlugin};
 use crate::pipeline::run::{Outcome, RenderedPart};
 use crate::plugin::contract::Place;
 
-const HINT: &str =
-    "the API server refuses the object, or drops the field; `kubectl explain` shows what there is";
+const HINT: &str = "the API server would reject the object or drop the field; `kubectl explain` lists the valid fields";
 
 /// What was seen in the rendered parts.
 #[derive(Debug, Default)]

@@ -14,7 +14,7 @@ use crate::pipeline::run::Outcome;
 pub struct OutputKey {
     service: String,
     subject: String,
-    /// What it is, such as `what is rendered`.
+    /// What it is, such as `the rendered output`.
     pub what: String,
 }
 
@@ -43,7 +43,7 @@ pub fn all_outputs(outcome: &Outcome) -> BTreeMap<OutputKey, String> {
     }
     for (subject, services) in &outcome.public.facts {
         for (service, facts) in services {
-            put(service, subject, "what it says (facts)", facts.to_string());
+            put(service, subject, "the set of facts", facts.to_string());
         }
     }
     for (subject, services) in &outcome.public.configured {
@@ -51,7 +51,7 @@ pub fn all_outputs(outcome: &Outcome) -> BTreeMap<OutputKey, String> {
             put(
                 service,
                 subject,
-                "what is configured",
+                "the configure output",
                 json!(result).to_string(),
             );
         }
@@ -63,7 +63,7 @@ pub fn all_outputs(outcome: &Outcome) -> BTreeMap<OutputKey, String> {
         put(
             &service.key(),
             &part.subject,
-            "what is rendered",
+            "the rendered output",
             json!(part.rendered).to_string(),
         );
     }
@@ -82,7 +82,7 @@ pub fn changed_outputs(
         .map(|key| {
             (
                 plugin_of(resolved, &key.service),
-                format!("{} about {}", key.what, key.subject),
+                format!("{} for {}", key.what, key.subject),
             )
         })
         .collect()

@@ -14,7 +14,8 @@ use crate::pipeline::run::CallOrder;
 use crate::plugin::Runtime;
 use crate::state::memory::MemoryStore;
 
-const HINT: &str = "leave it out if nothing needs it; if an option or a rare operation does, all is well: -f FILE rehearses with such an option";
+const HINT: &str = "remove the permission if it is unused; if only an option or a rare operation needs it, ignore this warning, \
+ or pass -f FILE to rehearse with that option";
 
 /// The permissions without which a chain could not be made.
 pub async fn used(
@@ -58,9 +59,9 @@ pub fn check(subject: &CheckedPlugin<'_>, used: &BTreeSet<String>, check: &mut C
         }
         let message = match container {
             Some(name) => {
-                format!("`{permission}`: no operation names container {name} under `exec`")
+                format!("`{permission}`: no operation lists container {name} under `exec`")
             }
-            None => format!("nothing in the rehearsal used `{permission}`"),
+            None => format!("`{permission}` was not used in the rehearsal"),
         };
         check.warn(format!("/permissions/{index}"), message, Some(HINT));
     }

@@ -9,7 +9,7 @@ use crate::pipeline::resolve::service_key;
 use crate::state::Vault;
 
 /// What the author does about it.
-pub const HINT: &str = "make it from `entropy` in `provision`; what is the same for everybody is no secret, and is kept with `secret: false`";
+pub const HINT: &str = "generate the secret from `entropy` in `provision`; if the value is the same for every chain, declare it with `secret: false`";
 
 /// A secret item: the key of the service that keeps it, the subject, its name.
 type Place = (String, String, String);
@@ -23,10 +23,9 @@ pub fn find(resolved: &Resolved, vaults: &[Vault], others: &[Vault]) -> Vec<(Str
             let what = if is_zero {
                 "is all zeros"
             } else {
-                "is the same in a chain with other entropy"
+                "is the same in a chain with different entropy"
             };
-            let message =
-                format!("the secret `{name}` about {subject} {what}: anybody can know it");
+            let message = format!("the secret `{name}` for {subject} {what}, so it is predictable");
             (service, message)
         })
         .collect()

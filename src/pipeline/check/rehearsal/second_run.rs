@@ -79,7 +79,7 @@ pub async fn check(
         for (role, instance, name) in vault.items.keys() {
             let plugin = plugin_of(resolved, &service_key(role, instance));
             let message = format!(
-                "the item `{name}` about {} is made again on the second run",
+                "the item `{name}` for {} was created again on the second run",
                 vault.subject
             );
             report(subject, check, &plugin, &message);
@@ -92,7 +92,7 @@ pub async fn check(
     };
     let changed = changed_outputs(resolved, &again(&before.outcome), &again(&after.outcome));
     for (plugin, what) in &changed {
-        let message = format!("{what} differs on the second run, from what was remembered");
+        let message = format!("{what} changed on the second run, which used the stored state");
         report(subject, check, plugin, &message);
     }
     // An object is merged from several plugins, so the one that changed it is not known. An author can find out by leaving the
@@ -113,7 +113,7 @@ pub async fn check(
             subject,
             check,
             &subject.descriptor().name,
-            &format!("{name} differs on the second run"),
+            &format!("{name} changed on the second run"),
         );
     }
     Ok(())

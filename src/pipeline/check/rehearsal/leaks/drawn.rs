@@ -67,12 +67,9 @@ impl<'a> Pieces<'a> {
 
     /// The pieces with the names that messages give them.
     pub fn named(&self) -> impl Iterator<Item = (String, &'a [u8])> {
-        self.0.iter().map(|(about, piece)| {
-            (
-                format!("random bytes that were drawn about {about}"),
-                *piece,
-            )
-        })
+        self.0
+            .iter()
+            .map(|(about, piece)| (format!("random bytes generated for {about}"), *piece))
     }
 }
 
