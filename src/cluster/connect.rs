@@ -53,7 +53,7 @@ pub struct ConnectFlags {
     /// Username for basic authentication to the API server
     #[arg(long, value_name = "USER", global = true)]
     pub username: Option<String>,
-    /// Password for basic authentication; others see the command line
+    /// Password for basic authentication (visible in the process list)
     #[arg(long, value_name = "PASSWORD", global = true)]
     pub password: Option<Token>,
     /// Username to impersonate for the operation
@@ -74,16 +74,16 @@ pub struct ConnectFlags {
     /// Path to a client key file for TLS
     #[arg(long, value_name = "PATH", global = true)]
     pub client_key: Option<PathBuf>,
-    /// Do not check the server's certificate: makes the connection insecure
+    /// Do not verify the server's certificate (insecure)
     #[arg(long, global = true)]
     pub insecure_skip_tls_verify: bool,
     /// Server name to use for checking the server's certificate
     #[arg(long, value_name = "NAME", global = true)]
     pub tls_server_name: Option<String>,
-    /// Do not ask the server to compress what it answers
+    /// Disable compression of server responses
     #[arg(long, global = true)]
     pub disable_compression: bool,
-    /// Taken as kubectl takes it; nothing of the server's is cached here
+    /// Accepted for compatibility with kubectl; has no effect
     #[arg(long, value_name = "PATH", global = true, hide = true)]
     pub cache_dir: Option<PathBuf>,
     /// How long to wait for one server request, e.g. 1s, 2m, 3h; 0 means the default
@@ -456,7 +456,7 @@ fn parse_server(server: &str) -> Result<http::Uri, ClusterError> {
     };
     full.parse().map_err(|e| ClusterError::Flag {
         flag: "--server",
-        reason: format!("{server:?} is not a URL: {e}"),
+        reason: format!("invalid URL {server:?}: {e}"),
     })
 }
 
@@ -470,7 +470,7 @@ fn apply_flags(config: &mut Config, flags: &ConnectFlags) -> Result<(), ClusterE
         let auth: kube::config::AuthInfo =
             serde_json::from_value(json).map_err(|_| ClusterError::Flag {
                 flag: "--token",
-                reason: "not usable as a token".to_owned(),
+                reason: "invalid token".to_owned(),
             })?;
         config.auth_info.token = auth.token;
         config.auth_info.token_file = None;
@@ -487,7 +487,7 @@ fn apply_flags(config: &mut Config, flags: &ConnectFlags) -> Result<(), ClusterE
         let auth: kube::config::AuthInfo =
             serde_json::from_value(json).map_err(|_| ClusterError::Flag {
                 flag: "--password",
-                reason: "not usable as a password".to_owned(),
+                reason: "invalid password".to_owned(),
             })?;
         config.auth_info.password = auth.password;
     }
@@ -526,7 +526,7 @@ fn apply_flags(config: &mut Config, flags: &ConnectFlags) -> Result<(), ClusterE
     } else if !flags.as_group.is_empty() || flags.as_uid.is_some() {
         return Err(ClusterError::Flag {
             flag: "--as-group",
-            reason: "impersonating a group or uid needs --as too".to_owned(),
+            reason: "impersonating a group or UID requires --as".to_owned(),
         });
     }
     if !flags.as_group.is_empty() {
@@ -542,7 +542,7 @@ fn apply_flags(config: &mut Config, flags: &ConnectFlags) -> Result<(), ClusterE
 fn parse_timeout(text: &str) -> Result<Option<Duration>, ClusterError> {
     let bad = || ClusterError::Flag {
         flag: "--request-timeout",
-        reason: format!("{text:?} is not a duration such as 30s, 2m or 1h30m"),
+        reason: format!("invalid duration {text:?}: expected a value such as 30s, 2m or 1h30m"),
     };
     if text.is_empty() {
         return Ok(None);
@@ -620,7 +620,7 @@ mod tests {
         flags.context = Some("b".into());
         let error = namespace_of(&flags).unwrap_err().to_string();
         assert!(
-            error.contains("\"b\"") && error.ends_with("has: a"),
+            error.contains("\"b\"") && error.ends_with("available: a"),
             "{error}"
         );
         flags.namespace = Some("mine".into());

@@ -25,7 +25,9 @@ pub use denial::Denial;
 #[derive(Debug, thiserror::Error)]
 pub enum ClusterError {
     /// Neither a kubeconfig nor an in-cluster configuration was found.
-    #[error("no kubeconfig found: {searched} does not exist, and this is not a pod")]
+    #[error(
+        "no kubeconfig found: {searched} does not exist, and the command is not running in a pod"
+    )]
     NoKubeconfig {
         /// The path that was looked at.
         searched: String,
@@ -35,7 +37,7 @@ pub enum ClusterError {
     Kubeconfig(#[source] Box<kube::config::KubeconfigError>),
     /// The context that was asked for is in no kubeconfig.
     #[error(
-        "context {context:?} is not in the kubeconfig; it has: {}",
+        "context {context:?} is not in the kubeconfig; available: {}",
         list(known)
     )]
     UnknownContext {
@@ -45,7 +47,7 @@ pub enum ClusterError {
         known: Vec<String>,
     },
     /// The cluster or the user that was asked for is in no kubeconfig.
-    #[error("{what} {name:?} is not in the kubeconfig; it has: {}", list(known))]
+    #[error("{what} {name:?} is not in the kubeconfig; available: {}", list(known))]
     UnknownEntry {
         /// `cluster` or `user`.
         what: &'static str,
@@ -55,13 +57,13 @@ pub enum ClusterError {
         known: Vec<String>,
     },
     /// No context was asked for, and the kubeconfig names none.
-    #[error("the kubeconfig has no current context; it has: {}", list(known))]
+    #[error("the kubeconfig has no current context; available: {}", list(known))]
     NoCurrentContext {
         /// Those that exist.
         known: Vec<String>,
     },
     /// A subject lives in a cluster that the chain's file does not name.
-    #[error("the chain's file has no entry for cluster {cluster:?}")]
+    #[error("the chain spec has no entry for cluster {cluster:?}")]
     UnknownCluster {
         /// Its name in the spec.
         cluster: String,
@@ -77,7 +79,8 @@ pub enum ClusterError {
     },
     /// A context leads to another cluster than the one in which the chain has objects.
     #[error(
-        "context {context:?} leads to another cluster than before: namespace {namespace:?} of cluster {cluster:?} had the UID {recorded} and now has {found}"
+        "context {context:?} now points to a different cluster: namespace {namespace:?} of cluster {cluster:?} has the \
+         UID {found}, expected {recorded}"
     )]
     WrongCluster {
         /// Its name in the spec.
@@ -100,7 +103,7 @@ pub enum ClusterError {
         other: String,
     },
     /// The namespace has only a home reference of the chain, and its home is in another cluster.
-    #[error("the home of chain {chain:?} is {home}")]
+    #[error("chain {chain:?} is managed from {home}")]
     HomeInOtherCluster {
         /// The chain.
         chain: String,
@@ -108,7 +111,9 @@ pub enum ClusterError {
         home: HomeLocation,
     },
     /// The namespace has a home reference of the chain, and the user may not read the head in its home.
-    #[error("the home of chain {chain:?} is namespace {home:?}, which you may not look into")]
+    #[error(
+        "chain {chain:?} is managed from namespace {home:?}, which you do not have permission to read"
+    )]
     HomeForbidden {
         /// The chain.
         chain: String,
@@ -120,7 +125,7 @@ pub enum ClusterError {
     },
     /// The namespace has a home reference of the chain, and there is no such chain where it leads.
     #[error(
-        "configmap/chain-{chain} in namespace {place:?} says that the home of chain {chain:?} is namespace {home:?}, but there is no such chain there"
+        "configmap/chain-{chain} in namespace {place:?} refers to chain {chain:?} in namespace {home:?}, but that chain does not exist"
     )]
     HomeMissing {
         /// The chain.
@@ -181,7 +186,7 @@ pub enum ClusterError {
         source: ClientError,
     },
     /// No answer in time, after all attempts.
-    #[error("the API server {server} did not answer {what} within {} s", after.as_secs())]
+    #[error("the API server {server} did not respond to {what} within {} s", after.as_secs())]
     Timeout {
         /// The server's URL.
         server: String,
@@ -204,7 +209,7 @@ pub enum ClusterError {
     #[error("not allowed to {} {}{}: {}", .0.verb, .0.qualified(), in_namespace(&.0.namespace), .0.message)]
     Forbidden(Box<Denial>),
     /// The server refused the object: it is invalid, over quota, or against an admission rule.
-    #[error("{what}: the server refused it ({code}): {message}")]
+    #[error("{what}: rejected by the API server ({code}): {message}")]
     Refused {
         /// The object or request.
         what: String,
@@ -228,7 +233,7 @@ pub enum ClusterError {
         what: String,
     },
     /// HTTP 409: somebody else changed it first.
-    #[error("{what} was changed by somebody else at the same time: {message}")]
+    #[error("{what} was modified by another client at the same time: {message}")]
     Conflict {
         /// The object.
         what: String,
@@ -256,7 +261,7 @@ pub enum ClusterError {
         attempts: u32,
     },
     /// The response is not valid JSON.
-    #[error("{what}: cannot read the server's answer")]
+    #[error("{what}: cannot read the server's response")]
     InvalidResponse {
         /// The request.
         what: String,
@@ -265,7 +270,7 @@ pub enum ClusterError {
         source: serde_json::Error,
     },
     /// An object of the plan has no kind, name or version.
-    #[error("an object of the plan has no {field}: {what}")]
+    #[error("an object in the plan has no {field}: {what}")]
     IncompleteObject {
         /// What is missing.
         field: &'static str,
@@ -282,7 +287,7 @@ pub enum ClusterError {
     },
     /// An object of that name exists and belongs to no chain, so that only `--adopt` takes it over.
     #[error(
-        "{what} in namespace {namespace:?} exists already and does not belong to chain {chain:?} ({owner})"
+        "{what} in namespace {namespace:?} already exists and does not belong to chain {chain:?} ({owner})"
     )]
     NotOwnedByChain {
         /// The object.
@@ -345,7 +350,7 @@ pub enum ClusterError {
         after: Duration,
     },
     /// A workload was deleted while it was waited for.
-    #[error("{what} was deleted while waiting for it")]
+    #[error("{what} was deleted before it became ready")]
     DeletedWhileWaiting {
         /// The workload's chain.
         chain: String,
@@ -363,7 +368,7 @@ pub enum ClusterError {
         reason: String,
     },
     /// A plugin's health gate failed.
-    #[error("update of group {group:?} stopped after {member}: the health gate failed")]
+    #[error("update of group {group:?} stopped after {member}: the health check failed")]
     HealthGate {
         /// The group.
         group: String,
@@ -375,7 +380,7 @@ pub enum ClusterError {
     },
     /// A plugin could not tell the order of an update, or how many members may be down.
     #[error(
-        "update of group {group:?} stopped: its plugin cannot tell which members may be updated next"
+        "update of group {group:?} stopped: the plugin cannot determine which members to update next"
     )]
     UpdateOrder {
         /// The group.
@@ -471,7 +476,7 @@ fn held_by(names: &[String]) -> String {
     if names.is_empty() {
         String::new()
     } else {
-        format!(" (held by {})", names.join(", "))
+        format!(" (blocked by {})", names.join(", "))
     }
 }
 

@@ -65,7 +65,7 @@ pub enum ExecError {
         message: String,
     },
     /// It did not end in time. It may still be running.
-    #[error("{program:?} in {at} did not end within {} s", after.as_secs_f32())]
+    #[error("{program:?} in {at} timed out after {} s", after.as_secs_f32())]
     Timeout {
         /// The program.
         program: String,

@@ -56,7 +56,7 @@ pub enum ForwardError {
         reason: ClientError,
     },
     /// Nobody listens on the port in the pod.
-    #[error("nothing answers on port {port}: {}", kubelets_reason(message))]
+    #[error("nothing is listening on port {port}: {}", kubelets_reason(message))]
     Port {
         /// The port.
         port: u16,
@@ -74,22 +74,22 @@ pub enum ForwardError {
         message: String,
     },
     /// The handshake failed: a certificate of the wrong name or of another root, for one.
-    #[error("no TLS connection: {}", certificate_error::describe(.0).unwrap_or_else(|| ToString::to_string(.0)))]
+    #[error("TLS handshake failed: {}", certificate_error::describe(.0).unwrap_or_else(|| ToString::to_string(.0)))]
     Handshake(io::Error),
     /// The request is not well-formed.
-    #[error("the request cannot be sent")]
+    #[error("invalid HTTP request")]
     Request(#[source] ::http::Error),
     /// The answer is not well-formed, or the connection broke.
-    #[error("the HTTP exchange failed")]
+    #[error("the HTTP request failed")]
     Http(#[source] hyper::Error),
     /// The answer is too large.
-    #[error("the answer has more than {limit} bytes")]
+    #[error("the response exceeds {limit} bytes")]
     Truncated {
         /// The most that is read.
         limit: usize,
     },
     /// No answer in time.
-    #[error("no answer within {} s", after.as_secs_f32())]
+    #[error("no response within {} s", after.as_secs_f32())]
     Timeout {
         /// How long was waited.
         after: Duration,
@@ -176,7 +176,7 @@ impl ForwardStream {
             return Err(ForwardError::Port {
                 port: to.port,
                 pod: to.pod.clone(),
-                message: "the client library gave no stream".to_owned(),
+                message: "the port-forward stream could not be opened".to_owned(),
             });
         };
         Ok(Self {

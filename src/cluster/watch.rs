@@ -146,7 +146,7 @@ pub async fn wait_ready(
             let now = seen.progress(id);
             if !now.ready {
                 let why = now.why.clone();
-                let why = why.unwrap_or_else(|| Reason::from("no reason seen"));
+                let why = why.unwrap_or_else(|| Reason::from("no reason reported"));
                 unready.push((show_object(id), why));
             }
             if reported.get(id) != Some(&now) {
@@ -376,7 +376,7 @@ impl WatchedObjects {
                 ready: false,
                 available: 0,
                 wanted: 1,
-                why: Some(Reason::from("it is not there")),
+                why: Some(Reason::from("the workload is missing")),
             };
         };
         let Readiness {

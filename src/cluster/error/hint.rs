@@ -26,37 +26,37 @@ impl ClusterError {
                 Some("log in again (the token or certificate may have expired), or pass --context or --token".into())
             }
             Self::Forbidden(denial) => Some(format!(
-                "ask an administrator for this:\n{}",
+                "ask an administrator for these permissions:\n{}",
                 crate::cluster::rights::role_yaml("kubectl-chain", &denial.namespace, [denial.right()])
             )),
             Self::FieldConflict { conflicts, .. } => Some(conflict_hint(conflicts)),
             Self::UnknownCluster { cluster } => {
-                Some(format!("add it to the chain's file: clusters: {{{cluster}: {{context: NAME}}}}"))
+                Some(format!("add the cluster to chain.yaml: clusters: {{{cluster}: {{context: NAME}}}}"))
             }
             Self::InCluster { source, .. } | Self::HomeForbidden { source, .. } => source.hint(),
             Self::HomeInOtherCluster { home, .. } => Some(home.hint()),
             Self::HomeMissing { chain, place, .. } => Some(format!(
-                "if nobody needs what is left of it here, run: {}",
+                "if this leftover reference ConfigMap is no longer needed, run: {}",
                 Suggestion::kubectl(["delete", "configmap", &format!("chain-{chain}")]).in_namespace(place)
             )),
             Self::WrongCluster { context, .. } => Some(format!(
-                "change context {context:?} in the kubeconfig so that it leads to the same cluster as before"
+                "change context {context:?} in the kubeconfig so that it points to the original cluster"
             )),
             Self::DuplicateCluster { .. } => Some(
-                "give each its own context or namespace; nodes of one cluster need no entry under `clusters`".into(),
+                "give each cluster its own context or namespace; a chain in a single cluster needs no entry under `clusters`".into(),
             ),
             Self::NotOwnedByChain { .. } => Some(
                 "choose another name for the chain, delete the object, or pass --adopt to take it over".into(),
             ),
             Self::OwnedByOtherChain { hint, .. } => Some(hint.clone()),
             Self::Terminating { what, namespace, .. } => Some(format!(
-                "see what holds it with `{}`; then run the same command again",
+                "find what blocks the deletion with `{}`, then run the same command again",
                 Suggestion::kubectl(["describe", what]).in_namespace(namespace)
             )),
             Self::NotReady { .. } | Self::ManyNotReady { .. } | Self::GroupStopped { .. } | Self::HealthGate { .. } => {
-                Some("once the cause is gone, run the same command again: it goes on where it stopped".into())
+                Some("fix the cause, then run the same command again to resume".into())
             }
-            Self::DeletedWhileWaiting { chain, .. } => Some(format!("bring it back with: {}", suggest!("apply", chain))),
+            Self::DeletedWhileWaiting { chain, .. } => Some(format!("to recreate the workload, run: {}", suggest!("apply", chain))),
             Self::Conflict { .. } | Self::ServerFailure { .. } => Some("run the same command again".into()),
             Self::Refused { .. } if self.is_about_node_ports() => {
                 Some("choose another first port with --expose-port".into())

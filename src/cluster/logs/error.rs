@@ -9,7 +9,7 @@ use crate::suggestion::suggest;
 #[derive(Debug, thiserror::Error)]
 pub enum LogError {
     /// The pod is not there.
-    #[error("pod {namespace}/{pod} not found; see `{}`", suggest!("status"))]
+    #[error("pod {namespace}/{pod} not found; to check the nodes, run `{}`", suggest!("status"))]
     NoPod {
         /// Namespace of the pod.
         namespace: String,
@@ -17,7 +17,7 @@ pub enum LogError {
         pod: String,
     },
     /// The pod has no such container.
-    #[error("pod {pod} has no container {container:?}; it has: {}", known.join(", "))]
+    #[error("pod {pod} has no container {container:?}; available: {}", known.join(", "))]
     NoContainer {
         /// Name of the pod.
         pod: String,
@@ -35,7 +35,7 @@ pub enum LogError {
         reason: ClientError,
     },
     /// The server could not be asked, or the connection broke, again and again.
-    #[error("lost the log of {target} and could not get it back for {} s", after.as_secs())]
+    #[error("lost the log stream of {target} and could not reconnect within {} s", after.as_secs())]
     Lost {
         /// `node0/consensus`.
         target: String,
@@ -47,7 +47,7 @@ pub enum LogError {
     },
     /// The pod went away, or its container restarted, in the middle of a log that is not followed.
     #[error(
-        "the container of {target} was restarted or replaced while its log was read; run the same command again"
+        "the container of {target} was restarted or replaced while its log was being read; run the same command again"
     )]
     Replaced {
         /// `node0/consensus`.
@@ -55,7 +55,7 @@ pub enum LogError {
     },
     /// More logs at once than the user allows.
     #[error(
-        "{wanted} logs at once, and at most {allowed} are allowed; name fewer nodes, or pass --max-log-requests={wanted}"
+        "cannot read {wanted} logs at once (the limit is {allowed}); select fewer nodes, or pass --max-log-requests={wanted}"
     )]
     TooMany {
         /// How many there would be.

@@ -77,7 +77,7 @@ impl Tail {
                         self.emit_partial_line().await?;
                         if self.resume.misses_anchor() {
                             let from = self.resume.last();
-                            self.gap("the log was rotated or cut".into(), from, None)
+                            self.gap("the log was rotated or truncated".into(), from, None)
                                 .await?;
                         }
                     } else {
@@ -209,8 +209,10 @@ impl Tail {
             return Err(StopReason::Finished);
         }
         if let Some(how) = self.run.as_ref().and_then(|run| run.ended.clone()) {
-            self.note_once(format!("container ended ({how}); waiting for the next"))
-                .await?;
+            self.note_once(format!(
+                "container terminated ({how}); waiting for it to restart"
+            ))
+            .await?;
         }
         self.pause(self.timing.poll_interval).await
     }

@@ -10,7 +10,7 @@ use jiff::Timestamp;
 const MAX_LINE: usize = 4 * 1024 * 1024;
 
 /// The end of a line that was cut.
-const CUT_MARK: &[u8] = b" [cut at 4 MiB by kubectl chain]";
+const CUT_MARK: &[u8] = b" [truncated at 4 MiB by kubectl chain]";
 
 /// One line of a container, without its newline.
 #[derive(Debug, Clone, PartialEq, Eq)]

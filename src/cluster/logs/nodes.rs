@@ -46,7 +46,7 @@ pub struct NodePod {
 pub enum FindError {
     /// The namespace has no chain.
     #[error(
-        "no chain in namespace {namespace:?}; pass -n NAMESPACE, or make one with `{}`",
+        "no chain in namespace {namespace:?}; pass -n NAMESPACE, or create a chain with `{}`",
         suggest!("create")
     )]
     NoChain {
@@ -97,7 +97,7 @@ pub enum FindError {
         known: Vec<String>,
     },
     /// The node has no such container.
-    #[error("node {node} has no container {container:?}; it has: {}", known.join(", "))]
+    #[error("node {node} has no container {container:?}; available: {}", known.join(", "))]
     UnknownContainer {
         /// The node's name.
         node: String,
@@ -130,7 +130,7 @@ fn others(known: &[String]) -> String {
     if known.is_empty() {
         String::new()
     } else {
-        format!("; there is: {}", known.join(", "))
+        format!("; available: {}", known.join(", "))
     }
 }
 
@@ -488,7 +488,7 @@ mod tests {
         );
         assert_eq!(
             found(Some("c"), &[]).unwrap_err(),
-            "no pods of chain \"c\" in namespace \"default\"; there is: a, b"
+            "no pods of chain \"c\" in namespace \"default\"; available: a, b"
         );
     }
 
@@ -510,7 +510,7 @@ mod tests {
         assert_eq!(labels(&node, Containers::All).unwrap().len(), 3);
         assert_eq!(
             labels(&node, Containers::Named("kms".into())).unwrap_err(),
-            "node node0 has no container \"kms\"; it has: seed, network, consensus"
+            "node node0 has no container \"kms\"; available: seed, network, consensus"
         );
         node.default_container = Some("consensus".into());
         assert_eq!(

@@ -278,7 +278,7 @@ impl Tail {
         let Some(stamp) = line.stamp else {
             if line.is_kubelet_message() {
                 let text = String::from_utf8_lossy(line.text()).into_owned();
-                return self.note_once(format!("the kubelet says: {text}")).await;
+                return self.note_once(format!("the kubelet reports: {text}")).await;
             }
             return self.emit(line).await;
         };
@@ -287,7 +287,7 @@ impl Tail {
             Decision::Skip => return Ok(()),
             Decision::Emit => {}
             Decision::EmitAfterGap => {
-                let reason = "the log was rotated or cut".to_owned();
+                let reason = "the log was rotated or truncated".to_owned();
                 self.gap(reason, before, Some(stamp)).await?;
             }
         }
@@ -366,7 +366,7 @@ impl Tail {
         match self.backoff.next() {
             Ok(wait) => {
                 if self.backoff.failures() == 4 {
-                    self.note_once(format!("no connection ({reason}); trying again"))
+                    self.note_once(format!("connection failed ({reason}); retrying"))
                         .await?;
                 }
                 self.pause(wait).await
@@ -383,6 +383,6 @@ impl Tail {
 fn timed_out(_: tokio::time::error::Elapsed) -> kube::Error {
     kube::Error::ReadEvents(std::io::Error::new(
         std::io::ErrorKind::TimedOut,
-        "the API server does not answer",
+        "the API server is not responding",
     ))
 }

@@ -210,7 +210,7 @@ async fn a_log_that_was_rotated_while_nobody_listened_is_a_gap() {
     server.release();
     assert_eq!(
         take(&mut log, 2).await,
-        ["!the log was rotated or cut", "later"]
+        ["!the log was rotated or truncated", "later"]
     );
 }
 
@@ -317,7 +317,7 @@ async fn a_pod_that_never_was_is_an_error() {
         let mut log = open(&server, &options);
         assert_eq!(
             take(&mut log, 1).await,
-            [".pod default/c-0-0 not found; see `kubectl chain status`"]
+            [".pod default/c-0-0 not found; to check the nodes, run `kubectl chain status`"]
         );
     }
 }
