@@ -52,37 +52,37 @@ impl std::fmt::Debug for Passphrase {
 #[derive(Debug, thiserror::Error)]
 pub enum AgeError {
     /// Another program's, or an empty one.
-    #[error("is no backup: it does not begin as a file of age does")]
+    #[error("is not a backup: it has no age header")]
     NotAge,
     /// The form of text, which this does not read.
-    #[error("is written as text (armored)")]
+    #[error("is ASCII-armored, which is not supported")]
     Armored,
     /// A later version of the format.
-    #[error("is of a version of age that is not known here: {0}")]
+    #[error("uses an unsupported age version: {0}")]
     Version(String),
     /// Its beginning is not what it was.
-    #[error("is damaged: its header is not what was written")]
+    #[error("is damaged: its header is invalid")]
     Header,
     /// It has a passphrase, and a key was given.
-    #[error("is encrypted with a passphrase, not for a key")]
+    #[error("is encrypted with a passphrase, not with a key")]
     NeedsPassphrase,
     /// It is for keys, and a passphrase was given.
-    #[error("is encrypted for keys, not with a passphrase")]
+    #[error("is encrypted with a key, not with a passphrase")]
     NeedsKey,
     /// The passphrase is not the one.
-    #[error("cannot be opened: the passphrase is wrong")]
+    #[error("cannot be decrypted: the passphrase is wrong")]
     WrongPassphrase,
     /// None of the keys fits.
-    #[error("cannot be opened: it was not encrypted for this key")]
+    #[error("cannot be decrypted: it was not encrypted for this key")]
     WrongKey,
     /// Its content is not what it was.
-    #[error("is damaged, or its end is missing")]
+    #[error("is damaged or truncated")]
     Damaged,
     /// It holds something else than an archive.
-    #[error("is no backup of a chain: it was encrypted by age, and holds something else")]
+    #[error("is an age file, but does not contain a chain backup")]
     NoArchive,
     /// The machine has no random bytes, or not enough memory for the passphrase.
-    #[error("cannot be encrypted or opened here: {0}")]
+    #[error("cannot be encrypted or decrypted on this computer: {0}")]
     Machine(String),
     /// It cannot be read or written.
     #[error("cannot be read or written")]

@@ -30,7 +30,7 @@ pub enum RecordsError {
     #[error("{0} in the backup is missing or cannot be read by this version")]
     Missing(String),
     /// There is a vault of that name with other keys.
-    #[error("secret {0:?} is there already, and has other keys than the backup")]
+    #[error("Secret {0:?} already exists, and its keys differ from the backup")]
     OtherKeys(String),
 }
 
@@ -144,14 +144,14 @@ impl Records {
     pub fn check(&self) -> Result<&Head, RecordsError> {
         let missing = RecordsError::Missing;
         let Some(head) = &self.head else {
-            return Err(missing("the head of the chain".to_owned()));
+            return Err(missing("the chain's state ConfigMap".to_owned()));
         };
         let current = self.revisions.iter().find(|it| it.number == head.revision);
         let Some(current) = current else {
             return Err(missing(format!("revision {}", head.revision)));
         };
         if !self.public.contains_key(&current.public) {
-            return Err(missing(format!("public part {}", current.public)));
+            return Err(missing(format!("public data {}", current.public)));
         }
         let wanted = |it: &&SubjectRecord| !it.retired;
         for listed in head

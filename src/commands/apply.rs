@@ -11,31 +11,31 @@ use super::shared::change::{Change, DryRun, FailedRevision};
 use crate::pipeline::chain_update::Verb;
 use crate::ui::Message;
 
-/// Create or change a chain
+/// Create or update a chain
 ///
-/// With a file the chain becomes what it says; without one, what it is with
-/// the flags' changes. Only the difference is sent, and what is no longer
-/// wanted is pruned. Keys are never made anew, and nodes that need a restart
-/// get it one after the other, never more at once than the stack allows.
+/// With a file, the command makes the chain match the file. Without a file, it
+/// applies the flags to the current configuration. It updates only the objects
+/// that differ and prunes unused objects. It never regenerates keys. Nodes that
+/// need a restart get a rolling restart within the limits of the stack.
 ///
 /// A missing chain is created. Without --stack or a file, the command first
 /// checks that you did not mistype the name or forget -n.
 #[derive(Debug, Clone, Args)]
 #[command(after_help = "Examples:
-  # Make the chain what the file says
+  # Create or update a chain from a file
   kubectl chain apply -f chain.yaml
 
-  # One node more; all else stays as it is
+  # Change the node count and keep all other settings
   kubectl chain apply test-chain --nodes 4
 
-  # See what would be done
+  # Preview the changes
   kubectl chain apply -f chain.yaml --dry-run=server")]
 pub struct Apply {
-    /// Name of the chain, when the file does not say it
+    /// Name of the chain, if the file does not set it
     #[arg(value_name = "NAME")]
     pub name: Option<String>,
-    /// The chain's file, or another tool's that a plugin reads; - is standard
-    /// input. May be a folder, and be repeated for files that belong together
+    /// A chain.yaml, a file of another tool that a plugin supports, a directory, or
+    /// - for standard input; may be repeated
     #[arg(short, long, value_name = "FILE")]
     pub filename: Vec<PathBuf>,
     /// Return to the previous configuration if nodes fail; implies --wait
@@ -82,7 +82,7 @@ impl Apply {
             plugins: Vec::new(),
         };
         let undoing = Box::pin(rollback.run(context)).await;
-        undoing.with_context(|| format!("{failed}, and so did the rollback"))?;
-        bail!("{failed}, and was rolled back to revision {target}")
+        undoing.with_context(|| format!("{failed}, and the rollback also failed"))?;
+        bail!("{failed} and was rolled back to revision {target}")
     }
 }

@@ -11,28 +11,29 @@ use crate::manifest::yaml;
 use crate::pipeline::convert::{Converted, ConvertedFile};
 use crate::ui::Printer;
 
-/// Print another tool's file as chain.yaml
+/// Convert another tool's files to chain.yaml
 ///
-/// The plugins in sight say which files they read. `create -f` and `apply -f`
-/// take such a file as it is, too. What has no meaning here is reported.
+/// Plugins provide the supported formats. `create -f` and `apply -f` also
+/// accept these files directly. The command reports settings that it cannot
+/// convert.
 #[derive(Debug, Clone, Args)]
 #[command(after_help = "Examples:
-  # What the file of another tool means here
+  # Convert another tool's file to chain.yaml
   kubectl chain convert network.yaml > chain.yaml
 
-  # All files of a folder that belong together
+  # Convert all files in a directory together
   kubectl chain convert ./network")]
 pub struct Convert {
-    /// Files that belong together, or their folder; - is standard input
+    /// Files or a directory to convert, or - for standard input
     #[arg(value_name = "FILE", required_unless_present = "filename")]
     pub files: Vec<PathBuf>,
-    /// The same, as other commands take it
+    /// Same as the FILE argument
     #[arg(short, long, value_name = "FILE")]
     pub filename: Vec<PathBuf>,
-    /// Their format, when neither name nor content tell
+    /// Input format (default: detected from the file name and content)
     #[arg(long, value_name = "FORMAT")]
     pub from: Option<String>,
-    /// The stack as a .wasm file, when it is not a built-in one
+    /// Path to the stack's .wasm file, if the stack is not built in
     #[arg(long, value_name = "STACK")]
     pub stack: Option<String>,
 }
@@ -54,7 +55,7 @@ impl Convert {
         };
         if folder != Path::new("") && names_a_file(&tree, folder) {
             let message = format!(
-                "it has paths of files relative to {}: save it there",
+                "the output has file paths that are relative to {}; save it in that directory",
                 folder.display()
             );
             context.printer.note(&message);

@@ -11,29 +11,29 @@ use super::shared::node_pod;
 use crate::cluster::copy::{download, upload};
 use crate::cluster::exec::{ExecRequest, exec};
 
-/// Copy files to a node or from it
+/// Copy files to or from a node
 ///
-/// As kubectl cp, but for the name: that of the node. The container needs the
-/// program tar. Links are left out, and nothing is written outside of the folder
-/// that is named here.
+/// Works like kubectl cp, but takes a node name instead of a pod name. The
+/// container must have tar. The command skips links and never writes outside
+/// the destination directory.
 #[derive(Debug, Clone, Args)]
 #[command(after_help = "Examples:
-  # The configuration of node0's network service
+  # Download the configuration of node0's network service
   kubectl chain cp node0:/data/network.toml network.toml -c network
 
-  # A folder into the main container of node0
+  # Upload a directory to the main container of node0
   kubectl chain cp ./scripts node0:/tmp/scripts")]
 pub struct Cp {
-    /// What to copy: a local path, or NODE:PATH
+    /// Source: a local path or NODE:PATH
     #[arg(value_name = "SOURCE")]
     pub source: String,
-    /// Where to: a local path, or NODE:PATH
+    /// Destination: a local path or NODE:PATH
     #[arg(value_name = "DESTINATION")]
     pub destination: String,
-    /// Container to copy from or to (default: the main one)
+    /// Container to copy from or to (default: the main container)
     #[arg(short, long, value_name = "NAME")]
     pub container: Option<String>,
-    /// The chain, when the namespace has several with such a node
+    /// Name of the chain, if several chains have a node with this name
     #[arg(long, value_name = "NAME")]
     pub chain: Option<String>,
     /// Fail when no data is transferred for this long, e.g. 90s or 10m
@@ -66,12 +66,14 @@ impl Cp {
             (Side::Node { node, path }, Side::Local(_))
             | (Side::Local(_), Side::Node { node, path }) => (*node, *path),
             (Side::Local(_), Side::Local(_)) => {
-                bail!("one of the two must be at a node\nhint: write it as NODE:PATH")
+                bail!(
+                    "the source or the destination must be on a node\nhint: write it as NODE:PATH"
+                )
             }
-            _ => bail!("one of the two must be a local path"),
+            _ => bail!("the source or the destination must be a local path"),
         };
         if path.is_empty() {
-            bail!("which file of {node}?\nhint: write it as {node}:PATH");
+            bail!("missing path on {node}\nhint: write it as {node}:PATH");
         }
         let words = [node.to_owned()];
         let found = node_pod::find(context, self.chain.as_deref(), &words).await?;
@@ -87,14 +89,14 @@ impl Cp {
         if let Side::Local(local) = &to {
             let skipped = download(client, &request, path, local).await?;
             for entry in skipped {
-                let warning = format!("{entry} is left out: it is a link, or outside of {path}");
+                let warning = format!("skipped {entry}: it is a link or is outside {path}");
                 context.printer.warning(&warning);
             }
             return Ok(true);
         }
         let local = PathBuf::from(&self.source);
         if !local.exists() {
-            bail!("{} does not exist here", local.display());
+            bail!("local path {} does not exist", local.display());
         }
         let path = destination(client, &request, path, &local).await?;
         upload(client, &request, &local, &path).await?;

@@ -13,36 +13,36 @@ use crate::pipeline::chain_update::Verb;
 
 /// Show what apply would change
 ///
-/// Takes what kubectl chain apply takes, and writes nothing. First comes the plan
-/// on stderr: what is new, gone and kept, which pods restart and why. Then each
-/// object that differs, field by field, as the server would store it. Values of
-/// Secrets are masked. `KUBECTL_EXTERNAL_DIFF` names a program that shows the
-/// differences instead, as for kubectl diff.
+/// The command takes the same input as the `apply` command and changes nothing.
+/// It prints the plan to stderr, including which pods restart and why. It then
+/// prints a diff of each object as the API server would store it. Secret values
+/// are masked. To use another diff program, set `KUBECTL_EXTERNAL_DIFF`, as for
+/// kubectl diff.
 ///
-/// Exits with 0 when nothing differs, with 1 when something does, and with more
-/// than 1 when it failed.
+/// The exit code is 0 if there are no differences, 1 if there are differences,
+/// and greater than 1 if the command fails.
 #[derive(Debug, Clone, Args)]
 #[command(after_help = "Examples:
-  # What the file would change
+  # Show what applying a file would change
   kubectl chain diff -f chain.yaml
 
-  # What one node more would mean
+  # Show what a different node count would change
   kubectl chain diff test-chain --nodes 4
 
-  # What was changed by hand
+  # Show manual changes to the chain's objects
   kubectl chain diff test-chain
 
-  # What a rollback to revision 3 would do
+  # Show what a rollback to revision 3 would change
   kubectl chain diff test-chain --revision 3")]
 pub struct Diff {
-    /// Name of the chain, when the file does not say it
+    /// Name of the chain, if the file does not set it
     #[arg(value_name = "NAME")]
     pub name: Option<String>,
-    /// The chain's file, or another tool's that a plugin reads; - is standard
-    /// input. May be a folder, and be repeated for files that belong together
+    /// A chain.yaml, a file of another tool that a plugin supports, a directory, or
+    /// - for standard input; may be repeated
     #[arg(short, long, value_name = "FILE")]
     pub filename: Vec<PathBuf>,
-    /// Compare with what the chain's file was in this revision
+    /// Compare with the configuration of this revision
     #[arg(long, value_name = "N", value_parser = number::revision, conflicts_with_all = [
         "filename", "stack", "release", "nodes", "storage_class", "storage_size", "storage_claim", "expose_type",
         "expose_port", "image_prefix", "image_pull_secret", "seed_image",
@@ -51,19 +51,19 @@ pub struct Diff {
     #[command(flatten)]
     #[allow(missing_docs)]
     pub spec: SpecFlags,
-    /// Take over objects that exist and belong to no chain
+    /// Adopt existing objects that belong to no chain
     #[arg(help_heading = "Options", long)]
     pub adopt: bool,
-    /// Take fields over from other managers
+    /// Take ownership of fields from other field managers
     #[arg(help_heading = "Options", long)]
     pub force_conflicts: bool,
-    /// Leave objects that are no longer wanted
+    /// Keep objects that are no longer part of the chain
     #[arg(help_heading = "Options", long)]
     pub no_prune: bool,
     /// Grant a plugin a permission for this run; may be repeated
     #[arg(help_heading = "Options", long, value_name = "PLUGIN=PERMISSION")]
     pub grant: Vec<String>,
-    /// Take the plugin that is here, though the chain has another build of it;
+    /// Use the installed or given build of a plugin instead of the chain's build;
     /// may be repeated
     #[arg(help_heading = "Options", long, value_name = "PLUGIN")]
     pub accept_plugin: Vec<String>,
@@ -90,11 +90,13 @@ impl Diff {
         let typed = context.matches.subcommand().map(|(_, matches)| matches);
         let mut typed = typed.into_iter().flat_map(clap::ArgMatches::ids);
         if let Some(flag) = typed.find_map(|id| id.as_str().strip_prefix("spec:")) {
-            bail!("--{flag} changes the chain's file, and --revision {number} is one already");
+            bail!(
+                "--{flag} cannot be used with --revision {number}, which sets the whole configuration"
+            );
         }
         let earlier = earlier_revision::read(context, self.name.as_deref(), Some(number)).await?;
         for line in &earlier.stays {
-            context.printer.note(&format!("plan: stays: {line}"));
+            context.printer.note(&format!("plan: keep {line}"));
         }
         Box::pin(run_stored(context, earlier.file, &change)).await
     }

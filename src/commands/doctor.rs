@@ -24,35 +24,37 @@ use crate::manifest::yaml;
 use crate::suggestion::{self, suggest};
 use crate::ui::{program, sanitize};
 
-/// Find what is wrong with a chain
+/// Diagnose problems with a chain
 ///
-/// Asks the nodes whether the network can commit transactions. Also checks your
-/// permissions, the Kubernetes version, quotas, storage classes, Kubernetes nodes,
-/// port and name conflicts, keys, certificates, clocks, and drift from the applied
-/// state. Each finding comes with its remedy.
+/// The command asks the nodes whether the network can commit transactions. It
+/// also checks your permissions, the Kubernetes version, quotas, storage
+/// classes, Kubernetes nodes, port and name conflicts, keys, certificates,
+/// clocks, and drift from the applied state. Each finding includes a suggested
+/// fix.
 ///
-/// Exits with 1 when something is wrong. What may become wrong is a warning.
+/// The exit code is 1 if the command finds an error. Potential problems are
+/// reported as warnings.
 #[derive(Debug, Clone, Args)]
 #[command(after_help = "Examples:
-  # The only chain in the namespace
+  # Check the only chain in the namespace
   kubectl chain doctor
 
-  # Repair what can be repaired without a risk
+  # Fix the problems that are safe to fix automatically
   kubectl chain doctor test-chain --fix")]
 pub struct Doctor {
-    /// The chain, when the namespace has several
+    /// Name of the chain, if the namespace has more than one
     #[arg(value_name = "CHAIN")]
     pub chain: Option<String>,
-    /// Make objects again that are missing, and finish what was interrupted
+    /// Recreate missing objects and finish interrupted changes
     #[arg(long)]
     pub fix: bool,
-    /// Do not ask the nodes; check only the Kubernetes objects
+    /// Check only the Kubernetes objects; do not query the nodes
     #[arg(long)]
     pub no_probe: bool,
     /// Output format
     #[arg(short, long, value_enum)]
     pub output: Option<DoctorOutput>,
-    /// A plugin that is not built in
+    /// Load a plugin from a .wasm file; may be repeated
     #[arg(long = "plugin", value_name = "FILE.wasm")]
     pub plugins: Vec<std::path::PathBuf>,
 }
@@ -60,9 +62,9 @@ pub struct Doctor {
 /// `-o` of `doctor`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
 pub enum DoctorOutput {
-    /// JSON, one document
+    /// A single JSON document
     Json,
-    /// YAML, one document
+    /// A single YAML document
     Yaml,
 }
 
@@ -84,9 +86,9 @@ impl Doctor {
         let mut diagnosis = Box::pin(self.examine(context)).await?;
         if self.fix && diagnosis.is_fixable {
             let chain = diagnosis.chain.clone();
-            context
-                .printer
-                .note(&format!("applying chain {chain} as it is stored"));
+            context.printer.note(&format!(
+                "reapplying the stored configuration of chain {chain}"
+            ));
             let connection = Connection::open(&context.connect).await?;
             let stored = ChainContext::read(context, &connection, Some(&chain)).await?;
             let change = Change {
@@ -99,7 +101,7 @@ impl Doctor {
         } else if self.fix {
             context
                 .printer
-                .note("nothing was found that can be repaired without a risk");
+                .note("found nothing that is safe to fix automatically");
         }
         let printer = &context.printer;
         match self.output {
@@ -197,7 +199,7 @@ fn of_probe(mut probe: Probe) -> Vec<Finding> {
     if probe.is_unreachable {
         let reason = probe.node_faults.first().map_or("", |fault| &fault.message);
         probe.warnings.push(Fault {
-            message: format!("no node can be reached, so the network was not checked: {reason}"),
+            message: format!("cannot check the network because no node is reachable: {reason}"),
             hint: None,
         });
         probe.node_faults.clear();
@@ -302,7 +304,7 @@ fn text(diagnosis: &Diagnosis) -> String {
     let errors = findings.iter().filter(|it| it.severity == Severity::Error);
     let errors = errors.count();
     let _ = match (errors, findings.len() - errors) {
-        (0, 0) => writeln!(out, "nothing was found that is wrong"),
+        (0, 0) => writeln!(out, "no problems found"),
         (errors, warnings) => writeln!(out, "{errors} errors, {warnings} warnings"),
     };
     for finding in findings {

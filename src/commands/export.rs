@@ -17,32 +17,32 @@ use crate::state::bundle::{Bundle, ForeignEndpoint, ForeignSubject, Party};
 /// Longest name of a party: it is part of the names of subjects.
 const MAX_PARTY_NAME: usize = 30;
 
-/// Print what another party needs to join the chain
+/// Export the data that another party needs to join a chain
 ///
-/// The file holds this party's nodes with their public keys and addresses, the
-/// genesis and its fingerprint. It holds no secret. The other party takes it
-/// with kubectl chain join, and gives back one of its own.
+/// The file contains this party's nodes with their public keys and addresses,
+/// the genesis block and its fingerprint. It contains no secrets. The other
+/// party passes the file to the `join` command and sends you its own export.
 #[derive(Debug, Clone, Args)]
 #[command(after_help = "Examples:
-  # For a party with a cluster of its own; node ports are reached at this host
+  # Export for a party in another cluster that reaches node ports at this host
   kubectl chain export demo --party alpha --host 192.0.2.1 > alpha.yaml
 
-  # For a chain in another namespace of this cluster
+  # Export for a party in another namespace of this cluster
   kubectl chain export demo --party alpha --reach cluster > alpha.yaml")]
 pub struct Export {
-    /// The chain, when the namespace has several
+    /// Name of the chain, if the namespace has more than one
     #[arg(value_name = "CHAIN")]
     pub chain: Option<String>,
-    /// What others call this party (default: the namespace)
+    /// Name of this party as other parties see it (default: the namespace)
     #[arg(long, value_name = "NAME")]
     pub party: Option<String>,
-    /// Host at which others reach node ports (default: a cluster node's address)
+    /// Host for node ports (default: the address of a Kubernetes node)
     #[arg(long, value_name = "HOST")]
     pub host: Option<String>,
-    /// From where others come
+    /// Where the other parties connect from
     #[arg(long, value_enum, default_value = "outside")]
     pub reach: Reach,
-    /// A format of another tool instead of a bundle
+    /// Export in another tool's format instead of a bundle
     #[arg(short, long, value_name = "FORMAT")]
     pub output: Option<String>,
 }
@@ -57,14 +57,16 @@ impl Export {
             .clone()
             .unwrap_or_else(|| chain.resolved.namespace.clone());
         if let Some(why) = invalid_label(&party, MAX_PARTY_NAME) {
-            bail!("party `{party}`: {why}\nhint: name this party with --party");
+            bail!("invalid party name `{party}`: {why}\nhint: set a name with --party");
         }
         let addresses = AddressFinder::of(&chain).await?;
         let (subjects, missing) = self.subjects(&chain, &addresses);
         if !missing.is_empty() {
-            let hint = "expose the chain with --expose-type NodePort or LoadBalancer (and wait until the balancer has its address), name a --host for node ports, give each node a `host` in the file, or --reach cluster for a chain in another namespace of this cluster";
+            let hint = "expose the chain with --expose-type NodePort or LoadBalancer, and wait until the load balancer has an \
+             address\nhint: for node ports, pass --host or set `host` for each node in chain.yaml\nhint: for a party in \
+             another namespace of this cluster, pass --reach cluster";
             bail!(
-                "other parties cannot reach {}: no address outside the cluster\nhint: {hint}",
+                "other parties cannot reach {}: no external address\nhint: {hint}",
                 missing.join(", ")
             );
         }
@@ -83,7 +85,7 @@ impl Export {
         }
         if let Some(fingerprint) = &exported.fingerprint {
             context.printer.note(&format!(
-                "the chain's fingerprint, to compare with the other party: {fingerprint}"
+                "chain fingerprint (compare it with the other party): {fingerprint}"
             ));
         }
         let bundle = Bundle::new(&chain.head.chain, &party, exported);

@@ -19,29 +19,29 @@ use crate::state::{Head, Revision, Store as _, StoreError};
 use crate::suggestion::suggest;
 use crate::ui::{Table, age};
 
-/// Show who changed a chain, when and how
+/// Show the revision history of a chain
 ///
 /// Each command that changes the chain creates a revision. The history keeps the
 /// last ten configuration changes, and the last ten other revisions, such as
 /// those of stop and start.
 #[derive(Debug, Clone, Args)]
 #[command(after_help = "Examples:
-  # The changes of the only chain in the namespace
+  # List the revisions of the only chain in the namespace
   kubectl chain history
 
-  # The chain's file as it was in revision 3
+  # Save the chain.yaml of revision 3
   kubectl chain history test-chain --revision 3 > old.yaml")]
 pub struct History {
-    /// The chain, when the namespace has several
+    /// Name of the chain, if the namespace has more than one
     #[arg(value_name = "CHAIN")]
     pub chain: Option<String>,
-    /// Print the chain's file as it was in this revision
+    /// Print the chain.yaml of this revision
     #[arg(long, value_name = "N", value_parser = number::revision, conflicts_with_all = ["output", "no_headers"])]
     pub revision: Option<u32>,
     /// Output format
     #[arg(short, long, value_enum)]
     pub output: Option<HistoryOutput>,
-    /// No line of headers
+    /// Do not print column headers
     #[arg(long)]
     pub no_headers: bool,
 }
@@ -49,11 +49,11 @@ pub struct History {
 /// `-o` of `history`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
 pub enum HistoryOutput {
-    /// All changes of each revision, and the version that made it
+    /// All changes in each revision, and the tool version that created it
     Wide,
-    /// JSON, one document
+    /// A single JSON document
     Json,
-    /// YAML, one document
+    /// A single YAML document
     Yaml,
 }
 
@@ -78,7 +78,7 @@ impl History {
         let reading = numbers.map(|number| store.read_revision(number));
         let revisions = try_join_all(reading).await?;
         if revisions.is_empty() {
-            printer.note(&format!("chain {} has no revision yet", head.chain));
+            printer.note(&format!("chain {} has no revisions yet", head.chain));
             return Ok(true);
         }
         let entries = entries(&revisions, |number| head.has_failed(number));

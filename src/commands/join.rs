@@ -16,29 +16,31 @@ use crate::pipeline::resolve::outside;
 use crate::spec::ChainFile;
 use crate::state::bundle::{Bundle, BundleMetadata};
 use crate::state::{Phase, Store as _};
+use crate::suggestion::suggest;
 
-/// Join another party's chain, or take another party into a chain
+/// Join another party's chain, or add a party to your chain
 ///
-/// A chain that is not there yet is created with the other party's genesis and
-/// nodes of its own, as create would make them. A chain that lives learns the
-/// other party's nodes; their fingerprints must agree. Keys stay with each
-/// party: only what kubectl chain export printed is carried, once each way.
+/// If your chain does not exist, the command creates it with the other party's
+/// genesis block and your own nodes. If your chain exists, the command adds the
+/// other party's nodes as peers; the fingerprints must match. Each party keeps
+/// its private keys. The parties exchange only the output of the `export`
+/// command, once in each direction.
 ///
-/// With --remove a party leaves: its nodes go from every list of peers here.
-/// What the chain itself knows of them, such as their votes, is for the
-/// operations of its plugins to take away first.
+/// --remove removes a party's nodes from the peer lists of your nodes. It does
+/// not change on-chain state, such as votes. Remove those first with the
+/// operations of the chain's plugins.
 #[derive(Debug, Clone, Args)]
 #[command(after_help = "Examples:
-  # A second party, with two nodes of its own
+  # Join as a second party with two nodes
   kubectl chain join -f alpha.yaml --nodes 2
 
-  # The first party learns the nodes of the second
+  # As the first party, add the second party's nodes as peers
   kubectl chain join -f beta.yaml --chain demo
 
-  # The second party has left
+  # Remove a party that has left
   kubectl chain join --remove beta --chain demo")]
 pub struct Join {
-    /// What the other party exported; - is standard input
+    /// File that the other party exported, or - for standard input
     #[arg(
         short,
         long,
@@ -47,7 +49,7 @@ pub struct Join {
         conflicts_with = "remove"
     )]
     pub filename: Vec<PathBuf>,
-    /// Forget a party that has left the chain
+    /// Remove a party that has left the chain
     #[arg(
         long,
         value_name = "PARTY",
@@ -55,10 +57,10 @@ pub struct Join {
         conflicts_with = "party"
     )]
     pub remove: Option<String>,
-    /// The chain here (default: the name of the other party's)
+    /// Name of your chain (default: the name of the other party's chain)
     #[arg(long, value_name = "NAME")]
     pub chain: Option<String>,
-    /// What to call the other party, when its own name is taken
+    /// Local name for the other party, if its name is already in use
     #[arg(long, value_name = "NAME")]
     pub party: Option<String>,
     #[command(flatten)]
@@ -73,7 +75,8 @@ impl Join {
         if let (Some(party), Some(chain)) = (self.remove, self.chain.as_deref()) {
             let Some(file) = stored_file(context, chain).await? else {
                 bail!(
-                    "there is no chain `{chain}` in this namespace\nhint: kubectl chain get lists the chains"
+                    "chain `{chain}` does not exist in this namespace\nhint: to list the chains, run: {}",
+                    suggest!("get")
                 );
             };
             if change.dry_run == DryRun::Client {
@@ -86,7 +89,8 @@ impl Join {
         }
         if self.filename.is_empty() {
             bail!(
-                "join needs the file that the other party exported\nhint: kubectl chain join -f FILE"
+                "join needs the file that the other party exported\nhint: run: {}",
+                suggest!("join", "-f", "FILE")
             );
         }
         let mut bundle = read(&self.filename, context)?;
@@ -136,7 +140,9 @@ async fn stored_file(context: &Context, chain: &str) -> anyhow::Result<Option<Ch
 fn read(filename: &[PathBuf], context: &Context) -> anyhow::Result<Bundle> {
     let bundle = files::bundle(filename, context)?;
     if bundle.metadata == BundleMetadata::default() {
-        bail!("the file names neither a chain nor a party: kubectl chain export writes both");
+        bail!(
+            "the file has no chain name or party name\nhint: use a file that the `export` command wrote"
+        );
     }
     Ok(bundle)
 }

@@ -15,26 +15,27 @@ use crate::cluster::forward::{ForwardStream, PodPort};
 use crate::cluster::labels::CHAIN;
 use crate::cluster::object_api::ApiKind;
 use crate::cluster::request::ListQuery;
+use crate::suggestion::suggest;
 use crate::ui::Printer;
 
 /// Forward local ports to a node
 ///
-/// As kubectl port-forward, but for the names: that of the node, and those of
-/// its ports, as kubectl chain status -o wide shows them. It goes on when the pod
-/// is replaced: connections that are open break, and new ones lead to the new pod.
+/// Works like kubectl port-forward, but takes a node name and port names. The
+/// `status` command shows the port names with -o wide. If the pod is replaced,
+/// open connections close and new connections go to the new pod.
 #[derive(Debug, Clone, Args)]
 #[command(after_help = "Examples:
-  # The port rpc of node2, under its own number here
+  # Forward the rpc port of node2 to the same local port
   kubectl chain port-forward node2 rpc
 
-  # Under another number, and a second port under any that is free
+  # Forward local port 8000 to rpc, and a free local port to 8546
   kubectl chain port-forward node2 8000:rpc :8546")]
 pub struct PortForward {
-    /// The node, then its ports by name or number, each as [LOCAL:]PORT; the name
-    /// of the chain may stand first
+    /// Node name, optionally after the chain name, then each port by name or number
+    /// as [LOCAL:]PORT
     #[arg(value_name = "NODE PORT", required = true, num_args = 2..)]
     pub words: Vec<String>,
-    /// Local addresses to listen on, with commas: IP addresses or localhost
+    /// Comma-separated addresses to listen on: IP addresses or localhost
     #[arg(
         long,
         value_name = "ADDRESS",
@@ -42,7 +43,7 @@ pub struct PortForward {
         value_delimiter = ','
     )]
     pub address: Vec<String>,
-    /// The chain, when the namespace has several with such a node
+    /// Name of the chain, if several chains have a node with this name
     #[arg(long, value_name = "NAME")]
     pub chain: Option<String>,
 }
@@ -85,7 +86,7 @@ impl PortForward {
         }
         tokio::signal::ctrl_c()
             .await
-            .context("cannot wait for the end")?;
+            .context("cannot listen for Ctrl-C")?;
         Ok(true)
     }
 
@@ -118,14 +119,14 @@ impl KnownPorts {
         let (Some(pods), Some(services)) =
             (ApiKind::known("", "Pod"), ApiKind::known("", "Service"))
         else {
-            bail!("pods and services are not known");
+            bail!("internal error: unknown kinds Pod and Service");
         };
         let there = connection.get(&pods, &pod.namespace, &pod.pod).await?;
         let Some(object) = there else {
             bail!(
-                "node {} has no pod now\nhint: kubectl chain status {} says why",
+                "node {} has no pod\nhint: to see why, run: {}",
                 pod.node,
-                pod.chain
+                suggest!("status", pod.chain)
             );
         };
         let labels = format!("{CHAIN}={}", pod.chain);
@@ -150,7 +151,7 @@ impl KnownPorts {
         let Some(remote) = number.or_else(|| self.by_name(remote)) else {
             let known = self.names().join(", ");
             bail!(
-                "node has no port `{remote}`\nhint: it has {known}, or name a port by its number"
+                "the node has no port named `{remote}`\nhint: use a port number or one of these names: {known}"
             );
         };
         let local = match local {
@@ -158,7 +159,7 @@ impl KnownPorts {
             Some("") => 0,
             Some(text) => text
                 .parse()
-                .with_context(|| format!("`{text}` is no local port"))?,
+                .with_context(|| format!("invalid local port `{text}`"))?,
         };
         Ok(Forwarded { local, remote })
     }
@@ -306,7 +307,7 @@ mod tests {
             assert_eq!(read(wrong), None, "{wrong}");
         }
         let said = known.resolve("far").unwrap_err().to_string();
-        assert!(said.contains("it has http, rpc"), "{said}");
+        assert!(said.contains("these names: http, rpc"), "{said}");
     }
 
     #[tokio::test]

@@ -28,6 +28,7 @@ use crate::plugin::contract::Subject;
 use crate::plugin::contract::operate::Report;
 use crate::state::store::update_head;
 use crate::state::{Head, StoreError};
+use crate::suggestion::suggest;
 use crate::ui::{Printer, sanitize};
 
 /// How long a node gets to start on a new volume before plugins examine it. Some nodes cannot start until they are repaired.
@@ -37,25 +38,26 @@ const SETTLE: Duration = Duration::from_mins(1);
 
 /// Repair a node that lost its volume or whose data is unusable
 ///
-/// Creates a missing PVC, and then does what the consensus requires: for example,
-/// the node rejoins its channels or gets a new Raft id. The command first prints
-/// its plan, and asks before it continues if anything cannot be recovered.
+/// The command recreates a missing PVC and then runs the steps that the
+/// consensus requires. For example, the node rejoins its channels or gets a new
+/// Raft ID. The command prints its plan first, and asks for confirmation if any
+/// data cannot be recovered.
 ///
-/// Unusable data is moved to the folder .discarded on its volume. The command is
-/// idempotent: if it is interrupted, run it again. It exits with 1 if the network
-/// is still not healthy afterwards.
+/// Unusable data is moved to the .discarded directory on its volume. The
+/// command is idempotent: if it is interrupted, run it again. The exit code is
+/// 1 if the network is still unhealthy after the repair.
 #[derive(Debug, Clone, Args)]
 #[command(after_help = "Examples:
-  # See what a repair would do
+  # Preview a repair
   kubectl chain repair node2 --dry-run
 
-  # Repair two nodes, one after the other, without a question
+  # Repair two nodes, one at a time, without confirmation
   kubectl chain repair node2 node3 --chain test-chain -y")]
 pub struct Repair {
-    /// The nodes; the name of their chain may come first
+    /// Nodes to repair, optionally after the chain name
     #[arg(value_name = "NODE", required = true)]
     pub nodes: Vec<String>,
-    /// The chain, when the namespace has several
+    /// Name of the chain, if the namespace has more than one
     #[arg(long, value_name = "NAME")]
     pub chain: Option<String>,
     /// Print the plan and change nothing
@@ -67,13 +69,13 @@ pub struct Repair {
     /// How long a node may take to stop or to become ready, e.g. 90s or 10m
     #[arg(long, value_name = "DURATION", default_value = "5m", value_parser = super::logs::parse_duration)]
     pub timeout: Duration,
-    /// Stop the node for the repair even if the network then loses its quorum
+    /// Stop the node for the repair even if the chain loses quorum
     #[arg(long)]
     pub allow_quorum_loss: bool,
-    /// An image with sh to move data with (default: the node's image)
+    /// Image with sh, used to move data (default: the node's image)
     #[arg(long, value_name = "IMAGE")]
     pub image: Option<String>,
-    /// A plugin that is not built in
+    /// Load a plugin from a .wasm file; may be repeated
     #[arg(long = "plugin", value_name = "FILE.wasm")]
     pub plugins: Vec<PathBuf>,
 }
@@ -107,10 +109,11 @@ impl Repair {
 
     fn selected_nodes<'a>(&self, chain: &'a ChainContext) -> anyhow::Result<Vec<&'a Subject>> {
         let (name, home) = (&chain.head.chain, &chain.resolved.namespace);
-        let hint = format!("kubectl chain status {name} -n {home} lists the nodes");
+        let status = suggest!("status", name).in_namespace(home);
+        let hint = format!("to list the nodes, run: {status}");
         let words = node_arguments::without_chain(&self.nodes, &chain.head);
         if words.is_empty() {
-            bail!("`{name}` is a chain; name the node to repair\nhint: {hint}");
+            bail!("`{name}` is a chain; specify the node to repair\nhint: {hint}");
         }
         let find = |word: &String| {
             let id = crate::pipeline::stopped::find(word, &chain.topology.subjects)?;
@@ -159,7 +162,7 @@ impl NodeRepair<'_> {
             super::run::show(&Report { table, ..report }, printer)?;
             if is_unfinished {
                 bail!(
-                    "the repair of {} needs other parties to act on that file\nhint: afterwards, run it again: {}",
+                    "the repair of {} cannot continue until other parties act on that file\nhint: when they are done, run: {}",
                     node.name,
                     self.command_line()
                 );
@@ -257,7 +260,8 @@ impl NodeRepair<'_> {
 
     fn confirm(&self) -> anyhow::Result<()> {
         let (name, command) = (&self.node.name, self.command_line());
-        let refusal = format!("{name} was not repaired\nhint: to accept the loss: {command} -y");
+        let refusal =
+            format!("{name} was not repaired\nhint: to accept the data loss, run: {command} -y");
         let question = format!("Repair {name} and accept this loss? [y/N]");
         let answer = question::ask(&self.context.printer, &question, &refusal)?;
         if !["y", "yes"].contains(&answer.to_lowercase().as_str()) {
@@ -333,10 +337,16 @@ impl NodeRepair<'_> {
         );
         ready.await.map_err(|error| {
             anyhow::anyhow!(
-                "{error}\nhint: kubectl chain logs {} --chain {} -n {} --tail 20",
-                node.name,
-                self.chain.head.chain,
-                self.chain.resolved.namespace
+                "{error}\nhint: to see the logs, run: {}",
+                suggest!(
+                    "logs",
+                    node.name,
+                    "--chain",
+                    self.chain.head.chain,
+                    "--tail",
+                    "20"
+                )
+                .in_namespace(&self.chain.resolved.namespace)
             )
         })
     }

@@ -13,38 +13,39 @@ use super::shared::node_arguments;
 use crate::cluster::Connection;
 use crate::pipeline::stopped::{find, stopped};
 use crate::spec::Stopped;
+use crate::suggestion::suggest;
 
-/// Restart nodes, one after the other
+/// Perform a rolling restart of nodes
 ///
-/// Their pods are replaced as after a change: never more at once than the stack
-/// allows, the next one when the last is ready and its plugin says that it is
-/// back, and never so many voters that the chain stands still. Nothing else
-/// changes. Nodes that are stopped stay so.
+/// The stack limits how many nodes the command restarts at the same time. Each
+/// node must be ready and pass its health check before the restart continues.
+/// The command refuses a restart that would break quorum. The configuration
+/// does not change, and stopped nodes stay stopped.
 #[derive(Debug, Clone, Args)]
 #[command(after_help = "Examples:
-  # One node
+  # Restart one node
   kubectl chain restart node0
 
-  # All pods of a chain
+  # Restart all pods of a chain
   kubectl chain restart test-chain --all")]
 pub struct Restart {
-    /// Nodes by name, or others by kind/name, each with what is below it; the
-    /// name of their chain may stand before them
+    /// Node names, or KIND/NAME for a group of nodes such as an organization,
+    /// optionally after the chain name
     #[arg(value_name = "NODE", required_unless_present = "all")]
     pub nodes: Vec<String>,
-    /// The whole chain
+    /// Restart all pods of the chain
     #[arg(long)]
     pub all: bool,
-    /// The chain, when the namespace has several
+    /// Name of the chain, if the namespace has more than one
     #[arg(long, value_name = "NAME")]
     pub chain: Option<String>,
-    /// How long one node may take to come back, e.g. 90s or 10m
+    /// How long to wait for each node, e.g. 90s or 10m
     #[arg(long, value_name = "DURATION", default_value = "5m", value_parser = super::logs::parse_duration)]
     pub timeout: Duration,
-    /// Restart them even if the chain then has too few voters to go on
+    /// Restart the nodes even if the chain loses quorum
     #[arg(long)]
     pub allow_quorum_loss: bool,
-    /// A plugin that is not built in
+    /// Load a plugin from a .wasm file; may be repeated
     #[arg(long = "plugin", value_name = "FILE.wasm")]
     pub plugins: Vec<std::path::PathBuf>,
 }
@@ -64,13 +65,14 @@ impl Restart {
         let wanted = match (self.all, nodes) {
             (true, []) => Stopped::All(true),
             (true, _) => bail!(
-                "--all is the whole chain `{}`, and {} is a part of it\nhint: leave out one of them",
+                "--all selects all of chain `{}` and cannot be combined with {}\nhint: pass either --all or node names",
                 stored.head.chain,
                 nodes.join(", ")
             ),
             (false, []) => bail!(
-                "`{0}` is the whole chain\nhint: if that is meant: kubectl chain restart {0} --all",
-                stored.head.chain
+                "`{}` is a chain, not a node\nhint: to restart all of its nodes, run: {}",
+                stored.head.chain,
+                suggest!("restart", stored.head.chain, "--all")
             ),
             (false, nodes) => {
                 let ids = nodes.iter().map(|name| find(name, subjects));

@@ -8,31 +8,31 @@ use super::Context;
 use super::shared::change::{Change, DryRun, run_stored};
 use super::shared::{earlier_revision, number};
 
-/// Return a chain to an earlier configuration
+/// Roll back a chain to an earlier configuration
 ///
 /// The command applies the spec of an earlier revision, which creates a new
 /// revision. Keys, the genesis block, data, volume sizes and stopped nodes do
 /// not change. A node that the rollback removes must not have a vote.
 #[derive(Debug, Clone, Args)]
 #[command(after_help = "Examples:
-  # Take back the last change
+  # Undo the last change
   kubectl chain rollback test-chain
 
-  # See first what going back to revision 3 would do
+  # Preview a rollback to revision 3, then roll back
   kubectl chain diff test-chain --revision 3
   kubectl chain rollback test-chain 3 --wait")]
 pub struct Rollback {
-    /// The chain
+    /// Name of the chain
     #[arg(value_name = "NAME")]
     pub name: String,
     /// The revision to return to (default: the previous configuration that did
     /// not fail)
     #[arg(value_name = "REVISION", value_parser = number::revision)]
     pub revision: Option<u32>,
-    /// The same as REVISION
+    /// Same as the REVISION argument
     #[arg(long, value_name = "REVISION", value_parser = number::revision, conflicts_with = "revision")]
     pub to_revision: Option<u32>,
-    /// Only show what would happen
+    /// Preview the changes without applying them
     #[arg(long, value_enum, value_name = "WHERE", default_value = "none", num_args = 0..=1, default_missing_value = "server", require_equals = true)]
     pub dry_run: DryRun,
     /// Wait until all nodes are ready and the network can commit transactions
@@ -41,14 +41,14 @@ pub struct Rollback {
     /// How long to wait, e.g. 90s or 10m
     #[arg(long, value_name = "DURATION", default_value = "5m", value_parser = super::logs::parse_duration)]
     pub timeout: Duration,
-    /// Change nodes even if the chain then has too few voters to go on
+    /// Change nodes even if the chain loses quorum
     #[arg(long)]
     pub allow_quorum_loss: bool,
-    /// Take the plugin that is here, though the revision has another build of it;
-    /// may be repeated
+    /// Use the installed or given build of a plugin instead of the revision's
+    /// build; may be repeated
     #[arg(long, value_name = "PLUGIN")]
     pub accept_plugin: Vec<String>,
-    /// A plugin that is not built in
+    /// Load a plugin from a .wasm file; may be repeated
     #[arg(long = "plugin", value_name = "FILE.wasm")]
     pub plugins: Vec<std::path::PathBuf>,
 }
@@ -68,7 +68,7 @@ impl Rollback {
             ));
         }
         for line in &earlier.stays {
-            context.printer.note(&format!("plan: stays: {line}"));
+            context.printer.note(&format!("plan: keep {line}"));
         }
         let change = Change {
             dry_run: self.dry_run,

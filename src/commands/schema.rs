@@ -7,20 +7,20 @@ use clap::Args;
 use super::Context;
 use crate::pipeline::chain_schema::chain_schema;
 
-/// Print a JSON schema of chain.yaml, for editors
+/// Print the JSON schema of chain.yaml
 ///
-/// With it an editor completes keys, shows what each changes, and marks what
-/// does not fit. Options are those of the built-in and installed plugins.
+/// Editors use the schema to complete, describe and validate keys. The schema
+/// includes the options of built-in and installed plugins.
 #[derive(Debug, Clone, Args)]
 #[command(after_help = "Examples:
-  # Beside the file; the first line of chain.yaml then names it:
+  # Save the schema next to chain.yaml, and start chain.yaml with this line:
   # yaml-language-server: $schema=chain.schema.json
   kubectl chain schema > chain.schema.json
 
-  # With the options of a plugin of your own
+  # Include the options of your own plugin
   kubectl chain schema --plugin ./mine.wasm")]
 pub struct Schema {
-    /// A plugin that is not built in
+    /// Load a plugin from a .wasm file; may be repeated
     #[arg(long = "plugin", value_name = "FILE.wasm")]
     pub plugins: Vec<PathBuf>,
 }

@@ -21,44 +21,45 @@ use crate::cluster::Connection;
 use crate::cluster::predecessor::Running;
 use crate::pipeline::stopped::find;
 use crate::spec::Stopped;
+use crate::suggestion::{Suggestion, suggest};
 
 /// Pause between two looks at the other nodes.
 const POLL: Duration = Duration::from_secs(1);
 
-/// Move nodes that another tool runs into a chain, one after the other
+/// Take over running nodes from another tool, one at a time
 ///
-/// The chain was made from them by kubectl chain convert, and has their
-/// volumes and keys. Each pod restarts once, as soon as all other nodes are
-/// ready. What ran before is left without pods: --back starts it again.
+/// The chain must come from the `convert` command, so that it uses the volumes
+/// and keys of the original workloads. Each node restarts once, when all other
+/// nodes are ready. The original workloads are scaled to zero. Use --back to
+/// start them again.
 #[derive(Debug, Clone, Args)]
 #[command(after_help = "Examples:
-  # What would happen
+  # Preview the takeover
   kubectl chain take-over demo --dry-run
 
-  # One node first, then all others
+  # Take over one node, then all other nodes
   kubectl chain take-over demo node1
   kubectl chain take-over demo
 
-  # The way back
+  # Return to the original workloads
   kubectl chain take-over demo --back")]
 pub struct TakeOver {
-    /// Nodes by name, all when there is none; the name of their chain may stand
-    /// before them
+    /// Nodes to take over, optionally after the chain name (default: all nodes)
     #[arg(value_name = "NODE")]
     pub nodes: Vec<String>,
-    /// The chain, when the namespace has several
+    /// Name of the chain, if the namespace has more than one
     #[arg(long, value_name = "NAME")]
     pub chain: Option<String>,
-    /// Stop the pods of the chain, and start those that ran before
+    /// Stop the chain's pods and start the original workloads
     #[arg(long)]
     pub back: bool,
-    /// Only show what would happen
+    /// Preview the changes without applying them
     #[arg(long, value_enum, value_name = "WHERE", default_value = "none", num_args = 0..=1, default_missing_value = "client", require_equals = true, hide_possible_values = true)]
     pub dry_run: DryRun,
-    /// How long each node may take to stop, to start and to follow the others
+    /// How long to wait for each node to stop, start and catch up
     #[arg(long, value_name = "DURATION", default_value = "5m", value_parser = crate::commands::logs::parse_duration)]
     pub timeout: Duration,
-    /// Move a node even if others are down
+    /// Move a node even if other nodes are down
     #[arg(long)]
     pub allow_quorum_loss: bool,
 }
@@ -85,7 +86,7 @@ impl TakeOver {
             let (from, to) = (member.predecessor.to_string(), member.workload_name());
             let (from, to) = if self.back { (to, from) } else { (from, to) };
             if self.dry_run != DryRun::None {
-                let line = format!("{name}: {from} stops, then {to} starts on the same volume");
+                let line = format!("{name}: would stop {from}, then start {to} on the same volume");
                 context.printer.line(&line)?;
                 continue;
             }
@@ -94,7 +95,7 @@ impl TakeOver {
             }
             context
                 .printer
-                .note(&format!("{name}: {from} gives way to {to}"));
+                .note(&format!("{name}: replacing {from} with {to}"));
             let moved = if self.back {
                 Box::pin(member.give_back(&stored, context, self.timeout)).await
             } else {
@@ -103,7 +104,8 @@ impl TakeOver {
             if let Err(fault) = moved {
                 if !self.back {
                     let line = format!(
-                        "what ran before starts again with kubectl chain take-over {name} --back --chain {chain}"
+                        "to start the original workload again, run: {}",
+                        suggest!("take-over", name, "--back", "--chain", chain)
                     );
                     context.printer.note(&line);
                 }
@@ -127,7 +129,8 @@ impl TakeOver {
         let chain = &stored.head.chain;
         if all.is_empty() {
             bail!(
-                "no node of chain `{chain}` steps in the place of another workload\nhint: kubectl chain convert makes such a chain from the objects of a network that runs"
+                "chain `{chain}` has no workloads to take over\nhint: use the `convert` command to generate a chain from the \
+                 objects of a running network"
             );
         }
         let words = node_arguments::without_chain(&self.nodes, &stored.head);
@@ -139,7 +142,7 @@ impl TakeOver {
             let id = find(word, &stored.topology.subjects)?;
             match all.iter().find(|it| it.subject.id == id) {
                 Some(member) => chosen.push(member),
-                None => bail!("{word} steps in the place of no other workload"),
+                None => bail!("{word} has no workload to take over"),
             }
         }
         Ok(chosen)
@@ -177,9 +180,11 @@ impl TakeOver {
             }
             if begun.elapsed() >= self.timeout {
                 bail!(
-                    "{} is not moved while others are not ready: {}\nhint: kubectl get pods shows why; --allow-quorum-loss moves it anyway",
+                    "cannot move {} while other nodes are not ready: {}\nhint: check the pods with `{}`, or pass \
+                     --allow-quorum-loss to move the node anyway",
                     member.subject.name,
-                    down.join(", ")
+                    down.join(", "),
+                    Suggestion::kubectl(["get", "pods"]).in_namespace(&member.subject.namespace)
                 );
             }
             tokio::time::sleep(POLL).await;
@@ -202,11 +207,12 @@ impl TakeOver {
         let stopped = stored.resolved.spec.stopped.as_ref();
         if stopped.is_some_and(|it| *it != Stopped::All(false)) {
             context.printer.note(&format!(
-                "what the chain has beside these nodes is still stopped: kubectl chain start {chain} --all"
+                "the chain's other workloads are still stopped; to start them, run: {}",
+                suggest!("start", chain, "--all")
             ));
         }
         context.printer.note(
-            "what ran before has no pods, and is left as it is: it can be deleted, but for volume claims and Services",
+            "the original workloads are scaled to zero; you can delete them, but keep their PVCs and Services",
         );
         Ok(())
     }

@@ -5,12 +5,12 @@ use clap::ValueEnum;
 /// `--color auto|always|never`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default, ValueEnum)]
 pub enum ColorChoice {
-    /// Colour on a terminal, unless `NO_COLOR` is set or the terminal is dumb.
+    /// Use color on a terminal, unless `NO_COLOR` is set or `TERM` is dumb
     #[default]
     Auto,
-    /// Colour always, even into a pipe and against `NO_COLOR`: the user said so on this very line.
+    /// Always use color, even in a pipe or if `NO_COLOR` is set
     Always,
-    /// No colour.
+    /// Never use color
     Never,
 }
 

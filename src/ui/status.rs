@@ -81,7 +81,7 @@ fn chain_line(chain: &ChainStatus) -> String {
     }
     let _ = write!(line, "{}/{} nodes ready", chain.ready, chain.nodes.len());
     if let Some(activity) = &chain.activity {
-        let _ = write!(line, ", {activity} is under way");
+        let _ = write!(line, ", {activity} in progress");
     }
     sanitize::one_line(&line).into_owned()
 }
@@ -108,7 +108,7 @@ fn nodes(nodes: &[NodeStatus], extra: &ExtraColumns, now: Timestamp) -> Table {
         ];
         if is_multi_cluster {
             let home = node.cluster.is_empty();
-            let shown = if home { "(home)" } else { &node.cluster };
+            let shown = if home { "(primary)" } else { &node.cluster };
             cells.push(shown.to_owned());
         }
         for (_, values) in extra {
@@ -265,7 +265,7 @@ mod tests {
         );
         let lines: Vec<&str> = text.lines().collect();
         assert!(
-            lines[0].ends_with("1/3 nodes ready, apply by a@b is under way"),
+            lines[0].ends_with("1/3 nodes ready, apply by a@b in progress"),
             "{text}"
         );
         assert_eq!(

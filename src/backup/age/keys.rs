@@ -23,15 +23,17 @@ impl std::fmt::Debug for Identity {
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum KeyError {
     /// Not a public key of the kind that is known here.
-    #[error("`{0}` is no public key of age\nhint: age-keygen prints one that begins with age1")]
+    #[error(
+        "`{0}` is not an age public key\nhint: age-keygen prints a public key, which starts with age1"
+    )]
     Recipient(String),
     /// The private half was given where the public one is wanted. It is not repeated.
     #[error(
-        "this is a private key, and a backup is encrypted for the public one\nhint: age-keygen -y FILE prints it"
+        "expected a public key, but got a private key\nhint: to print the public key, run: age-keygen -y FILE"
     )]
     Private,
     /// Not a private key of the kind that is known here. It is not repeated, since it may be one that was mistyped.
-    #[error("line {0} is no private key of age: one begins with AGE-SECRET-KEY-1")]
+    #[error("line {0} is not an age private key: expected the prefix AGE-SECRET-KEY-1")]
     Identity(usize),
 }
 

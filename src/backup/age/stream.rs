@@ -61,7 +61,7 @@ impl<W: Write> Encryptor<W> {
         let sealed = self
             .key
             .seal_in_place_append_tag(nonce, Aad::empty(), &mut self.chunk);
-        sealed.map_err(|_| io::Error::other("the cipher failed"))?;
+        sealed.map_err(|_| io::Error::other("encryption failed"))?;
         self.out.write_all(&self.chunk)?;
         self.chunk.clear();
         self.number += 1;

@@ -128,9 +128,9 @@ fn what_does_not_open_a_file_is_told() {
     let said = |file: &[u8], unlock| open(file, unlock).unwrap_err().to_string();
     assert_eq!(
         said(&file, &passphrase),
-        "is encrypted for keys, not with a passphrase"
+        "is encrypted with a key, not with a passphrase"
     );
     for other in [&b""[..], b"PK\x03\x04", b"apiVersion: v1\nkind: List\n"] {
-        assert!(said(other, &passphrase).starts_with("is no backup"));
+        assert!(said(other, &passphrase).starts_with("is not a backup"));
     }
 }

@@ -34,7 +34,7 @@ pub(super) fn payload_key(file_key: &FileKey, nonce: &[u8]) -> Result<[u8; 32], 
 }
 
 fn derive(secret: &[u8], salt: &[u8], label: &[u8]) -> Result<[u8; 32], AgeError> {
-    let refused = |_| AgeError::Machine("no key can be derived".to_owned());
+    let refused = |_| AgeError::Machine("key derivation failed".to_owned());
     let key = Salt::new(HKDF_SHA256, salt).extract(secret);
     let label = [label];
     let mut bytes = [0; 32];
@@ -46,7 +46,7 @@ fn derive(secret: &[u8], salt: &[u8], label: &[u8]) -> Result<[u8; 32], AgeError
 /// The cipher with a key.
 pub(super) fn cipher(key: &[u8]) -> Result<LessSafeKey, AgeError> {
     let key = UnboundKey::new(&CHACHA20_POLY1305, key);
-    let key = key.map_err(|_| AgeError::Machine("the cipher takes no such key".to_owned()))?;
+    let key = key.map_err(|_| AgeError::Machine("invalid cipher key".to_owned()))?;
     Ok(LessSafeKey::new(key))
 }
 
@@ -58,7 +58,7 @@ fn only_nonce() -> Nonce {
 fn seal(file_key: &FileKey, with: &[u8]) -> Result<Vec<u8>, AgeError> {
     let mut body = file_key.to_vec();
     let sealed = cipher(with)?.seal_in_place_append_tag(only_nonce(), Aad::empty(), &mut body);
-    sealed.map_err(|_| AgeError::Machine("the cipher failed".to_owned()))?;
+    sealed.map_err(|_| AgeError::Machine("encryption failed".to_owned()))?;
     Ok(body)
 }
 
@@ -178,7 +178,7 @@ fn by_passphrase(stanza: &Stanza, passphrase: &str) -> Result<Option<FileKey>, A
     }
     check_length(&stanza.body)?;
     if work > MOST_WORK {
-        let why = format!("its passphrase asks for too much work (2^{work})");
+        let why = format!("the scrypt work factor is too high (2^{work})");
         return Err(AgeError::Machine(why));
     }
     open(&stanza.body, &stretch(passphrase, &salt, work)?)

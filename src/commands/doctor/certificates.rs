@@ -12,6 +12,7 @@ use crate::commands::shared::chain_context::ChainContext;
 use crate::pipeline::operate::about;
 use crate::plugin::signature::sigstore::certificate_end;
 use crate::state::PublicData;
+use crate::suggestion::suggest;
 
 /// How long before its end a certificate is told.
 const SOON: SignedDuration = SignedDuration::from_hours(30 * 24);
@@ -28,14 +29,11 @@ pub(super) fn check(chain: &ChainContext) -> Vec<Finding> {
     let renew = operations.find(|it| it.name.contains("renew"));
     let hint = renew.map(|operation| {
         let subject = match about(operation) {
-            "chain" => String::new(),
-            kind => format!(" {}", kind.to_uppercase()),
+            "chain" => None,
+            kind => Some(kind.to_uppercase()),
         };
-        let chain = &chain.head.chain;
-        format!(
-            "kubectl chain run {}{subject} --chain {chain}",
-            operation.name
-        )
+        let run = suggest!("run", operation.name).with(subject);
+        run.with(["--chain", chain.head.chain.as_str()]).to_string()
     });
     findings(&chain.public, own, Timestamp::now(), hint.as_ref())
 }
@@ -72,7 +70,7 @@ fn findings(
             message: format!(
                 "certificate {name} of {} {} {day}",
                 list(&subjects),
-                if is_valid { "ends on" } else { "ended on" },
+                if is_valid { "expires on" } else { "expired on" },
             ),
             hint: hint.cloned(),
             claim: None,
@@ -105,9 +103,9 @@ mod tests {
             found.collect::<Vec<_>>()
         };
         assert_eq!(told("2030-01-01T00:00:00Z"), []);
-        let soon = "certificate tls of peer/a, peer/b ends on 2030-03-10".to_owned();
+        let soon = "certificate tls of peer/a, peer/b expires on 2030-03-10".to_owned();
         assert_eq!(told("2030-03-01T00:00:00Z"), [(Severity::Warning, soon)]);
-        let over = "certificate tls of peer/a, peer/b ended on 2030-03-10".to_owned();
+        let over = "certificate tls of peer/a, peer/b expired on 2030-03-10".to_owned();
         assert_eq!(told("2030-03-11T00:00:00Z"), [(Severity::Error, over)]);
     }
 }

@@ -100,8 +100,8 @@ fn findings(clocks: &[(String, Ahead)]) -> Vec<Finding> {
     let apart = ahead.least - behind.most;
     if apart > TOLERATED {
         return vec![warning(
-            format!("the clock of machine {first} is {apart:.0} s ahead of that of {last}"),
-            "let both take their time from the same servers (NTP), and look whether they reach them",
+            format!("the clock of Kubernetes node {first} is {apart:.0} s ahead of {last}"),
+            "configure both Kubernetes nodes with the same NTP servers, and check that they can reach those servers",
         )];
     }
     // All agree, so one stands for them.
@@ -113,8 +113,8 @@ fn findings(clocks: &[(String, Ahead)]) -> Vec<Finding> {
         return Vec::new();
     };
     vec![warning(
-        format!("the clock here is {seconds:.0} s {way} those of the cluster"),
-        "set it: certificates and locks that are made here carry its time",
+        format!("the local clock is {seconds:.0} s {way} the cluster"),
+        "correct the local clock: new certificates and locks use its time",
     )]
 }
 
@@ -137,11 +137,11 @@ mod tests {
         assert_eq!(clocks(&[("a", -0.9, 1.1), ("b", -4.0, 1.5)]), "");
         assert_eq!(
             clocks(&[("a", 6.5, 7.6), ("b", -0.9, 0.5)]),
-            "the clock of machine a is 6 s ahead of that of b"
+            "the clock of Kubernetes node a is 6 s ahead of b"
         );
         assert_eq!(
             clocks(&[("a", -61.0, -60.0)]),
-            "the clock here is 60 s ahead of those of the cluster"
+            "the local clock is 60 s ahead of the cluster"
         );
     }
 }

@@ -6,6 +6,7 @@ use crate::cluster::preflight::{Finding, Severity};
 use crate::cluster::status::ChainStatus;
 use crate::cluster::{ClusterError, Connection, heads};
 use crate::state::{Head, Phase};
+use crate::suggestion::{Suggestion, suggest};
 
 /// Findings about copies of the chain in other namespaces, as a restored backup makes them, and about nodes with two pods. Where
 /// the user may not list the chains of all namespaces, copies there are not found.
@@ -36,12 +37,12 @@ fn copies(home: &str, head: &Head, all: &[(String, Head)]) -> Vec<Finding> {
     let findings = copies.map(|(namespace, other)| Finding {
         severity: Severity::Error,
         message: format!(
-            "chain {} in namespace {namespace} has the same keys, and both run",
+            "chain {} in namespace {namespace} has the same keys, and both chains are running",
             other.chain
         ),
         hint: Some(format!(
-            "stop the one that is the copy: kubectl chain stop {} --all -n {namespace}",
-            other.chain
+            "if that chain is the copy, stop it: {}",
+            suggest!("stop", other.chain, "--all").in_namespace(namespace)
         )),
         claim: None,
     });
@@ -60,10 +61,15 @@ fn twins(chain: &ChainStatus) -> Vec<Finding> {
     let twice = pods.into_iter().filter(|(_, pods)| pods.len() > 1);
     let findings = twice.map(|((_, node), pods)| Finding {
         severity: Severity::Error,
-        message: format!("{node} runs in several pods: {}", pods.join(", ")),
+        message: format!(
+            "{node} is running in more than one pod: {}",
+            pods.join(", ")
+        ),
         hint: Some(format!(
-            "delete the pod that no StatefulSet has made: kubectl get pods {} -o wide",
-            pods.join(" ")
+            "delete the pod that no StatefulSet owns; to see the pods, run: {}",
+            Suggestion::kubectl(["get", "pods"])
+                .with(pods.iter().copied())
+                .with(["-o", "wide"])
         )),
         claim: None,
     });

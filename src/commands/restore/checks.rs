@@ -10,6 +10,7 @@ use crate::spec::{ChainSpec, Nodes};
 use crate::state::{
     ClusterNamespace, Head, HeadVersion, Phase, Store as _, StoreError, SubjectRecord,
 };
+use crate::suggestion::{Suggestion, suggest};
 
 /// How far an earlier run got with the same backup.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -34,10 +35,12 @@ pub(super) async fn name(
         return Ok(Progress::NotBegun);
     };
     let is_same = there.uid == head.uid;
+    let purge = suggest!("delete", chain, "--purge").in_namespace(home);
     match there.restored_backup() {
         Some(id) if is_same && Some(id) == head.restored_backup() => return Ok(Progress::Filling),
         Some(_) => bail!(
-            "chain `{chain}` is being restored in namespace `{home}` from another backup\nhint: go on with that one, or remove what there is of it: kubectl chain delete {chain} --purge -n {home}"
+            "chain `{chain}` is being restored in namespace `{home}` from another backup\nhint: finish that \
+             restore, or delete the partly restored chain: {purge}"
         ),
         None => {}
     }
@@ -49,11 +52,15 @@ pub(super) async fn name(
     }
     if is_same && there.phase == Phase::Tombstone {
         bail!(
-            "chain `{chain}` was deleted in namespace `{home}`, and its keys and volumes are there\nhint: kubectl chain create {chain} -n {home} revives it; to have the data of the backup instead, first kubectl chain delete {chain} --purge -n {home}"
+            "chain `{chain}` was deleted in namespace `{home}`, but its keys and volumes still exist\nhint: to \
+             recreate the chain from them, run: {}\nhint: to restore the backup instead, first delete them: \
+             {purge}",
+            suggest!("create", chain).in_namespace(home)
         );
     }
     bail!(
-        "there is a chain `{chain}` in namespace `{home}`\nhint: restore into another namespace with -n, or first remove that one with all of its data: kubectl chain delete {chain} --purge -n {home}"
+        "chain `{chain}` already exists in namespace `{home}`\nhint: restore into another namespace with -n, \
+         or first delete the existing chain and all of its data: {purge}"
     )
 }
 
@@ -75,7 +82,8 @@ pub(super) async fn other_namespaces(
         let reference = match store.load_head().await {
             Ok(None) => continue,
             Ok(Some(_)) => bail!(
-                "there is a chain `{chain}` in {place}, which the one in the backup needs\nhint: restore into another cluster, or first remove that one with all of its data"
+                "chain `{chain}` already exists in {place}, which the restored chain needs\nhint: restore into another \
+                 cluster, or first delete the existing chain and all of its data"
             ),
             Err(StoreError::HomeElsewhere { home_reference, .. }) => home_reference,
             Err(fault) => return Err(fault.into()),
@@ -91,8 +99,11 @@ pub(super) async fn other_namespaces(
         if !is_free || reference.uid != head.uid {
             let its = &reference.home;
             bail!(
-                "{place} has keys and volumes of the chain `{chain}` whose home is {its}, and they would be written over\nhint: restore into another cluster, or first remove that chain with all of its data: kubectl chain delete {chain} --purge {}",
-                its.flags()
+                "the restore would overwrite keys and volumes in {place} that belong to chain `{chain}` in \
+                 {its}\nhint: restore into another cluster, or first delete that chain and all of its data: {}",
+                suggest!("delete", chain, "--purge")
+                    .in_context(its.context.as_deref().unwrap_or_default())
+                    .in_namespace(&its.namespace)
             );
         }
     }
@@ -117,7 +128,9 @@ pub(super) async fn storage_classes(clusters: &Clusters, spec: &ChainSpec) -> an
     for name in names {
         match home.get(&kind, "", name).await {
             Ok(None) => bail!(
-                "this cluster has no storage class `{name}`, which volumes of the chain have\nhint: --storage-class NAME gives them another; kubectl get storageclass lists them"
+                "the chain's volumes use storage class `{name}`, which does not exist in this cluster\nhint: choose \
+                 another class with --storage-class NAME; to list the classes, run: {}",
+                Suggestion::kubectl(["get", "storageclass"])
             ),
             Err(fault) if !fault.is_forbidden() => return Err(fault.into()),
             _ => {}

@@ -39,7 +39,7 @@ pub(super) async fn fill(
     for volume in &contents.volumes {
         if node_of(&nodes, volume).is_none() {
             bail!(
-                "the backup has data of {}, and the restored chain has no claim {}",
+                "the backup has data for {}, but the restored chain has no PVC {}",
                 volume.subject,
                 volume.claim
             );
@@ -59,7 +59,7 @@ pub(super) async fn fill(
     let locked = acquire(store, &request, entropy.now_ms).await?;
     let work = async {
         if locked.head.restored_backup() != Some(contents.id.as_str()) {
-            bail!("another run has restored the chain meanwhile");
+            bail!("another command has already restored the chain");
         }
         filler.fill_all(&nodes, &chain.head.uid).await?;
         // Whoever has taken the lock since may have started nodes.
@@ -178,7 +178,9 @@ impl Filler<'_> {
                 let part = part.map_err(|fault| told(&self.restore.file, fault))?;
                 total += part.len() as u64;
                 let sent = self.interrupt.during(open.write(&part)).await;
-                if sent.with_context(|| format!("cannot fill {} of {}", volume.claim, node.name))? {
+                if sent
+                    .with_context(|| format!("cannot restore {} of {}", volume.claim, node.name))?
+                {
                     upload = Some(open);
                 } else {
                     // The program has ended: by an error, or since only what fills up the archive follows.
@@ -208,6 +210,6 @@ impl Filler<'_> {
         volume: &SavedVolume,
     ) -> anyhow::Result<()> {
         let finished = self.interrupt.during(upload.finish()).await;
-        finished.with_context(|| format!("cannot fill {} of {}", volume.claim, node.name))
+        finished.with_context(|| format!("cannot restore {} of {}", volume.claim, node.name))
     }
 }

@@ -60,7 +60,8 @@ pub(super) fn check_address(
         .and_then(|it| fixed_address(it, old));
     if let Some(what) = found {
         bail!(
-            "chain `{}` cannot move from namespace `{old}` to `{home}`: {what} has an address in the old one, and never changes\nhint: restore it into a namespace of that name, here or in another cluster: -n {old}",
+            "chain `{}` cannot move from namespace `{old}` to `{home}`: {what} is immutable and has an address in the old \
+             namespace\nhint: restore with `-n {old}`, in this cluster or another cluster",
             saved.chain
         );
     }

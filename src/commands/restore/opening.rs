@@ -42,7 +42,7 @@ pub(super) fn unlock(restore: &Restore, printer: &Printer) -> anyhow::Result<Unl
         Err(fault) => return Err(told(&restore.file, fault)),
     }
     let file = restore.passphrase_file.as_deref();
-    let hint = "name a file that has it: --passphrase-file FILE";
+    let hint = "read the passphrase from a file with --passphrase-file FILE";
     let passphrase = passphrase::read(file, false, hint, printer)?;
     Ok(Unlock::Passphrase(passphrase))
 }
@@ -65,10 +65,10 @@ pub(super) async fn read(path: &Path, unlock: &Unlock) -> anyhow::Result<Saved> 
         let content = archive.content(length).map_err(named)?;
         if name == "backup.json" {
             let found: Contents = serde_json::from_slice(&content)
-                .with_context(|| format!("{} is no backup of a chain", path.display()))?;
+                .with_context(|| format!("{} is not a chain backup", path.display()))?;
             if found.format > FORMAT {
                 bail!(
-                    "{} was written by a newer kubectl chain ({})\nhint: install that one",
+                    "{} was written by a newer version of this tool ({})\nhint: upgrade to that version or later",
                     path.display(),
                     found.tool
                 );
@@ -109,11 +109,13 @@ pub(super) fn told(path: &Path, fault: AgeError) -> anyhow::Error {
         AgeError::File(source) => {
             return anyhow::Error::new(source).context(format!("cannot read {path}"));
         }
-        AgeError::NeedsKey => "name the file with the private key: -i FILE",
-        AgeError::NeedsPassphrase => "leave out -i, and type the passphrase",
-        AgeError::WrongKey => "name another private key with -i FILE",
-        AgeError::Armored => "age writes it so that it can be read without --armor",
-        AgeError::Damaged | AgeError::Header => "nothing was changed; take another copy of it",
+        AgeError::NeedsKey => "pass the private key with -i FILE",
+        AgeError::NeedsPassphrase => "omit -i and enter the passphrase",
+        AgeError::WrongKey => "pass another private key with -i FILE",
+        AgeError::Armored => "decrypt the file with age, then encrypt it again without --armor",
+        AgeError::Damaged | AgeError::Header => {
+            "nothing was changed; use another copy of the backup"
+        }
         _ => return anyhow!("{path} {fault}"),
     };
     anyhow!("{path} {fault}\nhint: {hint}")

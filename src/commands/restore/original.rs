@@ -9,6 +9,7 @@ use crate::commands::Context;
 use crate::commands::shared::other_copies::{CopySearch, Lookup, OtherCopy, place_of};
 use crate::state::store::update_head;
 use crate::state::{Head, StoreError};
+use crate::suggestion::suggest;
 use crate::ui::Printer;
 
 /// Returns the stopped or deleted copies of the chain in other places.
@@ -30,11 +31,18 @@ pub(super) async fn find(
     };
     let mut copies = search.in_cluster().await?;
     match search.at(origin).await {
-        Lookup::Found(copy) if copies.iter().all(|known| known.flags != copy.flags) => {
+        Lookup::Found(copy)
+            if copies.iter().all(|known| {
+                known.context != copy.context
+                    || known.connection.namespace != copy.connection.namespace
+            }) =>
+        {
             copies.push(*copy);
         }
         Lookup::Unknown(reason) if !restore.original_is_gone => bail!(
-            "cannot check whether chain `{chain}` still runs where it was saved, in namespace `{}` of {}: {reason}\nhint: the same keys must not sign in two places; if the original is stopped or gone for good, add --original-is-gone",
+            "cannot check whether the original chain `{chain}` is still running in namespace `{}` of {}: {reason}\nhint: \
+             the same keys must not sign in two places; if the original is stopped or permanently lost, add \
+             --original-is-gone",
             origin.namespace,
             origin.server
         ),
@@ -42,8 +50,9 @@ pub(super) async fn find(
     }
     if let Some(copy) = copies.iter().find(|copy| copy.is_running()) {
         bail!(
-            "chain `{chain}` still runs where it was saved, or in another copy, and the same keys must not sign in two places\nhint: stop it there first: kubectl chain stop {chain} --all {}",
-            copy.flags
+            "the original or another copy of chain `{chain}` is still running, and the same keys must not sign \
+             in two places\nhint: stop it first: {}",
+            copy.target(suggest!("stop", chain, "--all"))
         );
     }
     Ok(copies)
@@ -78,7 +87,7 @@ pub(super) async fn link(
         });
         if let Err(error) = marked.await {
             printer.warning(&format!(
-                "cannot record the restore in namespace `{}`, so chain `{chain}` may not refuse to start there: {error}",
+                "cannot record the restore in namespace `{}`, so chain `{chain}` could still be started there: {error}",
                 there.namespace
             ));
         }

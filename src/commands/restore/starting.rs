@@ -20,6 +20,7 @@ use crate::commands::{DistinctNotes, shared::interrupt::Interrupt};
 use crate::pipeline::observe::is_observed;
 use crate::plugin::contract::Subject;
 use crate::spec::{ChainFile, Stopped};
+use crate::suggestion::suggest;
 
 /// Pause between two checks of the started nodes.
 const POLL_INTERVAL: Duration = Duration::from_millis(500);
@@ -141,7 +142,7 @@ impl Starter<'_> {
             }
             let pending = nodes.iter().find_map(|node| {
                 let reason = match answers.get(&node.id) {
-                    None => Some("it does not answer".to_owned()),
+                    None => Some("it does not respond".to_owned()),
                     // A node may answer before it has opened its ledgers.
                     Some(heights) if heights.is_empty() && !ready.contains(&node.id) => {
                         Some("it is not ready".to_owned())
@@ -154,17 +155,18 @@ impl Starter<'_> {
                 return Ok(answers);
             };
             if start.elapsed() >= self.restore.timeout {
-                let flags = self
-                    .context
-                    .connect
-                    .selecting(&self.chain.resolved.namespace);
+                let namespace = &self.chain.resolved.namespace;
                 bail!(
-                    "{node} does not have the newest blocks of the backup ({reason}), so the other nodes were not started\nhint: see kubectl chain logs {node} --chain {name} {flags}, and run the same restore again\nto start all nodes anyway, which may replace those blocks: kubectl chain start {name} --all {flags}"
+                    "{node} does not have the newest blocks of the backup ({reason}), so the other nodes were not \
+                     started\nhint: check `{}`, then run the same restore again\nhint: to start all nodes anyway, which \
+                     may replace those blocks, run: {}",
+                    suggest!("logs", node, "--chain", name).in_namespace(namespace),
+                    suggest!("start", name, "--all").in_namespace(namespace)
                 );
             }
             progress.once(
                 printer,
-                format!("waiting for {node} to have the newest blocks of the backup"),
+                format!("waiting for {node} to load the newest blocks of the backup"),
             );
             tokio::time::sleep(POLL_INTERVAL).await;
         }

@@ -13,6 +13,7 @@ mod part;
 mod plan;
 mod plugins;
 mod target_chain;
+mod updates;
 
 use std::collections::BTreeMap;
 use std::path::PathBuf;
@@ -52,11 +53,11 @@ use crate::ui::{Message, Printer};
 /// `--dry-run`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
 pub enum DryRun {
-    /// Write
+    /// Apply the changes
     None,
-    /// Write nothing; apply compares with the chain if its cluster can be reached
+    /// Change nothing; apply compares with the live chain if it is reachable
     Client,
-    /// Write nothing, and let the server say what it would do
+    /// Change nothing; the API server validates the changes
     Server,
 }
 
@@ -67,9 +68,9 @@ pub enum Output {
     Yaml,
     /// All objects as one JSON list
     Json,
-    /// One `kind/name` a line
+    /// One `kind/name` per line
     Name,
-    /// The chain's file, with every default filled in
+    /// The chain.yaml with all defaults filled in
     Spec,
 }
 
@@ -79,10 +80,10 @@ pub struct Change {
     #[command(flatten)]
     #[allow(missing_docs)]
     pub spec: SpecFlags,
-    /// Only show what would happen
+    /// Preview the changes without applying them
     #[arg(help_heading = "Options", long, value_enum, value_name = "WHERE", default_value = "none", num_args = 0..=1, default_missing_value = "client", require_equals = true)]
     pub dry_run: DryRun,
-    /// Print objects in this format instead of what is done
+    /// Print the objects in this format instead of status lines
     #[arg(
         help_heading = "Options",
         short,
@@ -91,28 +92,28 @@ pub struct Change {
         value_name = "FORMAT"
     )]
     pub output: Option<Output>,
-    /// Write everything into a folder instead of a cluster
+    /// Write the chain to a directory instead of a cluster
     #[arg(help_heading = "Options", long, value_name = "DIR")]
     pub output_dir: Option<PathBuf>,
-    /// Keep secrets out of the folder, in its sibling DIR.secrets
+    /// Write secrets to DIR.secrets instead of the output directory
     #[arg(help_heading = "Options", long, requires = "output_dir")]
     pub no_secrets: bool,
     /// Wait until all nodes are ready and the network can commit transactions
     #[arg(help_heading = "Options", long)]
     pub wait: bool,
-    /// How long each wait may take, e.g. 90s or 10m
+    /// Timeout for each wait, e.g. 90s or 10m
     #[arg(help_heading = "Options", long, value_name = "DURATION", default_value = "5m", value_parser = crate::commands::logs::parse_duration)]
     pub timeout: Duration,
-    /// Take over objects that exist and belong to no chain
+    /// Adopt existing objects that belong to no chain
     #[arg(help_heading = "Options", long)]
     pub adopt: bool,
-    /// Take fields over from other managers
+    /// Take ownership of fields from other field managers
     #[arg(help_heading = "Options", long)]
     pub force_conflicts: bool,
-    /// Change nodes even if the chain then has too few voters to go on
+    /// Change nodes even if the chain loses quorum
     #[arg(help_heading = "Options", long)]
     pub allow_quorum_loss: bool,
-    /// Leave objects that are no longer wanted
+    /// Keep objects that are no longer part of the chain
     #[arg(help_heading = "Options", long)]
     pub no_prune: bool,
     /// Grant a plugin a permission for this run; may be repeated
@@ -122,7 +123,7 @@ pub struct Change {
     /// repeated
     #[arg(help_heading = "Options", long, value_name = "PLUGIN")]
     pub accept_plugin: Vec<String>,
-    /// Refuse plugins that are not built in, unless the file has their digests
+    /// Refuse external plugins unless the file pins their digests
     #[arg(help_heading = "Options", long)]
     pub locked: bool,
     /// Print no line for unchanged objects: an operation changes a few of many
@@ -183,7 +184,7 @@ pub async fn amend(
             let mut spec = serde_json::to_value(&file.spec)?;
             merge_patch(&mut spec, patch);
             file.spec = serde_json::from_value(spec)
-                .context("the chain's spec is not valid after this change")?;
+                .context("this change makes the chain's spec invalid")?;
         }
         Amendment::Renew(renewal) => renew.clone_from(renewal),
         Amendment::Node { subject, .. } => {
@@ -363,7 +364,7 @@ impl Change {
                 .as_ref()
                 .filter(|other| **other != name)
             {
-                bail!("the file names the chain `{other}`, the command line `{name}`");
+                bail!("the chain name is `{other}` in the file, but `{name}` on the command line");
             }
             loaded.file.metadata.name = Some(name);
         }
@@ -376,13 +377,13 @@ impl Change {
         let in_file = loaded.file.metadata.namespace.clone();
         let namespace = match (home, flag, in_file) {
             (None, Some(flag), Some(file)) if flag != file => {
-                bail!("the file says namespace `{file}`, the command line `{flag}`")
+                bail!("the namespace is `{file}` in the file, but `{flag}` on the command line")
             }
             (Some(name), _, _) | (_, Some(name), _) | (_, None, Some(name)) => name,
             (None, None, None) => namespace_of(&context.connect)?,
         };
         if let Some(why) = invalid_namespace(&namespace) {
-            bail!("namespace `{namespace}`: {why}");
+            bail!("invalid namespace `{namespace}`: {why}");
         }
         loaded.accepted_plugins = self.accept_plugin.iter().cloned().collect();
         let pinned = loaded.file.spec.plugins.clone();
@@ -390,7 +391,7 @@ impl Change {
         self.check_plugins(&pinned, &resolved)?;
         for (name, label) in &resolved.written {
             let message =
-                format!("{name} is called `{label}` in Kubernetes, where names are ASCII");
+                format!("{name} is named `{label}` in Kubernetes, which requires ASCII names");
             context.printer.note(&message);
         }
         let mut request = ResolvedRequest::new(context, resolved, self)?;
@@ -430,7 +431,7 @@ impl ResolvedRequest {
     /// Warns of secrets that a plugin asks for, another offers, and the user has not granted.
     fn warn_of_missing_grants(&self, printer: &Printer) {
         for (plugin, permission) in missing_grants(&self.resolved, &self.granted) {
-            let text = format!("plugin {plugin} asks for {permission}, which is not granted");
+            let text = format!("plugin {plugin} requests {permission}, which is not granted");
             let hint = format!(
                 "if you trust the plugin, run: {}",
                 suggest!("plugin", "grant", self.resolved.origin(&plugin), permission)

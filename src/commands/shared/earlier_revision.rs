@@ -44,7 +44,7 @@ pub async fn read(
     let chain = &head.chain;
     let hint = format!("to list the revisions, run: {}", suggest!("history", chain));
     if head.revision == 0 {
-        bail!("chain `{chain}` has no revision yet");
+        bail!("chain `{chain}` has no revisions yet");
     }
     let now = store.read_revision(head.revision).await?;
     let number = match number {
@@ -109,7 +109,7 @@ fn stays(then: (&Revision, &PublicData), now: (&Revision, &PublicData)) -> Vec<S
     let renewed: Vec<&str> = renewed.map(|(subject, _)| subject.as_str()).collect();
     if !renewed.is_empty() {
         let names = crate::cluster::reasons::list(&renewed);
-        lines.push(format!("certificates that were renewed since: {names}"));
+        lines.push(format!("certificates that were renewed later: {names}"));
     }
     let joined = new
         .parties
@@ -162,7 +162,7 @@ mod tests {
             told,
             [
                 "keys, the genesis block and all data of the chain",
-                "certificates that were renewed since: peer/a",
+                "certificates that were renewed later: peer/a",
                 "another build of plugin brook 1.0.0, because it is built in",
             ]
         );

@@ -41,11 +41,11 @@ pub fn show(files: &[ChangedFile], printer: &Printer) -> anyhow::Result<Option<b
         .args(words)
         .args([&live.0, &merged.0])
         .status()
-        .with_context(|| format!("cannot run `{said}`, which {VARIABLE} names"))?;
+        .with_context(|| format!("cannot run `{said}` (from {VARIABLE})"))?;
     match status.code() {
         Some(0) => Ok(Some(true)),
         Some(1) => Ok(Some(false)),
-        _ => bail!("`{said}`, which {VARIABLE} names, failed: {status}"),
+        _ => bail!("`{said}` (from {VARIABLE}) failed: {status}"),
     }
 }
 
@@ -55,7 +55,7 @@ struct Folder(PathBuf);
 impl Folder {
     fn new(name: &str, id: &str) -> anyhow::Result<Self> {
         let path = std::env::temp_dir().join(format!("{name}-{id}"));
-        create_private(&path).with_context(|| format!("cannot make {}", path.display()))?;
+        create_private(&path).with_context(|| format!("cannot create {}", path.display()))?;
         Ok(Self(path))
     }
 }

@@ -98,10 +98,11 @@ pub fn add(
     plugin: &Plugin,
     permissions: impl IntoIterator<Item = String>,
 ) -> anyhow::Result<PathBuf> {
-    let path = file().context("no folder for configuration: set HOME or XDG_CONFIG_HOME")?;
+    let path =
+        file().context("cannot find the configuration directory: set HOME or XDG_CONFIG_HOME")?;
     if let Some(folder) = path.parent() {
         std::fs::create_dir_all(folder)
-            .with_context(|| format!("cannot make {}", folder.display()))?;
+            .with_context(|| format!("cannot create {}", folder.display()))?;
     }
     // Two commands may grant something at the same moment.
     let _alone = path.parent().and_then(own_folder::lock);

@@ -64,7 +64,7 @@ pub async fn find_in(
         }
         (_, _, Some(name)) => bail!("no chain `{name}` in namespace `{namespace}`"),
         _ => bail!(
-            "namespace `{namespace}` has no chain, or more than one\nhint: name the chain with --chain, or another namespace with -n"
+            "namespace `{namespace}` has no chain, or more than one\nhint: select a chain with --chain, or another namespace with -n"
         ),
     }
 }
@@ -81,7 +81,7 @@ pub fn sole_reference(found: &Records) -> Option<&HomeReference> {
 pub fn note_home(home_reference: &HomeReference, printer: &Printer) {
     Scope::select_chain(&home_reference.chain, &home_reference.home.namespace);
     printer.note(&format!(
-        "chain {} is at home in namespace {}: continuing there",
+        "using the primary namespace of chain {}: {}",
         home_reference.chain, home_reference.home.namespace
     ));
 }
@@ -89,7 +89,7 @@ pub fn note_home(home_reference: &HomeReference, printer: &Printer) {
 /// Prints why only the part of a chain in the connection's namespace is shown.
 pub fn note_partial_view(connection: &Connection, why: &str, printer: &Printer) {
     printer.note(&format!(
-        "{why}; only what is in namespace {} is shown",
+        "{why}; showing only namespace {}",
         connection.namespace
     ));
 }

@@ -92,7 +92,7 @@ impl<S: Store> HookRun<'_, S> {
         Ok(())
     }
 
-    /// The calls that [`run`](Self::run) would make, as text: `raft-number of raft about node/node4`.
+    /// The calls that [`run`](Self::run) would make, as text: `raft-number (plugin raft) for node/node4`.
     pub fn planned(&self, hook: &str) -> Vec<String> {
         let due = self.due(hook);
         let of_one = due.iter().flat_map(|subject| {
@@ -104,7 +104,7 @@ impl<S: Store> HookRun<'_, S> {
         calls
             .map(|(service, operation, subject)| {
                 format!(
-                    "{} of {} about {subject}",
+                    "{} (plugin {}) for {subject}",
                     operation.name,
                     service.plugin.name()
                 )
@@ -154,8 +154,7 @@ impl<S: Store> HookRun<'_, S> {
                 let answer: Value = serde_json::from_str(&report.table).unwrap_or_default();
                 if let Some(why) = answer.get("later").and_then(Value::as_str) {
                     let name = &subject.name;
-                    self.printer
-                        .note(&format!("{name} is restarted after the others: {why}"));
+                    self.printer.note(&format!("restarting {name} last: {why}"));
                     return Ok(Some(member.clone()));
                 }
             }
@@ -274,11 +273,17 @@ impl<S: Store> HookRun<'_, S> {
         };
         // This hook is called often, for many members: only what it answers is printed.
         if hook != BEFORE_RESTART {
-            self.printer.note(&format!(
-                "{hook}: {} of {} about {subject}",
-                operation.name,
-                service.plugin.name()
-            ));
+            let found = topology.subjects.iter().find(|it| it.id == subject);
+            let name = found.map_or(subject, |it| it.name.as_str());
+            self.printer.note(&match hook {
+                GATE => format!("waiting for {name} to catch up"),
+                READY => format!("waiting for {name} to be ready"),
+                _ => format!(
+                    "{hook}: running {} (plugin {}) for {subject}",
+                    operation.name,
+                    service.plugin.name()
+                ),
+            });
         }
         let start = OperationCall {
             service,

@@ -21,7 +21,7 @@ pub fn check(
 ) -> anyhow::Result<()> {
     for place in secrets.forbidden_namespaces() {
         printer.note(&format!(
-            "cannot check whether the keys of chain {} exist: you may not list Secrets in {place}",
+            "cannot check whether the keys of chain {} exist: no permission to list Secrets in {place}",
             head.chain
         ));
     }
@@ -29,12 +29,12 @@ pub fn check(
     if lost.is_empty() {
         return Ok(());
     }
-    let mut text = format!("keys of chain `{}` are lost:", head.chain);
+    let mut text = format!("keys of chain `{}` are missing:", head.chain);
     for vault in &lost {
         let _ = write!(text, "\n  {vault}");
     }
     if stops {
-        let hint = format!("{RESTORE}; until then nodes whose keys are lost cannot start again");
+        let hint = format!("{RESTORE}; nodes cannot start again without their keys");
         printer.message(&Message::new(Level::Warning, text).hint(Some(hint)));
         return Ok(());
     }

@@ -13,6 +13,7 @@ use crate::cluster::object_api::ApiKind;
 use crate::cluster::{ClusterError, Connection, volume_pod};
 use crate::plugin::contract::Subject;
 use crate::state::ObjectId;
+use crate::suggestion::suggest;
 use crate::ui::Printer;
 
 /// A node with volumes.
@@ -73,9 +74,9 @@ pub async fn find(chain: &ChainContext, printer: &Printer) -> anyhow::Result<Vec
         for (subject, id) in own {
             let Some(workload) = live.get(&id) else {
                 bail!(
-                    "{id} is not there, so the data of {} cannot be found\nhint: kubectl chain apply {} makes it again",
+                    "cannot find the data of {}: {id} is missing\nhint: to recreate it, run: {}",
                     subject.name,
-                    chain.head.chain
+                    suggest!("apply", chain.head.chain)
                 );
             };
             let place = if cluster.is_empty() {
@@ -92,7 +93,7 @@ pub async fn find(chain: &ChainContext, printer: &Printer) -> anyhow::Result<Vec
                     volumes.push(SavedVolume::new(&subject.id, &place, &claim));
                 } else {
                     printer.warning(&format!(
-                        "claim {claim} of {} is not the chain's own: what is on it is for you to save",
+                        "PVC {claim} of {} is not managed by the chain; back up its data separately",
                         subject.name
                     ));
                 }

@@ -10,6 +10,7 @@ use crate::cluster::preflight::{NamespaceState, cluster_uid, namespace_state};
 use crate::cluster::{ClusterError, ClusterStore, ConnectFlags, Connection, heads};
 use crate::state::store::update_head;
 use crate::state::{Head, Phase, Store as _, StoreError};
+use crate::suggestion::{Suggestion, suggest};
 use crate::ui::Printer;
 
 /// How long another cluster may take to answer. It may be gone, which is a common reason for a restore.
@@ -21,14 +22,21 @@ pub struct OtherCopy {
     pub connection: Connection,
     /// Its state.
     pub head: Head,
-    /// The flags that select it: `--context west -n blocks`.
-    pub flags: String,
+    /// Its kubeconfig context. Empty for the current context.
+    pub context: String,
 }
 
 impl OtherCopy {
     /// Whether any of its nodes may run.
     pub fn is_running(&self) -> bool {
         !is_down(self.head.phase)
+    }
+
+    /// Points a suggested command at this copy.
+    pub fn target(&self, command: Suggestion) -> Suggestion {
+        command
+            .in_context(&self.context)
+            .in_namespace(&self.connection.namespace)
     }
 }
 
@@ -93,7 +101,7 @@ impl CopySearch<'_> {
         let copies = others.map(|(namespace, head)| OtherCopy {
             connection: self.here.in_namespace(&namespace),
             head,
-            flags: self.flags.selecting(&namespace),
+            context: self.flags.context.clone().unwrap_or_default(),
         });
         Ok(copies.collect())
     }
@@ -103,7 +111,7 @@ impl CopySearch<'_> {
         match tokio::time::timeout(TIMEOUT, self.connect_and_read(place)).await {
             Ok(Ok(lookup)) => lookup,
             Ok(Err(error)) => Lookup::Unknown(error.to_string()),
-            Err(_) => Lookup::Unknown("its cluster does not answer".to_owned()),
+            Err(_) => Lookup::Unknown("its cluster does not respond".to_owned()),
         }
     }
 
@@ -116,7 +124,9 @@ impl CopySearch<'_> {
             return self.read(there, self.flags).await;
         }
         if place.context.is_empty() {
-            return Ok(Lookup::Unknown("it had no context".to_owned()));
+            return Ok(Lookup::Unknown(
+                "no kubeconfig context was recorded for it".to_owned(),
+            ));
         }
         let flags = self.flags.for_context(&place.context);
         let there = Connection::open(&flags).await?;
@@ -126,7 +136,7 @@ impl CopySearch<'_> {
             NamespaceState::Exists { uid, .. } if !uid.is_empty() && uid == place.namespace_uid
         );
         if !is_same_namespace && !is_cluster_of(&there, place).await? {
-            let reason = format!("context {:?} leads to another cluster", place.context);
+            let reason = format!("context {:?} points to another cluster", place.context);
             return Ok(Lookup::Unknown(reason));
         }
         self.read(there, &flags).await
@@ -137,7 +147,7 @@ impl CopySearch<'_> {
         match store.load_head().await {
             Ok(Some(stored)) if stored.head.uid == self.uid => {
                 Ok(Lookup::Found(Box::new(OtherCopy {
-                    flags: flags.selecting(&there.namespace),
+                    context: flags.context.clone().unwrap_or_default(),
                     connection: there,
                     head: stored.head,
                 })))
@@ -187,8 +197,10 @@ impl CopySearch<'_> {
                 Lookup::Found(copy) => copies.push(*copy),
                 Lookup::Missing => {}
                 Lookup::Unknown(reason) if is_replacement => bail!(
-                    "chain `{chain}` was restored in namespace `{namespace}` of {server}, and may run there with the same keys: {reason}\nhint: only if that copy will never run again: kubectl chain start {chain} --all --other-copy-is-gone {}",
-                    self.flags.selecting(&self.here.namespace)
+                    "chain `{chain}` was restored in namespace `{namespace}` of {server}, and may be running there with \
+                     the same keys: {reason}\nhint: only if that copy will never run again, run: {}",
+                    suggest!("start", chain, "--all", "--other-copy-is-gone")
+                        .in_namespace(&self.here.namespace)
                 ),
                 // The original's cluster is often shut down after a move.
                 Lookup::Unknown(reason) => printer.warning(&format!(
@@ -198,10 +210,11 @@ impl CopySearch<'_> {
         }
         if let Some(copy) = copies.iter().find(|copy| copy.is_running()) {
             bail!(
-                "a copy of chain `{chain}` runs in namespace `{}` of {}, and the same keys must not sign in two places\nhint: to see that copy: kubectl chain status {chain} {}",
+                "a copy of chain `{chain}` is running in namespace `{}` of {}, and the same keys must not sign in \
+                 two places\nhint: to see that copy, run: {}",
                 copy.connection.namespace,
                 copy.connection.server,
-                copy.flags
+                copy.target(suggest!("status", chain))
             );
         }
         Ok(())

@@ -27,9 +27,9 @@ pub fn read(
         if !std::io::stdin().is_terminal() {
             bail!("cannot ask for the passphrase: standard input is not a terminal\nhint: {hint}");
         }
-        let text = typed("Passphrase of the backup:", printer)?;
-        if twice && typed("The same again:", printer)? != text {
-            bail!("the two passphrases differ");
+        let text = typed("Backup passphrase:", printer)?;
+        if twice && typed("Confirm passphrase:", printer)? != text {
+            bail!("the passphrases do not match");
         }
         text
     };

@@ -15,7 +15,7 @@ pub fn between(before: &Revision, after: &Revision) -> Vec<String> {
     }
     all.extend(plugins(before, after));
     if all.is_empty() && before.public != after.public {
-        all.push("what plugins keep, such as certificates".to_owned());
+        all.push("plugin data, such as certificates".to_owned());
     } else if all.is_empty() && before.inventory != after.inventory {
         all.push("objects".to_owned());
     }
@@ -63,7 +63,7 @@ mod tests {
             ["nodes: 3 -> 4", "another build of plugin kms_sm 0.1.0"]
         );
         let renewed = told(&revision(json!({"nodes": 3}), "a", "q"));
-        assert_eq!(renewed, ["what plugins keep, such as certificates"]);
+        assert_eq!(renewed, ["plugin data, such as certificates"]);
         assert_eq!(told(&first), [""; 0]);
     }
 }

@@ -25,8 +25,9 @@ pub struct RunEntropy {
 /// interrupted and an uninterrupted run can be compared.
 pub fn draw() -> anyhow::Result<RunEntropy> {
     let mut bytes = [0_u8; 56];
-    getrandom::fill(&mut bytes)
-        .map_err(|fault| anyhow::anyhow!("no entropy from the operating system: {fault}"))?;
+    getrandom::fill(&mut bytes).map_err(|fault| {
+        anyhow::anyhow!("cannot get random bytes from the operating system: {fault}")
+    })?;
     let (seed, rest) = bytes.split_at(32);
     let (uid, random) = rest.split_at(16);
     let mut seed: [u8; 32] = seed.try_into()?;

@@ -64,7 +64,7 @@ fn with_metadata(
             annotations,
         },
         spec: serde_json::from_value(revision.spec.clone())
-            .with_context(|| format!("the spec of chain `{chain}` cannot be read"))?,
+            .with_context(|| format!("cannot read the spec of chain `{chain}`"))?,
         ..ChainFile::default()
     })
 }

@@ -18,7 +18,8 @@ pub fn explain(fault: anyhow::Error, node: &str) -> anyhow::Error {
         Some(CopyError::Failed {
             code: NO_PROGRAM, ..
         }) => anyhow!(
-            "the image of {node} has no program to copy its volume with: {fault}\nhint: name one that has sh and tar: --image busybox"
+            "the image of {node} lacks the programs to copy its volume: {fault}\nhint: pass an image that has sh and tar, \
+             such as --image busybox"
         ),
         _ => fault,
     }

@@ -9,6 +9,7 @@ use crate::commands::shared::network_graph::id_of;
 use crate::commands::shared::network_hooks::NetworkHooks;
 use crate::pipeline::operate::{REPAIR, about, hooks};
 use crate::plugin::contract::Severity;
+use crate::suggestion::suggest;
 
 /// Returns the faults and the warnings about the network.
 pub(super) async fn check(
@@ -19,7 +20,9 @@ pub(super) async fn check(
     let (chain, home) = (&stored.head.chain, &stored.resolved.namespace);
     let running = stored.running()?;
     if running.is_empty() && stored.nodes().next().is_some() {
-        let start = format!("kubectl chain start {chain} --all -n {home}");
+        let start = suggest!("start", chain, "--all")
+            .in_namespace(home)
+            .to_string();
         let fault = Fault {
             message: "the chain is stopped, so it commits no transactions".to_owned(),
             hint: Some(stored.head.replaced_hint(home).unwrap_or(start)),
@@ -86,10 +89,13 @@ async fn stopped_quorums(
                 quorum.called,
                 list(&names)
             ),
-            hint: Some(format!(
-                "kubectl chain start {} --chain {chain} -n {home}",
-                names.join(" ")
-            )),
+            hint: Some(
+                suggest!("start")
+                    .with(names.iter().copied())
+                    .with(["--chain", chain.as_str()])
+                    .in_namespace(home)
+                    .to_string(),
+            ),
         })
     });
     Ok(faults.collect())

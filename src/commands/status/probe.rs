@@ -208,7 +208,7 @@ fn classify(replies: impl IntoIterator<Item = NodeReply>) -> (Vec<Fault>, Vec<Fa
             }
         }
         if !answers && !explained {
-            faults.add(&name, "it does not answer", None);
+            faults.add(&name, "it does not respond", None);
         }
     }
     (
@@ -378,7 +378,7 @@ mod tests {
             [
                 "node0, node1: height 7 does not grow",
                 "node3: connection refused",
-                "node4: it does not answer"
+                "node4: it does not respond"
             ]
         );
         let warning = Fault {

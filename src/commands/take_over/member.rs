@@ -84,7 +84,8 @@ impl Member {
             .await?;
         if !left.is_empty() {
             bail!(
-                "{} has no pods any more, and these are still there after {} s: {}\nhint: the volume is theirs as long as they run; run the command again when they are gone",
+                "{} is scaled to zero, but these pods still exist after {} s: {}\nhint: they use the volume until they \
+                 terminate; run the command again after that",
                 self.predecessor,
                 timeout.as_secs(),
                 left.join(", ")
@@ -107,7 +108,7 @@ impl Member {
         let connection = stored.clusters.of(&self.workload.cluster)?;
         if !self.predecessor.exists(connection).await? {
             bail!(
-                "{} is not there any more: {} stays where it is",
+                "{} no longer exists, so {} cannot move back",
                 self.predecessor,
                 self.subject.name
             );
@@ -121,7 +122,7 @@ impl Member {
             .await?
         {
             bail!(
-                "{} was started, and is not ready after {} s",
+                "{} started, but is not ready after {} s",
                 self.predecessor,
                 timeout.as_secs()
             );
@@ -170,7 +171,7 @@ impl Member {
             .is_some()
         {
             if begun.elapsed() >= timeout {
-                bail!("pod {name} is still there after {} s", timeout.as_secs());
+                bail!("pod {name} still exists after {} s", timeout.as_secs());
             }
             tokio::time::sleep(POLL).await;
         }
@@ -188,7 +189,7 @@ impl Member {
         while let Some(why) = self.fault(stored, printer).await? {
             if begun.elapsed() >= timeout {
                 bail!(
-                    "{} runs, and does not follow the chain after {} s: {why}",
+                    "{} is running, but has not caught up after {} s: {why}",
                     self.subject.name,
                     timeout.as_secs()
                 );

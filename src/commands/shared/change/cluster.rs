@@ -35,6 +35,7 @@ use super::checks::HomeNamespaceTask;
 use super::multi_cluster::AddressExchange;
 use super::namespaces::{MissingNamespaces, create_namespaces, home_key, namespace_uid};
 use super::part::{Part, Target, parts};
+use super::updates::Updates;
 use super::{
     Change, DryRun, Goal, PrepareOptions, ResolvedRequest, plan, print_objects, print_plugin_notes,
     print_plugin_warnings,
@@ -279,7 +280,9 @@ impl<'a> ClusterRun<'a> {
 
     /// Prints what will change.
     fn print_plan(&self) {
-        for line in plan::lines(&self.prepared, self.change.no_prune, &self.hooks()) {
+        let updates = Updates::find(&self.prepared, &self.parts, &self.groups);
+        let no_prune = self.change.no_prune;
+        for line in plan::lines(&self.prepared, no_prune, updates.as_ref(), &self.hooks()) {
             self.printer.note(&line);
         }
     }
@@ -517,9 +520,8 @@ impl<'a> ClusterRun<'a> {
             let revision = &self.prepared.revision;
             let holder = &self.lock_request.holder;
             if let Err(fault) = chain_update::finish(&self.store, revision, holder, None).await {
-                self.printer.note(&format!(
-                    "that everything was applied could not be recorded: {fault}"
-                ));
+                self.printer
+                    .note(&format!("cannot record that the apply finished: {fault}"));
             }
             return Err(not_ready);
         }

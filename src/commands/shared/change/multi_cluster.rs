@@ -17,6 +17,7 @@ use crate::pipeline::chain_update::{Prepared, Verb};
 use crate::pipeline::cluster_addresses::{Observed, assigned, is_multi_cluster, remember};
 use crate::state::store::update_head;
 use crate::state::{ClusterRecord, Head, ObjectId, StoreError, lock};
+use crate::suggestion::Suggestion;
 use crate::ui::Printer;
 
 /// Pause between two requests for Services that wait for their load balancers.
@@ -110,7 +111,8 @@ impl AddressExchange<'_> {
             let seen = self.read_addresses(prepared).await?;
             if !seen.unreachable.is_empty() {
                 bail!(
-                    "nodes in other clusters cannot reach {}: no address outside their cluster\nhint: expose the chain with --expose-type NodePort or LoadBalancer, or name a `host` for the node or its cluster",
+                    "nodes in other clusters cannot reach {}: no external address\nhint: expose the chain with --expose-type \
+                     NodePort or LoadBalancer, or set `host` for the node or its cluster",
                     seen.unreachable.join(", ")
                 );
             }
@@ -119,9 +121,11 @@ impl AddressExchange<'_> {
             }
             if Instant::now() >= deadline {
                 bail!(
-                    "no load balancer gave an address within {} s to {}\nhint: see its events with kubectl describe service; then run the same command again: it goes on where it stopped",
+                    "timed out after {} s waiting for a load balancer address for {}\nhint: check the events with `{}`, \
+                     then run the same command again to resume",
                     options.timeout.as_secs(),
-                    seen.awaited.join(", ")
+                    seen.awaited.join(", "),
+                    Suggestion::kubectl(["describe", "service"])
                 );
             }
             if !is_noted {

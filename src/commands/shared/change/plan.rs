@@ -1,6 +1,7 @@
 //! What the change of an existing chain will do, printed before the first write: which nodes are added and removed, how
 //! many objects change, and which hooks of plugins are called.
 
+use super::updates::Updates;
 use crate::cluster::prune::holds_data;
 use crate::commands::shared::hooks::HookRun;
 use crate::pipeline::chain_update::{Prepared, Verb};
@@ -18,10 +19,10 @@ pub(super) fn existing_chain_note(prepared: &Prepared, verb: Verb) -> Option<Str
     } = head;
     match (head.phase, verb) {
         (Phase::Tombstone, _) => Some(format!(
-            "chain {chain} was deleted: it comes back as it was ({stack} {release}), with its keys and volumes"
+            "recreating deleted chain {chain} ({stack} {release}) with its keys and volumes"
         )),
         (_, Verb::KeepRecordedSpec) => Some(format!(
-            "chain {chain} exists already ({stack} {release}) and stays as it is"
+            "chain {chain} already exists ({stack} {release}); its configuration is unchanged"
         )),
         _ => None,
     }
@@ -31,38 +32,59 @@ pub(super) fn existing_chain_note(prepared: &Prepared, verb: Verb) -> Option<Str
 pub(super) fn lines<S: Store>(
     prepared: &Prepared,
     no_prune: bool,
+    updates: Option<&Updates>,
     hooks: &HookRun<'_, S>,
 ) -> Vec<String> {
     let Some(stored) = prepared.stored.as_ref().filter(|_| prepared.writes()) else {
         return Vec::new();
     };
     let mut lines = Vec::new();
-    for (word, ids) in [
-        ("new", only_in(&prepared.head, &stored.head)),
-        ("gone", only_in(&stored.head, &prepared.head)),
+    let changes = &prepared.changes;
+    for (verb, ids) in [
+        ("add", only_in(&prepared.head, &stored.head)),
+        ("remove", only_in(&stored.head, &prepared.head)),
+        ("stop", changes.stopping.iter().cloned().collect()),
+        ("start", changes.starting.iter().cloned().collect()),
     ] {
         if !ids.is_empty() {
-            lines.push(format!("plan: {word}: {}", ids.join(", ")));
+            lines.push(format!("plan: {verb} {}", ids.join(", ")));
         }
     }
     let (then, now) = (&prepared.previous, &prepared.revision.inventory);
-    let new = now.difference(then).count();
     let left = then.difference(now);
-    let (kept, gone): (Vec<_>, Vec<_>) = left.partition(|id| no_prune || holds_data(id));
-    let kept = match kept.len() {
-        0 => String::new(),
-        many => format!(" {many} kept,"),
-    };
-    lines.push(format!(
-        "plan: objects: {new} new, {} gone,{kept} {} compared with what is there",
-        gone.len(),
-        now.len() - new
+    let (kept, deleted): (Vec<_>, Vec<_>) = left.partition(|id| no_prune || holds_data(id));
+    let mut steps = Vec::new();
+    for (verb, count, noun) in [
+        ("create", now.difference(then).count(), "object"),
+        ("update", updates.map_or(0, |it| it.objects), "object"),
+        ("delete", deleted.len(), "object"),
+        ("keep", kept.len(), "unused object"),
+    ] {
+        if count > 0 {
+            let plural = if count == 1 { "" } else { "s" };
+            steps.push(format!("{verb} {count} {noun}{plural}"));
+        }
+    }
+    steps.push(updates.map_or_else(
+        || "update objects and restart nodes as needed".to_owned(),
+        restart_step,
     ));
+    lines.push(format!("plan: {}", steps.join("; ")));
     for hook in ["before-remove", "before-add", "after-ready"] {
         let calls = hooks.planned(hook);
-        lines.extend(calls.iter().map(|call| format!("plan: {hook}: {call}")));
+        lines.extend(calls.iter().map(|call| format!("plan: {hook}: run {call}")));
     }
     lines
+}
+
+/// Describes the restarts: `restart 4 nodes, one at a time`.
+fn restart_step(updates: &Updates) -> String {
+    match updates.restarts {
+        0 => "restart no nodes".to_owned(),
+        1 => "restart 1 node".to_owned(),
+        count if updates.is_sequential => format!("restart {count} nodes, one at a time"),
+        count => format!("restart {count} nodes in a rolling update"),
+    }
 }
 
 /// Ids of the subjects that `head` has and `other` has not, or not any more.

@@ -175,11 +175,11 @@ impl Change {
             }
             Ok(Err(fault)) => one_line(fault.as_ref()),
             Ok(found) => return found,
-            Err(_) => "no cluster answers".to_owned(),
+            Err(_) => "the cluster does not respond".to_owned(),
         };
         if let Some(name) = name {
             let text = format!(
-                "cannot tell whether chain `{name}` exists, so this shows a new one, with the default for everything that no flag sets: {why}"
+                "cannot check whether chain `{name}` exists, so the output shows a new chain with default settings and your flags: {why}"
             );
             let hint = format!(
                 "for an existing chain, pass its file with -f; to print that file, run: {}",
@@ -275,7 +275,12 @@ impl Change {
             return Ok(differs(head, &was.resolved, &request.resolved)?);
         }
         let mut catalog = context.catalog.clone();
-        let exists = || format!("chain `{}` exists, of stack {}", head.chain, head.stack);
+        let exists = || {
+            format!(
+                "chain `{}` already exists with stack {}",
+                head.chain, head.stack
+            )
+        };
         let mut loaded = LoadedSpec {
             file,
             ..LoadedSpec::default()

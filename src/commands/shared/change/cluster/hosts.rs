@@ -24,15 +24,15 @@ pub(super) async fn warning(hosts: &BTreeSet<String>) -> Option<Message> {
     let unresolved = unresolved(hosts, resolves).await;
     let (is, them) = match unresolved.len() {
         0 => return None,
-        1 => ("resolves", "it"),
-        _ => ("resolve", "them"),
+        1 => ("does", "it"),
+        _ => ("do", "them"),
     };
     let text = format!(
-        "`host` {} {is} to nothing on this machine",
+        "`host` {} {is} not resolve on this computer",
         list(&unresolved)
     );
     let hint = format!(
-        "check the spelling: other nodes dial {them}, so their pods must resolve {them}, and a first block may name {them} for ever"
+        "check the spelling: the pods of other nodes must resolve {them}, and the genesis block may record {them} permanently"
     );
     Some(Message::new(Level::Warning, text).hint(Some(hint)))
 }

@@ -13,6 +13,7 @@ use crate::commands::shared::change::checks::{HomeNamespaceTask, refuse_without_
 use crate::commands::shared::change::{Change, PrepareOptions, ResolvedRequest};
 use crate::pipeline::chain_update::{ChainUpdateError, Prepared, Verb};
 use crate::state::{ClusterRecord, Store, StoreError};
+use crate::suggestion::suggest;
 
 /// What is known before the first write.
 pub(super) struct InitialState {
@@ -93,8 +94,12 @@ impl Change {
             let (chain, namespace) = (&request.resolved.chain, &connection.namespace);
             let home = &home_reference.home;
             bail!(
-                "namespace `{namespace}` has objects of another chain `{chain}`, whose home is {home}\nhint: give the new chain another name or another namespace; to change the other one: kubectl chain apply {chain} {}",
-                home.flags()
+                "namespace `{namespace}` has objects of another chain named `{chain}`, which is managed from \
+                 {home}\nhint: choose another name or namespace for the new chain; to change the existing chain, \
+                 run: {}",
+                suggest!("apply", chain)
+                    .in_context(home.context.as_deref().unwrap_or_default())
+                    .in_namespace(&home.namespace)
             );
         }
         if let (Err(fault), Some(Ok(speculative))) = (&stored, &speculative)

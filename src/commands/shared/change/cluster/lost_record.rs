@@ -11,10 +11,11 @@ use crate::cluster::lost_record::{FoundVault, find};
 use crate::commands::shared::change::{DryRun, Goal};
 use crate::pipeline::chain_update::ChainUpdateError;
 use crate::state::{Head, HeadCreation, Phase, Store as _};
+use crate::suggestion::Suggestion;
 
 /// The end of an attempt that has written the head of such a chain: the next one goes on from there.
 #[derive(Debug, thiserror::Error)]
-#[error("the record of the chain was lost, and is being made again")]
+#[error("the chain's state ConfigMap was lost and is being recreated")]
 pub(in crate::commands::shared::change) struct FormedAgain;
 
 impl ClusterRun<'_> {
@@ -49,8 +50,11 @@ impl ClusterRun<'_> {
         let uids: BTreeSet<&str> = vaults.iter().map(|it| it.chain_uid.as_str()).collect();
         if uids.len() > 1 {
             bail!(
-                "there are keys of {} chains `{chain}`, and none of them has its record\nhint: see which are meant: kubectl get secrets -L chain.dev/uid -l chain.dev/chain={chain}; then remove the others, or give the new chain another name",
-                uids.len()
+                "found key Secrets of {} different chains named `{chain}`, but no state ConfigMap\nhint: delete the \
+                 Secrets that you do not need, or choose another name; to list them, run: {}",
+                uids.len(),
+                Suggestion::kubectl(["get", "secrets", "-L", "chain.dev/uid", "-l"])
+                    .with([format!("chain.dev/chain={chain}")])
             );
         }
         let wanted = self.prepared.outcome.vaults.iter();
@@ -60,13 +64,15 @@ impl ClusterRun<'_> {
             .collect();
         if !missing.is_empty() {
             bail!(
-                "keys of a chain `{chain}` are here without its record, and those of {} are not among them\nhint: restore their Secrets, too, or say what the chain had when it was saved; others can be added once it is there",
+                "found key Secrets of chain `{chain}` but no state ConfigMap, and the keys of {} are missing\nhint: restore \
+                 those Secrets too, or specify only the nodes that the chain had when it was saved; you can add nodes afterward",
                 missing.join(", ")
             );
         }
         if self.change.dry_run != DryRun::None || matches!(self.change.goal, Goal::Diff) {
             bail!(
-                "keys of a chain `{chain}` are here without its record\nhint: without a dry run the chain is formed again with them"
+                "found key Secrets of chain `{chain}` but no state ConfigMap\nhint: to recreate the chain with these keys, run \
+                 the `create` or `apply` command without --dry-run"
             );
         }
         let head = formed_again(&self.prepared.head, vaults);
@@ -74,7 +80,7 @@ impl ClusterRun<'_> {
             return Err(conflict().into());
         }
         self.printer.note(&format!(
-            "keys of chain {chain} are here without its record: it is formed again with them"
+            "found key Secrets of chain {chain} but no state ConfigMap; recreating the chain with these keys"
         ));
         Err(FormedAgain.into())
     }

@@ -4,6 +4,7 @@ use anyhow::bail;
 
 use super::ClusterRun;
 use crate::cluster::predecessor::{Predecessor, Running};
+use crate::suggestion::suggest;
 
 impl ClusterRun<'_> {
     /// Refuses to start such a node before its predecessor has stopped. `take-over` does both.
@@ -21,8 +22,9 @@ impl ClusterRun<'_> {
                 };
                 if running != Running::No {
                     bail!(
-                        "{before} still runs, and a node of the chain has its key and its volume\nhint: kubectl chain take-over {} stops the one and starts the other",
-                        self.request.resolved.chain
+                        "{before} is still running, and a node of the chain uses the same key and volume\nhint: to stop that \
+                         workload and start the node, run: {}",
+                        suggest!("take-over", self.request.resolved.chain)
                     );
                 }
             }

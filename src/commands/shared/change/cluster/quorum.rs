@@ -29,6 +29,7 @@ use crate::pipeline::quorum::{
 };
 use crate::plugin::contract::Subject;
 use crate::state::{ObjectId, PublicData, Store};
+use crate::suggestion::suggest;
 
 /// How long nodes that are not ready may take to become so, before they count as down.
 const READY_TIMEOUT: Duration = Duration::from_secs(10);
@@ -114,7 +115,7 @@ pub(super) async fn check<S: Store>(hooks: &HookRun<'_, S>, change: &Change) -> 
             continue;
         };
         let problem = format!(
-            "chain `{}`: {} is one of {}; without its node it counts as down for good",
+            "chain `{}`: {} is one of {}; if its node is removed, it counts as permanently down",
             messages.chain,
             leaving.name,
             counted(quorum.voters.len(), &quorum.called)
@@ -122,7 +123,7 @@ pub(super) async fn check<S: Store>(hooks: &HookRun<'_, S>, change: &Change) -> 
         // Without a hint, the consensus has no way to remove a vote.
         if !quorum.hint.is_empty() {
             let advice = quorum.hint.replace("{name}", &leaving.name);
-            bail!("{problem}\nhint: {advice}; {FLAG} removes the node anyway");
+            bail!("{problem}\nhint: {advice}\nhint: to remove the node anyway, pass {FLAG}");
         }
         hooks.printer.warning(&problem);
     }
@@ -333,19 +334,23 @@ impl QuorumMessages<'_> {
         };
         let down = match short.down.as_slice() {
             [] => String::new(),
-            [one] => format!("; {} is down already", self.name(one)),
-            many => format!("; {} are down already", self.names(many)),
+            [one] => format!("; {} is already down", self.name(one)),
+            many => format!("; {} are already down", self.names(many)),
         };
         let advice = match (short.removed.last(), short.down.first()) {
             (Some(id), _) if !quorum.hint.is_empty() => {
                 quorum.hint.replace("{name}", self.name(id))
             }
             (_, Some(id)) => self.recovery(id),
-            _ if self.changes.stopping.len() > 1 => "stop fewer at a time".to_owned(),
-            _ => format!("kubectl chain status {} shows which nodes run", self.chain),
+            _ if self.changes.stopping.len() > 1 => "stop fewer nodes at a time".to_owned(),
+            _ => format!(
+                "to see which nodes are running, run: {}",
+                suggest!("status", self.chain)
+            ),
         };
         format!(
-            "chain `{}`: {}, {} must run; this leaves {left}{down}\nhint: {advice}; {FLAG} does it anyway, and the chain stands still",
+            "chain `{}` would lose quorum: of {}, {} must run; this leaves {left}{down}\nhint: {advice}\nhint: to continue \
+             anyway and halt the chain, pass {FLAG}",
             self.chain,
             counted(short.voters, &quorum.called),
             short.needed,
@@ -356,12 +361,14 @@ impl QuorumMessages<'_> {
         let now = quorum.voters.len();
         let then = now.saturating_add(self.changes.added.len());
         let advice = if most == 0 {
-            "first start the nodes that are down: kubectl chain status shows them".to_owned()
+            let status = suggest!("status", self.chain);
+            format!("first start the nodes that are down; to list them, run: {status}")
         } else {
-            format!("add {most} at a time")
+            format!("add at most {most} at a time")
         };
         format!(
-            "chain `{}`: new nodes can vote before they run; of {} then {} must run, and there are only {now} now\nhint: {advice}; {FLAG} does it anyway",
+            "chain `{}` would lose quorum because new nodes count as voters before they start: of {}, {} must run, but the \
+             chain has only {now} now\nhint: {advice}\nhint: to continue anyway, pass {FLAG}",
             self.chain,
             counted(then, &quorum.called),
             quorum.needed.of(then),
@@ -377,7 +384,7 @@ impl QuorumMessages<'_> {
         let state = if idle.is_empty() { "stopped" } else { "down" };
         let advice = off.first().map_or_else(String::new, |id| self.recovery(id));
         format!(
-            "{}, {} must run, and {} is {state}: {advice}, or restart others anyway with {FLAG}",
+            "of {}, {} must run, and {} is {state}; {advice}, or pass {FLAG} to restart other nodes anyway",
             counted(quorum.voters.len(), &quorum.called),
             quorum.needed.of(quorum.voters.len()),
             self.names(&off),
@@ -388,9 +395,11 @@ impl QuorumMessages<'_> {
     fn recovery(&self, id: &str) -> String {
         let (name, chain) = (self.name(id), self.chain);
         if self.changes.stopped.contains(id) || self.changes.starting.contains(id) {
-            format!("first kubectl chain start {name} --chain {chain}")
+            let start = suggest!("start", name, "--chain", chain);
+            format!("first run `{start}`")
         } else {
-            format!("first see why {name} is down: kubectl chain status {chain} --probe")
+            let status = suggest!("status", chain, "--probe");
+            format!("first find out why {name} is down with `{status}`")
         }
     }
 }

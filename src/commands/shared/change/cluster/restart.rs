@@ -23,12 +23,12 @@ impl ClusterRun<'_> {
             .filter(|it| it.workload.is_some())
             .partition(|it| stopped.contains(&it.id));
         for subject in &off {
-            let note = format!("{} is stopped, and stays so", subject.name);
+            let note = format!("skipping {}, which is stopped", subject.name);
             self.printer.note(&note);
         }
         let workloads: BTreeSet<ObjectId> = on.into_iter().filter_map(workload).collect();
         if workloads.is_empty() {
-            bail!("no pod of these runs, so there is none to restart");
+            bail!("nothing to restart: none of the selected nodes is running");
         }
         let result = Box::pin(self.restart_workloads(&workloads)).await;
         self.unlock_if_failed(result).await?;

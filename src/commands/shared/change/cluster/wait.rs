@@ -97,10 +97,10 @@ fn image_notes(services: &[ResolvedService], why: &str) -> BTreeSet<String> {
             let by = if *name == service.plugin.descriptor.container {
                 format!("--{}", image_flag(role))
             } else {
-                format!("`services.{role}.images.{name}` in the chain's file")
+                format!("`services.{role}.images.{name}` in chain.yaml")
             };
             format!(
-                "image {image} could not be pulled: {by} names another, --image-prefix a mirror"
+                "cannot pull image {image}; set another image with {by}, or a mirror with --image-prefix"
             )
         })
         .collect()
