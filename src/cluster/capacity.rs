@@ -101,11 +101,12 @@ fn check_machines(
             let names: Vec<&str> = too_large.iter().map(String::as_str).collect();
             findings.push(Finding::error(
                 format!(
-                    "no machine has as much {resource} as a pod of {} requests; the largest has {}",
+                    "no Kubernetes node has enough {resource} for a pod of {}; the largest has {}",
                     super::reasons::list(&names),
                     show(largest)
                 ),
-                "set smaller resources in the chain's file, or add a larger machine".to_owned(),
+                "lower the resource requests in the chain file, or add a larger Kubernetes node"
+                    .to_owned(),
             ));
             continue;
         }
@@ -126,11 +127,11 @@ fn check_machines(
         if needed > all - used {
             findings.push(Finding::warning(
                 format!(
-                    "the chain requests {} {resource}, and the machines have {} left beside what others request",
+                    "the chain requests {} {resource}, but the Kubernetes nodes have only {} available",
                     show(needed),
                     show((all - used).max(0.0))
                 ),
-                "add a machine, or set smaller resources in the chain's file".to_owned(),
+                "add a Kubernetes node, or lower the resource requests in the chain file".to_owned(),
             ));
         }
     }
@@ -161,14 +162,19 @@ fn check_classes(classes: &[Value], objects: &[Value]) -> Vec<Finding> {
     }
     let names: Vec<&str> = known.iter().copied().collect();
     let there = if names.is_empty() {
-        "the cluster has none".to_owned()
+        "the cluster has no storage classes".to_owned()
     } else {
-        format!("there is {}", names.join(", "))
+        format!("available storage classes: {}", names.join(", "))
     };
-    let hint = format!("{there}: --storage-class NAME chooses one for new volumes");
+    let hint = format!("{there}; use --storage-class NAME to choose the class of new volumes");
     let mut findings: Vec<Finding> = missing
         .iter()
-        .map(|class| Finding::error(format!("there is no storage class `{class}`"), hint.clone()))
+        .map(|class| {
+            Finding::error(
+                format!("storage class `{class}` does not exist"),
+                hint.clone(),
+            )
+        })
         .collect();
     if let Some(claim) = without {
         let id = ObjectId {
@@ -181,7 +187,7 @@ fn check_classes(classes: &[Value], objects: &[Value]) -> Vec<Finding> {
         // A volume that is bound already needs no class.
         findings.push(Finding::warning(
             format!(
-                "{} names no storage class, and the cluster has no default one",
+                "{} has no storage class, and the cluster has no default storage class",
                 show_object(&id)
             ),
             hint,
@@ -213,13 +219,13 @@ mod tests {
         assert_eq!(check(None, "3"), "");
         assert_eq!(
             check(None, "5"),
-            "no machine has as much cpu as a pod of c-0 requests; the largest has 4.0"
+            "no Kubernetes node has enough cpu for a pod of c-0; the largest has 4.0"
         );
         let others =
             [json!({"metadata": {"namespace": "other", "labels": {CHAIN: "c"}}, "spec": pod("4")})];
         assert_eq!(
             check(Some(&others), "3"),
-            "the chain requests 3.0 cpu, and the machines have 2.0 left beside what others request"
+            "the chain requests 3.0 cpu, but the Kubernetes nodes have only 2.0 available"
         );
         let own =
             [json!({"metadata": {"namespace": "n", "labels": {CHAIN: "c"}}, "spec": pod("4")})];
@@ -231,10 +237,16 @@ mod tests {
         let claim = |class: Value| json!({"kind": "PersistentVolumeClaim", "metadata": {"name": "c-0-data"}, "spec": {"storageClassName": class}});
         let class = |name: &str, is_default: &str| json!({"metadata": {"name": name, "annotations": {DEFAULT_CLASS: is_default}}});
         let found = check_classes(&[class("slow", "false")], &[claim(json!("fast"))]);
-        assert_eq!(told(&found), ["there is no storage class `fast`"]);
-        assert!(found[0].hint.as_ref().unwrap().starts_with("there is slow"));
+        assert_eq!(told(&found), ["storage class `fast` does not exist"]);
+        assert!(
+            found[0]
+                .hint
+                .as_ref()
+                .unwrap()
+                .starts_with("available storage classes: slow")
+        );
         let none = check_classes(&[class("slow", "false")], &[claim(Value::Null)]);
-        assert!(told(&none)[0].contains("names no storage class"));
+        assert!(told(&none)[0].contains("has no storage class"));
         assert!(check_classes(&[class("slow", "true")], &[claim(Value::Null)]).is_empty());
         assert!(check_classes(&[], &[claim(json!(""))]).is_empty());
     }

@@ -212,13 +212,14 @@ fn exceeded(namespace: &str, quota: &Value, added: &Amounts) -> Vec<Finding> {
             continue;
         }
         let message = format!(
-            "namespace {namespace:?}: quota {:?} allows {} of {name}, {} are used and the chain needs {} more",
+            "namespace {namespace:?}: quota {:?} limits {name} to {}, with {} in use, but the chain needs {} more",
             super::labels::meta(quota, "name"),
             show(limit),
             show(used),
             show(*more)
         );
-        let hint = "ask for a larger quota, or take fewer nodes or smaller resources".to_owned();
+        let hint = "ask an administrator for a larger quota, or use fewer nodes or fewer resources"
+            .to_owned();
         findings.push(if scoped {
             Finding::warning(message, hint)
         } else {
@@ -315,7 +316,7 @@ mod tests {
         assert_eq!(found.len(), 1);
         assert_eq!(
             found[0].message,
-            "namespace \"n\": quota \"q\" allows 2 of requests.cpu, 0.9 are used and the chain needs 1.5 more"
+            "namespace \"n\": quota \"q\" limits requests.cpu to 2, with 0.9 in use, but the chain needs 1.5 more"
         );
     }
 

@@ -29,53 +29,53 @@ use crate::cluster::Connection;
 use crate::state::Phase;
 use crate::suggestion::suggest;
 
-/// Save a chain with its keys and data in an encrypted file
+/// Back up a chain with its keys and data to an encrypted file
 ///
-/// The file has the chain's record, its keys and what is on its volumes, and
-/// kubectl chain restore makes the chain of it again, here or in another place.
-/// Volumes are copied while the nodes run where the storage makes snapshots; else
-/// one node after the other is stopped for as long as its data is copied, and
-/// never so many voters that the chain halts. A restored chain has every
-/// transaction that was committed before the backup began.
+/// The backup contains the chain's state, keys and volume data. Use the `restore`
+/// command to restore it in the same cluster or in another one. A restored chain
+/// has every transaction that was committed before the backup began.
 ///
-/// The file is in the format of age: it is encrypted for keys of age-keygen, or
-/// with a passphrase.
+/// If the storage supports snapshots, the nodes keep running. Otherwise, they are
+/// stopped in turn while their data is copied, without breaking quorum.
+///
+/// The file uses the age format. It is encrypted with public keys from
+/// age-keygen, or with a passphrase.
 #[derive(Debug, Clone, Args)]
 #[command(after_help = "Examples:
-  # Asks for a passphrase
+  # Encrypt with a passphrase that you type at a prompt
   kubectl chain backup test-chain -o test-chain.age
 
-  # For a key, of which only the public half is needed here
+  # Encrypt with a public key
   kubectl chain backup test-chain -o test-chain.age -R backup.pub")]
 pub struct Backup {
-    /// The chain
+    /// Name of the chain
     #[arg(value_name = "NAME")]
     pub name: String,
-    /// The file to write; one that is there is replaced when the new one is whole
+    /// File to write; an existing file is replaced once the backup is complete
     #[arg(short, long, value_name = "FILE")]
     pub output: PathBuf,
-    /// Encrypt it for this public key of age; may be repeated
+    /// Encrypt with this age public key; can be repeated
     #[arg(short, long, value_name = "KEY")]
     pub recipient: Vec<String>,
-    /// Encrypt it for the public keys in this file, one a line; may be repeated
+    /// Encrypt with the public keys in this file, one per line; can be repeated
     #[arg(short = 'R', long, value_name = "FILE")]
     pub recipients_file: Vec<PathBuf>,
-    /// Take the passphrase from the first line of this file
+    /// Read the passphrase from the first line of this file
     #[arg(long, value_name = "FILE", conflicts_with_all = ["recipient", "recipients_file"])]
     pub passphrase_file: Option<PathBuf>,
-    /// How volumes are copied
+    /// How to copy volumes
     #[arg(long, value_enum, value_name = "HOW", default_value = "auto")]
     pub volumes: Volumes,
-    /// An image with sh and tar to copy volumes with (default: that of each node)
+    /// Image with sh and tar for copying volumes (default: each node's image)
     #[arg(long, value_name = "IMAGE")]
     pub image: Option<String>,
-    /// How long a node may take to stop, to come back or to send data, e.g. 90s or 10m
+    /// How long to wait for a node to stop, start or send data, e.g. 90s or 10m
     #[arg(long, value_name = "DURATION", default_value = "5m", value_parser = super::logs::parse_duration)]
     pub timeout: Duration,
-    /// Stop nodes even if the chain then has too few voters to go on
+    /// Stop nodes even if the chain loses quorum
     #[arg(long)]
     pub allow_quorum_loss: bool,
-    /// A plugin that is not built in
+    /// Load a plugin from this file
     #[arg(long = "plugin", value_name = "FILE.wasm")]
     pub plugins: Vec<PathBuf>,
 }
@@ -83,14 +83,14 @@ pub struct Backup {
 /// `--volumes`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
 pub enum Volumes {
-    /// By a snapshot where a node has one volume and its storage makes them, else
-    /// while the node is stopped
+    /// Use a snapshot if the node has one volume and its storage supports
+    /// snapshots; otherwise stop the node
     Auto,
-    /// By snapshots alone; no node is stopped
+    /// Use only snapshots; never stop a node
     Snapshot,
-    /// While the node is stopped
+    /// Stop each node while its volumes are copied
     Stop,
-    /// Not at all: only the record and the keys are saved
+    /// Skip volumes; back up only the chain's state and keys
     None,
 }
 
@@ -109,8 +109,8 @@ impl Backup {
         let target = TargetFile::create(&self.output)?;
         let interrupt = Interrupt::listen(
             &context.printer,
-            "what was stopped is started again first",
-            "a node may be left stopped; the next backup starts it again",
+            "restarting the stopped nodes before exiting",
+            "a node may remain stopped; the next backup starts it again",
         );
         if Pauses::repair(&self, context, &chain).await? {
             chain = ChainContext::read(context, &connection, Some(&self.name)).await?;
@@ -172,7 +172,7 @@ impl Backup {
             all.extend(Recipient::list(&read(path)?).with_context(|| path.display().to_string())?);
         }
         if all.is_empty() && !self.recipients_file.is_empty() {
-            bail!("there is no key in the files that -R names");
+            bail!("the files passed with -R contain no public key");
         }
         Ok(all)
     }
@@ -182,7 +182,7 @@ impl Backup {
             return Ok(Lock::Keys(recipients));
         }
         let file = self.passphrase_file.as_deref();
-        let hint = "name a public key with -r or -R, or a file with --passphrase-file";
+        let hint = "pass a public key with -r or -R, or a passphrase with --passphrase-file";
         let passphrase = passphrase::read(file, true, hint, &context.printer)?;
         Ok(Lock::Passphrase(passphrase))
     }
@@ -192,13 +192,14 @@ impl Backup {
         let name = &self.name;
         if chain.head.phase == Phase::Tombstone {
             bail!(
-                "chain `{name}` was deleted, and only its keys and volumes are here\nhint: to revive it before the backup, run: {}",
+                "chain `{name}` was deleted; only its keys and volumes remain\nhint: to recreate it before the backup, run: {}",
                 suggest!("create", name)
             );
         }
         if chain.head.restored_backup().is_some() {
             bail!(
-                "chain `{name}` is being restored, and has not all of its data yet\nhint: if the restore was interrupted, resume it with the same file: {}",
+                "chain `{name}` is being restored, and its data is incomplete\nhint: if the restore was interrupted, resume it \
+                 with the same file: {}",
                 suggest!("restore", "FILE")
             );
         }

@@ -23,28 +23,28 @@ use self::observer::Observer;
 use super::Context;
 use crate::cluster::Connection;
 
-/// Show chains live on a page in your browser
+/// Serve a live dashboard of chains for your browser
 ///
-/// Serves a page at the address that it prints, on this machine alone: nodes and
-/// how they are, who is connected with whom, blocks as they are made, events and
-/// logs. The page changes nothing. Whoever knows the address may read it.
+/// Serves the dashboard on localhost and prints its address. The dashboard shows
+/// node status, peer connections, new blocks, events and logs. It is read-only.
+/// Any local user who knows the address can view it.
 ///
-/// Nodes are asked only while the page is open. Ends with Ctrl-C.
+/// Nodes are queried only while the page is open. Press Ctrl-C to stop.
 #[derive(Debug, Clone, Args)]
 #[command(after_help = "Examples:
-  # All chains of the namespace
+  # Show all chains in the namespace
   kubectl chain dashboard
 
-  # One chain, always at the same port
+  # Show one chain on a fixed port
   kubectl chain dashboard test-chain --port 8080")]
 pub struct Dashboard {
-    /// The chain; none means all chains of the namespace
+    /// Name of the chain (default: all chains in the namespace)
     #[arg(value_name = "CHAIN")]
     pub chain: Option<String>,
-    /// Port on this machine; a free one when it is not given
+    /// Local port to listen on (default: a free port)
     #[arg(long, value_name = "PORT", value_parser = clap::value_parser!(u16).range(1024..))]
     pub port: Option<u16>,
-    /// A plugin that is not built in
+    /// Load a plugin from this file
     #[arg(long = "plugin", value_name = "FILE.wasm")]
     pub plugins: Vec<std::path::PathBuf>,
 }
@@ -59,7 +59,7 @@ impl Dashboard {
         let port = self.port.unwrap_or_default();
         let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, port))
             .await
-            .with_context(|| format!("cannot listen on port {port} of this machine"))?;
+            .with_context(|| format!("cannot listen on local port {port}"))?;
         let guard = Guard::new(token()?, listener.local_addr()?.port());
         let (board, requests) = Board::new();
         let board = Arc::new(board);
@@ -71,7 +71,7 @@ impl Dashboard {
         };
         let printer = context.printer.clone();
         printer.line(&guard.url())?;
-        printer.note("open this address in a browser of this machine; Ctrl-C ends it");
+        printer.note("open this address in a browser on this computer; press Ctrl-C to stop");
         tokio::spawn(server::serve(listener, guard, Arc::clone(&board)));
         let observer = Observer::new(context, connection, self.chain, board, homes);
         tokio::select! {
@@ -86,7 +86,8 @@ impl Dashboard {
 /// 32 characters that nobody guesses.
 fn token() -> anyhow::Result<String> {
     let mut bytes = [0_u8; 16];
-    getrandom::fill(&mut bytes)
-        .map_err(|fault| anyhow::anyhow!("no entropy from the operating system: {fault}"))?;
+    getrandom::fill(&mut bytes).map_err(|fault| {
+        anyhow::anyhow!("cannot get random bytes from the operating system: {fault}")
+    })?;
     Ok(hex::encode(bytes))
 }

@@ -10,29 +10,29 @@ use crate::suggestion::suggest;
 
 /// Run a command in a container of a node
 ///
-/// As kubectl exec, but for the name: that of the node, as kubectl chain status
-/// shows it. Ends with the exit code of the command.
+/// Works like `kubectl exec`, but takes a node name instead of a pod name. Exits
+/// with the exit code of the command.
 #[derive(Debug, Clone, Args)]
 #[command(after_help = "Examples:
-  # A shell in the main container of node0
+  # Open a shell in the main container of node0
   kubectl chain exec -it node0 -- sh
 
-  # Which files its network service has
+  # List files in the network container
   kubectl chain exec node0 -c network -- ls -l /data")]
 pub struct Exec {
-    /// The node; the name of its chain may stand before it
+    /// Name of the node, optionally preceded by the name of its chain
     #[arg(value_name = "NODE", required = true, num_args = 1..=2)]
     pub nodes: Vec<String>,
-    /// Container to run it in (default: the main one)
+    /// Container to run the command in (default: the main container)
     #[arg(short, long, value_name = "NAME")]
     pub container: Option<String>,
     /// Pass standard input to the command
     #[arg(short = 'i', long)]
     pub stdin: bool,
-    /// Give the command a terminal
+    /// Allocate a TTY for the command
     #[arg(short = 't', long)]
     pub tty: bool,
-    /// The chain, when the namespace has several with such a node
+    /// Name of the chain; required if several chains have this node
     #[arg(long, value_name = "NAME")]
     pub chain: Option<String>,
     /// The command and its arguments

@@ -15,31 +15,31 @@ use crate::cluster::Connection;
 use crate::cluster::status::ChainStatus;
 use crate::state::Head;
 
-/// Draw a chain: its nodes, and who is connected with whom
+/// Draw a chain's nodes and their peer connections
 ///
-/// The nodes are asked for their connections, heights and leaders, through their
-/// plugins; with --offline they are drawn as the cluster shows them.
+/// Queries the nodes for their connections, block heights and leaders. With
+/// --offline, the graph uses only information from Kubernetes.
 #[derive(Debug, Clone, Args)]
 #[command(after_help = "Examples:
-  # For a Markdown file, between ```mermaid and ```
+  # Print a Mermaid diagram for a Markdown file
   kubectl chain graph test-chain
 
-  # A drawing
+  # Write an SVG image
   kubectl chain graph test-chain -o svg > test-chain.svg
 
-  # By Graphviz
+  # Render a PDF with Graphviz
   kubectl chain graph test-chain -o dot | dot -Tpdf > test-chain.pdf")]
 pub struct Graph {
-    /// The chain, when the namespace has several
+    /// Name of the chain; required if the namespace has several
     #[arg(value_name = "CHAIN")]
     pub chain: Option<String>,
     /// Output format
     #[arg(short, long, value_enum, default_value = "mermaid")]
     pub output: Format,
-    /// Ask no node
+    /// Do not query the nodes
     #[arg(long)]
     pub offline: bool,
-    /// A plugin that is not built in
+    /// Load a plugin from this file
     #[arg(long = "plugin", value_name = "FILE.wasm")]
     pub plugins: Vec<std::path::PathBuf>,
 }
@@ -47,11 +47,11 @@ pub struct Graph {
 /// `-o` of `graph`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
 pub enum Format {
-    /// Text that Markdown viewers draw
+    /// Mermaid diagram, for Markdown files
     Mermaid,
-    /// The language of Graphviz
+    /// Graphviz DOT
     Dot,
-    /// A drawing
+    /// SVG image
     Svg,
 }
 
@@ -71,7 +71,7 @@ impl Graph {
         let [chain] = seen.chains.as_slice() else {
             let names = seen.chains.iter().map(|it| it.name.as_str());
             bail!(
-                "namespace {:?} has several chains: {}\nhint: name one of them",
+                "namespace {:?} has several chains: {}\nhint: specify one of them",
                 connection.namespace,
                 names.collect::<Vec<_>>().join(", ")
             );
@@ -109,7 +109,7 @@ async fn asked(
     match asked.await {
         Ok(graph) => graph,
         Err(fault) => {
-            let why = format!("the nodes of chain {} are not asked: {fault:#}", chain.name);
+            let why = format!("cannot query the nodes of chain {}: {fault:#}", chain.name);
             context.printer.warning(&why);
             NetworkGraph::new(chain, Some(head), &Observations::default())
         }

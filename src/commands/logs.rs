@@ -20,31 +20,31 @@ use crate::ui::log_lines::LogLines;
 
 /// Print the logs of nodes
 ///
-/// Several logs are printed side by side, each line behind its node and
-/// container: in the order of time, or as they come when followed.
+/// Multiple logs are merged, and each line is prefixed with its node and
+/// container. Lines are sorted by time, or printed as they arrive with --follow.
 ///
-/// A followed log goes on when its connection breaks, when the container is
-/// restarted, and when the pod is replaced. No line is repeated. Where lines
-/// may be missing, a line on stderr says so: --- node0/consensus: gap: … ---
+/// With --follow, streaming resumes after a lost connection, a container restart
+/// or a pod replacement, without repeating lines. If lines may be missing, a
+/// marker is printed to stderr: --- node0/consensus: gap: … ---
 #[derive(Debug, Clone, Args)]
 #[command(after_help = "Examples:
-  # Follow the consensus of node0
+  # Follow the consensus log of node0
   kubectl chain logs node0 -c consensus -f
 
-  # The last 20 lines of every container of two nodes
+  # Show the last 20 lines of every container of two nodes
   kubectl chain logs node0 node1 --all-containers --tail=20
 
-  # What all nodes of a chain said in the last five minutes
+  # Show the last five minutes of consensus logs from all nodes
   kubectl chain logs --chain test-chain -c consensus --since=5m")]
 pub struct Logs {
-    /// Nodes by name, or what nodes belong to, such as an organisation; none
-    /// means all nodes of the chain, whose name may stand first
+    /// Names of nodes or of groups such as organizations, optionally preceded by
+    /// the name of the chain (default: all nodes)
     #[arg(value_name = "NODE")]
     pub nodes: Vec<String>,
-    /// All nodes of the chain, which is also meant when none is named
+    /// Select all nodes of the chain (the default if no node is named)
     #[arg(long, conflicts_with = "nodes")]
     pub all: bool,
-    /// The chain, when the namespace has several with such a node
+    /// Name of the chain; required if several chains have this node
     #[arg(long, value_name = "NAME")]
     pub chain: Option<String>,
     /// Container to print the logs of
@@ -53,31 +53,31 @@ pub struct Logs {
     /// Print the logs of all containers, init containers included
     #[arg(long)]
     pub all_containers: bool,
-    /// Go on printing what is written
+    /// Stream new log lines
     #[arg(short, long, conflicts_with = "previous")]
     pub follow: bool,
-    /// Lines from the end of each log; -1 means all
+    /// Number of recent lines to print from each log; -1 prints all
     #[arg(long, value_name = "LINES", default_value_t = -1, allow_negative_numbers = true, value_parser = number::lines)]
     pub tail: i64,
-    /// Only lines newer than a duration such as 5s, 2m or 3h
+    /// Print only lines newer than a duration such as 5s, 2m or 3h
     #[arg(long, value_name = "DURATION", value_parser = parse_duration, conflicts_with = "since_time")]
     pub since: Option<Duration>,
-    /// Only lines from a time on (RFC 3339)
+    /// Print only lines since this time (RFC 3339)
     #[arg(long, value_name = "TIME")]
     pub since_time: Option<Timestamp>,
-    /// The log of the container before its last restart
+    /// Print the log of the previous container instance
     #[arg(short, long)]
     pub previous: bool,
-    /// Print the time of each line
+    /// Include a timestamp on each line
     #[arg(long)]
     pub timestamps: bool,
-    /// Bytes of each log at most
+    /// Maximum number of bytes to print from each log
     #[arg(long, value_name = "BYTES", value_parser = number::count)]
     pub limit_bytes: Option<u64>,
-    /// Logs at once at most
+    /// Maximum number of logs to read concurrently
     #[arg(long, value_name = "N", default_value_t = 50, value_parser = number::at_least_one)]
     pub max_log_requests: usize,
-    /// Print node and container before each line, even of one log
+    /// Prefix each line with its node and container, even for a single log
     #[arg(long)]
     pub prefix: bool,
 }

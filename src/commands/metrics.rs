@@ -24,29 +24,29 @@ use crate::state::labels;
 /// The group and version of Prometheus' operator.
 const OPERATOR: &str = "monitoring.coreos.com/v1";
 
-/// Print what Prometheus and Grafana need to watch a chain
+/// Print Prometheus and Grafana manifests for monitoring a chain
 ///
-/// Manifests for kubectl: where metrics are read, when somebody is told, and
-/// charts as a ConfigMap that Grafana's sidecar loads. They restart nothing, and
-/// hold for nodes that are added later. After a change of the chain's settings or
-/// certificates, make them again.
+/// The manifests define scrape targets, alerts, and a dashboard that the Grafana
+/// sidecar loads. Applying them restarts no pods, and they also cover nodes that
+/// you add later. Regenerate them after you change the chain's settings or
+/// certificates.
 #[derive(Debug, Clone, Args)]
 #[command(after_help = "Examples:
   kubectl chain metrics test-chain | kubectl apply -f -
 
-  # For the chart kube-prometheus-stack, installed as `watch`
+  # Add the label for a kube-prometheus-stack release named `watch`
   kubectl chain metrics test-chain --label release=watch | kubectl apply -f -")]
 pub struct Metrics {
-    /// The chain, when the namespace has several
+    /// Name of the chain; required if the namespace has several
     #[arg(value_name = "CHAIN")]
     pub chain: Option<String>,
-    /// How Prometheus finds the pods; what the cluster has when not given
+    /// How Prometheus discovers the pods (default: detected from the cluster)
     #[arg(long, value_enum, value_name = "HOW")]
     pub scrape: Option<Scrape>,
-    /// A label for all objects; may be repeated
+    /// Label to add to all objects; can be repeated
     #[arg(long = "label", value_name = "KEY=VALUE")]
     pub labels: Vec<String>,
-    /// A plugin that is not built in
+    /// Load a plugin from this file
     #[arg(long = "plugin", value_name = "FILE.wasm")]
     pub plugins: Vec<std::path::PathBuf>,
 }
@@ -54,9 +54,9 @@ pub struct Metrics {
 /// How Prometheus finds pods.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
 pub enum Scrape {
-    /// By a `PodMonitor` and a `PrometheusRule` of its operator
+    /// Use a `PodMonitor` and a `PrometheusRule` (Prometheus Operator)
     Operator,
-    /// By the annotations prometheus.io/scrape of Services
+    /// Use prometheus.io/scrape annotations on Services
     Annotations,
 }
 
@@ -137,7 +137,7 @@ impl Metrics {
         let texts = texts.context("cannot write the manifests as YAML")?;
         context.printer.data(texts.join("---\n").as_bytes())?;
         if told.endpoints.is_empty() {
-            let why = "its nodes serve no metrics: only those of Kubernetes are watched";
+            let why = "the chain's nodes serve no metrics; only Kubernetes metrics are monitored";
             context
                 .printer
                 .note(&format!("chain {}: {why}", watched.name));

@@ -16,15 +16,15 @@ use crate::ui::{Level, Message};
 /// script sets it where it is known.
 const COMMIT: Option<&str> = option_env!("CHAIN_COMMIT");
 
-/// Print the versions of host, contract and cluster
+/// Print the client, plugin contract and Kubernetes versions
 #[derive(Debug, Clone, Args)]
 #[command(after_help = "Examples:
   kubectl chain version --client
 
-  # The digests of the plugins inside, too
+  # Include the digests of the built-in plugins
   kubectl chain version --client -o yaml")]
 pub struct Version {
-    /// Ask no cluster
+    /// Do not contact the cluster
     #[arg(long)]
     pub client: bool,
     /// Output format

@@ -169,7 +169,7 @@ fn check(
 ) -> Result<(), PluginError> {
     let refuse = |subject: &Subject, why: String| PluginError::Refused {
         plugin: resolved.stack.plugin.name().to_owned(),
-        what: format!("the subject `{}`", subject.id),
+        what: format!("subject `{}`", subject.id),
         why,
     };
     let mut kinds: BTreeSet<&str> = resolved
@@ -188,7 +188,7 @@ fn check(
     let mut ordinals: BTreeMap<(&str, u32), &str> = BTreeMap::new();
     for subject in subjects {
         if !seen.insert(subject.id.as_str()) {
-            return Err(refuse(subject, "its id is given twice".to_owned()));
+            return Err(refuse(subject, "its ID is not unique".to_owned()));
         }
         if !kinds.contains(subject.kind.as_str()) {
             return Err(refuse(
@@ -210,7 +210,10 @@ fn check(
         if let Some(other) = ordinals.insert((&subject.kind, subject.ordinal), &subject.id) {
             return Err(refuse(
                 subject,
-                format!("its ordinal {} is that of `{other}`", subject.ordinal),
+                format!(
+                    "its ordinal {} is already used by `{other}`",
+                    subject.ordinal
+                ),
             ));
         }
         let relative = |path: &str| {
@@ -222,7 +225,10 @@ fn check(
         if !relative(&subject.folder) {
             return Err(refuse(
                 subject,
-                format!("its folder `{}` is not relative and normal", subject.folder),
+                format!(
+                    "its folder `{}` is not a normalized relative path",
+                    subject.folder
+                ),
             ));
         }
         if subject.workload.is_some()
@@ -231,7 +237,10 @@ fn check(
         {
             return Err(refuse(
                 subject,
-                format!("its folder `{}` is that of `{other}`", subject.folder),
+                format!(
+                    "its folder `{}` is already used by `{other}`",
+                    subject.folder
+                ),
             ));
         }
         if let Some(workload) = &subject.workload {
@@ -241,7 +250,7 @@ fn check(
             if let Some(why) = invalid_label(name, 52) {
                 return Err(refuse(
                     subject,
-                    format!("its workload `{workload}` cannot be named so: {why}"),
+                    format!("its workload name `{workload}` is invalid: {why}"),
                 ));
             }
         }
@@ -249,10 +258,7 @@ fn check(
             if let Some(why) = invalid_label(&endpoint.service, 63) {
                 return Err(refuse(
                     subject,
-                    format!(
-                        "its Service `{}` cannot be named so: {why}",
-                        endpoint.service
-                    ),
+                    format!("its Service name `{}` is invalid: {why}", endpoint.service),
                 ));
             }
         }
@@ -263,14 +269,15 @@ fn check(
             {
                 return Err(refuse(
                     subject,
-                    "its kind, ordinal or creation time differ from those on record".to_owned(),
+                    "its kind, ordinal or creation time differs from the stored state".to_owned(),
                 ));
             }
             if old.namespace != subject.namespace || old.cluster != subject.cluster {
                 return Err(refuse(
                     subject,
                     format!(
-                        "it lives in {} and cannot move to {}\nhint: its keys and volumes cannot be moved, so name the old place again; or create another chain there, with a name of its own",
+                        "it is in {} and cannot move to {}\nhint: keys and volumes cannot be moved; restore the previous location, or \
+                         create a chain with another name in the new location",
                         old.location(),
                         site_of(subject)
                     ),
@@ -296,11 +303,11 @@ fn check(
 fn in_system_namespace(resolved: &Resolved, subject: &Subject) -> PluginError {
     let namespace = subject.namespace.clone();
     let (who, hint) = if subject.kind == "chain" {
-        let hint = format!("name another: -n {}", resolved.chain);
+        let hint = format!("use another namespace, such as -n {}", resolved.chain);
         (format!("chain `{}`", resolved.chain), hint)
     } else {
         let hint = format!(
-            "set another `namespace` in its entry of the file, such as {}-{namespace}, or name it differently",
+            "set another `namespace` in its entry in the chain file, such as {}-{namespace}, or rename it",
             resolved.chain
         );
         (subject.id.clone(), hint)

@@ -132,7 +132,7 @@ pub fn check(
                 {
                     faults.push(fault(
                         format!("/{name}"),
-                        format!("option `{property}` is given twice"),
+                        format!("option `{property}` is set twice"),
                     ));
                 }
             }
@@ -198,7 +198,7 @@ fn parse_option(
         if is_secret(property) {
             let text = value
                 .as_str()
-                .ok_or_else(|| fault(&pointer, format!("option `{name}`: expected text")))?;
+                .ok_or_else(|| fault(&pointer, format!("option `{name}`: expected a string")))?;
             return Ok(ParsedOption::Secret(name.to_owned(), text.to_owned()));
         }
         if is_file(property) {
@@ -227,7 +227,7 @@ fn parse_option(
         };
         let source = value
             .as_str()
-            .ok_or_else(|| fault(&pointer, format!("option `{name}`: expected text")))?;
+            .ok_or_else(|| fault(&pointer, format!("option `{name}`: expected a string")))?;
         let is_encoded = known
             .get(property)
             .and_then(|it| it.get("contentEncoding"))
@@ -253,9 +253,9 @@ fn parse_option(
     let hint = nearest(name, names.iter().map(String::as_str))
         .map(|near| format!("did you mean `{near}`?"));
     let list = if names.is_empty() {
-        "it has none".to_owned()
+        "the plugin has no options".to_owned()
     } else {
-        format!("known: {}", names.join(", "))
+        format!("known options: {}", names.join(", "))
     };
     Err(OptionFault {
         pointer,
@@ -274,7 +274,7 @@ fn read(path: &str, folder: &Path, name: &str, pointer: &str) -> Result<String, 
     let bytes = read_bytes(path, folder, name, pointer)?;
     // The content is never shown in messages: it may be a password.
     let text = decode_unicode(bytes).map_err(|cause| refuse(&cause))?;
-    let text = text.map_err(|_| refuse(&"it is not UTF-8; save it with that encoding"))?;
+    let text = text.map_err(|_| refuse(&"the file is not valid UTF-8; save it as UTF-8"))?;
     if text.trim().is_empty() {
         return Err(fault(
             pointer,
@@ -301,7 +301,12 @@ fn read_bytes(
     };
     result.map_err(|cause| cannot_read(path, name, pointer, &cause))?;
     if bytes.len() as u64 > MAX_FILE_BYTES {
-        return Err(cannot_read(path, name, pointer, &"it is larger than 1 MiB"));
+        return Err(cannot_read(
+            path,
+            name,
+            pointer,
+            &"the file is larger than 1 MiB",
+        ));
     }
     Ok(bytes)
 }

@@ -99,7 +99,7 @@ pub async fn recorded_quorums(
         Err(OperateError::Plugin(fault)) => Err(fault),
         Err(fault) => Err(PluginError::Refused {
             plugin: resolved.stack.plugin.name().to_owned(),
-            what: format!("an answer to the hook `{QUORUM}`"),
+            what: format!("the result of the `{QUORUM}` hook"),
             why: fault.to_string(),
         }),
     }

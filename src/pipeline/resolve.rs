@@ -155,7 +155,7 @@ pub fn resolve(inputs: Inputs, catalog: &mut Catalog) -> Result<Resolved, Resolv
                 loaded.refuse(
                     "/spec/stack",
                     "no stack plugin is available",
-                    Some("name one: `--stack ./stack.wasm`".to_owned()),
+                    Some("specify a stack plugin, such as `--stack ./stack.wasm`".to_owned()),
                 )
             })?;
             catalog.stack(&name)?
@@ -219,7 +219,7 @@ pub fn resolve(inputs: Inputs, catalog: &mut Catalog) -> Result<Resolved, Resolv
                     let near = nearest(key, services.iter().map(|service| service.role.as_str()));
                     loaded.refuse(
                         &pointer,
-                        format!("no service fills the role `{key}`"),
+                        format!("no service has the role `{key}`"),
                         near.map(|near| format!("did you mean `{near}`?")),
                     )
                 })?;

@@ -100,20 +100,20 @@ fn claim_findings(other_heads: &[(String, Head)], wanted: &[String]) -> Vec<Find
             let message = format!(
                 "{first:?} {} chain {:?} in namespace {namespace:?}{}{}",
                 if deleted {
-                    "is kept for"
+                    "is reserved for"
                 } else {
-                    "is claimed by"
+                    "is already claimed by"
                 },
                 head.chain,
                 if deleted {
-                    ", which was deleted and can come back"
+                    ", which was deleted but can be recreated"
                 } else {
-                    " already"
+                    ""
                 },
                 match more.len() {
                     0 => String::new(),
-                    1 => ", and so is 1 more".to_owned(),
-                    more => format!(", and so are {more} more"),
+                    1 => " (and 1 more)".to_owned(),
+                    more => format!(" (and {more} more)"),
                 },
             );
             let mut finding = Finding::taken((*first).clone(), message);
@@ -159,12 +159,12 @@ mod tests {
                 (
                     Severity::Error,
                     Some("door//1"),
-                    "\"door//1\" is claimed by chain \"one\" in namespace \"a\" already, and so is 1 more"
+                    "\"door//1\" is already claimed by chain \"one\" in namespace \"a\" (and 1 more)"
                 ),
                 (
                     Severity::Reserved,
                     Some("door//1"),
-                    "\"door//1\" is kept for chain \"two\" in namespace \"b\", which was deleted and can come back, and so is 1 more"
+                    "\"door//1\" is reserved for chain \"two\" in namespace \"b\", which was deleted but can be recreated (and 1 more)"
                 ),
             ]
         );

@@ -144,7 +144,7 @@ fn duplicates(fixed: &[FixedNodePort]) -> Vec<Finding> {
             let FixedNodePort { what, path, .. } = one;
             findings.push(Finding::error(
                 format!(
-                    "{what}: {path} is {}/{}, which {} uses too",
+                    "{what}: {path} is {}/{}, which {} also uses",
                     one.port, one.protocol, other.what
                 ),
                 None,
@@ -162,8 +162,8 @@ fn claim(cluster: &str, port: u16) -> String {
 fn and_more(count: usize) -> String {
     match count {
         0 => String::new(),
-        1 => ", and so is 1 more port".to_owned(),
-        more => format!(", and so are {more} more ports"),
+        1 => " (and 1 more port)".to_owned(),
+        more => format!(" (and {more} more ports)"),
     }
 }
 
@@ -223,7 +223,7 @@ fn server_finding(
         PortAnswer::Taken(port) => {
             let one = new.find(|it| it.port == *port)?;
             let message = format!(
-                "{}: node port {port}/{} is taken by a service that you may not see, or that is being made",
+                "{}: node port {port}/{} is taken by a service that you cannot list or that is being created",
                 one.what, one.protocol
             );
             (one, message)
@@ -232,7 +232,7 @@ fn server_finding(
             let outside: Vec<&FixedNodePort> = new.filter(|it| !range.contains(&it.port)).collect();
             let (one, more) = outside.split_first()?;
             let message = format!(
-                "{}: {} is {}, outside {}-{}, the node ports of the cluster{}",
+                "{}: {} is {}, outside the cluster's node port range {}-{}{}",
                 one.what,
                 one.path,
                 one.port,
@@ -270,7 +270,7 @@ mod tests {
         let wanted = fixed(&objects, "n").unwrap();
         assert_eq!(
             texts(&duplicates(&wanted)),
-            ["service/b: .spec.ports[0].nodePort is 30004/UDP, which service/a uses too"]
+            ["service/b: .spec.ports[0].nodePort is 30004/UDP, which service/a also uses"]
         );
         let both = json!({"apiVersion": "v1", "kind": "Service", "metadata": {"name": "d"}, "spec": {"ports": [
             {"port": 1, "nodePort": 30_006, "protocol": "TCP"}, {"port": 1, "nodePort": 30_006, "protocol": "UDP"}]}});
@@ -297,7 +297,7 @@ mod tests {
         assert_eq!(
             texts(&found),
             [
-                "service/a: node port 30004/TCP is taken by service \"x\" in namespace \"n\" of chain \"old\", and so is 1 more port"
+                "service/a: node port 30004/TCP is taken by service \"x\" in namespace \"n\" of chain \"old\" (and 1 more port)"
             ]
         );
         assert_eq!(found[0].claim.as_deref(), Some("nodeport/west/30004"));
@@ -321,7 +321,7 @@ mod tests {
                 .unwrap()
                 .contains("30004/TCP is taken")
         );
-        let outside = "service/b: .spec.ports[0].nodePort is 35009, outside 30000-32767, the node ports of the cluster";
+        let outside = "service/b: .spec.ports[0].nodePort is 35009, outside the cluster's node port range 30000-32767";
         assert_eq!(
             told(&[], PortAnswer::Range(30_000..=32_767)).unwrap(),
             outside

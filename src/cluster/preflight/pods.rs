@@ -68,10 +68,10 @@ fn refusal_finding(
     }
     let of_others = match more.len() {
         0 => String::new(),
-        more => format!(", and those of {more} more"),
+        more => format!(" (and the pods of {more} more)"),
     };
     let message = format!(
-        "{}: namespace {:?} would refuse its pods{of_others}: {why}",
+        "{}: namespace {:?} would reject its pods{of_others}: {why}",
         show_object(first),
         first.namespace
     );
@@ -84,9 +84,11 @@ fn refusal_finding(
     } else if says("failed quota: ") && why.ends_with(&format!(" for: {INIT_CONTAINER}")) {
         "the init container inherits the limits of its pod when you change the limits of a service (services: {ROLE: {resources: {limits: …}}}); or add defaults to the namespace with a LimitRange"
     } else if says("failed quota: ") {
-        "set it in the chain's file (services: {ROLE: {resources: {requests: …, limits: …}}}), or add defaults to the namespace with a LimitRange"
+        "set the missing resources in the chain file (services: {ROLE: {resources: {requests: …, limits: …}}}), or add \
+         defaults to the namespace with a LimitRange"
     } else if says("quota") || says(" usage per ") {
-        "set other amounts in the chain's file (services: {ROLE: {resources: {requests: …, limits: …}}}), or ask for larger limits of the namespace"
+        "change the resources in the chain file (services: {ROLE: {resources: {requests: …, limits: …}}}), or ask an \
+         administrator to change the namespace's LimitRange"
     } else {
         return Some(Finding::error(message, None));
     };
@@ -136,7 +138,7 @@ mod tests {
         assert_eq!(
             message,
             format!(
-                "statefulset.apps/c-0: namespace \"n\" would refuse its pods, and those of 1 more: {violates}"
+                "statefulset.apps/c-0: namespace \"n\" would reject its pods (and the pods of 1 more): {violates}"
             )
         );
     }

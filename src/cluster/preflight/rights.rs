@@ -71,18 +71,18 @@ fn rights_finding(rights: &Rights, checks: &ClaimChecks<'_>, namespace: &str) ->
     );
     if missing.is_empty() {
         let message = format!(
-            "not allowed in namespace {namespace:?}: {}; plugins need this to reach pods, and their steps may fail without it",
+            "missing permissions in namespace {namespace:?}: {}; plugins need them to reach pods, so plugin operations may fail",
             join_rights(&out_of_reach)
         );
         return Some(Finding::warning(message, hint));
     }
     let message = format!(
-        "not allowed in namespace {namespace:?}: {}",
+        "missing permissions in namespace {namespace:?}: {}",
         join_rights(&missing)
     );
     Some(if rights.incomplete {
         Finding::warning(
-            format!("perhaps {message} (the server cannot list all rights)"),
+            format!("possibly {message} (the API server cannot list all permissions)"),
             hint,
         )
     } else {

@@ -19,14 +19,14 @@ pub(super) fn check_version(version: &Value) -> Option<Finding> {
     };
     let (Some(major), Some(minor)) = (number("major"), number("minor")) else {
         return Some(Finding::warning(
-            "the server does not tell its version".to_owned(),
+            "the API server does not report its version".to_owned(),
             None,
         ));
     };
     ((major, minor) < MINIMUM_KUBERNETES).then(|| {
         Finding::error(
             format!(
-                "the server is Kubernetes {major}.{minor}; {}.{} or later is needed",
+                "the cluster runs Kubernetes {major}.{minor}, but {}.{} or later is required",
                 MINIMUM_KUBERNETES.0, MINIMUM_KUBERNETES.1
             ),
             None,

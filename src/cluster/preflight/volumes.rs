@@ -106,21 +106,22 @@ impl ImmutableChange {
         let (message, hint) = match self {
             Self::Class { was, is } => (
                 format!(
-                    "{noun} {names} {has} storage class `{was}`, and the class of a volume cannot be changed to `{is}`"
+                    "{noun} {names} {has} storage class `{was}`, which cannot be changed to `{is}`"
                 ),
                 format!(
-                    "keep it: --storage-class {was}. A node that is new may have another one, in its own entry of the file: storage: {{class: {is}}}"
+                    "keep the class with --storage-class {was}; to use another class for a new node, set it in the node's entry in \
+                     the chain file: storage: {{class: {is}}}"
                 ),
             ),
             Self::Modes { was, is } => (
+                format!("{noun} {names} {has} access modes {was}, which cannot be changed to {is}"),
                 format!(
-                    "{noun} {names} {has} access modes {was}, and those of a volume cannot be changed to {is}"
+                    "keep the access modes in the chain file: storage: {{accessModes: [{was}]}}"
                 ),
-                format!("keep them, in the file: storage: {{accessModes: [{was}]}}"),
             ),
             Self::Smaller { was, is } => (
-                format!("{noun} {names} {has} {was}, and a volume cannot shrink to {is}"),
-                format!("keep the size or take a larger one: --storage-size {was}"),
+                format!("{noun} {names} {has} size {was} and cannot shrink to {is}"),
+                format!("use --storage-size {was} or a larger size"),
             ),
         };
         Finding::error(message, hint)
@@ -150,12 +151,12 @@ mod tests {
         };
         let class = finding(&claim(Some("fast"), "ReadWriteOnce", "10Gi"), &["a", "b"]).unwrap();
         assert!(
-            class.starts_with("volumes a, b have storage class `standard`, and the class of a volume cannot be changed to `fast`; keep it: --storage-class standard"),
+            class.starts_with("volumes a, b have storage class `standard`, which cannot be changed to `fast`; keep the class with --storage-class standard"),
             "{class}"
         );
         let less = finding(&claim(None, "ReadWriteOnce", "1Gi"), &["a"]).unwrap();
         assert!(
-            less.starts_with("volume a has 10Gi, and a volume cannot shrink to 1Gi"),
+            less.starts_with("volume a has size 10Gi and cannot shrink to 1Gi"),
             "{less}"
         );
         let modes = finding(&claim(None, "ReadWriteMany", "10Gi"), &["a"; 7]).unwrap();

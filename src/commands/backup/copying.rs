@@ -68,7 +68,7 @@ impl<W: Write> Copier<'_, '_, W> {
             let removed = snapshots::remove(&node.own.connection, &volume.claim).await;
             if let Err(fault) = removed {
                 self.printer.warning(&format!(
-                    "the snapshot of {} could not be removed: {fault}",
+                    "cannot delete the snapshot of {}: {fault}",
                     volume.claim
                 ));
             }

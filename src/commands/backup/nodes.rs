@@ -68,7 +68,8 @@ async fn way(
         match snapshots::class_for(connection, &volume.claim).await? {
             Some(class) => classes.push(class),
             None if backup.volumes == Volumes::Snapshot => bail!(
-                "there are no snapshots of {}, a volume of {node}: no VolumeSnapshotClass is for its storage, or you may not see it\nhint: --volumes stop copies it while the node is stopped",
+                "cannot snapshot volume {} of {node}: no VolumeSnapshotClass matches its storage, or you lack permission to \
+                 read it\nhint: use --volumes stop to copy the volume while the node is stopped",
                 volume.claim
             ),
             None => return Ok(Way::Pause),

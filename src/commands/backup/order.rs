@@ -50,7 +50,7 @@ impl<'a> CopyOrder<'a> {
         if !running.is_empty() && !rules.requires_stop.is_empty() {
             let (name, home) = (&chain.head.chain, &chain.resolved.namespace);
             bail!(
-                "chain `{name}` cannot be backed up while it runs: {}\nhint: stop it for the backup: {}",
+                "chain `{name}` cannot be backed up while it runs: {}\nhint: to stop it for the backup, run: {}",
                 rules.requires_stop,
                 suggest!("stop", name, "--all").in_namespace(home)
             );
@@ -109,7 +109,8 @@ impl<'a> CopyOrder<'a> {
             if Instant::now() >= deadline {
                 let (name, home) = (&self.chain.head.chain, &self.chain.resolved.namespace);
                 bail!(
-                    "{} does not catch up with the other nodes ({lag}), so the backup would be inconsistent and was not written\nhint: {}",
+                    "{} is not catching up with the other nodes ({lag}), so the backup would be inconsistent and was not \
+                     written\nhint: to diagnose the chain, run: {}",
                     node.own.name,
                     suggest!("doctor", name).in_namespace(home)
                 );

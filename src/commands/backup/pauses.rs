@@ -48,7 +48,7 @@ impl<'a> Pauses<'a> {
         }
         let pauses = Self::new(backup, context, chain);
         context.printer.note(&format!(
-            "a backup that was interrupted has left {} stopped: starting again",
+            "starting {}, which an interrupted backup left stopped",
             left.join(", ")
         ));
         remove_left_pods(chain, &left).await?;
@@ -94,7 +94,8 @@ impl<'a> Pauses<'a> {
         let running = self.chain.running()?.len();
         if let ([node, ..], 1, false) = (nodes, running, self.backup.allow_quorum_loss) {
             bail!(
-                "chain `{}` stands still while the data of {} is copied: no other node runs\nhint: --allow-quorum-loss does it all the same, and starts the node again",
+                "chain `{}` would halt while the data of {} is copied, because no other node is running\nhint: use \
+                 --allow-quorum-loss to back it up anyway; the node is started again afterward",
                 self.backup.name,
                 node.own.name
             );
@@ -141,7 +142,8 @@ impl<'a> Pauses<'a> {
         outcome?;
         if !stayed? {
             bail!(
-                "somebody has started {} while its data was copied, which is then of no one moment: the backup was not written\nhint: run the same command again",
+                "{} was started while its data was being copied, so the backup would be inconsistent and was not \
+                 written\nhint: run the same command again",
                 node.own.name
             );
         }
@@ -167,7 +169,7 @@ impl<'a> Pauses<'a> {
     async fn file(&self) -> anyhow::Result<ChainFile> {
         let store = &self.chain.store;
         let Some(stored) = store.load_head().await? else {
-            bail!("chain `{}` was deleted meanwhile", self.backup.name);
+            bail!("chain `{}` was deleted during the backup", self.backup.name);
         };
         let revision = store.read_revision(stored.head.revision).await?;
         file_of(self.chain.clusters.of("")?, &stored.head, &revision).await

@@ -49,7 +49,7 @@ impl NodeLogs {
         let place = [request.chain, request.node, request.container];
         let read = tokio::time::timeout(TIMEOUT, self.read(&place)).await;
         let read =
-            read.unwrap_or_else(|_| Err(anyhow!("no answer within {} s", TIMEOUT.as_secs())));
+            read.unwrap_or_else(|_| Err(anyhow!("no response within {} s", TIMEOUT.as_secs())));
         let answer = read.unwrap_or_else(|fault| {
             self.found().remove(&place);
             json!({"problem": format!("{fault:#}")})
@@ -95,7 +95,7 @@ impl NodeLogs {
             .unwrap_or_else(PoisonError::into_inner)
             .get(chain)
             .cloned();
-        let (home, head) = home.with_context(|| format!("there is no chain {chain:?}"))?;
+        let (home, head) = home.with_context(|| format!("chain {chain:?} not found"))?;
         let heads = [(home.namespace.clone(), head)];
         let away = list_other_namespaces(&self.flags, &home, &heads, Some(chain)).await;
         let names = std::slice::from_ref(node);

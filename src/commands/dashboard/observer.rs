@@ -270,7 +270,7 @@ fn graph(
     graph
         .faults
         .extend(observed.refused.iter().map(|(_, why)| Fault {
-            message: format!("its nodes are not asked: {why}"),
+            message: format!("cannot query its nodes: {why}"),
             hint: None,
         }));
     graph

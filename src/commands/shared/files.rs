@@ -27,7 +27,7 @@ pub fn chain(files: &[PathBuf], context: &Context) -> anyhow::Result<LoadedSpec>
         ConvertedFile::Bundle(_) => {
             let file = typed(files);
             bail!(
-                "{file} describes another party's nodes, not a chain\nhint: {}",
+                "{file} describes another party's nodes, not a chain\nhint: to add them to a chain, run: {}",
                 suggest!("join").with(file_flags(files))
             )
         }
@@ -43,7 +43,7 @@ pub fn bundle(files: &[PathBuf], context: &Context) -> anyhow::Result<Bundle> {
     match read(files, None, context)? {
         ConvertedFile::Bundle(bundle) => Ok(*bundle),
         ConvertedFile::Chain(_) => bail!(
-            "{file} describes a chain, not another party's nodes\nhint: {}",
+            "{file} describes a chain, not another party's nodes\nhint: to create the chain, run: {}",
             suggest!("create").with(file_flags(files))
         ),
     }
@@ -111,7 +111,7 @@ impl SortedDocuments<'_> {
         if known {
             for (raw, _) in self.unknown.iter().filter(|(_, named)| !named) {
                 let path = raw.path.display();
-                let text = format!("{path} is ignored: it does not belong to a chain");
+                let text = format!("ignoring {path}: it does not describe a chain");
                 context.printer.note(&text);
             }
             self.unknown.retain(|(_, named)| *named);
@@ -141,7 +141,7 @@ impl SortedDocuments<'_> {
     fn converted(self, context: &Context) -> anyhow::Result<ConvertedFile> {
         let mut others = self.others.into_iter();
         let Some((reader, first)) = others.next() else {
-            bail!("there is no file to read");
+            bail!("no input files");
         };
         let mut files = vec![first];
         for (other, raw) in others {
@@ -151,7 +151,7 @@ impl SortedDocuments<'_> {
                     raw.path.display(),
                 );
                 bail!(
-                    "{} is of stack `{}` and {two} of `{}`: a chain has only one stack\nhint: name only one of them with -f",
+                    "{} is for stack `{}` and {two} is for stack `{}`, but a chain has only one stack\nhint: pass only one of them with -f",
                     one.map(|it| it.to_string()).unwrap_or_default(),
                     reader.0.descriptor.stack,
                     other.0.descriptor.stack,
@@ -182,17 +182,17 @@ impl SortedDocuments<'_> {
         let places: Vec<String> = all.iter().map(place).collect();
         let files: BTreeSet<&PathBuf> = all.iter().map(|raw| &raw.path).collect();
         let hint = if files.len() < all.len() {
-            "put each into a file of its own, and name one at a time"
+            "put each in its own file, and pass one file at a time"
         } else {
-            "name one at a time with -f"
+            "pass one file at a time with -f"
         };
         let what = match (self.chains.len(), self.bundles.len()) {
-            (0, 1..) => "what several parties exported, or a party and a network",
+            (0, 1..) => "exports of several parties, or an export and a chain",
             (2.., 0) if self.others.is_empty() => "several chains",
-            _ => "a chain's own file and others that do not belong to it",
+            _ => "a chain file and unrelated files",
         };
         anyhow::anyhow!(
-            "one command takes one chain, but the files have {what}: {}\nhint: {hint}",
+            "expected one chain, but the files contain {what}: {}\nhint: {hint}",
             places.join(", ")
         )
     }
@@ -222,12 +222,13 @@ fn unknown(files: &[(RawFile, bool)], catalog: &Catalog) -> anyhow::Error {
     known.sort();
     known.dedup();
     let message = if names.is_empty() {
-        "there is no file that makes a chain".to_owned()
+        "no file describes a chain".to_owned()
     } else {
-        format!("{}: not a file of a kind that is known", names.join(", "))
+        format!("{}: unknown file format", names.join(", "))
     };
     anyhow::anyhow!(
-        "{message}\nhint: a chain's own file has a `spec`; other known formats are {}, and `kubectl chain convert --from FORMAT` reads a file as one of them",
+        "{message}\nhint: a chain file has a `spec` field; other known formats are {}; to force a format, use the \
+         `convert` command with --from FORMAT",
         known.join(", ")
     )
 }

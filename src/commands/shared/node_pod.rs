@@ -38,7 +38,7 @@ pub async fn find(
     let below: Vec<&str> = heads.flat_map(|head| head.pods_below(&node)).collect();
     if !below.is_empty() {
         bail!(
-            "`{node}` has several pods\nhint: name one of them: {}",
+            "`{node}` has several pods\nhint: specify one of them: {}",
             below.join(", ")
         );
     }
@@ -73,12 +73,12 @@ fn read(
         [] => {
             let chain = chain.unwrap_or_default();
             bail!(
-                "which node of chain `{chain}`?\nhint: to list the nodes, run: {}",
+                "specify a node of chain `{chain}`\nhint: to list the nodes, run: {}",
                 suggest!("status", chain)
             )
         }
         [first, ..] => bail!(
-            "there is no chain `{first}` here, and only one node can be named\nhint: to list the chains, run: {}",
+            "chain `{first}` not found, and the command accepts only one node\nhint: to list the chains, run: {}",
             suggest!("get")
         ),
     }
@@ -98,11 +98,11 @@ async fn find_from(
     let nodes = find_nodes(client, namespace, &away, chain, &[name]).await?;
     let mut nodes = nodes.into_iter();
     let (Some(pod), more) = (nodes.next(), nodes.next()) else {
-        bail!("no pod of `{node}`");
+        bail!("`{node}` has no pod");
     };
     if let Some(other) = more {
         bail!(
-            "`{node}` has several pods: {} and {}\nhint: name one of them",
+            "`{node}` has several pods: {} and {}\nhint: specify one of them",
             pod.pod,
             other.pod
         );
@@ -143,7 +143,7 @@ impl ReachedPod {
             return Ok(found.clone());
         }
         bail!(
-            "node {node} has no container `{named}`; it has: {}",
+            "node {node} has no container `{named}`; its containers are: {}",
             containers.join(", ")
         )
     }

@@ -6,7 +6,7 @@
 /// Not a whole number from 0 on.
 pub fn count(text: &str) -> Result<u64, String> {
     text.parse()
-        .map_err(|_| "expected a whole number, such as 3".to_owned())
+        .map_err(|_| "expected an integer, such as 3".to_owned())
 }
 
 /// A number of things of which there is at least one.
@@ -15,7 +15,7 @@ pub fn count(text: &str) -> Result<u64, String> {
 /// Not a whole number from 1 on.
 pub fn at_least_one(text: &str) -> Result<usize, String> {
     let number = text.parse().ok().filter(|number| *number > 0);
-    number.ok_or_else(|| "expected a whole number from 1 on, such as 10".to_owned())
+    number.ok_or_else(|| "expected a positive integer, such as 10".to_owned())
 }
 
 /// A number of lines; a negative one means all.
@@ -24,7 +24,7 @@ pub fn at_least_one(text: &str) -> Result<usize, String> {
 /// Not a whole number.
 pub fn lines(text: &str) -> Result<i64, String> {
     text.parse()
-        .map_err(|_| "expected a whole number, such as 20, or -1 for all".to_owned())
+        .map_err(|_| "expected an integer, such as 20, or -1 for all lines".to_owned())
 }
 
 /// The number of a revision.
@@ -33,7 +33,7 @@ pub fn lines(text: &str) -> Result<i64, String> {
 /// Not a whole number from 1 on.
 pub fn revision(text: &str) -> Result<u32, String> {
     let number = text.parse().ok().filter(|number| *number > 0);
-    number.ok_or_else(|| "expected the number of a revision, such as 3".to_owned())
+    number.ok_or_else(|| "expected a revision number, such as 3".to_owned())
 }
 
 /// The number of a port.

@@ -36,19 +36,14 @@ pub fn check(subject: &CheckedPlugin<'_>) -> Check {
         let plain = name.starts_with(|c: char| c.is_ascii_lowercase())
             && name.chars().all(|c| c.is_ascii_alphanumeric());
         if !plain {
-            let hint =
-                "use letters and digits, beginning with a lower-case letter: it becomes a flag";
-            check.fault(
-                &path,
-                format!("`{name}` is not written in camelCase"),
-                Some(hint),
-            );
+            let hint = "option names become flags: use letters and digits, and start with a lowercase letter";
+            check.fault(&path, format!("`{name}` is not in camelCase"), Some(hint));
         }
         for key in property.as_object().into_iter().flat_map(Map::keys) {
             if key.starts_with("x-chain-") && !KEYS.contains(&key.as_str()) {
                 check.warn(
                     format!("{path}/{key}"),
-                    "unknown key: hosts ignore it",
+                    "unknown key; the host ignores it",
                     None,
                 );
             }
@@ -72,14 +67,15 @@ pub fn check_schema(check: &mut Check, path: &str, schema: &Value) {
         return;
     }
     if !schema.is_object() {
-        check.fault(path, "it is not a JSON schema: expected an object", None);
+        check.fault(path, "invalid JSON schema: expected an object", None);
         return;
     }
     let mut references = Vec::new();
     external_references(schema, path, &mut references);
     for (place, target) in references {
-        let hint = "put the definition into the schema itself, under `$defs`";
-        let message = format!("`$ref` to {target}: a host fetches nothing");
+        let hint = "move the definition into the schema, under `$defs`";
+        let message =
+            format!("cannot resolve `$ref` to {target}: the host does not fetch external schemas");
         check.fault(place, message, Some(hint));
     }
     if !check.passed() {
@@ -87,8 +83,7 @@ pub fn check_schema(check: &mut Check, path: &str, schema: &Value) {
     }
     if let Err(fault) = validator(schema) {
         let place = format!("{path}{}", fault.instance_path());
-        let hint =
-            "patterns are linear regular expressions: without look-around and back-references";
+        let hint = "patterns do not support lookaround or backreferences";
         check.fault(
             place,
             format!("the schema does not compile: {fault}"),
@@ -128,20 +123,24 @@ fn secret(
     known: &BTreeMap<&str, &Value>,
 ) {
     if property.get("default").is_some() {
-        let hint = "make a strong one in provision when none is given";
+        let hint = "generate a strong value in `provision` if the user sets none";
         check.fault(
             format!("{path}/default"),
-            "a default would be the same for all users, and so no secret",
+            "a secret option cannot have a default, because all users would share it",
             Some(hint),
         );
     }
     if property.get("type").and_then(Value::as_str) != Some("string") {
-        check.fault(format!("{path}/type"), "a secret is text: `string`", None);
+        check.fault(
+            format!("{path}/type"),
+            "a secret option must have type `string`",
+            None,
+        );
     }
     for suffix in ["File", "Env"] {
         if known.contains_key(format!("{name}{suffix}").as_str()) {
             let message = format!(
-                "`{name}{suffix}` is how the host takes it from elsewhere, and another option too"
+                "option `{name}{suffix}` conflicts with the name that the host adds for reading `{name}` from a file or the environment"
             );
             check.fault(path, message, None);
         }
@@ -166,7 +165,7 @@ fn check_default(check: &mut Check, schema: &Value, path: &str, name: &str, defa
     if let Some(fault) = fault {
         check.fault(
             format!("{path}/default"),
-            format!("it does not fit: {fault}"),
+            format!("the default does not match the schema: {fault}"),
             None,
         );
     }
@@ -179,15 +178,18 @@ pub fn flags(subject: &CheckedPlugin<'_>) -> Check {
     let mut all = flags::added(it);
     all.extend(flags::images(it));
     for flag in flags::reserved(it) {
-        let hint = "give it another name: the value would never reach the plugin";
-        let message = format!("--{} is kubectl chain's own", flag.name);
+        let hint = "rename the option; otherwise its value never reaches the plugin";
+        let message = format!("--{} is reserved by the host", flag.name);
         check.fault(flag.path, message, Some(hint));
     }
     let mut seen: BTreeMap<&str, &str> = BTreeMap::new();
     for flag in &all {
         if flags::TAKEN_LATER.contains(&flag.name.as_str()) {
-            let message = format!("--{} is kubectl chain's own at some commands", flag.name);
-            let hint = format!("there it is --{}", flags::longer(&flag.name));
+            let message = format!("--{} is reserved by the host in some commands", flag.name);
+            let hint = format!(
+                "in those commands, the option's flag is --{}",
+                flags::longer(&flag.name)
+            );
             check.warn(&flag.path, message, Some(&hint));
         }
         let fine = flag.name.starts_with(|c: char| c.is_ascii_lowercase())
@@ -197,7 +199,7 @@ pub fn flags(subject: &CheckedPlugin<'_>) -> Check {
                 .all(|c| c.is_ascii_lowercase() || c.is_ascii_digit() || c == '-');
         if !fine {
             let message = format!(
-                "--{} is not a valid flag: expected lower-case letters, digits and `-`",
+                "--{} is not a valid flag: expected lowercase letters, digits and `-`",
                 flag.name
             );
             check.fault(&flag.path, message, None);
@@ -209,7 +211,7 @@ pub fn flags(subject: &CheckedPlugin<'_>) -> Check {
             let fine = parts.iter().all(|it| it == "releases")
                 || (parts.contains(&"releases".to_owned()) && parts.contains(&"kinds".to_owned()));
             if !fine {
-                let message = format!("--{} is the flag of {other} too", flag.name);
+                let message = format!("--{} is also the flag of {other}", flag.name);
                 check.fault(&flag.path, message, None);
             }
         }

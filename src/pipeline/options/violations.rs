@@ -18,7 +18,7 @@ pub(super) fn violations(schema: &Value, given: &Value) -> Vec<OptionFault> {
         Err(cause) => {
             return vec![fault(
                 "",
-                format!("the plugin's option schema is broken: {cause}"),
+                format!("the plugin's option schema is invalid: {cause}"),
             )];
         }
     };
@@ -28,7 +28,7 @@ pub(super) fn violations(schema: &Value, given: &Value) -> Vec<OptionFault> {
             let pointer = problem.instance_path().to_string();
             let name = pointer.trim_start_matches('/').replace('/', ".");
             let message = if property(&pointer).is_some_and(is_secret) {
-                format!("option `{name}` does not fit")
+                format!("option `{name}` has an invalid value")
             } else if name.is_empty() {
                 describe_violation(&problem, schema)
             } else {
@@ -54,7 +54,7 @@ pub fn describe_violation(problem: &ValidationError<'_>, schema: &Value) -> Stri
             let name = unexpected.first().map_or("", String::as_str);
             let near = nearest(name, known().map(String::as_str));
             let near = near.map(|near| format!("; did you mean `{near}`?"));
-            return format!("there is no `{name}`{}", near.unwrap_or_default());
+            return format!("unknown field `{name}`{}", near.unwrap_or_default());
         }
         ValidationErrorKind::Type {
             kind: TypeKind::Single(kind),
@@ -64,9 +64,9 @@ pub fn describe_violation(problem: &ValidationError<'_>, schema: &Value) -> Stri
         ValidationErrorKind::MinLength { .. } | ValidationErrorKind::MinItems { .. }
             if shown.is_empty() || given.as_array().is_some_and(Vec::is_empty) =>
         {
-            "not to be empty".to_owned()
+            "a non-empty value".to_owned()
         }
-        ValidationErrorKind::Pattern { pattern } => format!("text like {pattern}"),
+        ValidationErrorKind::Pattern { pattern } => format!("a string that matches {pattern}"),
         _ => return problem.to_string(),
     };
     let example = example(schema, &problem.instance_path().to_string());
@@ -92,22 +92,22 @@ fn noun(kind: JsonType) -> &'static str {
     match kind {
         JsonType::Array => "a list",
         JsonType::Boolean => "true or false",
-        JsonType::Integer => "a whole number",
-        JsonType::Null => "nothing",
+        JsonType::Integer => "an integer",
+        JsonType::Null => "null",
         JsonType::Number => "a number",
         JsonType::Object => "a map",
-        JsonType::String => "text",
+        JsonType::String => "a string",
     }
 }
 
-/// "`inof` is none of error, warn, info; did you mean `info`?"
+/// "`inof` is not one of error, warn, info; did you mean `info`?"
 fn one_of(given: &str, options: &Value) -> String {
     let options = options.as_array().into_iter().flatten();
     let known: Vec<String> = options.map(plain).collect();
     let near = nearest(given, known.iter().map(String::as_str))
         .map(|near| format!("; did you mean `{near}`?"))
         .unwrap_or_default();
-    format!("`{given}` is none of {}{near}", known.join(", "))
+    format!("`{given}` is not one of {}{near}", known.join(", "))
 }
 
 fn plain(value: &Value) -> String {
@@ -133,7 +133,7 @@ mod tests {
         for (given, said) in [
             (
                 json!({"name": "a", "port": "x"}),
-                "option `port`: `x`: expected a whole number, e.g. 7",
+                "option `port`: `x`: expected an integer, e.g. 7",
             ),
             (
                 json!({"name": "a", "port": 0}),
@@ -141,15 +141,15 @@ mod tests {
             ),
             (
                 json!({"name": "a", "level": "inof"}),
-                "option `level`: `inof` is none of info, warn; did you mean `info`?",
+                "option `level`: `inof` is not one of info, warn; did you mean `info`?",
             ),
             (
                 json!({"name": "a", "pause": "5"}),
-                "option `pause`: `5`: expected text like ^[0-9]+s$, e.g. 5s",
+                "option `pause`: `5`: expected a string that matches ^[0-9]+s$, e.g. 5s",
             ),
             (
                 json!({"name": "a", "prot": 1}),
-                "there is no `prot`; did you mean `port`?",
+                "unknown field `prot`; did you mean `port`?",
             ),
             (json!({}), "`name` is missing"),
         ] {

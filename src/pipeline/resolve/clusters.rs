@@ -22,7 +22,7 @@ pub(super) fn check_clusters(loaded: &LoadedSpec, spec: &ChainSpec) -> Result<()
                 entry
                     .context
                     .is_empty()
-                    .then(|| "the name of a context of the kubeconfig is expected".to_owned()),
+                    .then(|| "expected the name of a kubeconfig context".to_owned()),
             ),
         ];
         for (key, why) in wrong {
@@ -43,11 +43,11 @@ pub(super) fn check_clusters(loaded: &LoadedSpec, spec: &ChainSpec) -> Result<()
             .filter(|name| !spec.clusters.contains_key(*name));
         let Some(name) = unknown else { continue };
         let hint = nearest(name, spec.clusters.keys().map(String::as_str)).map_or_else(
-            || format!("name it under `clusters`: {name}: {{context: NAME}}"),
+            || format!("define it under `clusters`: {name}: {{context: NAME}}"),
             |near| format!("did you mean `{near}`?"),
         );
         let pointer = format!("/spec/nodes/{index}/cluster");
-        let message = format!("nodes[{index}]: there is no cluster `{name}`");
+        let message = format!("nodes[{index}]: unknown cluster `{name}`");
         return Err(loaded.refuse(&pointer, message, Some(hint)).into());
     }
     Ok(())

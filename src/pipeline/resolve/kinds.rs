@@ -56,7 +56,7 @@ fn check_by_kind(
             let all: Vec<&str> = known().collect();
             let near = nearest(name, known());
             let hint = near.map_or_else(
-                || format!("the kinds of this stack: {}", all.join(", ")),
+                || format!("known kinds: {}", all.join(", ")),
                 |near| format!("did you mean `{near}`?"),
             );
             let pointer = format!("/spec/{field}/byKind/{name}");
@@ -80,7 +80,7 @@ fn check_by_kind(
         .chain(placements.map(|(name, it)| (at("placement", name), it.by_kind.is_empty())))
         .chain(storages.map(|(name, it)| (at("storage", name), it.by_kind.is_empty())));
     if let Some((pointer, _)) = places.find(|(_, is_empty)| !is_empty) {
-        let message = "byKind stands under `spec.placement` and `spec.storage` only";
+        let message = "byKind is allowed only under `spec.placement` and `spec.storage`";
         return Err(loaded.refuse(&pointer, message, None).into());
     }
     Ok(())
@@ -91,5 +91,10 @@ fn stack_with(catalog: &Catalog, key: &str) -> Option<String> {
     let all = catalog.stacks();
     all.map(|plugin| &plugin.descriptor)
         .find(|stack| stack.kinds.iter().any(|kind| kind.key == key))
-        .map(|stack| format!("stack `{0}` has it: `--stack {0}`", stack.stack))
+        .map(|stack| {
+            format!(
+                "this field belongs to stack `{0}`; use `--stack {0}`",
+                stack.stack
+            )
+        })
 }

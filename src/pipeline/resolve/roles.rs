@@ -34,7 +34,7 @@ pub(super) fn check_roles(
                     others.join(", ")
                 );
                 let hint = format!(
-                    "take `--release {}`, or leave it out; roles of {release}: {}",
+                    "use `--release {}`, or remove the role; roles in release {release}: {}",
                     others.join("` or `--release "),
                     names.join(", ")
                 );
@@ -76,7 +76,7 @@ pub(super) fn instances(
     let fault = match (role.count.as_str(), all.len()) {
         ("" | "one", 0) => Some(format!("role `{}` needs a plugin", role.name)),
         ("" | "one" | "optional", 2..) => Some(format!(
-            "role `{}` is filled {} times, once is enough",
+            "role `{}` has {} services, but allows only one",
             role.name,
             all.len()
         )),
@@ -103,7 +103,7 @@ pub(super) fn instances(
                         .refuse(
                             &place,
                             format!(
-                                "several services fill role `{}`: each needs a `name`",
+                                "role `{}` has several services, so each needs a `name`",
                                 role.name
                             ),
                             None,
@@ -160,10 +160,10 @@ pub(super) fn plugin_for(
             let hint = nearest(&name, known.iter().map(String::as_str)).map_or_else(
                 || {
                     if known.is_empty() {
-                        "no known plugin fills this role: name a .wasm file".to_owned()
+                        "no known plugin has this role; specify a .wasm file".to_owned()
                     } else {
                         format!(
-                            "known plugins for `{}`: {}; others come by kubectl chain plugin install",
+                            "known plugins for `{}`: {}; add others with the `plugin install` command",
                             role.name,
                             known.join(", ")
                         )
@@ -184,15 +184,15 @@ pub(super) fn plugin_for(
     let descriptor = &plugin.descriptor;
     if !is_made_for(descriptor, &stack.descriptor) || descriptor.role != role.name {
         let filled = if descriptor.role.is_empty() {
-            "is a stack".to_owned()
+            "is a stack plugin".to_owned()
         } else {
-            format!("fills `{}`", descriptor.role)
+            format!("has role `{}`", descriptor.role)
         };
         return Err(loaded
             .refuse(
                 pointer,
                 format!(
-                    "plugin `{name}` of stack `{}` {filled}, not role `{}` of `{stack_name}`",
+                    "plugin `{name}` of stack `{}` {filled}, so it cannot be used for role `{}` of stack `{stack_name}`",
                     descriptor.stack, role.name
                 ),
                 Some(format!(
@@ -207,9 +207,12 @@ pub(super) fn plugin_for(
         let fits = catalog.of_role(stack_name, &role.name);
         let fits = fits.filter(|it| fits_release(&it.descriptor, &stack.descriptor, release));
         let fits: Vec<&str> = fits.map(|it| it.name()).collect();
-        let mut hint = "all plugins of a chain must be made for its release".to_owned();
+        let mut hint = "all plugins must support the chain's release".to_owned();
         if !fits.is_empty() {
-            hint = format!("{hint}: for {release} there is {}", fits.join(", "));
+            hint = format!(
+                "{hint}; release {release} is supported by {}",
+                fits.join(", ")
+            );
         }
         let releases = &stack.descriptor.releases;
         let own = descriptor.series.iter();
@@ -219,13 +222,13 @@ pub(super) fn plugin_for(
             .collect();
         if !own.is_empty() {
             let own = own.join("` or `--release ");
-            hint = format!("{hint}; `{name}` goes with `--release {own}`");
+            hint = format!("{hint}; `{name}` requires `--release {own}`");
         }
         return Err(loaded
             .refuse(
                 pointer,
                 format!(
-                    "plugin `{name}` is of series {}, the chain is of release {release}",
+                    "plugin `{name}` supports series {}, but the chain uses release {release}",
                     descriptor.series.join(", ")
                 ),
                 Some(hint),

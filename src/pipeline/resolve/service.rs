@@ -65,9 +65,9 @@ pub(super) fn stack_overrides(
         Some(_) => Err(loaded
             .refuse(
                 &pointer,
-                "`services.stack` takes `image`, `images` and `resources` only",
+                "`services.stack` accepts only `image`, `images` and `resources`",
                 Some(
-                    "its plugin is named under `spec.stack`, its options stand under `spec.options`"
+                    "set the stack plugin in `spec.stack` and its options in `spec.options`"
                         .to_owned(),
                 ),
             )
@@ -98,7 +98,7 @@ pub(super) fn service(
                 .unwrap_or_default();
             let name = &descriptor.name;
             let message = if plugin.replaces.is_some() {
-                format!("{name}, installed in the place of the built-in plugin: {message}")
+                format!("{name} (installed in place of the built-in plugin): {message}")
             } else {
                 format!("{name}: {message}")
             };

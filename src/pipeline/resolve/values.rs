@@ -121,7 +121,7 @@ impl ExplicitValues<'_> {
         own.map_or(Ok(()), |key| {
             let pointer = format!("{pointer}/{}", escaped(key));
             self.refuse_if(&pointer, || {
-                Some(format!("labels of {HOST_DOMAIN} say whose an object is: expected one of your own, e.g. example.com/team"))
+                Some(format!("labels under {HOST_DOMAIN} are reserved; use your own prefix, e.g. example.com/team"))
             })
         })
     }
@@ -132,7 +132,7 @@ impl ExplicitValues<'_> {
             self.refuse_if(&pointer, || {
                 if key.starts_with(HOST_DOMAIN) && key != KEEP {
                     return Some(format!(
-                        "annotations with {HOST_DOMAIN} are kubectl chain's own, except {KEEP}"
+                        "annotations under {HOST_DOMAIN} are reserved, except {KEEP}"
                     ));
                 }
                 invalid_label_key(key)
@@ -166,7 +166,7 @@ impl ExplicitValues<'_> {
             self.refuse_value(&format!("{pointer}/size"), size, || {
                 // Text that is not a quantity has been refused before.
                 let bytes = quantity(size)?;
-                (bytes < 1.0).then(|| "expected the size of a volume, such as 10Gi".to_owned())
+                (bytes < 1.0).then(|| "expected a volume size, such as 10Gi".to_owned())
             })?;
         }
         self.annotations(&format!("{pointer}/annotations"), &storage.annotations)

@@ -26,16 +26,18 @@ impl Run<'_> {
         self.facts(service, subject, &given.facts)?;
         let refuse = |name: &str, why: &str| PluginError::Refused {
             plugin: service.plugin.name().to_owned(),
-            what: format!("the item `{name}` about {}", subject.id),
+            what: format!("item `{name}` of {}", subject.id),
             why: why.to_owned(),
         };
         for item in given.keep {
             let spec = kept_spec(&service.plugin.descriptor.kept, &item.name, &subject.kind)
-                .ok_or_else(|| refuse(&item.name, "its descriptor does not name it"))?;
+                .ok_or_else(|| refuse(&item.name, "the plugin's descriptor does not declare it"))?;
             if spec.secret != item.secret {
-                return Err(
-                    refuse(&item.name, "its descriptor and the item differ in `secret`").into(),
-                );
+                return Err(refuse(
+                    &item.name,
+                    "its `secret` setting differs from the plugin's descriptor",
+                )
+                .into());
             }
             let place = ItemAddress::new(&subject.id, &service.role, &service.instance, &item.name);
             let again = self.items_to_renew(service, subject).contains(&item.name);

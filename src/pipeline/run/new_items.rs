@@ -55,14 +55,14 @@ pub(super) fn unused_secret_options<'a>(
     without_items.flat_map(|service| {
         service.options.secret.keys().map(|option| {
             let message = format!(
-                "`{option}` has no effect: it is only used when new keys are made, and this run makes none; existing keys keep the value that they were made with"
+                "`{option}` has no effect: it applies only to new keys, and this run generates none; existing keys keep their original value"
             );
             let note = Diagnostic {
                 severity: Severity::Warning,
                 code: "unread".to_owned(),
                 path: format!("/{option}"),
                 message,
-                hint: Some("leave the option out".to_owned()),
+                hint: Some("remove the option".to_owned()),
             };
             (service.plugin.name().to_owned(), note)
         })

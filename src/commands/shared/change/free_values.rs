@@ -128,7 +128,7 @@ impl Change {
                 // A plugin refuses the chosen value: it depends on something else that the user set.
                 Some(ChainUpdateError::Pipeline(_)) if !replaced.found.is_empty() => {
                     bail!(
-                        "{replaced}\nhint: change it in one of the two chains, or delete the other"
+                        "{replaced}\nhint: change the value in one of the two chains, or delete the other chain"
                     )
                 }
                 _ => None,
@@ -140,7 +140,7 @@ impl Change {
             if !another.claims.is_disjoint(&replaced.claims) || replaced.claims.len() > MAX_REPLACED
             {
                 bail!(
-                    "{another}\nhint: another value was chosen, and the conflict stays: see whether `patches` in the chain's file set the old one"
+                    "{another}\nhint: the conflict remains with a different value; check whether `patches` in the chain file sets the old value"
                 )
             }
             for (place, value) in &another.chosen {
@@ -196,11 +196,11 @@ impl ValueChooser<'_> {
         let (flag, settled) = (&source.flag, is_settled(claim, self.head()));
         if !is_node_port(claim) {
             return Ok(if settled {
-                "it cannot change after the chain was created: delete the other chain, or this one"
+                "the value cannot change after the chain is created; delete one of the two chains"
                     .to_owned()
             } else {
                 format!(
-                    "choose another one with {flag}, or leave {flag} out to have a free one chosen"
+                    "choose another value with {flag}, or omit {flag} to select a free value automatically"
                 )
             });
         }
@@ -209,10 +209,10 @@ impl ValueChooser<'_> {
                 "no free block of ports is large enough: use fewer nodes, or --expose-type ClusterIP, or set the first port with {flag}"
             ),
             Some(port) if settled => format!(
-                "the ports from {port} on are free: {flag} {port} moves all ports of the chain there"
+                "ports from {port} are free; use {flag} {port} to move all ports of the chain"
             ),
             Some(port) => format!(
-                "the ports from {port} on are free: use {flag} {port}, or leave {flag} out to have free ones chosen"
+                "ports from {port} are free; use {flag} {port}, or omit {flag} to select free ports automatically"
             ),
         })
     }

@@ -92,7 +92,7 @@ impl Change {
         let vaults = new_vault_objects(prepared, resolved)?;
         if printer.out_is_terminal() && format != Output::Name && !vaults.is_empty() {
             printer.warning(
-                "this shows private keys; -o name does not, and --output-dir writes them to files",
+                "the output contains private keys; use -o name to omit them, or --output-dir to write them to files",
             );
         }
         print_objects(format, vaults.iter().chain(&prepared.objects), printer)
@@ -109,10 +109,14 @@ impl Change {
         let resolved = &request.resolved;
         let output = OutputDir::new(folder, self.no_secrets);
         if self.dry_run != DryRun::None {
-            bail!("--output-dir writes files and asks no cluster: leave --dry-run out");
+            bail!(
+                "--output-dir cannot be combined with --dry-run: it writes files and does not contact a cluster"
+            );
         }
         if self.output.is_some() {
-            bail!("--output-dir writes files and prints their names: leave -o out");
+            bail!(
+                "--output-dir cannot be combined with -o: it writes files and prints their names"
+            );
         }
         self.check_key_folder(folder, &output, resolved)?;
         let store = DirectoryStore::open(&output.state(&resolved.chain), &resolved.chain)?;
@@ -169,7 +173,7 @@ impl Change {
         if let Some(path) = &ignored {
             printer.line(&format!("{} written", path.display()))?;
             printer.note(&format!(
-                "{} keeps the private keys beside it out of Git",
+                "{} excludes the private keys in its directory from Git",
                 path.display()
             ));
         }
@@ -200,18 +204,19 @@ impl Change {
         let other = OutputDir::new(folder, !self.no_secrets).state(chain);
         if other.join("head.json").exists() {
             let (was, hint) = if self.no_secrets {
-                ("without", "leave it out")
+                ("without", "remove --no-secrets")
             } else {
-                ("with", "pass it")
+                ("with", "add --no-secrets")
             };
             bail!(
-                "chain `{chain}` in {shown} was made {was} --no-secrets: its keys are in {}\nhint: {hint}, or name another folder",
+                "chain `{chain}` in {shown} was created {was} --no-secrets, and its keys are in {}\nhint: {hint}, or use another directory",
                 other.display()
             );
         }
         if folder.join(format!("{chain}.yaml")).exists() {
             bail!(
-                "{shown} holds chain `{chain}`, and its keys are not in {}\nhint: put them back, or name another folder for a chain with new keys",
+                "{shown} contains chain `{chain}`, but its keys are missing from {}\nhint: restore the keys, or use another \
+                 directory to create a chain with new keys",
                 state.display()
             );
         }

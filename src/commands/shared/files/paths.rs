@@ -67,7 +67,7 @@ fn expand(path: &Path, catalog: &Catalog) -> Result<Vec<Place>, SpecError> {
         let files = files_in(path, known)?;
         if files.is_empty() {
             let all: Vec<String> = endings.iter().map(|ending| format!("*.{ending}")).collect();
-            let cause = format!("the folder has no file to read: {}", all.join(", "));
+            let cause = format!("the directory has no files that match {}", all.join(", "));
             return Err(refused(path, &cause));
         }
         return Ok(files.into_iter().map(place(false)).collect());
@@ -77,7 +77,7 @@ fn expand(path: &Path, catalog: &Catalog) -> Result<Vec<Place>, SpecError> {
     }
     if text.starts_with("http://") || text.starts_with("https://") {
         let cause = format!(
-            "files are not downloaded\nhint: curl -fsSL {} | {}",
+            "URLs are not supported\nhint: to read the file from standard input, run: curl -fsSL {} | {}",
             quote(&text),
             suggest!("create", "-f", "-")
         );

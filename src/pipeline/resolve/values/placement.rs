@@ -189,13 +189,16 @@ fn contradicts(toleration: &Value) -> Option<String> {
     let exists = text("operator") == "Exists";
     if text("key").is_empty() && !exists {
         return Some(
-            "it has no `key`: expected one, or `operator: Exists` for every taint".to_owned(),
+            "`key` is missing; set it, or use `operator: Exists` to tolerate every taint"
+                .to_owned(),
         );
     }
     if exists && !text("value").is_empty() {
-        return Some("`operator: Exists` takes no `value`: leave one of them out".to_owned());
+        return Some(
+            "`operator: Exists` cannot be combined with `value`; remove one of them".to_owned(),
+        );
     }
     let seconds = toleration.get("tolerationSeconds");
     (seconds.is_some_and(|it| !it.is_null()) && text("effect") != "NoExecute")
-        .then(|| "`tolerationSeconds` only works with `effect: NoExecute`".to_owned())
+        .then(|| "`tolerationSeconds` requires `effect: NoExecute`".to_owned())
 }

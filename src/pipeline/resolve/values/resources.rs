@@ -28,7 +28,7 @@ pub(super) fn check(
                     || name.starts_with("hugepages-");
                 if !known {
                     return Some(format!(
-                        "expected {}, or one with a domain such as example.com/gpu",
+                        "expected {}, or a name with a domain, such as example.com/gpu",
                         KNOWN.join(", ")
                     ));
                 }
@@ -44,7 +44,7 @@ pub(super) fn check(
         explicit.refuse_if(&pointer, || {
             (number(wanted)? > number(most)?).then(|| {
                 format!(
-                    "`{}` is more than the limit, `{}`: expected that or less",
+                    "the request `{}` exceeds the limit `{}`",
                     text(wanted),
                     text(most)
                 )

@@ -55,15 +55,15 @@ pub(super) fn differs(value: &Value, shape: &ExpectedType) -> Option<(String, St
                 return None;
             }
             here(if *most == i64::MAX {
-                format!("`{number}`: expected a whole number from {least} on")
+                format!("`{number}`: expected an integer of at least {least}")
             } else {
-                format!("`{number}`: expected a whole number from {least} to {most}")
+                format!("`{number}`: expected an integer from {least} to {most}")
             })
         }
         (ExpectedType::Labels, Value::Object(labels)) => labels.iter().find_map(|(key, value)| {
             let why = invalid_label_key(key).or_else(|| match value {
                 Value::String(value) => Some(format!("`{value}`: {}", invalid_label_value(value)?)),
-                other => Some(format!("`{other}`: expected text, in quotes")),
+                other => Some(format!("`{other}`: expected a quoted string")),
             });
             Some((below(key, ""), why?))
         }),
@@ -101,15 +101,15 @@ fn in_fields(
     }
     let there = |name: &&&str| map.get(**name).is_some_and(|it| !it.is_null());
     let missing = wanted.iter().find(|name| !there(name))?;
-    Some((String::new(), format!("it has no `{missing}`")))
+    Some((String::new(), format!("`{missing}` is missing")))
 }
 
 impl ExpectedType {
     fn noun(&self) -> &'static str {
         match self {
-            Self::Text | Self::Key | Self::Word(_) => "text, in quotes",
+            Self::Text | Self::Key | Self::Word(_) => "a quoted string",
             Self::Labels => "a map of labels",
-            Self::Number(..) => "a whole number",
+            Self::Number(..) => "an integer",
             Self::List(_) => "a list",
             Self::Fields(..) => "a map",
         }
