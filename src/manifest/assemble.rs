@@ -164,7 +164,7 @@ fn parse_subject<'a>(
     let Some(subject) = subjects.get(id.as_str()).filter(|it| !it.foreign) else {
         problems.push(Problem::Layout {
             subject: id.clone(),
-            why: "a plugin rendered something for it, and it is no subject of this party"
+            why: "a plugin rendered output for this subject, but the subject does not belong to this party"
                 .to_owned(),
         });
         return None;
@@ -183,7 +183,10 @@ impl<'a> Assembler<'a> {
                 if let Some(other) = self.groups.insert(subject, &group.name) {
                     self.problems.push(Problem::Layout {
                         subject: subject.clone(),
-                        why: format!("it is in two disruption groups, {other} and {}", group.name),
+                        why: format!(
+                            "the subject is in two disruption groups, {other} and {}",
+                            group.name
+                        ),
                     });
                 }
             }
@@ -193,7 +196,7 @@ impl<'a> Assembler<'a> {
             // Head, vaults and revisions of chain NAME are called chain-NAME: another chain's objects must not be.
             if chain.starts_with("chain-") {
                 return Err(format!(
-                    "name {chain} begins with chain-, which is reserved for the records of kubectl chain"
+                    "name {chain} starts with chain-, which is reserved for chain state objects"
                 ));
             }
             Ok(())
@@ -288,7 +291,7 @@ impl<'a> Assembler<'a> {
             {
                 context.problems.push(one.unusable(
                     &subject.id,
-                    "it has bindings, and this subject has no pod to bind them into",
+                    "the plugin returned bindings, but the subject has no pod",
                 ));
             }
             return None;
@@ -296,7 +299,9 @@ impl<'a> Assembler<'a> {
         let Some((kind, name)) = parse_workload(text) else {
             context.problems.push(Problem::Layout {
                 subject: subject.id.clone(),
-                why: format!("its workload {text} is neither statefulset/NAME nor deployment/NAME"),
+                why: format!(
+                    "invalid workload {text}: expected statefulset/NAME or deployment/NAME"
+                ),
             });
             return None;
         };

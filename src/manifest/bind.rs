@@ -175,7 +175,7 @@ pub fn plan_bindings<'a>(
     if let Some(path) = copied_twice {
         context.problems.push(Problem::Layout {
             subject: subject.id.clone(),
-            why: format!("two bindings put {path} on one volume"),
+            why: format!("two bindings write {path} on the same volume"),
         });
     }
     plan
@@ -184,21 +184,21 @@ pub fn plan_bindings<'a>(
 fn check_binding(part: &ParsedPart<'_>, binding: &Binding) -> Result<(), String> {
     if !part.containers.contains(&binding.container) {
         return Err(format!(
-            "plugin {} renders no such container",
+            "plugin {} does not render this container",
             part.plugin()
         ));
     }
     match (&binding.target, &binding.source) {
         (Target::Path(path), _) => check_container_path(path),
         (Target::Env(_), Source::Volume(_)) => {
-            Err("a volume is mounted at a path and cannot be an environment variable".to_owned())
+            Err("a volume cannot be bound to an environment variable; bind it to a path".to_owned())
         }
         (Target::Env(name), _) if matches!(binding.delivery, Delivery::Mounted) => {
             check_variable_name(name)
         }
-        (Target::Env(_), _) => Err(
-            "an environment variable cannot be live or seeded: use the delivery mounted".to_owned(),
-        ),
+        (Target::Env(_), _) => {
+            Err("an environment variable supports only the `mounted` delivery".to_owned())
+        }
     }
 }
 
@@ -238,7 +238,7 @@ impl<'a> PodPlan<'a> {
         if !declared.contains_key(volume) {
             let known: Vec<&str> = declared.keys().copied().collect();
             return Err(format!(
-                "no descriptor declares this volume; declared are {}",
+                "no descriptor declares this volume; declared volumes: {}",
                 known.join(", ")
             ));
         }
@@ -292,7 +292,7 @@ impl<'a> PodPlan<'a> {
             Target::Env(name) => {
                 let [("", item)] = items else {
                     return Err(
-                        "an environment variable holds one file, not a folder of them".to_owned(),
+                        "an environment variable can hold one file, but not a directory".to_owned(),
                     );
                 };
                 let content = self.content(item, workload, binding, store)?;
@@ -324,7 +324,7 @@ impl<'a> PodPlan<'a> {
                     });
                 } else if tree {
                     return Err(
-                        "an empty folder within a tree needs a volume, and none is bound there"
+                        "an empty directory in a tree requires a volume, but no volume is bound at this path"
                             .to_owned(),
                     );
                 } else {
@@ -346,7 +346,7 @@ impl<'a> PodPlan<'a> {
                         None
                     };
                     if folder.as_deref() == Some("") {
-                        return Err("a live file needs a folder of its own".to_owned());
+                        return Err("a live file requires its own directory".to_owned());
                     }
                     self.mounts.push(FileMount {
                         plugin: part.plugin(),
@@ -361,10 +361,13 @@ impl<'a> PodPlan<'a> {
                 }
             };
             let Some((volume, volume_path)) = self.on_volume(container, &at) else {
-                return Err("a file is seeded onto a volume, and none is bound there".to_owned());
+                return Err(
+                    "a seeded file requires a volume, but no volume is bound at this path"
+                        .to_owned(),
+                );
             };
             if volume_path.is_empty() {
-                return Err("a file cannot be seeded over a whole volume".to_owned());
+                return Err("a seeded file cannot replace the root of a volume".to_owned());
             }
             let copy = Some((once, content));
             self.init_steps.push(InitStep {
@@ -387,7 +390,7 @@ impl<'a> PodPlan<'a> {
     ) -> Result<ContentLocation<'a>, String> {
         let (bytes, secret) = match item.content {
             ItemContent::Vault { secret, key } => return Ok(ContentLocation::Vault(secret, key)),
-            ItemContent::Folder => return Err("a folder has no content".to_owned()),
+            ItemContent::Folder => return Err("expected a file, found a directory".to_owned()),
             ItemContent::Bytes { bytes, secret } => (bytes, secret),
         };
         let live = matches!(binding.delivery, Delivery::Live);

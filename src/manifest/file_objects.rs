@@ -182,7 +182,7 @@ fn finish_group(
             problems.push(Problem::Layout {
                 subject: subject.to_owned(),
                 why: format!(
-                    "file {name} of role {role}: {} bytes do not fit into one object of Kubernetes (1 MiB)",
+                    "file {name} of role {role} has {} bytes, which exceeds the size limit of a Kubernetes object (1 MiB)",
                     content.bytes.len()
                 ),
             });

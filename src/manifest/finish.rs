@@ -33,7 +33,7 @@ impl<'a> Finisher<'a> {
             if let [id, _, ..] = alike {
                 problems.push(Problem::Name {
                     object: id.to_string(),
-                    why: format!("two objects of namespace {} have this name", id.namespace),
+                    why: format!("two objects in namespace {} have this name", id.namespace),
                 });
             }
         }

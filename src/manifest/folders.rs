@@ -79,7 +79,8 @@ pub fn split_folders<'p, 'a>(
                     target: file.path.clone(),
                     container: container.clone(),
                     why: format!(
-                        "it shares folder {folder} with the mount {other}, so it would be mounted by subPath and never change; give it a folder of its own"
+                        "the file shares directory {folder} with the mount {other}, so it would be mounted with subPath and never \
+                         update; move it to its own directory"
                     ),
                 });
             } else {

@@ -166,9 +166,9 @@ impl<'a> FragmentsByObject<'a> {
 
 fn missing_identity(body: &Value) -> Option<&'static str> {
     for (path, what) in [
-        (&["apiVersion"][..], "it has no apiVersion"),
-        (&["kind"], "it has no kind"),
-        (&["metadata", "name"], "it has no metadata.name"),
+        (&["apiVersion"][..], "apiVersion is missing"),
+        (&["kind"], "kind is missing"),
+        (&["metadata", "name"], "metadata.name is missing"),
     ] {
         if text(body, path).is_empty() {
             return Some(what);
@@ -190,11 +190,9 @@ fn namespace(layout: &ChainLayout, subject: &Subject, cluster: &str) -> Result<S
         .collect();
     match (all.len(), all.first()) {
         (1, Some(one)) => Ok((*one).to_owned()),
-        (0, _) => Err(format!(
-            "no subject of the chain lives in cluster {cluster:?}"
-        )),
+        (0, _) => Err(format!("the chain has no subject in cluster {cluster:?}")),
         _ => Err(format!(
-            "it names no namespace, and the chain has several in cluster {cluster:?}"
+            "metadata.namespace is required, because the chain has several namespaces in cluster {cluster:?}"
         )),
     }
 }

@@ -351,7 +351,7 @@ mod tests {
             assert_eq!(
                 scan(map(text)),
                 [format!(
-                    "configmap/c: data.f contains secret node-0/kms.key of the chain ({encoding}); it would be readable by everybody who sees the namespace"
+                    "configmap/c: data.f contains the chain's secret node-0/kms.key ({encoding}); anyone with read access to the namespace could read it"
                 )]
             );
         }

@@ -412,7 +412,7 @@ mod tests {
         assert_eq!(
             problems.iter().map(ToString::to_string).collect::<Vec<_>>(),
             [
-                "statefulset.apps/c-0: spec.containers[net] belongs to plugin net; plugin evil may not change it"
+                "statefulset.apps/c-0: spec.containers[net] belongs to plugin net; plugin evil cannot change it"
             ]
         );
         assert_eq!(
@@ -492,7 +492,7 @@ mod tests {
         assert_eq!(
             problems.iter().map(ToString::to_string).collect::<Vec<_>>(),
             [
-                "statefulset.apps/c-0: plugin net rendered a fragment that cannot be used: an entry of spec.containers has no name"
+                "statefulset.apps/c-0: plugin net rendered an invalid fragment: an entry of spec.containers has no name"
             ]
         );
     }

@@ -293,7 +293,7 @@ fn add_to_containers(
             problems.push(Problem::Layout {
                 subject: plan.subject.id.clone(),
                 why: format!(
-                    "plugin {} binds to {} in container {} (folder {}), where something else is bound already",
+                    "plugin {} binds to {} in container {} (directory {}), which conflicts with another binding",
                     file.plugin,
                     file.path,
                     file.container,

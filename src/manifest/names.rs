@@ -12,7 +12,7 @@ pub const WORKLOAD_MAX: usize = 52;
 pub fn check_label(name: &str, max: usize) -> Result<(), String> {
     if name.is_empty() || name.len() > max {
         return Err(format!(
-            "name {name} has {} characters, at most {max} fit",
+            "name {name} has {} characters; the limit is {max}",
             name.len()
         ));
     }
@@ -24,7 +24,7 @@ pub fn check_label(name: &str, max: usize) -> Result<(), String> {
         return Ok(());
     }
     Err(format!(
-        "name {name} may have lower-case letters, digits and '-' only, with a letter or digit at both ends"
+        "name {name} must consist of lowercase letters, digits and '-', and must start and end with a letter or digit"
     ))
 }
 
@@ -32,7 +32,7 @@ pub fn check_label(name: &str, max: usize) -> Result<(), String> {
 pub fn check_service_name(name: &str) -> Result<(), String> {
     check_label(name, 63)?;
     if name.starts_with(|c: char| c.is_ascii_digit()) {
-        return Err(format!("name {name} of a Service starts with a digit"));
+        return Err(format!("Service name {name} must not start with a digit"));
     }
     Ok(())
 }
@@ -41,7 +41,7 @@ pub fn check_service_name(name: &str) -> Result<(), String> {
 pub fn check_subdomain(name: &str) -> Result<(), String> {
     if name.len() > 253 {
         return Err(format!(
-            "name {name} has {} characters, at most 253 fit",
+            "name {name} has {} characters; the limit is 253",
             name.len()
         ));
     }
@@ -57,17 +57,17 @@ pub fn check_label_value(value: &str) -> Result<(), String> {
     if value.len() <= 63 && inside && ends(value.chars().next()) && ends(value.chars().last()) {
         return Ok(());
     }
-    Err(format!("{value} cannot be the value of a label"))
+    Err(format!("{value} is not a valid label value"))
 }
 
 /// A path in a container: absolute and normal, not the root, and not where the kernel and the kubelet live.
 pub fn check_container_path(path: &str) -> Result<(), String> {
     let Some(rest) = path.strip_prefix('/') else {
-        return Err("a path in a container must be absolute".to_owned());
+        return Err("a container path must be absolute".to_owned());
     };
     components(rest)?;
     if path.contains(':') {
-        return Err("a path in a container may not contain ':'".to_owned());
+        return Err("a container path must not contain ':'".to_owned());
     }
     for taken in [
         "/proc",
@@ -78,9 +78,7 @@ pub fn check_container_path(path: &str) -> Result<(), String> {
         "/chain",
     ] {
         if is_beneath(path, taken) || is_beneath(taken, path) {
-            return Err(format!(
-                "nothing can be mounted at {path}, which the system or kubectl chain uses"
-            ));
+            return Err(format!("cannot mount at {path}: the path is reserved"));
         }
     }
     Ok(())
@@ -91,7 +89,7 @@ pub fn check_relative_path(name: &str) -> Result<(), String> {
     components(name)?;
     let odd = |c: char| !(c.is_ascii_alphanumeric() || "._-@+/".contains(c));
     if let Some(c) = name.chars().find(|c| odd(*c)) {
-        return Err(format!("name {name:?} may not contain {c:?}"));
+        return Err(format!("name {name:?} must not contain {c:?}"));
     }
     Ok(())
 }
@@ -100,12 +98,12 @@ fn components(path: &str) -> Result<(), String> {
     for part in path.split('/') {
         if part.is_empty() || part == "." || part == ".." {
             return Err(format!(
-                "{path:?} is not a plain path: it has an empty part, `.` or `..`"
+                "invalid path {path:?}: a component is empty, `.` or `..`"
             ));
         }
         if part.len() > 255 || part.chars().any(char::is_control) {
             return Err(format!(
-                "{path:?} has a part that is longer than 255 bytes or has control characters"
+                "invalid path {path:?}: a component is longer than 255 bytes or contains control characters"
             ));
         }
     }
@@ -130,9 +128,7 @@ pub fn check_variable_name(name: &str) -> Result<(), String> {
     {
         return Ok(());
     }
-    Err(format!(
-        "{name:?} is not a valid name of an environment variable"
-    ))
+    Err(format!("{name:?} is not a valid environment variable name"))
 }
 
 /// A key of a `ConfigMap` or Secret for a file: `role.name`, or `role.instance.name`, with characters that Kubernetes
@@ -190,7 +186,7 @@ mod tests {
         assert!(check_label(&"a".repeat(52), WORKLOAD_MAX).is_ok());
         assert_eq!(
             check_label(&"a".repeat(53), WORKLOAD_MAX).unwrap_err(),
-            format!("name {} has 53 characters, at most 52 fit", "a".repeat(53))
+            format!("name {} has 53 characters; the limit is 52", "a".repeat(53))
         );
     }
 

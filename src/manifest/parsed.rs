@@ -47,12 +47,11 @@ impl<'a> ParsedPart<'a> {
             let body: Value = match serde_json::from_str(&fragment.body) {
                 Ok(body @ Value::Object(_)) => body,
                 Ok(_) => {
-                    problems.push(parsed.unusable(&subject.id, "it is not a map"));
+                    problems.push(parsed.unusable(&subject.id, "expected a map"));
                     continue;
                 }
                 Err(error) => {
-                    problems
-                        .push(parsed.unusable(&subject.id, &format!("it is not JSON: {error}")));
+                    problems.push(parsed.unusable(&subject.id, &format!("invalid JSON: {error}")));
                     continue;
                 }
             };
@@ -124,8 +123,7 @@ impl<'a> ParsedPart<'a> {
             let labels = get(pod, &["metadata", "labels"]).and_then(Value::as_object);
             for label in labels.into_iter().flat_map(|map| map.keys()) {
                 if label.starts_with("chain.dev/") || label.starts_with("applyset.kubernetes.io/") {
-                    let why =
-                        format!("metadata.labels: label {label} is set by kubectl chain alone");
+                    let why = format!("metadata.labels: label {label} is reserved");
                     problems.push(self.unusable(&object, &why));
                 }
             }
@@ -133,7 +131,9 @@ impl<'a> ParsedPart<'a> {
                 if key != "spec" && key != "metadata" {
                     problems.push(self.unusable(
                         &object,
-                        &format!("a pod fragment has metadata and spec only, not {key}"),
+                        &format!(
+                            "unexpected field {key}: a pod fragment can have only metadata and spec"
+                        ),
                     ));
                 }
             }
@@ -146,16 +146,14 @@ impl<'a> ParsedPart<'a> {
         if name.starts_with(HOST_PREFIX) {
             problems.push(self.unusable(
                 object,
-                &format!(
-                    "{path}: names that begin with {HOST_PREFIX} are reserved for kubectl chain"
-                ),
+                &format!("{path}: names that start with {HOST_PREFIX} are reserved"),
             ));
         }
         for (field, what) in [
             ("secret", "a Secret"),
             ("configMap", "a ConfigMap"),
             ("projected", "projected sources"),
-            ("persistentVolumeClaim", "a claim"),
+            ("persistentVolumeClaim", "a PVC"),
         ] {
             if volume.get(field).is_some() {
                 problems.push(self.needs_binding(object, format!("{path}.{field}"), what));
@@ -176,13 +174,15 @@ impl<'a> ParsedPart<'a> {
         if name.starts_with(HOST_PREFIX) {
             problems.push(self.unusable(
                 object,
-                &format!(
-                    "{path}: names that begin with {HOST_PREFIX} are reserved for kubectl chain"
-                ),
+                &format!("{path}: names that start with {HOST_PREFIX} are reserved"),
             ));
         }
         if container.get("envFrom").is_some() {
-            problems.push(self.needs_binding(object, format!("{path}.envFrom"), "an object"));
+            problems.push(self.needs_binding(
+                object,
+                format!("{path}.envFrom"),
+                "a Secret or ConfigMap",
+            ));
         }
         for env in list(container, &["env"]) {
             for (key, what) in [

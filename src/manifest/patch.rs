@@ -21,7 +21,7 @@ impl<'a> Patches<'a> {
         let mut usable = Vec::new();
         for (index, patch) in all.iter().enumerate() {
             let why = if !patch.patch.is_object() {
-                "a patch is a map".to_owned()
+                "a patch must be a map".to_owned()
             } else if let Some(field) = touches_identity(&patch.patch) {
                 format!("{field} cannot be patched")
             } else if !objects.iter().any(|id| fits(patch, id)) {

@@ -30,7 +30,7 @@ pub enum Problem {
         second_value: String,
     },
     /// A plugin reaches into a container or volume of another.
-    #[error("{object}: {path} belongs to plugin {owner}; plugin {plugin} may not change it")]
+    #[error("{object}: {path} belongs to plugin {owner}; plugin {plugin} cannot change it")]
     NotOwner {
         /// `statefulset.apps/name`.
         object: String,
@@ -56,7 +56,7 @@ pub enum Problem {
         what: String,
     },
     /// A fragment that cannot be read.
-    #[error("{object}: plugin {plugin} rendered a fragment that cannot be used: {why}")]
+    #[error("{object}: plugin {plugin} rendered an invalid fragment: {why}")]
     Fragment {
         /// The object, or the subject when the object has no name.
         object: String,
@@ -137,7 +137,7 @@ pub enum Problem {
     },
     /// A secret stands in an object that everybody may read.
     #[error(
-        "{object}: {path} contains secret {secret} of the chain ({encoding}); it would be readable by everybody who sees the namespace"
+        "{object}: {path} contains the chain's secret {secret} ({encoding}); anyone with read access to the namespace could read it"
     )]
     Leak {
         /// The object.
@@ -162,7 +162,7 @@ fn plugin_prefix(plugin: &str) -> String {
 fn permission_suffix(permission: Option<&String>) -> String {
     permission.map_or_else(
         || " is never allowed".to_owned(),
-        |name| format!(" needs the permission {name}"),
+        |name| format!(" requires the permission {name}"),
     )
 }
 
@@ -172,7 +172,7 @@ fn grant_hint(plugin: &str, permission: &str, files: &BTreeMap<String, String>) 
         "" => None,
         // There is no plugin to grant it to: the user's own patches ask.
         "patches" => Some(format!(
-            "say `--grant patches={permission}` with the same command"
+            "run the command again with `--grant patches={permission}`"
         )),
         name => {
             let name = files.get(name).map_or(name, String::as_str);
@@ -192,11 +192,11 @@ impl Problem {
                 ..
             } => grant_hint(plugin, permission, files),
             Self::NeedsBinding { .. } => Some(
-                "name a file, a kept item or a volume as the source of a binding; the host makes the object, the volume and the mount"
+                "use a file, a kept item or a volume as the source of a binding; the host then creates the object, the volume and the mount"
                     .to_owned(),
             ),
             Self::NotOwner { owner, .. } => Some(format!(
-                "give it as a fact that {owner} consumes, or bind a file into your own container"
+                "provide the value as a fact that {owner} consumes, or bind a file into your own container"
             )),
             _ => None,
         }

@@ -39,7 +39,7 @@ pub enum Extent {
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Error)]
 pub enum SchemaError {
     /// A field that Kubernetes does not have.
-    #[error("{path}: Kubernetes has no such field{}", suggestion(.near.as_ref()))]
+    #[error("{path}: unknown field{}", suggestion(.near.as_ref()))]
     Unknown {
         /// Path of the field.
         path: String,
@@ -49,7 +49,7 @@ pub enum SchemaError {
         near: Option<String>,
     },
     /// A required field that is not there.
-    #[error("{path} is required, and missing")]
+    #[error("{path} is required")]
     Missing {
         /// Path of the field.
         path: String,
@@ -230,7 +230,7 @@ fn unmet(kind: &str, value: &Value) -> Option<&'static str> {
         "boolean" => (value.is_boolean(), "true or false"),
         "number" => (value.is_number(), "a number"),
         "integer" => (value.is_i64(), "an integer"),
-        "int32" => (is_int32(), "an integer of 32 bits"),
+        "int32" => (is_int32(), "a 32-bit integer"),
         "int-or-string" => (value.is_string() || is_int32(), "an integer or a string"),
         "quantity" => (
             value.is_number() || value.as_str().is_some_and(|it| quantity(it).is_some()),

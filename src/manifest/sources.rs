@@ -125,11 +125,14 @@ impl<'a> Sources<'a> {
                     continue;
                 }
                 if file.mode > 0o777 {
-                    wrong(format!("mode {:o} is more than permission bits", file.mode));
+                    wrong(format!(
+                        "invalid mode {:o}: only permission bits (up to 777) are allowed",
+                        file.mode
+                    ));
                     continue;
                 }
                 if !seen.insert(&file.name) {
-                    wrong("it was rendered twice".to_owned());
+                    wrong("the file was rendered twice".to_owned());
                     continue;
                 }
                 let (role, instance) = (&*part.owner.role, &*part.owner.instance);
@@ -276,7 +279,7 @@ impl<'a> Sources<'a> {
                 location.to_string()
             };
             return Err(format!(
-                "secret {name} of {subject} lies in {}, and pods in {} cannot mount it",
+                "secret {name} of {subject} is stored in {}, so pods in {} cannot mount it",
                 place(home),
                 place(at)
             ));
@@ -320,7 +323,7 @@ impl<'a> Sources<'a> {
 
     fn not_found(&self, (subject, role, instance, name): AddressKey<'_>) -> String {
         if !self.subjects.contains_key(subject) {
-            return format!("there is no subject {subject}");
+            return format!("unknown subject {subject}");
         }
         let from = (subject, role, instance, "");
         let near: Vec<&str> = self
@@ -331,10 +334,10 @@ impl<'a> Sources<'a> {
             .take(12)
             .collect();
         if near.is_empty() {
-            return format!("role {role} ({instance}) has no file or item of {subject}");
+            return format!("role {role} ({instance}) has no file or item for {subject}");
         }
         format!(
-            "role {role} gave no {name} about {subject}; it gave {}",
+            "role {role} does not provide {name} for {subject}; available: {}",
             near.join(", ")
         )
     }

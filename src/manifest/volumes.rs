@@ -35,12 +35,15 @@ pub fn declared_volumes<'a>(
                 continue;
             }
             if volume.name.starts_with(super::parsed::HOST_PREFIX) {
-                wrong("names that begin with chain- are reserved for kubectl chain".to_owned());
+                wrong("names that start with chain- are reserved".to_owned());
                 continue;
             }
             match all.get(volume.name.as_str()) {
                 Some(known) if known.medium != volume.medium => {
-                    wrong("another descriptor declares it on another medium".to_owned());
+                    wrong(
+                        "another descriptor declares this volume with a different medium"
+                            .to_owned(),
+                    );
                 }
                 Some(_) => {}
                 None => {

@@ -24,7 +24,7 @@ const SEPARATOR: &str = "---\n";
 #[derive(Debug, Error)]
 pub enum Error {
     /// YAML.
-    #[error("{object} cannot be written as yaml")]
+    #[error("cannot write {object} as YAML")]
     Yaml {
         /// The object.
         object: String,
@@ -33,10 +33,10 @@ pub enum Error {
         source: serde_saphyr::ser::Error,
     },
     /// JSON.
-    #[error("objects cannot be written as json")]
+    #[error("cannot write objects as JSON")]
     Json(#[source] serde_json::Error),
     /// The output is closed or full.
-    #[error("objects cannot be written")]
+    #[error("cannot write objects")]
     Output(#[from] std::io::Error),
 }
 

@@ -64,7 +64,7 @@ impl<'de> Deserialize<'de> for Service {
             type Value = Service;
 
             fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-                f.write_str("the name of a plugin, or a service with `plugin` and `options`")
+                f.write_str("a plugin name, or a service with `plugin` and `options`")
             }
 
             fn visit_str<E: Error>(self, plugin: &str) -> Result<Service, E> {
@@ -89,7 +89,9 @@ impl<'de> Deserialize<'de> for Services {
             type Value = Services;
 
             fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-                f.write_str("the name of a plugin, a service with `plugin` and `options`, or a list of services")
+                f.write_str(
+                    "a plugin name, a service with `plugin` and `options`, or a list of services",
+                )
             }
 
             fn visit_str<E: Error>(self, name: &str) -> Result<Services, E> {
@@ -105,7 +107,7 @@ impl<'de> Deserialize<'de> for Services {
                 let all: Vec<Service> = Deserialize::deserialize(SeqAccessDeserializer::new(list))?;
                 if all.is_empty() {
                     return Err(A::Error::custom(
-                        "the list of services is empty; give at least one, or leave out the role",
+                        "the list of services is empty; add a service, or omit the role",
                     ));
                 }
                 Ok(Services::Many(all))
@@ -137,7 +139,7 @@ mod tests {
                 "  services:\n    network: {plugin: p, imge: foo}\n",
                 "unknown field `imge`",
             ),
-            ("  services:\n    kms:\n", "expected the name of a plugin"),
+            ("  services:\n    kms:\n", "expected a plugin name"),
             (
                 "  services:\n    kms: []\n",
                 "the list of services is empty",
@@ -153,11 +155,11 @@ mod tests {
             ),
             (
                 "  storage: fast\n",
-                "such as `storage: {class: fast, size: 20Gi}`",
+                "for example, `storage: {class: fast, size: 20Gi}`",
             ),
             (
                 "  storage: !include x.yaml\n",
-                "the tag `!include` has no meaning here",
+                "the tag `!include` is not supported",
             ),
         ] {
             let fault = parse(spec).unwrap_err();

@@ -6,11 +6,11 @@ use std::net::{IpAddr, Ipv6Addr};
 pub fn invalid_host(host: &str) -> Option<String> {
     let expected = |why: &str| {
         Some(format!(
-            "{why}; expected the name of a host or an IP address, e.g. node0.example.com"
+            "{why}; expected a hostname or an IP address, such as node0.example.com"
         ))
     };
     if let Some((scheme, _)) = host.split_once("://") {
-        return expected(&format!("a host has no `{scheme}://`"));
+        return expected(&format!("a host must not start with `{scheme}://`"));
     }
     let inner = host.strip_prefix('[').and_then(|it| it.strip_suffix(']'));
     if inner.is_some_and(|it| it.parse::<Ipv6Addr>().is_ok()) || host.parse::<IpAddr>().is_ok() {
@@ -19,7 +19,7 @@ pub fn invalid_host(host: &str) -> Option<String> {
     if let Some((_, port)) = host.rsplit_once(':')
         && port.parse::<u16>().is_ok()
     {
-        return expected("leave out the port");
+        return expected("a host must not include a port");
     }
     let fine = |part: &str| {
         (1..=63).contains(&part.len())
@@ -35,7 +35,7 @@ pub fn invalid_host(host: &str) -> Option<String> {
     if is_name && !numbers {
         None
     } else {
-        expected("it is not a valid host")
+        expected("invalid host")
     }
 }
 
@@ -55,12 +55,12 @@ mod tests {
             assert_eq!(invalid_host(fine), None, "{fine}");
         }
         for (wrong, why) in [
-            ("https://a.example", "a host has no `https://`"),
-            ("a.example:30000", "leave out the port"),
-            ("a b", "it is not a valid host"),
-            ("", "it is not a valid host"),
-            ("300.1.1.1", "it is not a valid host"),
-            ("a.example/x", "it is not a valid host"),
+            ("https://a.example", "a host must not start with `https://`"),
+            ("a.example:30000", "a host must not include a port"),
+            ("a b", "invalid host"),
+            ("", "invalid host"),
+            ("300.1.1.1", "invalid host"),
+            ("a.example/x", "invalid host"),
         ] {
             assert!(
                 invalid_host(wrong).unwrap_or_default().starts_with(why),

@@ -15,15 +15,17 @@ pub fn invalid_image_reference(text: &str) -> Option<String> {
         .or_else(|| invalid_name(name))
         .or_else(|| {
             tag.filter(|it| !is_tag(it))
-                .map(|it| format!("`{it}` is no tag"))
+                .map(|it| format!("invalid tag `{it}`"))
         })
         .or_else(|| {
             let digest = digest.filter(|it| !is_digest(it))?;
             Some(format!(
-                "`{digest}` is no digest: expected `sha256:` and 64 hex digits"
+                "invalid digest `{digest}`: expected `sha256:` and 64 hex digits"
             ))
         })?;
-    Some(format!("{why}; expected e.g. registry.example/name:v1"))
+    Some(format!(
+        "{why}; expected an image such as registry.example/name:v1"
+    ))
 }
 
 /// What is wrong with `text`, if it cannot be a prefix of image names.
@@ -31,7 +33,7 @@ pub fn invalid_image_prefix(text: &str) -> Option<String> {
     let why = scheme(text).or_else(|| {
         // Without a separator, prefix and name would melt into another name.
         if !text.ends_with(['/', '-', '_', '.']) {
-            return Some("it must end with `/`".to_owned());
+            return Some("the prefix must end with `/`".to_owned());
         }
         invalid_name(&format!("{text}name"))
     })?;
@@ -43,12 +45,12 @@ pub fn invalid_image_prefix(text: &str) -> Option<String> {
     } else {
         "mirror.example/".to_owned()
     };
-    Some(format!("{why}; expected e.g. {example}"))
+    Some(format!("{why}; expected a prefix such as {example}"))
 }
 
 fn scheme(text: &str) -> Option<String> {
     let (scheme, _) = text.split_once("://")?;
-    Some(format!("an image has no `{scheme}://`"))
+    Some(format!("an image must not start with `{scheme}://`"))
 }
 
 fn invalid_name(name: &str) -> Option<String> {
@@ -57,20 +59,20 @@ fn invalid_name(name: &str) -> Option<String> {
         _ => (None, name),
     };
     if let Some(registry) = registry.filter(|it| !is_host(it)) {
-        return Some(format!("`{registry}` is no registry"));
+        return Some(format!("invalid registry `{registry}`"));
     }
     if name.len() > 255 {
-        return Some("a name has 255 characters at most".to_owned());
+        return Some("the name is longer than 255 characters".to_owned());
     }
     let wrong = path.split('/').find(|part| !is_component(part))?;
     if wrong.is_empty() {
-        return Some("a part of its name is empty".to_owned());
+        return Some("the name has an empty path component".to_owned());
     }
     if wrong.chars().any(|c| c.is_ascii_uppercase()) {
-        return Some(format!("`{wrong}` is not in lower case"));
+        return Some(format!("`{wrong}` must be lowercase"));
     }
     Some(format!(
-        "`{wrong}` is not made of lower-case letters and digits with `.`, `_` or `-` between"
+        "`{wrong}` must consist of lowercase letters and digits, optionally separated by `.`, `_` or `-`"
     ))
 }
 
@@ -149,14 +151,17 @@ mod tests {
             assert_eq!(invalid_image_reference(fine), None, "{fine}");
         }
         for (wrong, why) in [
-            ("https://r.example/a:1", "an image has no `https://`"),
-            ("r.example/Team/a:1", "`Team` is not in lower case"),
-            ("r.example/a b", "`a b` is not made of"),
-            ("r.example//a", "a part of its name is empty"),
-            ("a:", "`` is no tag"),
-            ("a:-1", "`-1` is no tag"),
-            ("a@sha256:00", "`sha256:00` is no digest"),
-            ("r.example:http/a", "`r.example:http` is no registry"),
+            (
+                "https://r.example/a:1",
+                "an image must not start with `https://`",
+            ),
+            ("r.example/Team/a:1", "`Team` must be lowercase"),
+            ("r.example/a b", "`a b` must consist of"),
+            ("r.example//a", "the name has an empty path component"),
+            ("a:", "invalid tag ``"),
+            ("a:-1", "invalid tag `-1`"),
+            ("a@sha256:00", "invalid digest `sha256:00`"),
+            ("r.example:http/a", "invalid registry `r.example:http`"),
         ] {
             let said = invalid_image_reference(wrong).unwrap_or_default();
             assert!(said.starts_with(why), "{wrong}: {said}");
@@ -171,13 +176,13 @@ mod tests {
         for (wrong, said) in [
             (
                 "https://mirror.example",
-                "an image has no `https://`; expected e.g. mirror.example/",
+                "an image must not start with `https://`; expected a prefix such as mirror.example/",
             ),
             (
                 "mirror.example/hub",
-                "it must end with `/`; expected e.g. mirror.example/hub/",
+                "the prefix must end with `/`; expected a prefix such as mirror.example/hub/",
             ),
-            ("r example/", "expected e.g. mirror.example/"),
+            ("r example/", "expected a prefix such as mirror.example/"),
         ] {
             assert!(
                 invalid_image_prefix(wrong)

@@ -16,7 +16,7 @@ pub fn invalid_label_key(key: &str) -> Option<String> {
         && domain.is_none_or(|it| invalid_subdomain(it).is_none());
     (!fine).then(|| {
         format!(
-            "expected NAME or DOMAIN/NAME, the name at most {MAX_LENGTH} letters, digits, `-`, `_` and `.`, e.g. example.com/team"
+            "expected NAME or DOMAIN/NAME, such as example.com/team, where NAME has at most {MAX_LENGTH} letters, digits, `-`, `_` and `.`"
         )
     })
 }
@@ -25,7 +25,7 @@ pub fn invalid_label_key(key: &str) -> Option<String> {
 pub fn invalid_label_value(value: &str) -> Option<String> {
     (!is_word(value)).then(|| {
         format!(
-            "expected at most {MAX_LENGTH} letters, digits, `-`, `_` and `.`, a letter or digit first and last, e.g. team-a"
+            "expected at most {MAX_LENGTH} letters, digits, `-`, `_` and `.`, starting and ending with a letter or digit, such as team-a"
         )
     })
 }

@@ -72,7 +72,7 @@ impl LoadedSpec {
         if tree.is_null() {
             return Err(SpecError::Shape {
                 path: raw.path.display().to_string(),
-                cause: "the file is empty and holds no chain".to_owned(),
+                cause: "the file is empty".to_owned(),
             });
         }
         let file = tree.read().map_err(|fault| schema_error(&raw, &fault));
@@ -95,14 +95,14 @@ impl LoadedSpec {
             return Err(loaded.refuse(
                 "/apiVersion",
                 format!(
-                    "apiVersion `{}` is not known, expected `{API_VERSION}`",
+                    "unknown apiVersion `{}`: expected `{API_VERSION}`",
                     loaded.file.api_version
                 ),
                 None,
             ));
         }
         if loaded.file.kind != "Chain" {
-            let message = format!("kind `{}` is not known, expected `Chain`", loaded.file.kind);
+            let message = format!("unknown kind `{}`: expected `Chain`", loaded.file.kind);
             return Err(loaded.refuse("/kind", message, None));
         }
         Ok(loaded)
@@ -277,7 +277,7 @@ impl LoadedSpec {
             if storage.claim.is_some() && (storage.size.is_some() || storage.class.is_some()) {
                 return Err(self.refuse(
                     &format!("{pointer}/claim"),
-                    "storage: `claim` names a volume claim that already has a class and a size; leave out `class` and `size`, or `claim`",
+                    "storage: `claim` cannot be combined with `class` or `size`, because an existing PVC already has both",
                     None,
                 ));
             }
@@ -351,7 +351,8 @@ fn schema_error(raw: &RawFile, fault: &DeserializeError) -> SpecError {
     let near = fault.near.as_ref();
     let hint = near.map(|near| format!("did you mean `{near}`?"));
     let hint = hint.or_else(|| belongs_under_spec(fault));
-    let hint = hint.or_else(|| example(&fault.pointer).map(|like| format!("such as `{like}`")));
+    let hint =
+        hint.or_else(|| example(&fault.pointer).map(|like| format!("for example, `{like}`")));
     let mut message = fault.to_string();
     if is_sensitive_at(&raw.text, fault.mark.line) {
         message = hide_quoted_value(&message);

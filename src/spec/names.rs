@@ -10,19 +10,19 @@ pub fn invalid_label(name: &str, most: usize) -> Option<String> {
     }
     if name.len() > most {
         return Some(format!(
-            "it has {} characters, at most {most} fit",
+            "it has {} characters; the limit is {most}",
             name.len()
         ));
     }
     if !name.starts_with(|c: char| c.is_ascii_lowercase()) {
-        return Some("it must begin with a lower-case letter".to_owned());
+        return Some("it must start with a lowercase letter".to_owned());
     }
     if name.ends_with('-') {
         return Some("it must not end with `-`".to_owned());
     }
     name.chars()
         .find(|c| !(c.is_ascii_lowercase() || c.is_ascii_digit() || *c == '-'))
-        .map(|c| format!("`{c}` is not a lower-case letter, digit or `-`"))
+        .map(|c| format!("`{c}` is not a lowercase letter, digit or `-`"))
 }
 
 /// What is wrong with `name`, if it is not a DNS-1123 subdomain (dots allowed): the name of a claim, class or secret.
@@ -39,13 +39,13 @@ pub fn invalid_subdomain(name: &str) -> Option<String> {
             && !part.ends_with('-')
     };
     (!name.split('.').all(fine))
-        .then(|| "only lower-case letters, digits, `-` and `.` are allowed".to_owned())
+        .then(|| "only lowercase letters, digits, `-` and `.` are allowed".to_owned())
 }
 
 /// What is wrong with `name`, if it is no name of a namespace.
 pub fn invalid_namespace(name: &str) -> Option<String> {
     if name.len() > 63 || name.contains('.') {
-        return Some("expected at most 63 lower-case letters, digits and `-`".to_owned());
+        return Some("expected at most 63 lowercase letters, digits and `-`".to_owned());
     }
     invalid_subdomain(name)
 }
@@ -59,7 +59,7 @@ pub fn is_system_namespace(namespace: &str) -> bool {
 pub fn invalid_image(image: &str) -> Option<String> {
     let fine = |c: char| c.is_ascii_alphanumeric() || "._-/:@".contains(c);
     (image.is_empty() || !image.chars().all(fine)).then(|| {
-        "expected letters, digits, `.`, `_`, `-`, `/`, `:` and `@`, e.g. registry.example/name:v1".to_owned()
+        "expected letters, digits, `.`, `_`, `-`, `/`, `:` and `@`, such as registry.example/name:v1".to_owned()
     })
 }
 
@@ -123,7 +123,7 @@ mod tests {
     #[test]
     fn labels_are_lower_case_and_short() {
         assert_eq!(invalid_label("test-chain", 40), None);
-        assert!(invalid_label("Test", 40).unwrap().contains("lower-case"));
+        assert!(invalid_label("Test", 40).unwrap().contains("lowercase"));
         assert!(invalid_label("1chain", 40).is_some());
         assert!(invalid_label("chain_a", 40).unwrap().contains('_'));
         assert!(invalid_label("chain-", 40).is_some());

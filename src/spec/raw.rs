@@ -60,7 +60,7 @@ impl RawFile {
             return Err(SpecError::Shape {
                 path: path.display().to_string(),
                 cause: format!(
-                    "it has more than {} MiB, the most that a file may have",
+                    "the file is larger than the limit of {} MiB",
                     MAX_BYTES >> 20
                 ),
             });
@@ -114,7 +114,7 @@ impl RawFile {
             if all.len() > MAX_DOCUMENTS {
                 return Err(SpecError::Shape {
                     path: self.path.display().to_string(),
-                    cause: format!("it has more than {MAX_DOCUMENTS} documents"),
+                    cause: format!("the file has more than {MAX_DOCUMENTS} documents"),
                 });
             }
         }
@@ -147,14 +147,14 @@ impl RawFile {
             .nth(line.saturating_sub(1))
             .unwrap_or_default();
         let hint = match &error.fault {
-            Fault::Tab => Some("type spaces there: editors differ in how wide a tab is".to_owned()),
-            Fault::Documents => Some("put each document into a file of its own".to_owned()),
+            Fault::Tab => Some("replace the tab with spaces".to_owned()),
+            Fault::Documents => Some("put each document in a separate file".to_owned()),
             _ => look_alike_hint(line_text),
         };
         let may_be_secret = is_sensitive_at(&self.text, line);
         let mut message = match &error.fault {
             Fault::Anchor(_) if may_be_secret => {
-                "unknown anchor; a value that begins with `*` must be in quotes".to_owned()
+                "unknown anchor; a value that starts with `*` must be in quotes".to_owned()
             }
             fault => fault.to_string(),
         };
@@ -245,7 +245,7 @@ fn look_alike_hint(line: &str) -> Option<String> {
     let letter = line.chars().find(|letter| look_alike(*letter).is_some())?;
     let (name, meant) = look_alike(letter)?;
     Some(format!(
-        "the line has {name} (U+{:04X}) where YAML knows {meant}",
+        "the line contains {name} (U+{:04X}) where YAML expects {meant}",
         u32::from(letter)
     ))
 }
@@ -256,13 +256,13 @@ impl SpecError {
         let file = path.display();
         let hint = match fault.encoding {
             Some(encoding) if path == Path::new("-") => Some(format!(
-                "put it through `iconv -f {encoding} -t UTF-8` first"
+                "pipe the input through `iconv -f {encoding} -t UTF-8`"
             )),
             Some(encoding) => Some(format!(
-                "save it as UTF-8: iconv -f {encoding} -t UTF-8 {file} > utf8-{}",
+                "to convert the file to UTF-8, run: iconv -f {encoding} -t UTF-8 {file} > utf8-{}",
                 path.file_name().unwrap_or_default().to_string_lossy()
             )),
-            None => Some("save it as UTF-8".to_owned()),
+            None => Some("save the file as UTF-8".to_owned()),
         };
         Self::Value {
             place: format!("{file}:{}:{}: ", fault.line, fault.column),

@@ -107,7 +107,7 @@ pub(super) fn hide_quoted_value(message: &str) -> String {
         return expectation.to_owned();
     }
     if let Some((field, _)) = message.split_once("the tag `") {
-        return format!("{field}a value that begins with `!` must be in quotes");
+        return format!("{field}a value that starts with `!` must be in quotes");
     }
     message.to_owned()
 }

@@ -37,49 +37,49 @@ fn list(of: Value) -> Value {
 /// The schema of the file, without plugins: `options` and `services` take anything, and keys of stacks are unknown.
 pub fn host_schema() -> Value {
     map(json!({
-        "apiVersion": key("which format the file has", json!(API_VERSION),
+        "apiVersion": key("version of the file format", json!(API_VERSION),
             json!({"const": API_VERSION, "default": API_VERSION})),
-        "kind": key("what the file describes", json!("Chain"),
+        "kind": key("type of object that the file describes", json!("Chain"),
             json!({"const": "Chain", "default": "Chain"})),
-        "metadata": key("name and place of the chain", json!({"name": "demo"}), map(json!({
-            "name": key("the name of the chain, with which those of its objects begin", json!("demo"),
+        "metadata": key("name, namespace, labels and annotations of the chain", json!({"name": "demo"}), map(json!({
+            "name": key("name of the chain, used as the prefix of its object names", json!("demo"),
                 json!({"type": "string", "default": "test-chain"})),
-            "namespace": key("the namespace of the chain; that of the command line when absent", json!("team"), text()),
-            "labels": key("labels that every object gets", json!({"team": "blue"}), texts()),
-            "annotations": key("annotations that every object gets", json!({"example.com/owner": "ann"}), texts()),
+            "namespace": key("namespace of the chain; defaults to the namespace from `-n` or the kubeconfig context", json!("team"), text()),
+            "labels": key("labels to add to every object", json!({"team": "blue"}), texts()),
+            "annotations": key("annotations to add to every object", json!({"example.com/owner": "ann"}), texts()),
         }))),
-        "spec": key("everything else", json!({"nodes": 4}), map(spec())),
+        "spec": key("desired configuration of the chain", json!({"nodes": 4}), map(spec())),
     }))
 }
 
 fn spec() -> Value {
     json!({
-        "stack": key("which kind of network it is; it cannot change later", json!("NAME"), text()),
-        "release": key("the generation of the stack's software; the stack's default when absent", json!("2.5"),
+        "stack": key("type of blockchain network; cannot be changed after the chain is created", json!("NAME"), text()),
+        "release": key("release of the stack's software; defaults to the stack's default release", json!("2.5"),
             json!({"type": ["string", "number"]})),
-        "nodes": key("how many nodes there are, or which", json!([{"name": "east"}, {"name": "west"}]), json!({
+        "nodes": key("number of nodes, or a list of nodes", json!([{"name": "east"}, {"name": "west"}]), json!({
             "default": 3,
             "anyOf": [
                 {"type": "integer", "minimum": 1, "maximum": MAX_NODES},
                 list(json!({"anyOf": [text(), node()]})),
             ],
         })),
-        "options": key("options of the stack itself", json!({"NAME": "value"}), json!({"type": "object"})),
-        "services": key("the plugin of each role, and its settings", json!({"ROLE": {"plugin": "NAME"}}),
+        "options": key("options of the stack", json!({"NAME": "value"}), json!({"type": "object"})),
+        "services": key("plugin and settings for each role", json!({"ROLE": {"plugin": "NAME"}}),
             json!({"type": "object", "additionalProperties": services(&service(&json!({"type": "object"})))})),
-        "plugins": key("which builds of plugins the chain has that are not built in", json!([{"name": "mine", "version": "0.1.0"}]),
+        "plugins": key("pinned builds of the plugins that are not built in", json!([{"name": "mine", "version": "0.1.0"}]),
             list(plugin())),
-        "storage": key("the volumes of all nodes", json!({"class": "fast", "size": "20Gi"}), by_kind(json!({"node": {"class": "fast"}}), storage())),
-        "expose": key("how the chain is reached from outside of the cluster", json!({"type": "NodePort", "port": 30004}),
+        "storage": key("storage settings for all nodes", json!({"class": "fast", "size": "20Gi"}), by_kind(json!({"node": {"class": "fast"}}), storage())),
+        "expose": key("access to the chain from outside the cluster", json!({"type": "NodePort", "port": 30004}),
             map(expose())),
-        "images": key("where images come from", json!({"prefix": "mirror.example/", "pullSecrets": ["regcred"]}), map(images())),
-        "placement": key("on which machines pods run", json!({"nodeSelector": {"disk": "fast"}}),
+        "images": key("image registry and pull settings", json!({"prefix": "mirror.example/", "pullSecrets": ["regcred"]}), map(images())),
+        "placement": key("scheduling constraints for all pods", json!({"nodeSelector": {"disk": "fast"}}),
             by_kind(json!({"node": {"nodeSelector": {"disk": "fast"}}}), placement())),
-        "clusters": key("other clusters in which nodes run, by names of your own", json!({"west": {"context": "west"}}),
+        "clusters": key("additional clusters that run nodes, keyed by a name that you choose", json!({"west": {"context": "west"}}),
             json!({"type": "object", "additionalProperties": cluster()})),
-        "stopped": key("which nodes have no pod: `true` for all, `false` for none; as it is when absent", json!(["node0"]),
+        "stopped": key("nodes to stop: a list of names, `true` for all or `false` for none; if omitted, nodes keep their current state", json!(["node0"]),
             json!({"anyOf": [{"type": "boolean"}, list(text())]})),
-        "patches": key("fields of objects that have no key of their own; a patch is merged last, and `null` deletes",
+        "patches": key("patches for object fields that have no chain.yaml key; patches are applied last, and `null` deletes a field",
             json!([{"target": {"kind": "StatefulSet"}, "patch": {"metadata": {"annotations": {"example.com/tier": "gold"}}}}]),
             list(patch())),
     })
@@ -98,13 +98,13 @@ pub fn service(options: &Value) -> Value {
         map.insert("examples".to_owned(), json!([{"NAME": "value"}]));
     }
     map(json!({
-        "name": key("the name of the instance, where a role has several; the role's when absent", json!("second"), text()),
-        "plugin": key("which plugin fills the role, by its name or the path of a .wasm file; the stack's default when absent",
+        "name": key("instance name, for a role with several services; defaults to the role name", json!("second"), text()),
+        "plugin": key("plugin for the role: a name or the path of a .wasm file; defaults to the stack's plugin for the role",
             json!("./mine.wasm"), text()),
         "options": options,
-        "image": key("the image of its main container; `images.prefix` is not put before it", json!("mirror.example/node:v1"), text()),
-        "images": key("its other images, by the names that `plugin info` shows", json!({"NAME": "mirror.example/tool:v1"}), texts()),
-        "resources": key("requests and limits of its main container; the plugin's when absent",
+        "image": key("image of the main container; `images.prefix` does not apply to it", json!("mirror.example/node:v1"), text()),
+        "images": key("additional images, keyed by the names that `plugin info` shows", json!({"NAME": "mirror.example/tool:v1"}), texts()),
+        "resources": key("resource requests and limits of the main container; defaults to the plugin's values",
             json!({"requests": {"cpu": "500m", "memory": "1Gi"}, "limits": {"memory": "2Gi"}}),
             map(json!({"requests": amounts(), "limits": amounts(), "claims": list(json!({"type": "object"}))}))),
     }))
@@ -118,31 +118,31 @@ fn amounts() -> Value {
 fn node() -> Value {
     let service = service(&json!({"type": "object"}));
     map(json!({
-        "name": key("the name of the node; the stack's pattern when absent", json!("east"), text()),
-        "org": key("the organisation that it belongs to", json!("org1"), text()),
-        "cluster": key("the cluster that it runs in, by its name under `clusters`; that of the chain when absent", json!("west"), text()),
-        "host": key("the name or address at which others reach it from outside", json!("east.example.com"), text()),
-        "options": key("options of the stack for this node", json!({"NAME": "value"}), json!({"type": "object"})),
-        "services": key("what differs in its services, by role", json!({"ROLE": {"resources": {"requests": {"cpu": "1"}}}}),
+        "name": key("name of the node; defaults to the stack's naming pattern", json!("east"), text()),
+        "org": key("organization that the node belongs to", json!("org1"), text()),
+        "cluster": key("cluster that runs the node, as named under `clusters`; defaults to the chain's primary cluster", json!("west"), text()),
+        "host": key("external hostname or IP address of the node", json!("east.example.com"), text()),
+        "options": key("stack options for this node", json!({"NAME": "value"}), json!({"type": "object"})),
+        "services": key("service overrides for this node, keyed by role", json!({"ROLE": {"resources": {"requests": {"cpu": "1"}}}}),
             json!({"type": "object", "additionalProperties": {"anyOf": [text(), service]}})),
-        "placement": key("on which machine its pod runs", json!({"nodeSelector": {"zone": "a"}}), map(placement())),
-        "storage": key("its volumes", json!({"size": "100Gi"}), map(storage())),
+        "placement": key("scheduling constraints for this node's pod", json!({"nodeSelector": {"zone": "a"}}), map(placement())),
+        "storage": key("storage settings for this node", json!({"size": "100Gi"}), map(storage())),
     }))
 }
 
 fn plugin() -> Value {
     map(json!({
-        "name": key("the name of the plugin", json!("mine"), text()),
-        "version": key("nothing; it is for people", json!("0.1.0"), text()),
-        "digest": key("which build the chain has; any when absent", json!("sha256:…"), text()),
-        "source": key("nothing; it says from where `plugin install` takes the build", json!("registry.example/mine:0.1.0"), text()),
-        "signedBy": key("the public key or certificate identity that signed this build", json!("ann@acme.example (https://accounts.example)"), text()),
+        "name": key("name of the plugin", json!("mine"), text()),
+        "version": key("version of the plugin; informational only", json!("0.1.0"), text()),
+        "digest": key("digest of the required build; if omitted, any build is accepted", json!("sha256:…"), text()),
+        "source": key("location from which `plugin install` can get this build; informational only", json!("registry.example/mine:0.1.0"), text()),
+        "signedBy": key("public key or certificate identity that signed this build", json!("ann@acme.example (https://accounts.example)"), text()),
     }))
 }
 
 /// Settings that may differ for kinds of subjects.
 fn by_kind(example: Value, mut keys: Value) -> Value {
-    let changes = "the same settings for subjects of one kind, such as `node`; they go before those beside it";
+    let changes = "overrides for one kind of component, such as `node`; these take precedence over the general settings";
     let schema = json!({"type": "object", "additionalProperties": map(keys.clone())});
     if let Value::Object(all) = &mut keys {
         all.insert("byKind".to_owned(), key(changes, example, schema));
@@ -160,35 +160,35 @@ fn needs(keys: &[&str], mut schema: Value) -> Value {
 
 fn storage() -> Value {
     json!({
-        "class": key("the StorageClass of the volumes; the cluster's default when absent", json!("fast"), text()),
-        "size": key("the size of each volume; the plugin's when absent", json!("20Gi"), json!({"type": ["string", "number"]})),
-        "claim": key("a claim that is there already, and that all nodes share, each in a folder of its own; no other is made",
+        "class": key("StorageClass of the volumes; defaults to the cluster's default StorageClass", json!("fast"), text()),
+        "size": key("size of each volume; defaults to the plugin's value", json!("20Gi"), json!({"type": ["string", "number"]})),
+        "claim": key("existing PVC that all nodes share, each in a separate directory; no other PVC is created",
             json!("local-pvc"), text()),
-        "accessModes": key("the access modes of the claims", json!(["ReadWriteOnce"]), json!({
+        "accessModes": key("access modes of the PVCs", json!(["ReadWriteOnce"]), json!({
             "default": ["ReadWriteOnce"], "type": "array",
             "items": {"enum": ["ReadWriteOnce", "ReadWriteOncePod", "ReadWriteMany", "ReadOnlyMany"]},
         })),
-        "annotations": key("annotations of the claims", json!({"example.com/backup": "daily"}), texts()),
+        "annotations": key("annotations to add to the PVCs", json!({"example.com/backup": "daily"}), texts()),
     })
 }
 
 fn expose() -> Value {
     json!({
-        "type": key("the type of the Services that face outside; the stack's default when absent", json!("LoadBalancer"),
+        "type": key("type of the external Services; defaults to the stack's value", json!("LoadBalancer"),
             json!({"enum": ["ClusterIP", "NodePort", "LoadBalancer"]})),
-        "port": key("the first port of the block that the chain takes; the usual one when absent, or one that is free", json!(30004),
+        "port": key("first port of the chain's port range; defaults to the stack's standard port, or to a free port", json!(30004),
             json!({"type": "integer", "minimum": 1, "maximum": 65535})),
-        "annotations": key("annotations of those Services", json!({"example.com/internal": "true"}), texts()),
+        "annotations": key("annotations to add to the external Services", json!({"example.com/internal": "true"}), texts()),
     })
 }
 
 fn images() -> Value {
     json!({
-        "prefix": key("what stands before each image that is not named here", json!("mirror.example/"), text()),
-        "pullSecrets": key("Secrets of the namespace with which images are pulled", json!(["regcred"]), list(text())),
-        "pullPolicy": key("when images are pulled", json!("Always"),
+        "prefix": key("prefix for every image that is not set explicitly, such as a registry mirror", json!("mirror.example/"), text()),
+        "pullSecrets": key("image pull Secrets in the namespace", json!(["regcred"]), list(text())),
+        "pullPolicy": key("image pull policy", json!("Always"),
             json!({"enum": ["Always", "IfNotPresent", "Never"], "default": "IfNotPresent"})),
-        "seed": key("the image of the container that fills volumes before a node starts; the node's own when absent",
+        "seed": key("image of the init container that populates volumes before a node starts; defaults to the node's image",
             json!("mirror.example/busybox:1.37"), text()),
     })
 }
@@ -196,15 +196,15 @@ fn images() -> Value {
 fn placement() -> Value {
     let objects = || list(json!({"type": "object"}));
     json!({
-        "nodeSelector": key("labels that a machine must have", json!({"disk": "fast"}), texts()),
-        "affinity": key("which machines and pods a pod wants near or far, as in a pod",
+        "nodeSelector": key("labels that a Kubernetes node must have to run the pod", json!({"disk": "fast"}), texts()),
+        "affinity": key("node and pod affinity rules, as in a pod spec",
             json!({"podAntiAffinity": {"requiredDuringSchedulingIgnoredDuringExecution": [{"topologyKey": "topology.kubernetes.io/zone"}]}}),
             json!({"type": "object"})),
-        "tolerations": key("taints that keep no pod away, as in a pod",
+        "tolerations": key("tolerations for taints, as in a pod spec",
             json!([{"key": "dedicated", "operator": "Equal", "value": "chain", "effect": "NoSchedule"}]), objects()),
-        "topologySpreadConstraints": key("how pods are spread, as in a pod; over machines where that is possible when absent",
+        "topologySpreadConstraints": key("topology spread constraints, as in a pod spec; by default, pods are spread across Kubernetes nodes where possible",
             json!([{"maxSkew": 1, "topologyKey": "topology.kubernetes.io/zone", "whenUnsatisfiable": "DoNotSchedule"}]), objects()),
-        "priorityClassName": key("which pods go first when there is no room", json!("high"), text()),
+        "priorityClassName": key("PriorityClass of the pods", json!("high"), text()),
     })
 }
 
@@ -212,10 +212,10 @@ fn cluster() -> Value {
     needs(
         &["context"],
         map(json!({
-            "context": key("the context of the kubeconfig that leads there", json!("west"), text()),
-            "namespace": key("the namespace there; that of the chain when absent", json!("team"), text()),
-            "host": key("the address at which nodes are reached there, where they name none themselves", json!("west.example.com"), text()),
-            "options": key("options of the stack for this cluster", json!({"NAME": "value"}), json!({"type": "object"})),
+            "context": key("kubeconfig context of the cluster", json!("west"), text()),
+            "namespace": key("namespace in this cluster; defaults to the chain's namespace", json!("team"), text()),
+            "host": key("external address of the nodes in this cluster that do not set their own `host`", json!("west.example.com"), text()),
+            "options": key("stack options for this cluster", json!({"NAME": "value"}), json!({"type": "object"})),
         })),
     )
 }
@@ -224,15 +224,15 @@ fn patch() -> Value {
     let target = needs(
         &["kind"],
         map(json!({
-            "kind": key("their kind", json!("StatefulSet"), text()),
-            "name": key("the name of one; all of that kind when absent; `{chain}` in it stands for the name of the chain", json!("demo-0"), text()),
+            "kind": key("kind of the objects to patch", json!("StatefulSet"), text()),
+            "name": key("name of the object to patch, where `{chain}` expands to the chain name; if omitted, all objects of the kind are patched", json!("demo-0"), text()),
         })),
     );
     needs(
         &["target", "patch"],
         map(json!({
-            "target": key("which objects are changed", json!({"kind": "Service", "name": "demo-0"}), target),
-            "patch": key("what is merged into them; lists by the keys that Kubernetes merges them by", json!({"spec": {"minReadySeconds": 10}}),
+            "target": key("objects to patch", json!({"kind": "Service", "name": "demo-0"}), target),
+            "patch": key("fields to merge into the objects; lists are merged by their Kubernetes merge keys", json!({"spec": {"minReadySeconds": 10}}),
                 json!({"type": "object"})),
         })),
     )

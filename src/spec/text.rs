@@ -88,9 +88,9 @@ fn reject_nul_bytes(text: String) -> Result<String, DecodeError> {
         .unwrap_or_default();
     let utf16 = rest.chunks(2).take(8).all(|pair| pair.last() == Some(&0));
     let what = if utf16 {
-        "from here on the file is UTF-16 and before it is not: two programs wrote it, such as PowerShell's `>>`"
+        "mixed encodings: the file changes to UTF-16 here, for example because PowerShell's `>>` appended to it"
     } else {
-        "a zero byte, which no text has"
+        "unexpected NUL byte in a text file"
     };
     Err(DecodeError {
         line,
@@ -183,14 +183,14 @@ fn not_utf8(bytes: &[u8]) -> DecodeError {
     let (line, column) = line_and_column(bytes, at);
     let byte = bytes.get(at).copied().unwrap_or_default();
     let said = format!(
-        "byte 0x{byte:02X}, the {} of the file, is not UTF-8",
+        "invalid UTF-8: the {} byte of the file is 0x{byte:02X}",
         ordinal(at)
     );
     let (what, encoding) = match Guess::of(bytes, at) {
-        Guess::Binary => ("this is no text file".to_owned(), None),
+        Guess::Binary => ("not a text file".to_owned(), None),
         Guess::Unknown => (said, None),
         Guess::Like { name, line } => (
-            format!("{said}; the file looks like {name}, as which this line reads `{line}`"),
+            format!("{said}; the encoding appears to be {name}, in which this line reads `{line}`"),
             Some(name),
         ),
     };

@@ -207,7 +207,7 @@ fn check_fields(
             require(
                 out,
                 format!("{path}.{key}"),
-                "a field that is not on the list of allowed ones",
+                "a field outside the allowlist",
                 &format!("field:{key}"),
             );
         }

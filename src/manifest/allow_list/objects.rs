@@ -18,7 +18,7 @@ pub fn requirements(kind: &str, value: &Value, out: &mut Vec<Requirement>) {
         | ("policy", "PodDisruptionBudget")
         | ("apps", "StatefulSet" | "Deployment") => {}
         ("rbac.authorization.k8s.io", "Role" | "RoleBinding") => {
-            require(out, "kind".to_owned(), "rights at the API server", "rbac");
+            require(out, "kind".to_owned(), "granting RBAC permissions", "rbac");
         }
         (group, kind) => {
             let what = format!("an object of kind {kind}");
@@ -39,7 +39,7 @@ pub fn requirements(kind: &str, value: &Value, out: &mut Vec<Requirement>) {
             if get(value, &["automountServiceAccountToken"]) == Some(&Value::Bool(true)) =>
         {
             let at = "automountServiceAccountToken".to_owned();
-            require(out, at, "a token for the API server", "token");
+            require(out, at, "mounting a service account token", "token");
         }
         "PersistentVolumeClaim" => {
             for key in ["dataSource", "dataSourceRef", "volumeName"] {
@@ -47,7 +47,7 @@ pub fn requirements(kind: &str, value: &Value, out: &mut Vec<Requirement>) {
                     require(
                         out,
                         format!("spec.{key}"),
-                        "data of another volume",
+                        "copying data from another volume",
                         "dataSource",
                     );
                 }
@@ -64,11 +64,7 @@ fn metadata(value: &Value, out: &mut Vec<Requirement>) {
     let allowed = ["name", "namespace", "labels", "annotations"];
     check_fields(metadata, "metadata", &allowed, &["ownerReferences"], out);
     if metadata.get("ownerReferences").is_some() {
-        forbid(
-            out,
-            "metadata.ownerReferences",
-            "an owner whose deletion would delete the object",
-        );
+        forbid(out, "metadata.ownerReferences", "an owner reference");
     }
 }
 
@@ -99,24 +95,19 @@ fn workload(kind: &str, value: &Value, out: &mut Vec<Requirement>) {
 fn service(value: &Value, out: &mut Vec<Requirement>) {
     if get(value, &["spec", "externalIPs"]).is_some() {
         let at = "spec.externalIPs".to_owned();
-        require(
-            out,
-            at,
-            "addresses that are not the cluster's to give",
-            "externalIPs",
-        );
+        require(out, at, "setting external IP addresses", "externalIPs");
     }
     let external = get(value, &["spec", "externalName"]).is_some();
     if external || text(value, &["spec", "type"]) == "ExternalName" {
         let at = "spec.externalName".to_owned();
-        require(out, at, "a name outside of the cluster", "externalName");
+        require(out, at, "an external DNS name", "externalName");
     }
 }
 
 fn secret(value: &Value, out: &mut Vec<Requirement>) {
     let kind = text(value, &["type"]);
     if !matches!(kind, "" | "Opaque") {
-        let what = format!("a Secret of type {kind}, on which controllers act,");
+        let what = format!("a Secret of type {kind}, which controllers act on,");
         require(out, "type".to_owned(), &what, &format!("secretType:{kind}"));
     }
 }
@@ -157,12 +148,12 @@ pub fn check_identity(
             })
     };
     if !own && !is_endpoint() {
-        let what = format!("a name that does not begin with {}-", layout.chain);
+        let what = format!("a name that does not start with {}-", layout.chain);
         forbid(out, "metadata.name", &what);
     }
     let namespace = object.namespace();
     if !chain_namespaces.contains(&(&*object.cluster, namespace)) {
-        let what = format!("namespace {namespace}, in which no subject of the chain lives,");
+        let what = format!("namespace {namespace}, which is not a namespace of this chain,");
         forbid(out, "metadata.namespace", &what);
     }
 }
@@ -187,11 +178,7 @@ pub fn check_isolation(
     if selects {
         let chain = get(value, path).and_then(|s| s.get(labels::CHAIN));
         if chain.and_then(Value::as_str) != Some(&layout.chain) {
-            forbid(
-                out,
-                &path.join("."),
-                "selecting pods that are not of this chain",
-            );
+            forbid(out, &path.join("."), "selecting pods outside this chain");
         }
     }
     if from_bindings
@@ -200,11 +187,15 @@ pub fn check_isolation(
             .and_then(Value::as_u64)
             .is_none_or(|n| n > 1)
     {
-        forbid(out, "spec.replicas", "running one identity twice");
+        forbid(
+            out,
+            "spec.replicas",
+            "running several replicas with the same identity",
+        );
     }
     if object.kind() == "RoleBinding" {
         if text(value, &["roleRef", "kind"]) != "Role" {
-            forbid(out, "roleRef.kind", "a role of the whole cluster");
+            forbid(out, "roleRef.kind", "binding a ClusterRole");
         }
         for (index, subject) in list(value, &["subjects"]).iter().enumerate() {
             let namespace = text(subject, &["namespace"]);
@@ -214,7 +205,7 @@ pub fn check_isolation(
                 forbid(
                     out,
                     &format!("subjects[{index}]"),
-                    "rights for anything but a ServiceAccount of this namespace",
+                    "binding a role to anything other than a ServiceAccount in this namespace",
                 );
             }
         }

@@ -117,17 +117,22 @@ pub fn template_requirements(template: &Value, prefix: &str, out: &mut Vec<Requi
     }
     if is_true(spec, "automountServiceAccountToken") {
         let at = format!("{path}.automountServiceAccountToken");
-        require(out, at, "a token for the API server", "token");
+        require(out, at, "mounting a service account token", "token");
     }
     if spec.get("nodeName").is_some() {
-        require(out, format!("{path}.nodeName"), "a fixed node", "nodeName");
+        require(
+            out,
+            format!("{path}.nodeName"),
+            "pinning a pod to a Kubernetes node",
+            "nodeName",
+        );
     }
     if text(spec, &["priorityClassName"]).starts_with("system-") {
         let at = format!("{path}.priorityClassName");
         require(
             out,
             at,
-            "a priority class of the system",
+            "a system priority class",
             "field:priorityClassName",
         );
     }
@@ -163,9 +168,9 @@ fn volume(volume: &Value, path: &str, out: &mut Vec<Requirement>) {
         let at = format!("{path}.{key}");
         match key.as_str() {
             "projected" => projected(value, &at, out),
-            "hostPath" => require(out, at, "a folder of the node", "hostPath"),
+            "hostPath" => require(out, at, "a hostPath volume", "hostPath"),
             key if VOLUMES.contains(&key) => {}
-            key => require(out, at, "a volume of this type", &format!("volume:{key}")),
+            key => require(out, at, "this volume type", &format!("volume:{key}")),
         }
     }
 }
@@ -177,8 +182,10 @@ fn projected(value: &Value, path: &str, out: &mut Vec<Requirement>) {
             let at = format!("{path}.sources[{index}].{key}");
             match key.as_str() {
                 "configMap" | "secret" | "downwardAPI" => {}
-                "serviceAccountToken" => require(out, at, "a token for the API server", "token"),
-                key => require(out, at, "a volume of this type", &format!("volume:{key}")),
+                "serviceAccountToken" => {
+                    require(out, at, "mounting a service account token", "token")
+                }
+                key => require(out, at, "this volume type", &format!("volume:{key}")),
             }
         }
     }
@@ -196,7 +203,7 @@ fn container(container: &Value, path: &str, out: &mut Vec<Requirement>) {
         check_fields(port, &at, &allowed, &["hostPort", "hostIP"], out);
         for key in ["hostPort", "hostIP"] {
             if port.get(key).is_some_and(|v| *v != 0) {
-                require(out, format!("{at}.{key}"), "a port of the node", "hostPort");
+                require(out, format!("{at}.{key}"), "a host port", "hostPort");
             }
         }
     }
@@ -212,7 +219,7 @@ fn container(container: &Value, path: &str, out: &mut Vec<Requirement>) {
             require(
                 out,
                 format!("{at}.mountPropagation"),
-                "a mount that reaches the node",
+                "mount propagation",
                 permission,
             );
         }
@@ -249,7 +256,7 @@ fn handler(value: &Value, path: &str, out: &mut Vec<Requirement>) {
             require(
                 out,
                 at,
-                "a request from the node to another host",
+                "a probe or lifecycle hook that targets another host",
                 "probeHost",
             );
         }
@@ -260,7 +267,7 @@ fn security(context: &Value, path: &str, more: &[&str], out: &mut Vec<Requiremen
     for key in context.as_object().into_iter().flat_map(|map| map.keys()) {
         let known = SECURITY.contains(&key.as_str()) || more.contains(&key.as_str());
         if !known && !SECURITY_SPECIAL.contains(&key.as_str()) {
-            let what = "a field that is not on the list of allowed ones";
+            let what = "a field outside the allowlist";
             require(out, format!("{path}.{key}"), what, &format!("field:{key}"));
         }
     }
@@ -275,7 +282,7 @@ fn security(context: &Value, path: &str, more: &[&str], out: &mut Vec<Requiremen
     // A privileged container can escalate anyway.
     if is_true(context, "allowPrivilegeEscalation") && !is_true(context, "privileged") {
         let at = format!("{path}.allowPrivilegeEscalation");
-        require(out, at, "gaining privileges", "escalation");
+        require(out, at, "privilege escalation", "escalation");
     }
     if context.get("runAsUser").is_some_and(|user| *user == 0) {
         require(out, format!("{path}.runAsUser"), "running as root", "root");
@@ -303,7 +310,7 @@ fn security(context: &Value, path: &str, more: &[&str], out: &mut Vec<Requiremen
             .is_some_and(|all| all.iter().any(|c| *c == "ALL"))
     {
         let at = format!("{path}.capabilities.drop");
-        require(out, at, "the default capabilities", "capabilities");
+        require(out, at, "keeping the default capabilities", "capabilities");
     }
     let profile = text(context, &["seccompProfile", "type"]);
     if context.get("seccompProfile").is_some() && !matches!(profile, "RuntimeDefault" | "Localhost")
@@ -311,7 +318,7 @@ fn security(context: &Value, path: &str, more: &[&str], out: &mut Vec<Requiremen
         require(
             out,
             format!("{path}.seccompProfile"),
-            "no seccomp profile",
+            "running without a seccomp profile",
             "unconfined",
         );
     }
@@ -322,7 +329,7 @@ fn security(context: &Value, path: &str, more: &[&str], out: &mut Vec<Requiremen
         require(
             out,
             format!("{path}.appArmorProfile"),
-            "no AppArmor profile",
+            "running without an AppArmor profile",
             "unconfined",
         );
     }
@@ -338,7 +345,7 @@ fn security(context: &Value, path: &str, more: &[&str], out: &mut Vec<Requiremen
         require(
             out,
             format!("{path}.seLinuxOptions"),
-            "an SELinux label",
+            "a custom SELinux label",
             "seLinux",
         );
     }
@@ -358,7 +365,7 @@ fn security(context: &Value, path: &str, more: &[&str], out: &mut Vec<Requiremen
         forbid(
             out,
             &format!("{path}.capabilities"),
-            "a value that is not a map",
+            "a value other than a map",
         );
     }
 }

@@ -219,7 +219,7 @@ impl<'a> AllowedReferences<'a> {
                 _ => own && shares_plugin(object, &one, id, origin),
             };
             if !fine {
-                let what = format!("{} {}, which is not its own,", one.kind, one.name);
+                let what = format!("{} {}, which it does not own,", one.kind, one.name);
                 forbid(out, &one.path, &what);
             }
         }

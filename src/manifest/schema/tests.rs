@@ -115,8 +115,8 @@ fn a_field_that_does_not_exist_is_told_with_the_one_that_was_meant() {
     assert_eq!(
         found(object),
         [
-            "spec.template.spec.containers[a].imagePullpolicy: Kubernetes has no such field; did you mean `imagePullPolicy`?",
-            "spec.template.spec.containers[a].zzz: Kubernetes has no such field",
+            "spec.template.spec.containers[a].imagePullpolicy: unknown field; did you mean `imagePullPolicy`?",
+            "spec.template.spec.containers[a].zzz: unknown field",
         ]
     );
 }
@@ -155,14 +155,11 @@ fn what_is_missing_shows_in_whole_objects_and_in_entries_of_lists() {
     assert_eq!(check(&part, Extent::Part), Some(Vec::new()));
     assert_eq!(
         found(part),
-        [
-            "spec.selector is required, and missing",
-            "spec.template is required, and missing",
-        ]
+        ["spec.selector is required", "spec.template is required",]
     );
     assert_eq!(
         in_container(json!({"volumeMounts": [{"name": "tmp"}]})),
-        ["spec.containers[a].volumeMounts[tmp].mountPath is required, and missing"]
+        ["spec.containers[a].volumeMounts[tmp].mountPath is required"]
     );
 }
 
@@ -201,7 +198,7 @@ fn a_quantity_is_a_number_or_a_text_with_a_unit() {
 fn null_is_a_field_that_is_not_there() {
     assert_eq!(
         in_container(json!({"resources": null, "ports": [{"containerPort": null}]})),
-        ["spec.containers[a].ports[0].containerPort is required, and missing"]
+        ["spec.containers[a].ports[0].containerPort is required"]
     );
     assert_eq!(
         in_container(json!({"args": [null]})),

@@ -89,10 +89,10 @@ fn a_live_file_is_mounted_as_a_folder_of_its_own() {
     // Within a volume, a folder of its own is fine; the volume's own folder is not.
     done(&layout(1), live("/data/peers/peers.json"));
     let problems = messages(&layout(1), live("/data/peers.json"));
-    assert!(problems[0].contains("it shares folder /data with the mount /data, so it would be mounted by subPath and never change"), "{problems:?}");
+    assert!(problems[0].contains("the file shares directory /data with the mount /data, so it would be mounted with subPath and never update"), "{problems:?}");
     assert!(
         messages(&layout(1), live("/etc/peers.json"))[0]
-            .contains("shares folder /etc with the mount /etc/start.json")
+            .contains("shares directory /etc with the mount /etc/start.json")
     );
 }
 
@@ -174,7 +174,7 @@ fn public_items_of_other_roles_are_copied_and_a_wrong_name_says_what_there_is() 
     );
     assert!(
         messages(&layout, bind("adress"))[0]
-            .contains("role vote gave no adress about node/0; it gave address, own.toml")
+            .contains("role vote does not provide adress for node/0; available: address, own.toml")
     );
 }
 
@@ -359,12 +359,12 @@ fn a_seed_needs_a_volume_and_a_binding_its_own_container() {
     });
     assert!(
         messages(&layout(1), seed)[0]
-            .ends_with("a file is seeded onto a volume, and none is bound there")
+            .ends_with("a seeded file requires a volume, but no volume is bound at this path")
     );
     let other = one(|p| {
         p.rendered
             .bindings
             .push(binding("vote", "/x", "net", "node/0", "own.toml"));
     });
-    assert!(messages(&layout(1), other)[0].ends_with("plugin net renders no such container"));
+    assert!(messages(&layout(1), other)[0].ends_with("plugin net does not render this container"));
 }

@@ -18,8 +18,8 @@ fn what_is_not_on_the_list_needs_a_permission_of_that_plugin() {
     assert_eq!(
         problems.iter().map(Problem::to_string).collect::<Vec<_>>(),
         [
-            "statefulset.apps/c-0: spec.template.spec.containers[net].securityContext.privileged: plugin net: a privileged container needs the permission privileged",
-            "statefulset.apps/c-0: spec.template.spec.hostNetwork: plugin net: hostNetwork needs the permission hostNetwork",
+            "statefulset.apps/c-0: spec.template.spec.containers[net].securityContext.privileged: plugin net: a privileged container requires the permission privileged",
+            "statefulset.apps/c-0: spec.template.spec.hostNetwork: plugin net: hostNetwork requires the permission hostNetwork",
         ]
     );
     assert_eq!(
@@ -53,7 +53,7 @@ fn what_a_patch_adds_is_granted_to_patches() {
     let problems = assemble(&layout, parts(1)).unwrap_err();
     assert_eq!(
         problems[0].hint(&BTreeMap::new()).unwrap(),
-        "say `--grant patches=hostNetwork` with the same command"
+        "run the command again with `--grant patches=hostNetwork`"
     );
     layout
         .granted
@@ -75,7 +75,7 @@ fn an_identity_never_runs_twice_and_nothing_foreign_is_referred_to() {
     assert_eq!(
         patched(json!({"spec": {"replicas": 2}})),
         [
-            "statefulset.apps/c-0: spec.replicas: patches: running one identity twice is never allowed"
+            "statefulset.apps/c-0: spec.replicas: patches: running several replicas with the same identity is never allowed"
         ]
     );
     let spec = |spec: Value| patched(json!({"spec": {"template": {"spec": spec}}}));
@@ -101,7 +101,8 @@ fn an_identity_never_runs_twice_and_nothing_foreign_is_referred_to() {
         let messages = spec(body);
         assert!(
             messages.len() == 1
-                && messages[0].contains(&format!("{kind}, which is not its own, is never allowed")),
+                && messages[0]
+                    .contains(&format!("{kind}, which it does not own, is never allowed")),
             "{messages:?}"
         );
     }
@@ -121,7 +122,7 @@ fn names_and_namespaces_are_the_chains() {
     assert_eq!(
         with("executor-c-0", "ns"),
         [
-            "configmap/executor-c-0: metadata.name: plugin net: a name that does not begin with c- is never allowed"
+            "configmap/executor-c-0: metadata.name: plugin net: a name that does not start with c- is never allowed"
         ]
     );
     // The head, a vault.
@@ -129,7 +130,7 @@ fn names_and_namespaces_are_the_chains() {
         assert_eq!(with(name, "ns").len(), 1);
     }
     assert!(with("c-more", "kube-system")[0].contains(
-        "namespace kube-system, in which no subject of the chain lives, is never allowed"
+        "namespace kube-system, which is not a namespace of this chain, is never allowed"
     ));
 }
 
@@ -166,7 +167,7 @@ fn a_workload_of_a_plugin_is_hardened_and_reaches_no_vault() {
     assert!(
         problems[0]
             .to_string()
-            .contains("Secret chain-c-node-0-v1, which is not its own"),
+            .contains("Secret chain-c-node-0-v1, which it does not own"),
         "{problems:?}"
     );
 }
@@ -178,7 +179,7 @@ fn names_that_are_too_long_are_refused_before_the_cluster_accepts_them() {
     let mut subject = node(0);
     subject.workload = Some(format!("statefulset/{long}"));
     layout.subjects = vec![chain(), subject];
-    assert!(messages(&layout, parts(1))[0].contains("has 53 characters, at most 52 fit"));
+    assert!(messages(&layout, parts(1))[0].contains("has 53 characters; the limit is 52"));
 }
 
 #[test]

@@ -55,20 +55,20 @@ fn half_letters_and_two_encodings_are_told_with_their_line() {
     cut.pop();
     let fault = refused(&cut);
     assert_eq!((fault.line, fault.column), (2, 5));
-    assert!(fault.what.contains("UTF-16LE") && fault.what.contains("a character is incomplete"));
+    assert!(fault.what.contains("UTF-16LE") && fault.what.contains("incomplete character"));
 
     let mut glued = wide("a: 1\n", 2, true, true);
     glued.extend(b"nodes: 4\nname: second\n");
     glued.push(b'\n');
     let fault = refused(&glued);
     assert_eq!(fault.line, 2, "{fault}");
-    assert!(fault.what.contains("two programs wrote it"), "{fault}");
+    assert!(fault.what.contains("mixed encodings"), "{fault}");
 
     let mut glued = b"a: 1\nb: 2\n".to_vec();
     glued.extend(wide("c: 3\n", 2, true, false));
     let fault = refused(&glued);
     assert_eq!(fault.line, 3, "{fault}");
-    assert!(fault.what.contains("two programs wrote it"), "{fault}");
+    assert!(fault.what.contains("mixed encodings"), "{fault}");
 }
 
 #[test]
@@ -115,12 +115,16 @@ fn a_guess_shows_the_line_and_no_secret() {
     let fault = refused(moscow);
     assert_eq!((fault.line, fault.column), (2, 7));
     assert_eq!(fault.encoding, Some("windows-1251"));
-    assert!(fault.what.contains("the 11th of the file"), "{fault}");
+    assert!(fault.what.contains("the 11th byte of the file"), "{fault}");
     assert!(
         fault.what.contains("name: \u{41c}\u{43e}\u{441}\u{43a}"),
         "{fault}"
     );
     let fault = refused(b"password: M\xfchle\n");
     assert!(fault.what.contains("`password: \u{2026}`"), "{fault}");
-    assert!(refused(&[0xff, 1, 2, 3, 0xfe, 4]).what.contains("no text"));
+    assert!(
+        refused(&[0xff, 1, 2, 3, 0xfe, 4])
+            .what
+            .contains("not a text file")
+    );
 }

@@ -53,12 +53,10 @@ pub(super) fn decode(bytes: &[u8]) -> Result<Option<String>, DecodeError> {
     let fault = if let Some(at) = appended_text(&text) {
         text.truncate(at);
         Some(format!(
-            "up to here the file is {name}, and then it is not: two programs wrote it"
+            "mixed encodings: the file changes from {name} to another encoding here, probably because another program appended to it"
         ))
     } else if sound.is_none() || !rest.is_empty() {
-        Some(format!(
-            "the file is {name}, and a character is incomplete here"
-        ))
+        Some(format!("invalid {name}: incomplete character"))
     } else {
         None
     };
