@@ -151,7 +151,7 @@ mod tests {
             ),
             (
                 "  expose: {port: 70000}\n",
-                "expected a number from 0 to 65535, found `70000`\nhint: such as `expose: {type: NodePort, port: 30004}`",
+                "expected a number from 0 to 65535, found `70000`\nhint: for example, `expose: {type: NodePort, port: 30004}`",
             ),
             (
                 "  storage: fast\n",
