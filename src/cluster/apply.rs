@@ -250,7 +250,7 @@ pub async fn restart<H: Hooks>(
     if let Some(item) = items.iter().find(|item| item.live.is_none()) {
         return Err(ClusterError::NotFound {
             what: item.kind.show(&item.id.name),
-            message: "it is not there".to_owned(),
+            message: "the object is missing from the cluster".to_owned(),
         });
     }
     hooks.fence().await?;

@@ -77,7 +77,7 @@ pub(super) fn with_changes(object: &Value, digest: &str, stored: Head) -> Result
     let what = name_of(object);
     let packed = BASE64.decode(text).map_err(|_| StoreError::Damaged {
         what: what.clone(),
-        why: format!("{CHANGED_KEY} is not base64"),
+        why: format!("{CHANGED_KEY} is not valid base64"),
     })?;
     let changed: Changed = from_json(&what, &gunzip(&what, &packed)?)?;
     if changed.replaces == digest {

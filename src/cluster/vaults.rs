@@ -16,6 +16,7 @@ use super::live::is_terminating;
 use super::object_api::ApiKind;
 use super::request::ListQuery;
 use crate::state::{ClusterNamespace, Head, SubjectRecord, VaultRef};
+use crate::suggestion::Suggestion;
 
 /// A vault that is missing, or differs from what the head has recorded.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -28,6 +29,8 @@ pub struct LostVault {
     pub place: String,
     /// What is wrong with it.
     pub state: VaultState,
+    /// The command that recreates the Secret from an extracted backup.
+    pub restore: Suggestion,
 }
 
 /// What is wrong with a vault.
@@ -48,6 +51,7 @@ impl fmt::Display for LostVault {
             name,
             place,
             state,
+            ..
         } = self;
         let state = match state {
             VaultState::Missing => "is missing",
@@ -61,8 +65,23 @@ impl fmt::Display for LostVault {
     }
 }
 
-/// The hint for lost vaults, as it is printed after `hint:`.
-pub const RESTORE: &str = "lost keys cannot be regenerated: restore the Secret from a backup with `kubectl create -f FILE`";
+/// Returns the hint for lost key Secrets, as it is printed after `hint:`. It has one command for each Secret.
+pub fn restore_hint(lost: &[LostVault]) -> String {
+    let commands: Vec<String> = lost.iter().map(|it| it.restore.to_string()).collect();
+    format!(
+        "lost keys cannot be regenerated; extract a backup with `age -d -i KEY_FILE BACKUP_FILE | tar x`, then run:\n  {}",
+        commands.join("\n  ")
+    )
+}
+
+/// Returns the command that recreates a Secret from its file in an extracted backup.
+fn restore_command(name: &str, state: VaultState) -> Suggestion {
+    let command = match state {
+        VaultState::Missing | VaultState::Terminating => Suggestion::kubectl(["create"]),
+        VaultState::Replaced => Suggestion::kubectl(["replace", "--force"]),
+    };
+    command.with(["-f".to_owned(), format!("vaults/{name}.json")])
+}
 
 /// The Secrets of one namespace by name, each with its metadata; none where they may not be listed.
 pub type Secrets = Option<BTreeMap<String, Value>>;
@@ -106,6 +125,8 @@ pub fn lost<'a>(
         let Some(there) = secrets(location) else {
             continue;
         };
+        let cluster = head.clusters.get(location.cluster);
+        let context = cluster.map_or("", |it| it.context.as_str());
         for vault in &remembered.vaults {
             if let Some(state) = vault_state(there.get(&vault.name), vault) {
                 all.push(LostVault {
@@ -113,6 +134,9 @@ pub fn lost<'a>(
                     name: vault.name.clone(),
                     place: location.to_string(),
                     state,
+                    restore: restore_command(&vault.name, state)
+                        .in_namespace(location.namespace)
+                        .in_context(context),
                 });
             }
         }

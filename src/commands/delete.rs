@@ -25,36 +25,36 @@ use crate::ui::Printer;
 
 /// Delete a chain
 ///
-/// Workloads and everything else that was applied go; volumes and keys stay,
-/// and a tombstone remembers them: creating the chain again revives it. With
-/// --purge they go too, and nothing is left.
+/// Deletes the chain's workloads and other applied objects, but keeps its keys,
+/// volumes and state. If you create the chain again, it reuses them. Use --purge
+/// to delete them permanently.
 #[derive(Debug, Clone, Args)]
 #[command(after_help = "Examples:
-  # Take a chain down, and keep its keys and volumes
+  # Delete a chain, but keep its keys and volumes
   kubectl chain delete test-chain
 
   # List what --purge would delete
   kubectl chain delete test-chain --purge --dry-run
 
-  # Remove everything for ever
+  # Permanently delete a chain with its keys and volumes
   kubectl chain delete test-chain --purge")]
 pub struct Delete {
-    /// The chain
+    /// Name of the chain
     #[arg(value_name = "NAME")]
     pub name: String,
-    /// Parts of a chain are refused, with what to type for them
+    /// Accepted only to explain how to stop or remove a node
     #[arg(value_name = "NODE", hide = true)]
     pub nodes: Vec<String>,
-    /// Delete volumes and keys too
+    /// Also delete keys and volumes, permanently
     #[arg(long)]
     pub purge: bool,
     /// Only show what would be deleted
     #[arg(long, value_enum, value_name = "WHERE", default_value = "none", num_args = 0..=1, default_missing_value = "client", require_equals = true)]
     pub dry_run: DryRun,
-    /// Do not ask
+    /// Do not ask for confirmation
     #[arg(short, long)]
     pub yes: bool,
-    /// How long to wait until everything is gone
+    /// How long to wait for all objects to be deleted
     #[arg(long, value_name = "DURATION", default_value = "5m", value_parser = super::logs::parse_duration)]
     pub timeout: Duration,
 }
@@ -65,7 +65,8 @@ impl Delete {
         let (name, printer) = (&self.name, &context.printer);
         if let Some(node) = self.nodes.first() {
             bail!(
-                "delete takes down a whole chain: it cannot delete only `{node}` of `{name}`\nhint: `{}` stops a node; to remove it for good, apply a file without it, or a smaller number: {}",
+                "cannot delete only `{node}` of chain `{name}`: this command deletes a whole chain\nhint: to stop the node, \
+                 run `{}`; to remove it permanently, apply a chain file without it, or lower the node count: {}",
                 suggest!("stop", name, node),
                 suggest!("apply", name, "--nodes", "N")
             );
@@ -76,7 +77,7 @@ impl Delete {
         let StoredHead { head, version } = self.load_head(&store, namespace).await?;
         if head.phase == Phase::Tombstone && !self.purge {
             printer.line(&format!(
-                "chain/{name} unchanged (deleted before; keys and volumes are kept)"
+                "chain/{name} unchanged (already deleted; keys and volumes kept)"
             ))?;
             printer.note(&next_steps(&head, namespace, version.is_from_git()));
             return Ok(true);
@@ -131,7 +132,7 @@ impl Delete {
         match store.load_head().await {
             Ok(Some(stored)) => Ok(stored),
             Ok(None) => bail!(
-                "no chain `{chain}` in namespace `{namespace}`\nhint: to list the chains of all namespaces, run: {}",
+                "chain `{chain}` not found in namespace `{namespace}`\nhint: to list the chains in all namespaces, run: {}",
                 suggest!("get", "-A")
             ),
             Err(StoreError::HomeElsewhere { home_reference, .. }) => {
@@ -151,7 +152,8 @@ impl Delete {
                     .in_context(context)
                     .in_namespace(&home.namespace);
                 bail!(
-                    "chain `{chain}` has only a part of its objects in namespace `{namespace}`: it can be deleted only from its home, {home}\nhint: {command}"
+                    "cannot delete chain `{chain}` from namespace `{namespace}`, which is not its primary namespace; its state is \
+                     stored in {home}\nhint: to delete the whole chain, run: {command}"
                 )
             }
             Err(error) => Err(error.into()),
@@ -221,9 +223,9 @@ impl Delete {
             return Ok(());
         }
         let what = if self.purge {
-            "with its keys and volumes, FOR EVER"
+            "and PERMANENTLY delete its keys and volumes"
         } else {
-            "(keys and volumes are kept)"
+            "and keep its keys and volumes"
         };
         let nodes = head
             .subjects
@@ -241,15 +243,15 @@ impl Delete {
         let answer = question::ask(
             printer,
             &format!(
-                "Delete chain {} of {nodes} nodes {what}? Type its name to go on:",
+                "Delete chain {} ({nodes} nodes) {what}? Type its name to confirm:",
                 self.name
             ),
-            "cannot ask for confirmation: standard input is not a terminal\nhint: pass -y to delete without being asked",
+            "cannot ask for confirmation: standard input is not a terminal\nhint: pass -y to delete without confirmation",
         )?;
         if answer == self.name {
             Ok(())
         } else {
-            bail!("not deleted")
+            bail!("the chain was not deleted")
         }
     }
 }

@@ -215,7 +215,7 @@ impl<H: Hooks> Applier<'_, H> {
 
     async fn wait_gone(&self, item: &Item<'_>) -> Result<(), ClusterError> {
         self.hooks
-            .waiting(&item.id, "is being deleted; waiting until it is gone");
+            .waiting(&item.id, "is terminating; waiting for its deletion");
         wait_gone(
             self.connection,
             &item.kind,

@@ -107,9 +107,9 @@ async fn describe_owner(
     let of_head = |home: &str, context: Option<&str>, head: &Head| {
         let deleted = head.phase == Phase::Tombstone;
         let how = if deleted {
-            "which was deleted and keeps its keys and volumes; its home is"
+            "which was deleted but still has its keys and volumes, with primary"
         } else {
-            "whose home is"
+            "with primary"
         };
         Owner::Chain {
             description: format!("{how} namespace {home:?}"),
@@ -117,7 +117,7 @@ async fn describe_owner(
             remedy: (deleted && context != Some("")).then(|| {
                 let purge = suggest!("delete", chain, "--purge").in_namespace(home);
                 let purge = purge.in_context(context.unwrap_or_default());
-                format!("if nobody needs its keys and volumes, run: {purge}")
+                format!("if you no longer need its keys and volumes, run: {purge}")
             }),
         }
     };
@@ -125,14 +125,18 @@ async fn describe_owner(
         return match head_object::from_object(record) {
             Ok(stored) => of_head(namespace, None, &stored.head),
             Err(_) => Owner::Chain {
-                description: format!("whose head in namespace {namespace:?} cannot be read"),
+                description: format!(
+                    "whose state ConfigMap in namespace {namespace:?} cannot be read"
+                ),
                 remedy: None,
             },
         };
     }
     let Ok(reference) = home_reference_object::from_object(record) else {
         return Owner::Chain {
-            description: format!("whose signpost in namespace {namespace:?} cannot be read"),
+            description: format!(
+                "whose reference ConfigMap in namespace {namespace:?} cannot be read"
+            ),
             remedy: None,
         };
     };
@@ -140,7 +144,7 @@ async fn describe_owner(
         Ok((home, head)) => of_head(&home.namespace, reference.home.context.as_deref(), &head),
         // The home cannot be read from here; the home reference still tells where it is.
         Err(error) => Owner::Chain {
-            description: format!("whose home is {}", reference.home),
+            description: format!("whose state is stored in {}", reference.home),
             remedy: matches!(error, ClusterError::HomeMissing { .. })
                 .then(|| error.hint())
                 .flatten(),
@@ -186,7 +190,7 @@ impl<H: Hooks> Applier<'_, H> {
             return Ok(());
         }
         let owner = match (its_chain, label(there, MANAGED_BY)) {
-            ("", "") => "it has no label that names an owner".to_owned(),
+            ("", "") => "it has no owner label".to_owned(),
             ("", tool) => format!("it is managed by {tool:?}"),
             (other, _) if other == chain => {
                 "it belongs to an earlier chain of the same name".to_owned()

@@ -34,14 +34,14 @@ pub(super) fn field_conflicts(what: &str, conflicts: &[FieldConflict]) -> String
 
 pub(super) fn conflict_hint(conflicts: &[FieldConflict]) -> String {
     let mut text = String::from(
-        "another manager owns these fields. Three ways out:\n\
-         * to make kubectl chain their manager, run the command again with --force-conflicts\n\
-         * to leave them to the other manager, give the same value under `patches` in chain.yaml, or remove the field there\n\
-         * to let the other manager give them up, undo its change (kubectl apply --server-side of an object without them)",
+        "another field manager owns these fields; do one of the following:\n* to take ownership of the fields, run the \
+         command again with --force-conflicts\n* to leave them to the other manager, set the same values under \
+         `patches` in chain.yaml, or remove the fields there\n* to make the other manager release them, undo its \
+         change with a server-side apply that omits the fields",
     );
     if conflicts.iter().any(|c| c.path == ".spec.replicas") {
         text = format!(
-            "{text}\na node is scaled with `{}` and `{}`, not with kubectl scale: they record what is wanted",
+            "{text}\nto stop or start a node, use `{}` or `{}` instead of scaling its workload, so that the chain's state records the change",
             suggest!("stop", "NODE"),
             suggest!("start", "NODE")
         );

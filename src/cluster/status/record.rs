@@ -11,7 +11,7 @@ use crate::cluster::error::one_line;
 use crate::cluster::live::is_terminating;
 use crate::cluster::object_api::show_object;
 use crate::cluster::reasons::list;
-use crate::cluster::vaults::{self, RESTORE};
+use crate::cluster::vaults;
 use crate::spec::Stopped;
 use crate::state::{Activity, Head, ObjectId, Phase, Revision, StoreError, SubjectRecord};
 use crate::suggestion::suggest;
@@ -78,7 +78,8 @@ impl RecordedChain<'_> {
                 at(location.cluster, location.namespace)?.secrets()
             };
             for vault in vaults::lost(head, secrets) {
-                chain.fault(vault.to_string(), Some(RESTORE.to_owned()));
+                let hint = vaults::restore_hint(std::slice::from_ref(&vault));
+                chain.fault(vault.to_string(), Some(hint));
             }
         }
         chain.faults.extend(Fault::of_lost_volumes(head, self.home));

@@ -4,7 +4,7 @@ use std::fmt::Write as _;
 
 use anyhow::bail;
 
-use crate::cluster::vaults::{KnownSecrets, RESTORE};
+use crate::cluster::vaults::{KnownSecrets, restore_hint};
 use crate::state::Head;
 use crate::ui::{Level, Message, Printer};
 
@@ -33,10 +33,11 @@ pub fn check(
     for vault in &lost {
         let _ = write!(text, "\n  {vault}");
     }
+    let restore = restore_hint(&lost);
     if stops {
-        let hint = format!("{RESTORE}; nodes cannot start again without their keys");
+        let hint = format!("nodes cannot start again without their keys, and {restore}");
         printer.message(&Message::new(Level::Warning, text).hint(Some(hint)));
         return Ok(());
     }
-    bail!("{text}\nhint: {RESTORE}, then run the same command again")
+    bail!("{text}\nhint: {restore}\nhint: after you restore the keys, run the same command again")
 }

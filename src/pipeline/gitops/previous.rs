@@ -22,7 +22,7 @@ const UNUSED_SINCE: &str = "chain.dev/unused-since-revision";
 /// A file of the folder cannot be read.
 #[derive(Debug, thiserror::Error)]
 #[error(
-    "cannot read {path}: {cause}\nhint: restore the file from Git; it lists what running pods mount"
+    "cannot read {path}: {cause}\nhint: restore the file from Git; it lists the objects that running pods mount"
 )]
 pub struct PreviousFolderError {
     path: PathBuf,

@@ -62,7 +62,7 @@ function draw(chart, ledger) {
 /** @param {Ledger} ledger */
 function create(ledger) {
   const chart = shape("svg", { viewBox: `0 0 ${WIDTH} ${HEIGHT}`, class: "bars", role: "img" });
-  chart.setAttribute("aria-label", "Time for each of the newest blocks");
+  chart.setAttribute("aria-label", "Block times of the latest blocks");
   return element(
     "article",
     "ledger",

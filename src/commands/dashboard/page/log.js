@@ -46,7 +46,7 @@ export async function openLog(chain, node, container) {
     try {
       answer = await (await fetch(`log?${query}`)).json();
     } catch {
-      answer = { problem: "The program does not answer." };
+      answer = { problem: "The dashboard server is not responding." };
     }
     if (own !== opened) {
       return;
@@ -65,7 +65,7 @@ function show(page, { problem, container, lines }) {
     /** @type {HTMLSelectElement} */ (byId("container")).value = container;
   }
   const text = problem ?? (lines ?? []).map((line) => line.text).join("\n");
-  const shown = text || "It has said nothing yet.";
+  const shown = text || "No log output yet.";
   if (page.textContent === shown) {
     return;
   }

@@ -96,7 +96,7 @@ function show() {
   }
   const { chains, problem } = known;
   const chain = chosen();
-  write(byId("notice"), problem ?? (chain ? "" : "There is no chain here."));
+  write(byId("notice"), problem ?? (chain ? "" : "No chains found."));
   toggle(byId("notice"), problem !== null || !chain);
   toggle(byId("chain"), chain !== undefined);
   showChains(chains);
@@ -108,7 +108,7 @@ function show() {
   write(byId("name"), chain.name);
   const where = [chain.stack, `namespace ${chain.namespace}`, known.context];
   const about = where.filter((it) => it !== "").join(" · ");
-  write(byId("about"), chain.activity ? `${about} · ${chain.activity} is under way` : about);
+  write(byId("about"), chain.activity ? `${about} · ${chain.activity} in progress` : about);
   showLedgers(chain);
   showNetwork(chain, open);
   showNodes(chain, filter.value.trim(), open);
@@ -148,7 +148,7 @@ follow(
   },
   () => {
     document.body.classList.add("lost");
-    write(byId("notice"), "The program that serves this page does not answer. What you see is old.");
+    write(byId("notice"), "The dashboard server is not responding. This page may be out of date.");
     toggle(byId("notice"), true);
   },
 );

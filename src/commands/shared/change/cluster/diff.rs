@@ -29,7 +29,7 @@ impl ClusterRun<'_> {
     /// Prints the rest of the plan, and the differences. True when there are none.
     pub(super) async fn diff(&self) -> anyhow::Result<bool> {
         for line in self.spec_changes().await? {
-            self.printer.note(&format!("plan: file: {line}"));
+            self.printer.note(&format!("plan: configuration: {line}"));
         }
         let checks = [
             self.prepared.check_not_from_git().map_err(Into::into),
@@ -59,11 +59,11 @@ impl ClusterRun<'_> {
         }
         for id in &kept {
             let why = if prune::holds_data(id) {
-                "it holds data"
+                "it contains data"
             } else {
-                "it is not only the chain's"
+                "it is not owned by this chain alone"
             };
-            self.printer.note(&format!("plan: kept: {id}: {why}"));
+            self.printer.note(&format!("plan: keep {id}: {why}"));
         }
         let files = changes
             .iter()
@@ -188,7 +188,7 @@ impl ClusterRun<'_> {
         let reasons = restarts.iter().map(|(_, name, why)| (name.as_str(), why));
         let mut lines: Vec<String> = group_by_reason(reasons)
             .into_iter()
-            .map(|line| format!("plan: restarts: {line}"))
+            .map(|line| format!("plan: restart {line}"))
             .collect();
         for group in &self.groups {
             let of_group = restarts
@@ -197,7 +197,7 @@ impl ClusterRun<'_> {
             let names: Vec<&str> = of_group.map(|(_, name, _)| name.as_str()).collect();
             if names.len() > 1 {
                 lines.push(format!(
-                    "plan: order: of {} at most {} at once, each ready before the next",
+                    "plan: restart order: {}, at most {} at a time, waiting for each to be ready",
                     list(&names),
                     group.max_unavailable.max(1)
                 ));

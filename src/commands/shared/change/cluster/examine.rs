@@ -80,10 +80,12 @@ impl ClusterRun<'_> {
         let chain = &self.request.resolved.chain;
         let diff = suggest!("diff", chain);
         let hint = if part.from_git {
-            format!("`{diff}` shows it whole; to restore it, sync the chain with Argo CD or Flux")
+            format!(
+                "to see all differences, run `{diff}`; to revert them, sync the chain with Argo CD or Flux"
+            )
         } else {
             let apply = suggest!("apply", chain);
-            format!("`{diff}` shows it whole, and `{apply}` sets it right")
+            format!("to see all differences, run `{diff}`; to revert them, run `{apply}`")
         };
         for change in changed {
             let (Some(live), Some(merged)) = (&change.live, &change.merged) else {
@@ -92,7 +94,10 @@ impl ClusterRun<'_> {
             let fields = changes::summary(&changes::changes(live, merged), MAX_NAMED);
             findings.push(Finding {
                 severity: Severity::Warning,
-                message: format!("{} is not as apply would have it: {fields}", change.id),
+                message: format!(
+                    "{} differs from the chain's configuration: {fields}",
+                    change.id
+                ),
                 hint: Some(hint.clone()),
                 claim: None,
             });
