@@ -94,6 +94,14 @@ fn a_gate_stands_every_fault_and_opens_no_sooner_than_the_node_is_back() {
     }
 }
 
+/// A Gateway that has not reconnected to the last orderer would lose its quorum when the next one stops.
+#[test]
+fn peers_get_time_to_reconnect_to_a_bft_orderer() {
+    let (mut network, mut ledger) = brought_up(Release::V3_1, Orderers::Bft, 4);
+    run_operation(&mut network, &mut ledger, "orderer-gate", ORDERER);
+    assert_eq!(network.log.slept_ms, 15_000);
+}
+
 /// Without restarts the hook `gate` succeeds after one check.
 #[test]
 fn a_gate_is_open_where_all_is_well() {

@@ -44,6 +44,9 @@ const EXPIRY_CHECK_EVERY_MS: u64 = 5_000;
 /// How long a peer that has all blocks waits for gossip, in milliseconds. Peers retry a lost connection every 25 seconds, and
 /// update the metric every 5 seconds.
 const GOSSIP_WAIT_MS: u64 = 35_000;
+/// How long peers get to reconnect to a restarted BFT orderer, in milliseconds. A Gateway must reach a quorum of the orderers, and
+/// no metric shows its connections. After an outage of up to 20 seconds, gRPC's backoff ends within this time.
+const BFT_RECONNECT_MS: u32 = 15_000;
 
 /// Another node of this party, with which the restarted one is compared.
 #[derive(Debug)]
@@ -219,7 +222,9 @@ impl Gate {
                 }),
             };
             // A node that did not answer may be down, or only the request was lost: ask once more.
-            let is_partial = snapshot.is_some_and(|it| it.others.len() < self.others.len());
+            let is_partial = snapshot
+                .as_ref()
+                .is_some_and(|it| it.others.len() < self.others.len());
             if missing.is_none() && is_partial && !std::mem::replace(&mut has_asked_again, true) {
                 continue;
             }
@@ -228,6 +233,13 @@ impl Gate {
                 channel_without_quorum,
             }) = missing
             else {
+                let mut channels = snapshot.iter().flat_map(|last| last.mine.channels.values());
+                if channels.any(|channel| channel.bft_leader.is_some_and(|leader| leader > 0)) {
+                    let progress = format!("waiting for peers to reconnect to {name}");
+                    runner
+                        .sleep(&self.subject.id, &progress, BFT_RECONNECT_MS)
+                        .await;
+                }
                 let text = format!("{name} is active in its channels");
                 return Ok(report(text, &json!({})));
             };
