@@ -6,7 +6,7 @@
 
 mod violations;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 use std::io::Read as _;
 use std::path::Path;
@@ -43,6 +43,8 @@ pub struct Options {
     pub public: Map<String, Value>,
     /// What may not, by property.
     pub secret: BTreeMap<String, Secret>,
+    /// The names of the options that the user set.
+    pub given: BTreeSet<String>,
 }
 
 impl Options {
@@ -92,6 +94,9 @@ pub fn is_secret(schema: &Value) -> bool {
 /// whose object names do not begin with the chain's name.
 pub const NAME_TAKEN: &str = "x-chain-name-taken";
 
+/// The key in an option's schema for its default in earlier releases. A chain that has this value keeps it.
+pub const PREVIOUS_DEFAULT: &str = "x-chain-previous-default";
+
 /// The stack's hint under [`NAME_TAKEN`]; empty when it has none.
 pub fn name_taken(schema: &Value) -> &str {
     properties(schema)
@@ -114,7 +119,10 @@ pub fn check(
     given: &Map<String, Value>,
     folder: &Path,
 ) -> Result<Options, Vec<OptionFault>> {
-    let mut options = Options::default();
+    let mut options = Options {
+        given: given.keys().cloned().collect(),
+        ..Options::default()
+    };
     let mut faults = Vec::new();
     let known: BTreeMap<&str, &Value> = properties(schema)
         .map(|(name, schema)| (name.as_str(), schema))
@@ -132,7 +140,7 @@ pub fn check(
                 {
                     faults.push(fault(
                         format!("/{name}"),
-                        format!("option `{property}` is given twice"),
+                        format!("option `{property}` is set twice"),
                     ));
                 }
             }
@@ -166,6 +174,7 @@ pub fn unchanged_defaults(schema: &Value, given: &Map<String, Value>) -> Option<
             .all(|(name, value)| public.get(name) == Some(value));
     is_unchanged.then(|| Options {
         public,
+        given: given.keys().cloned().collect(),
         ..Options::default()
     })
 }
@@ -198,7 +207,7 @@ fn parse_option(
         if is_secret(property) {
             let text = value
                 .as_str()
-                .ok_or_else(|| fault(&pointer, format!("option `{name}`: expected text")))?;
+                .ok_or_else(|| fault(&pointer, format!("option `{name}`: expected a string")))?;
             return Ok(ParsedOption::Secret(name.to_owned(), text.to_owned()));
         }
         if is_file(property) {
@@ -227,7 +236,7 @@ fn parse_option(
         };
         let source = value
             .as_str()
-            .ok_or_else(|| fault(&pointer, format!("option `{name}`: expected text")))?;
+            .ok_or_else(|| fault(&pointer, format!("option `{name}`: expected a string")))?;
         let is_encoded = known
             .get(property)
             .and_then(|it| it.get("contentEncoding"))
@@ -253,9 +262,9 @@ fn parse_option(
     let hint = nearest(name, names.iter().map(String::as_str))
         .map(|near| format!("did you mean `{near}`?"));
     let list = if names.is_empty() {
-        "it has none".to_owned()
+        "the plugin has no options".to_owned()
     } else {
-        format!("known: {}", names.join(", "))
+        format!("known options: {}", names.join(", "))
     };
     Err(OptionFault {
         pointer,
@@ -274,7 +283,7 @@ fn read(path: &str, folder: &Path, name: &str, pointer: &str) -> Result<String, 
     let bytes = read_bytes(path, folder, name, pointer)?;
     // The content is never shown in messages: it may be a password.
     let text = decode_unicode(bytes).map_err(|cause| refuse(&cause))?;
-    let text = text.map_err(|_| refuse(&"it is not UTF-8; save it with that encoding"))?;
+    let text = text.map_err(|_| refuse(&"the file is not valid UTF-8; save it as UTF-8"))?;
     if text.trim().is_empty() {
         return Err(fault(
             pointer,
@@ -301,7 +310,12 @@ fn read_bytes(
     };
     result.map_err(|cause| cannot_read(path, name, pointer, &cause))?;
     if bytes.len() as u64 > MAX_FILE_BYTES {
-        return Err(cannot_read(path, name, pointer, &"it is larger than 1 MiB"));
+        return Err(cannot_read(
+            path,
+            name,
+            pointer,
+            &"the file is larger than 1 MiB",
+        ));
     }
     Ok(bytes)
 }

@@ -50,6 +50,7 @@ pub fn expand(
         options::check_node(&entry.options, index)?;
     }
     let places = places(spec, existing, next, now_ms)?;
+    check_node_count(spec, &places)?;
     new_subjects
         .exposure
         .check(places.last().map_or(0, |place| place.ordinal))?;
@@ -139,7 +140,7 @@ impl<'a> NewSubjects<'a> {
             return Err(refuse_with(
                 "cluster",
                 &path,
-                format!("there is no cluster {cluster}"),
+                format!("cluster {cluster} is not defined"),
                 hint,
             ));
         }
@@ -201,6 +202,29 @@ fn host_port(host: &str, number: u16) -> String {
     }
 }
 
+/// Refuses more nodes than fit into the client's node list, which is one key of a `ConfigMap`.
+fn check_node_count(spec: &ExpandSpec, places: &[PlannedNode<'_>]) -> Result<(), Diagnostics> {
+    /// Maximum size of a `ConfigMap`.
+    const MAX_BYTES: usize = 1 << 20;
+    /// Size of the shortest entry of the list, without its host name.
+    const ENTRY_BYTES: usize = 160;
+    let mut bytes = 0;
+    let fitting = places.iter().take_while(|place| {
+        let service = names::workload(&spec.chain, &place.name).len();
+        let host = place.entry.host.as_ref().map_or(service, String::len);
+        bytes += ENTRY_BYTES + service.min(host);
+        bytes <= MAX_BYTES
+    });
+    let (max, count) = (fitting.count(), places.len());
+    if max == count {
+        return Ok(());
+    }
+    let message = format!(
+        "too many nodes: {count}; the node list must fit into a ConfigMap (1 MiB), which holds at most {max}"
+    );
+    Err(vec![error("limit", "/nodes", message)])
+}
+
 /// Refuses names that Kubernetes does not accept, and names that would give two objects the same name.
 fn check_names(spec: &ExpandSpec, places: &[PlannedNode<'_>]) -> Result<(), Diagnostics> {
     let mut faults = Vec::new();
@@ -214,7 +238,12 @@ fn check_names(spec: &ExpandSpec, places: &[PlannedNode<'_>]) -> Result<(), Diag
             [place.name.clone(), names::outside(&place.name)]
                 .into_iter()
                 .find(|name| !taken.insert(name.clone()))
-                .map(|name| format!("node name {}: another object is called {name}", place.name))
+                .map(|name| {
+                    format!(
+                        "node name {} conflicts with another object named {name}",
+                        place.name
+                    )
+                })
         });
         faults.extend(why.map(|why| error("name", &place.name_pointer(), why)));
     }

@@ -4,7 +4,7 @@ use std::fmt::Write as _;
 
 use anyhow::bail;
 
-use crate::cluster::vaults::{KnownSecrets, RESTORE};
+use crate::cluster::vaults::{KnownSecrets, restore_hint};
 use crate::state::Head;
 use crate::ui::{Level, Message, Printer};
 
@@ -21,7 +21,7 @@ pub fn check(
 ) -> anyhow::Result<()> {
     for place in secrets.forbidden_namespaces() {
         printer.note(&format!(
-            "cannot check whether the keys of chain {} exist: you may not list Secrets in {place}",
+            "cannot check whether the keys of chain {} exist: no permission to list Secrets in {place}",
             head.chain
         ));
     }
@@ -29,14 +29,15 @@ pub fn check(
     if lost.is_empty() {
         return Ok(());
     }
-    let mut text = format!("keys of chain `{}` are lost:", head.chain);
+    let mut text = format!("keys of chain `{}` are missing:", head.chain);
     for vault in &lost {
         let _ = write!(text, "\n  {vault}");
     }
+    let restore = restore_hint(&lost);
     if stops {
-        let hint = format!("{RESTORE}; until then nodes whose keys are lost cannot start again");
+        let hint = format!("nodes cannot start again without their keys, and {restore}");
         printer.message(&Message::new(Level::Warning, text).hint(Some(hint)));
         return Ok(());
     }
-    bail!("{text}\nhint: {RESTORE}, then run the same command again")
+    bail!("{text}\nhint: {restore}\nhint: after you restore the keys, run the same command again")
 }

@@ -94,13 +94,21 @@ fn a_gate_stands_every_fault_and_opens_no_sooner_than_the_node_is_back() {
     }
 }
 
+/// A Gateway that has not reconnected to the last orderer would lose its quorum when the next one stops.
+#[test]
+fn peers_get_time_to_reconnect_to_a_bft_orderer() {
+    let (mut network, mut ledger) = brought_up(Release::V3_1, Orderers::Bft, 4);
+    run_operation(&mut network, &mut ledger, "orderer-gate", ORDERER);
+    assert_eq!(network.log.slept_ms, 15_000);
+}
+
 /// Without restarts the hook `gate` succeeds after one check.
 #[test]
 fn a_gate_is_open_where_all_is_well() {
     let (mut network, mut ledger) = brought_up(Release::V2_5, Orderers::Raft, 3);
     for (gate, node) in [("orderer-gate", ORDERER), ("peer-gate", PEER)] {
         let report = run_operation(&mut network, &mut ledger, gate, node);
-        assert!(report.text.contains("is back in its channels"));
+        assert!(report.text.contains("is active in its channels"));
         assert_eq!(network.log.turns, 2, "{gate}");
         assert_eq!(network.log.slept_ms, 0, "{gate}");
     }
@@ -117,8 +125,8 @@ fn a_gate_says_what_is_missing_and_gives_up() {
     let fault = run_with_faults(&mut network, &mut ledger, what, &json!({}), &Faults::none());
     let text = format!("{:?}", fault.unwrap_err());
     for part in [
-        "orderer1.orderer is ready again",
-        "only follows channel mychannel",
+        "the pod of orderer1.orderer is ready",
+        "is a follower of channel mychannel",
         "kubectl chain logs orderer1.orderer",
     ] {
         assert!(text.contains(part), "{part}: {text}");

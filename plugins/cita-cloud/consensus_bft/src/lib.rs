@@ -15,7 +15,7 @@
 
 mod node_key;
 
-use chain_plugin_sdk::descriptor::{Descriptor, KeptSpec, Phase, Port, Take};
+use chain_plugin_sdk::descriptor::{Descriptor, KeptSpec, Phase, Port, SecretRequest};
 use chain_plugin_sdk::{
     CallContext, Change, Delivery, Diagnostics, Host, Operate, Outcome, Plugin, Provisioned,
     Rendered, Request, Topology, Turn, export_plugin,
@@ -51,7 +51,7 @@ impl Plugin for Consensus {
             secret,
             ..KeptSpec::default()
         };
-        let take = |item: &str| Take {
+        let take = |item: &str| SecretRequest {
             role: "kms".to_owned(),
             item: item.to_owned(),
             phases: vec![Phase::Provision],
@@ -69,7 +69,7 @@ impl Plugin for Consensus {
             takes: vec![take(kms_db::FILE_NAME), take(kms::KEY_FILE)],
             operations: vec![quorum(
                 VOTERS,
-                "who votes, and how many must run",
+                "list the validators and the number required for quorum",
                 &["node"],
             )],
             ports: vec![port()],
@@ -78,7 +78,7 @@ impl Plugin for Consensus {
             ..container::descriptor(
                 SERVICE,
                 "consensus_bft",
-                "consensus: against byzantine faults; goes on with more than two thirds of the validators",
+                "consensus: Byzantine fault tolerant; requires more than two thirds of the validators",
                 "citacloud/consensus_bft:v5.0.0",
             )
         }

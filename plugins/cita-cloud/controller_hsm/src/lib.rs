@@ -16,7 +16,7 @@
 mod options;
 mod probe;
 
-use chain_plugin_sdk::descriptor::{Descriptor, Phase, Port, Take};
+use chain_plugin_sdk::descriptor::{Descriptor, Phase, Port, SecretRequest};
 use chain_plugin_sdk::serde_json::{Value, json};
 use chain_plugin_sdk::{
     Blob, CallContext, Configured, Diagnostics, Plugin, Provisioned, Rendered, Topology, error,
@@ -67,7 +67,7 @@ impl Plugin for Controller {
                 need(Phase::Render, crypto::ROLE, Phase::Provision, "node", false),
             ],
             // To mount it is enough.
-            takes: vec![Take {
+            takes: vec![SecretRequest {
                 role: crypto::ROLE.to_owned(),
                 item: file::PRIVATE_KEY.to_owned(),
                 phases: Vec::new(),
@@ -220,12 +220,18 @@ impl Controller {
         for node in founders {
             let facts: ServiceFacts = at.fact(&node.id, "consensus")?;
             let address = facts.validator_address.ok_or_else(|| {
-                let message = format!("the consensus gave no validator address of {}", node.id);
+                let message = format!(
+                    "the consensus plugin returned no validator address for {}",
+                    node.id
+                );
                 vec![error("facts", "", message)]
             })?;
             if validators.contains(&address) {
-                let message = format!("{} has the account of another node, {address}", node.id);
-                let hint = "an account that is there already belongs to one node: say its key under that node alone";
+                let message = format!(
+                    "{} has the same account as another node: {address}",
+                    node.id
+                );
+                let hint = "each node needs its own account; set `privateKeyFile` on one node only";
                 return Err(vec![error("account", "", message).hint(hint)]);
             }
             validators.push(address);

@@ -21,7 +21,7 @@ mod options;
 mod overrides;
 mod revocation;
 
-use chain_plugin_sdk::descriptor::{Descriptor, Phase, Take};
+use chain_plugin_sdk::descriptor::{Descriptor, Phase, SecretRequest};
 use chain_plugin_sdk::{
     CallContext, Diagnostics, Plugin, Rendered, RenderedBuilder, Topology, export_plugin,
     reference, warning,
@@ -79,7 +79,7 @@ impl Plugin for Peer {
             }
         }
         let mut takes = takes_identity();
-        takes.push(Take {
+        takes.push(SecretRequest {
             role: role::STATE_DB.to_owned(),
             item: PASSWORD.to_owned(),
             phases: Vec::new(),
@@ -107,7 +107,7 @@ impl Plugin for Peer {
             ..plugin(
                 "fabric_peer",
                 role::PEER,
-                "peers: endorse, commit, and keep the ledger",
+                "peers: endorse and commit transactions, and store the ledger",
                 &Release::ALL,
             )
         }
@@ -182,7 +182,8 @@ impl Plugin for Peer {
             builder = builder.env(CONTAINER, variable, password);
         }
         if options.names_images() && !runtime.uses_docker() {
-            let why = "options `chaincodeBuilder`, `chaincodeGo`, `chaincodeJava` and `chaincodeNode` have no effect: no docker daemon builds chaincode here";
+            let why = "options `chaincodeBuilder`, `chaincodeGo`, `chaincodeJava` and `chaincodeNode` have no effect: this chain \
+             does not build chaincode with a Docker daemon";
             builder = builder.note(warning("option", "", why));
         }
         builder = overrides.mount(at, builder);

@@ -17,7 +17,7 @@ mod take_over;
 use std::error::Error;
 
 use chain_plugin_sdk::descriptor::Format;
-use chain_plugin_sdk::{Blob, Convert, Diagnostics, Host, Topology, beside};
+use chain_plugin_sdk::{Blob, Convert, Diagnostics, Host, Topology, companion_files};
 use quorum_formats::qubernetes::{NodeEntry, Qubernetes, QubernetesError};
 use quorum_service::fault::{refuse, refuse_with};
 use quorum_service::{CLIENT, CONSENSUS, EXPLORER, MONITOR, PRIVACY, RELEASE, STACK};
@@ -64,12 +64,12 @@ pub struct Converter;
 impl Convert for Converter {
     fn read(format: &str, mut files: Vec<Blob>) -> Result<(String, Diagnostics), Diagnostics> {
         known(format)?;
-        let mut found_keys = FoundKeys::new(beside::take(&mut files));
+        let mut found_keys = FoundKeys::new(companion_files::take_listing(&mut files));
         let mut texts = files
             .iter()
             .map(|file| {
                 str::from_utf8(&file.bytes)
-                    .map_err(|_| refuse(QUBERNETES, "", format!("{} is no text", file.name)))
+                    .map_err(|_| refuse(QUBERNETES, "", format!("{} is not UTF-8 text", file.name)))
             })
             .collect::<Result<Vec<_>, _>>()?;
         let mut live = LiveObjects::default();
@@ -81,9 +81,9 @@ impl Convert for Converter {
         let (text, second) = match texts.as_slice() {
             [text] => (*text, None),
             [text, second] => (*text, Some(*second)),
-            [] => return Err(refuse(QUBERNETES, "", "there is no file")),
+            [] => return Err(refuse(QUBERNETES, "", "no input file")),
             _ => {
-                let message = "there are more files than qubernetes.yaml and the nodes.yaml of the schema before 0.1.3";
+                let message = "too many files: expected qubernetes.yaml, plus nodes.yaml for the schema before 0.1.3";
                 return Err(refuse(QUBERNETES, "", message));
             }
         };
@@ -111,8 +111,8 @@ fn known(format: &str) -> Result<(), Diagnostics> {
     Err(refuse_with(
         "format",
         "",
-        format!("the format {format} is not known"),
-        format!("known: {QUBERNETES}"),
+        format!("unknown format {format}"),
+        format!("supported formats: {QUBERNETES}"),
     ))
 }
 
@@ -135,7 +135,8 @@ fn network(
 ) -> Result<(Value, Diagnostics), Diagnostics> {
     let mut read = Qubernetes::parse_with_nodes(text, second).map_err(|it| fault(&it))?;
     if second.is_some() && !read.legacy {
-        let message = "the file names its nodes itself; a second file belongs to the schema before 0.1.3 only";
+        let message =
+            "the file already lists its nodes; only the schema before 0.1.3 uses a second file";
         return Err(refuse(QUBERNETES, "", message));
     }
     let mut notes = Notes::new(text, &read).map_err(|it| fault(&it))?;
