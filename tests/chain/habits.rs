@@ -297,3 +297,22 @@ async fn scale_changes_an_existing_chain_and_get_watches_it() {
     tool.run("delete a --purge -y");
     tool.run("wait a --for=delete --timeout=0");
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn run_omits_internal_hooks_and_aligns_tables() {
+    let admin = plane().namespace("habits-run").await;
+    let tool = Tool::new(&admin.namespace);
+    tool.run("create demo --stack evm --nodes 2");
+    let listed = tool.run("run");
+    assert!(listed.contains("\nvalidators "), "{listed}");
+    assert!(!listed.contains("\ncatch-up "), "{listed}");
+    assert!(tool.run("run -o json").contains("\"catch-up\""));
+
+    let table = tool.run("run endpoints");
+    let mut lines = table.lines();
+    let header = lines.next().unwrap();
+    let columns: Vec<&str> = header.split_whitespace().collect();
+    assert_eq!(columns, ["NODE", "PORT", "INTERNAL", "EXTERNAL"]);
+    let offsets: Vec<_> = lines.map(|line| line.find("demo-node")).collect();
+    assert_eq!(offsets, [header.find("INTERNAL"); 10], "{table}");
+}
