@@ -182,11 +182,7 @@ impl Restore {
             .printer
             .line(&format!("chain/{chain} restored in namespace {home}"))?;
         for other in others {
-            let there = &other.connection;
-            let mut delete = suggest!("delete", chain, "--purge").in_namespace(&there.namespace);
-            if there.context_name != connection.context_name {
-                delete = delete.in_context(&there.context_name);
-            }
+            let delete = other.target(suggest!("delete", chain, "--purge"));
             context.printer.note(&format!(
                 "the other copy must not start again; to delete it and its data, run: {delete}"
             ));
