@@ -33,11 +33,11 @@ use crate::ui::Printer;
 /// List, install, build and check plugins
 #[derive(Debug, Clone, Subcommand)]
 #[command(after_help = "Examples:
-  # What there is, and what one of them takes and gives
+  # List the plugins of a stack, and show the details of one
   kubectl chain plugin list --stack quorum
   kubectl chain plugin info qbft
 
-  # One of somebody else's
+  # Install a third-party plugin
   kubectl chain plugin install ./storage_example.wasm")]
 #[allow(missing_docs)]
 pub enum PluginCommand {
@@ -68,7 +68,7 @@ pub enum Format {
     Json,
     /// YAML
     Yaml,
-    /// One name a line
+    /// One name per line
     Name,
 }
 

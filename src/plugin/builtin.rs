@@ -14,7 +14,7 @@ use zstd::zstd_safe::{DCtx, get_error_name};
 
 /// Precompiled code of a component.
 #[derive(Debug, Clone, Copy)]
-#[allow(dead_code, reason = "a build without plugins has none")]
+#[allow(dead_code, reason = "this build has no built-in plugins")]
 pub enum Code {
     /// Ready to run, aligned to a page.
     Ready(&'static [u8]),
@@ -24,7 +24,7 @@ pub enum Code {
 
 /// Where the code of a plugin is in the archive.
 #[derive(Debug, Clone, Copy)]
-#[allow(dead_code, reason = "a build without plugins has none")]
+#[allow(dead_code, reason = "this build has no built-in plugins")]
 pub struct Frame {
     /// The plugin's index among the built-in ones.
     own: usize,
@@ -49,7 +49,7 @@ pub fn ready(code: Code) -> io::Result<&'static [u8]> {
         Code::Ready(code) => return Ok(code),
         Code::Packed(frame) => frame,
     };
-    let damaged = || io::Error::other("the archive of built-in plugins is damaged");
+    let damaged = || io::Error::other("the archive of built-in plugins is corrupt");
     let base: &'static [u8] = match frame.base.map(|base| BUILT_IN.get(base)) {
         None => &[],
         Some(Some((_, _, code))) => ready(*code)?,
@@ -59,7 +59,7 @@ pub fn ready(code: Code) -> io::Result<&'static [u8]> {
     slot.get_or_init(|| unpack(frame, base).map_err(|fault| fault.to_string()))
         .as_ref()
         .copied()
-        .map_err(|fault| io::Error::other(format!("the archive of built-in plugins: {fault}")))
+        .map_err(|fault| io::Error::other(format!("cannot unpack the built-in plugins: {fault}")))
 }
 
 /// Whether a plugin was compiled for another processor than this program. wasmtime refuses it then.
@@ -79,21 +79,23 @@ fn unpack(frame: Frame, base: &'static [u8]) -> io::Result<&'static [u8]> {
         .at
         .checked_add(frame.packed)
         .and_then(|end| PACKED.get(frame.at..end))
-        .ok_or_else(|| io::Error::other("it is shorter than it should be"))?;
+        .ok_or_else(|| io::Error::other("the archive is truncated"))?;
     let page = rustix::param::page_size();
     let memory = vec![0_u8; frame.unpacked + page].leak();
     let start = memory.as_ptr().align_offset(page);
     let place = memory
         .get_mut(start..)
         .and_then(|rest| rest.get_mut(..frame.unpacked))
-        .ok_or_else(|| io::Error::other("memory cannot be aligned"))?;
+        .ok_or_else(|| io::Error::other("cannot align memory"))?;
     let mut context = DCtx::create();
     context.ref_prefix(base).map_err(fault)?;
     let length = context.decompress(place, packed).map_err(fault)?;
     if length == frame.unpacked {
         Ok(place)
     } else {
-        Err(io::Error::other("it unpacks to less than it should"))
+        Err(io::Error::other(
+            "the unpacked data is shorter than expected",
+        ))
     }
 }
 

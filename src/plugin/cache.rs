@@ -55,11 +55,11 @@ impl Cache {
             code: String::new(),
             path: String::new(),
             message: format!(
-                "{} cannot be used, so each command compiles plugins again: {fault}",
+                "cannot use the cache directory {}, so every command recompiles plugins: {fault}",
                 folder.display()
             ),
             hint: Some(
-                "KUBECTL_CHAIN_CACHE=DIR names another folder; empty, it says that none is wanted"
+                "set KUBECTL_CHAIN_CACHE to another directory, or to an empty value to disable the cache"
                     .to_owned(),
             ),
         })
@@ -174,7 +174,7 @@ mod tests {
         let plugin = Plugin::built_in(descriptor, digest, Code::Ready(bytes.leak())).unwrap();
         let fault = plugin.interfaces(&Runtime::new().unwrap()).unwrap_err();
         let said = fault.to_string();
-        assert!(said.contains("packed for another processor"), "{said}");
+        assert!(said.contains("another CPU architecture"), "{said}");
         assert!(said.contains("\nhint: download"), "{said}");
     }
 }

@@ -93,7 +93,7 @@ impl Catalog {
                 return Err(PluginError::Foreign {
                     plugin: path.display().to_string(),
                     cause: format!(
-                        "its name `{}` is taken by {}; give it another name",
+                        "the name `{}` is already used by {}; rename one of the plugins",
                         plugin.name(),
                         old.origin
                     ),

@@ -160,7 +160,7 @@ impl Plugin {
         if bytes.len() as u64 > MAX_FILE_BYTES {
             return Err(PluginError::Foreign {
                 plugin: path.display().to_string(),
-                cause: format!("it is larger than {} MiB", MAX_FILE_BYTES >> 20),
+                cause: format!("the file is larger than {} MiB", MAX_FILE_BYTES >> 20),
             });
         }
         Self::from_component(&path.display().to_string(), bytes)
@@ -173,22 +173,22 @@ impl Plugin {
             cause,
         };
         if !bytes.starts_with(b"\0asm") {
-            return Err(foreign("it is not a WebAssembly component".to_owned()));
+            return Err(foreign("not a WebAssembly component".to_owned()));
         }
         let contract = section::read(&bytes, section::CONTRACT)
-            .map_err(|fault| foreign(format!("it is not a WebAssembly component: {fault}")))?
+            .map_err(|fault| foreign(format!("not a WebAssembly component: {fault}")))?
             .ok_or_else(|| {
                 foreign(format!(
-                    "it has no section `chain:contract`; build it with `{}`",
+                    "the `chain:contract` section is missing; build the plugin with `{}`",
                     suggest!("plugin", "build")
                 ))
             })?;
         let contract = contract_version::read(contract)
-            .ok_or_else(|| foreign("its section `chain:contract` is damaged".to_owned()))?;
+            .ok_or_else(|| foreign("the `chain:contract` section is corrupt".to_owned()))?;
         contract_version::check(contract).map_err(foreign)?;
         let descriptor = section::read(&bytes, section::DESCRIPTOR)
             .map_err(|fault| foreign(fault.to_string()))?
-            .ok_or_else(|| foreign("it has no section `chain:descriptor`".to_owned()))?;
+            .ok_or_else(|| foreign("the `chain:descriptor` section is missing".to_owned()))?;
         let descriptor: Descriptor = parse(descriptor, what)?;
         refuse_reserved(&descriptor, what)?;
         let digest = digest_of(&bytes);
@@ -234,7 +234,9 @@ impl Plugin {
         };
         let bytes = std::fs::read(path).map_err(|fault| damaged(fault.to_string()))?;
         if digest_of(&bytes) != self.digest {
-            return Err(damaged("it is not what was installed".to_owned()));
+            return Err(damaged(
+                "the file has changed since it was installed".to_owned(),
+            ));
         }
         Ok(Some(Cow::Owned(bytes)))
     }
@@ -311,7 +313,9 @@ impl Plugin {
             .instantiate_pre(&component)
             .map_err(|source| PluginError::Foreign {
                 plugin: self.name().to_owned(),
-                cause: format!("it imports what the contract does not offer: {source}"),
+                cause: format!(
+                    "it has an import that the plugin contract does not provide: {source}"
+                ),
             })?;
         Ok(self.prepared.get_or_init(|| prepared))
     }
@@ -320,7 +324,7 @@ impl Plugin {
         let refuse = |source| PluginError::Failed {
             plugin: self.name().to_owned(),
             call: "load".to_owned(),
-            why: "wasmtime refused the component".to_owned(),
+            why: "wasmtime rejected the component".to_owned(),
             source,
         };
         if let Source::BuiltIn(code) = &self.source {
@@ -369,7 +373,7 @@ fn parse(text: &[u8], what: &str) -> Result<Descriptor, PluginError> {
     let descriptor: Descriptor =
         serde_json::from_slice(text).map_err(|fault| PluginError::Foreign {
             plugin: what.to_owned(),
-            cause: format!("its descriptor does not fit: {fault}"),
+            cause: format!("invalid descriptor: {fault}"),
         })?;
     let fine = !descriptor.name.is_empty()
         && descriptor.name.len() <= 63
@@ -380,7 +384,8 @@ fn parse(text: &[u8], what: &str) -> Result<Descriptor, PluginError> {
     if !fine {
         return Err(PluginError::Foreign {
             plugin: what.to_owned(),
-            cause: "its name must be 1 to 63 lower-case letters, digits, `_` or `-`".to_owned(),
+            cause: "the plugin name must be 1 to 63 lowercase letters, digits, `_` or `-`"
+                .to_owned(),
         });
     }
     Ok(descriptor)
@@ -392,7 +397,7 @@ fn refuse_reserved(descriptor: &Descriptor, what: &str) -> Result<(), PluginErro
         Some(flag) => Err(PluginError::Foreign {
             plugin: what.to_owned(),
             cause: format!(
-                "{} of its descriptor would be the flag --{}, which is kubectl chain's own; its author must name it otherwise",
+                "{} in the descriptor conflicts with the built-in flag --{}; the plugin's author must rename it",
                 flag.path, flag.name
             ),
         }),

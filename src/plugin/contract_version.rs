@@ -30,7 +30,8 @@ pub fn check(built: ContractVersion) -> Result<(), String> {
     }
     let ([major, minor, _], [a, b, c]) = (HOST, built);
     Err(format!(
-        "it speaks contract {a}.{b}.{c}, this host speaks {major}.{minor}; use a host for {a}.{b} or rebuild the plugin"
+        "it requires contract {a}.{b}.{c}, but this kubectl-chain supports {major}.{minor}; use a kubectl-chain that \
+         supports {a}.{b}, or rebuild the plugin"
     ))
 }
 
@@ -52,7 +53,7 @@ mod tests {
         assert!(!speaks([1, 1, 9], [1, 2, 0]));
         let [major, minor, _] = HOST;
         let fault = check([major, minor + 1, 0]).unwrap_err();
-        let needed = format!("use a host for {major}.{}", minor + 1);
+        let needed = format!("use a kubectl-chain that supports {major}.{}", minor + 1);
         assert!(fault.contains(&needed), "{fault}");
     }
 

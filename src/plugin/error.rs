@@ -7,7 +7,7 @@ use super::contract::{Diagnostic, Severity};
 #[derive(Debug, thiserror::Error)]
 pub enum PluginError {
     /// No plugin of that name.
-    #[error("no plugin `{name}`{}", suggestion.as_ref().map(|near| format!(", did you mean `{near}`")).unwrap_or_default())]
+    #[error("unknown plugin `{name}`{}", suggestion.as_ref().map(|near| format!("; did you mean `{near}`?")).unwrap_or_default())]
     Unknown {
         /// What was asked for.
         name: String,
@@ -37,7 +37,7 @@ pub enum PluginError {
         source: std::io::Error,
     },
     /// The component is not a plugin, or not for this host.
-    #[error("{plugin} is not a plugin for this host: {cause}")]
+    #[error("{plugin} is not a compatible plugin: {cause}")]
     Foreign {
         /// Plugin name or path.
         plugin: String,
@@ -49,7 +49,7 @@ pub enum PluginError {
     Unusable(String),
     /// The component of an installed plugin is not as it was installed.
     #[error(
-        "{path}, the component of the installed plugin {plugin}, cannot be used: {why}\nhint: to install it again, run: {install}"
+        "cannot load the installed plugin {plugin} from {path}: {why}\nhint: to reinstall it, run: {install}"
     )]
     Damaged {
         /// Plugin name.
@@ -62,7 +62,7 @@ pub enum PluginError {
         install: String,
     },
     /// A chain has a plugin that is neither built in nor installed.
-    #[error("plugin `{plugin}` is not installed here\nhint: to install it, run: {install}")]
+    #[error("plugin `{plugin}` is not installed\nhint: to install it, run: {install}")]
     NotInstalled {
         /// Plugin name.
         plugin: String,
@@ -93,7 +93,8 @@ pub enum PluginError {
     },
     /// The code of the built-in plugins was compiled for another processor than this program: a fault of its archive.
     #[error(
-        "this kubectl-chain was packed for another processor: its built-in plugins do not run here\nhint: download the archive for the processor that `uname -m` names: amd64 for x86_64, arm64 for aarch64 and arm64"
+        "the built-in plugins of this kubectl-chain were compiled for another CPU architecture\nhint: download the \
+         archive that matches `uname -m`: amd64 for x86_64, arm64 for aarch64 and arm64"
     )]
     OtherProcessor,
     /// wasmtime refused the component, or the guest trapped.
@@ -121,7 +122,7 @@ pub enum PluginError {
     },
     /// A new subject would be in a namespace of Kubernetes itself, such as `kube-system`.
     #[error(
-        "{subject} would be in namespace `{namespace}`, which is for Kubernetes itself\nhint: {hint}"
+        "cannot place {subject} in namespace `{namespace}`, which is reserved for Kubernetes\nhint: {hint}"
     )]
     SystemNamespace {
         /// Who.
@@ -132,7 +133,7 @@ pub enum PluginError {
         hint: String,
     },
     /// The guest gave something that the host cannot accept.
-    #[error("plugin {plugin} gave {what} that the host refuses: {why}")]
+    #[error("invalid output from plugin {plugin}: {what}: {why}")]
     Refused {
         /// Plugin name.
         plugin: String,
@@ -160,7 +161,7 @@ fn diagnosed(plugin: &str, diagnostics: &[Diagnostic]) -> String {
         }
     }
     if lines.is_empty() {
-        format!("plugin {plugin} failed without saying why")
+        format!("plugin {plugin} failed without an error message")
     } else {
         lines.join("\n")
     }

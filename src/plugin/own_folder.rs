@@ -80,12 +80,12 @@ pub fn check_writers(meta: &Metadata) -> io::Result<()> {
     let (owner, user) = (meta.uid(), rustix::process::geteuid().as_raw());
     if owner != user && owner != 0 {
         return Err(io::Error::other(format!(
-            "it belongs to user {owner}, and this is user {user}"
+            "the directory is owned by user {owner}, but the current user is {user}"
         )));
     }
     if meta.mode() & 0o022 != 0 {
         return Err(io::Error::other(
-            "others can write to it (remove it, and it is made anew)",
+            "the directory is writable by other users (delete it, and the next command recreates it)",
         ));
     }
     Ok(())

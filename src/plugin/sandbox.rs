@@ -265,7 +265,7 @@ impl Sandbox {
     ) -> Result<I, PluginError> {
         let prepared = self.plugin.loaded().ok_or_else(|| PluginError::Foreign {
             plugin: self.plugin.name().to_owned(),
-            cause: "it is not loaded".to_owned(),
+            cause: "the plugin is not loaded".to_owned(),
         })?;
         find(prepared).map_err(|source| PluginError::Foreign {
             plugin: self.plugin.name().to_owned(),

@@ -34,7 +34,7 @@ struct GuestPanic(String);
 fn refuse(line: &str) -> wasmtime::Error {
     match panic_text(line) {
         Some(text) => wasmtime::Error::new(GuestPanic(text)),
-        None => wasmtime::Error::msg("it logs while it is built, and there is no host yet"),
+        None => wasmtime::Error::msg("it called `log` at build time, when no host is available"),
     }
 }
 

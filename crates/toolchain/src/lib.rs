@@ -50,7 +50,8 @@ pub enum BuildError {
     },
     /// No compiler for WebAssembly.
     #[error(
-        "no Rust compiler for wasm32-unknown-unknown\nhint: `rustup target add wasm32-unknown-unknown`, or on Debian `apt-get install rustc-web cargo-web rust-web-src lld`"
+        "no Rust compiler found for wasm32-unknown-unknown\nhint: run `rustup target add wasm32-unknown-unknown`, or \
+         on Debian `apt-get install rustc-web cargo-web rust-web-src lld`"
     )]
     NoTarget,
     /// cargo failed; its messages went to stderr.
@@ -62,7 +63,7 @@ pub enum BuildError {
         status: String,
     },
     /// The compiler's output is not a valid WebAssembly module.
-    #[error("the module of {package} cannot be read: {why}")]
+    #[error("cannot read the WebAssembly module of {package}: {why}")]
     Module {
         /// The plugin.
         package: String,
@@ -71,7 +72,8 @@ pub enum BuildError {
     },
     /// The module has nothing of the contract: in Rust, nothing exports the plugin.
     #[error(
-        "{what} exports no plugin\nhint: its src/lib.rs lacks the line `chain_plugin_sdk::export_plugin!(MyPlugin);`, with the type that implements `Plugin`"
+        "{what} does not export a plugin\nhint: add `chain_plugin_sdk::export_plugin!(MyPlugin);` to src/lib.rs, where \
+         `MyPlugin` is the type that implements `Plugin`"
     )]
     NoPlugin {
         /// The plugin's crate.
@@ -79,7 +81,8 @@ pub enum BuildError {
     },
     /// The component asks for something that no host has, such as files or a clock.
     #[error(
-        "{what} imports {import}, which no host offers\nhint: build it without WASI; ComponentizeJS takes `disableFeatures` for that"
+        "{what} imports {import}, which the host does not provide\nhint: build the plugin without WASI; with \
+         ComponentizeJS, use `disableFeatures`"
     )]
     ForeignImport {
         /// The component.
@@ -98,7 +101,7 @@ pub enum BuildError {
         why: String,
     },
     /// The module cannot be wrapped into a component of the contract.
-    #[error("{what} does not fit the contract {version}: {cause}")]
+    #[error("{what} does not match plugin contract {version}: {cause}")]
     Contract {
         /// The plugin.
         what: String,
@@ -108,7 +111,7 @@ pub enum BuildError {
         cause: String,
     },
     /// wasmtime refused it.
-    #[error("wasmtime refused {what}")]
+    #[error("wasmtime rejected {what}")]
     Engine {
         /// The plugin.
         what: String,

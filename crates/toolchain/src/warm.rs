@@ -39,8 +39,11 @@ fn snapshot(module: &[u8]) -> wasmtime::Result<Vec<u8>> {
         .get_typed_func::<(), ()>(&mut store, EXPORT)?
         .call(&mut store, ())?;
     let mut initialized = InitializedInstance { store, instance };
-    poll_once(wizer.snapshot(&context, &mut initialized))
-        .unwrap_or_else(|| Err(wasmtime::Error::msg("the snapshot waits for something")))
+    poll_once(wizer.snapshot(&context, &mut initialized)).unwrap_or_else(|| {
+        Err(wasmtime::Error::msg(
+            "the snapshot did not complete synchronously",
+        ))
+    })
 }
 
 /// The result of a future that is ready at the first poll; none otherwise.

@@ -7,7 +7,9 @@ fn a_library_without_the_macro_is_told_to_use_it() {
     let fault = component::componentize("storage", &wat::parse_str("(module)").unwrap());
     let text = fault.unwrap_err().to_string();
     assert!(
-        text.starts_with("storage exports no plugin\nhint: its src/lib.rs lacks the line `chain_plugin_sdk::export_plugin!("),
+        text.starts_with(
+            "storage does not export a plugin\nhint: add `chain_plugin_sdk::export_plugin!("
+        ),
         "{text}"
     );
 }

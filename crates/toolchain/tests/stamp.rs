@@ -37,8 +37,9 @@ fn what_does_not_fit_is_told_by_name() {
     };
     let with_wasi = fault(r#"(component (import "wasi:cli/environment@0.2.0" (instance)))"#);
     assert!(
-        with_wasi
-            .starts_with("guest imports wasi:cli/environment@0.2.0, which no host offers\nhint: "),
+        with_wasi.starts_with(
+            "guest imports wasi:cli/environment@0.2.0, which the host does not provide\nhint: "
+        ),
         "{with_wasi}"
     );
     let empty = fault("(component)");

@@ -11,24 +11,23 @@ use crate::ui::Printer;
 
 /// Build a plugin crate into a .wasm file
 ///
-/// A .wasm file from another language is checked against the contract, asked to
-/// describe itself, and stamped with what it says: then it is a plugin, too.
+/// You can also pass a .wasm component written in another language. The command
+/// checks it against the plugin contract and embeds its descriptor.
 #[derive(Debug, Clone, Args)]
 #[command(after_help = "Examples:
-  # In the folder of a plugin crate
+  # Build the plugin crate in the current directory
   kubectl chain plugin build
 
-  # Several crates of one workspace, into one folder
+  # Build several crates of a workspace into one directory
   kubectl chain plugin build ./talker ./chorus --out ./plugins
 
-  # A component that another tool has built, in its place
+  # Convert a component from another toolchain into a plugin, in place
   kubectl chain plugin build ./gauge.wasm")]
 pub struct Build {
-    /// Folders of plugin crates, their Cargo.toml, or .wasm files (default: this
-    /// folder)
+    /// Crate directories, Cargo.toml files or .wasm files (default: .)
     #[arg(value_name = "CRATE")]
     pub crates: Vec<PathBuf>,
-    /// Where the .wasm files go (default: this folder)
+    /// Output directory for the .wasm files (default: .)
     #[arg(long, value_name = "DIR")]
     pub out: Option<PathBuf>,
 }
@@ -50,7 +49,8 @@ impl Build {
             .map(|manifest| guest::find(manifest))
             .collect::<Result<Vec<_>, _>>()?;
         let modules = guest::build(&guests, None)?;
-        std::fs::create_dir_all(&out).with_context(|| format!("cannot make {}", out.display()))?;
+        std::fs::create_dir_all(&out)
+            .with_context(|| format!("cannot create {}", out.display()))?;
         for (guest, module) in guests.iter().zip(&modules) {
             let built = component::componentize(&guest.package, &read(module)?)?;
             let path = out.join(format!("{}.wasm", guest.package));
@@ -74,7 +74,7 @@ fn write(path: &Path, built: Vec<u8>, printer: &Printer) -> anyhow::Result<()> {
     let shown = path.display();
     let plugin = Plugin::from_component(&shown.to_string(), built.clone())?;
     if plugin.descriptor.name.is_empty() {
-        bail!("{shown}: its descriptor has no name");
+        bail!("{shown}: the plugin descriptor has no name");
     }
     std::fs::write(path, &built).with_context(|| format!("cannot write {shown}"))?;
     printer.line(&format!(

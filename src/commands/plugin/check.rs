@@ -12,33 +12,33 @@ use crate::plugin::{Catalog, Plugin, PluginError, SharedPlugin, is_file_name};
 use crate::spec::RawFile;
 use crate::ui::{Level, Message, Printer, sanitize};
 
-/// Check a plugin before it is shipped
+/// Check a plugin before you publish it
 ///
-/// Looks at the contract, the descriptor, options, flags, kept items and what it
-/// asks for, and makes a small chain with it several times, in several orders:
-/// all must give the same bytes. One line for each check; faults go to stderr,
-/// and the exit code is then 1.
+/// Checks the contract version, descriptor, options, flags, kept items and
+/// permissions. Then renders a small chain several times, in different orders,
+/// to verify that the output is deterministic. Prints one line per check. If a
+/// check fails, the errors go to stderr and the exit code is 1.
 #[derive(Debug, Clone, Args)]
 #[command(after_help = "Examples:
-  # A service of a stack that is built in
+  # Check a plugin for a built-in stack
   kubectl chain plugin check ./storage_example.wasm
 
-  # A service of a stack of one's own: name the stack's files too
+  # For a custom stack, also pass the other plugins of the stack
   kubectl chain plugin check ./talker.wasm ./pebble.wasm ./chorus.wasm
 
-  # Against the version before: what was kept must stay
+  # Check that the kept items of the previous version are preserved
   kubectl chain plugin check ./storage.wasm --against ./storage-1.0.wasm")]
 pub struct Check {
-    /// The .wasm file, or the name of a plugin in sight
+    /// Path of a .wasm file, or name of a built-in or installed plugin
     #[arg(value_name = "FILE.wasm")]
     pub plugin: String,
-    /// Other plugins that the rehearsed chain needs
+    /// Other plugins that the test chain needs
     #[arg(value_name = "OTHER.wasm")]
     pub others: Vec<PathBuf>,
-    /// An earlier version of the plugin
+    /// Check compatibility with this earlier version of the plugin
     #[arg(long, value_name = "OLD.wasm")]
     pub against: Option<String>,
-    /// The chain to rehearse with (default: three nodes, everything at its default)
+    /// Chain file to test with (default: three nodes with default options)
     #[arg(short, long, value_name = "FILE")]
     pub filename: Option<PathBuf>,
     /// Output format

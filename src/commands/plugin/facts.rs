@@ -26,7 +26,7 @@ pub fn list(descriptor: &Descriptor) -> String {
     let mut text = String::new();
     for group in groups(descriptor) {
         if text.is_empty() {
-            text.push_str("facts:       what the plugin of each role tells the others\n");
+            text.push_str("facts:       values that each role publishes to other plugins\n");
         }
         let subject = match group.kind {
             "chain" => "the chain".to_owned(),
@@ -37,7 +37,7 @@ pub fn list(descriptor: &Descriptor) -> String {
         } else {
             format!(" ({})", group.releases.join(", "))
         };
-        let heading = format!("{} about {subject}{releases}", group.role);
+        let heading = format!("{} for {subject}{releases}", group.role);
         // Writing to a string cannot fail.
         let _ = writeln!(text, "  {}", sanitize::one_line(&heading));
         let mut rows = Vec::new();
@@ -160,12 +160,12 @@ mod tests {
         assert_eq!(
             list,
             "\
-facts:       what the plugin of each role tells the others
-  client about each node
+facts:       values that each role publishes to other plugins
+  client for each node
     id    name by which all the other nodes of the chain and its clients know it
           (string)
     mode  how it syncs (fast | slow, optional)
-  consensus about the chain (one)
+  consensus for the chain (one)
     genesis       its own fields (object, optional)
     genesis.hash  (string, optional)
 "

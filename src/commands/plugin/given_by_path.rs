@@ -36,7 +36,7 @@ pub fn keep_copies(resolved: &Resolved, printer: &Printer) {
                 .kept()
                 .add(&component, &InstalledPlugin::new(plugin, "", ""))
         {
-            let hint = format!("keep {}: later commands need it", plugin.origin);
+            let hint = format!("do not delete {}: later commands need it", plugin.origin);
             printer.message(&Message::from_error(&error).as_warning().hint(Some(hint)));
         }
     }

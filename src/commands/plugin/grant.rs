@@ -5,15 +5,15 @@ use clap::Args;
 use crate::commands::Context;
 use crate::commands::shared::grants;
 
-/// Grant a plugin a permission, for you alone
+/// Grant a permission to a plugin, for the current user only
 #[derive(Debug, Clone, Args)]
 #[command(after_help = "Examples:
-  # A folder of the node, to this build of a plugin
+  # Allow this build of a plugin to use hostPath volumes
   kubectl chain plugin grant ./storage_example.wasm hostPath")]
 pub struct Grant {
-    /// Plugin name, or path of a .wasm file; this build of it
+    /// Plugin name or .wasm file; the grant applies to this build only
     pub plugin: String,
-    /// The permission, as the refusal named it
+    /// Permission to grant, as shown in the error message
     pub permission: String,
 }
 

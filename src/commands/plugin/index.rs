@@ -10,9 +10,9 @@ use crate::plugin::signature::Signer;
 use crate::suggestion::suggest;
 use crate::ui::Table;
 
-/// Add, list, update and remove indexes of plugins
+/// Add, list, update and remove plugin indexes
 ///
-/// An index is a git repository or a folder with a TOML file for each plugin.
+/// An index is a Git repository or a directory with one TOML file per plugin.
 #[derive(Debug, Clone, Subcommand)]
 #[command(after_help = "Examples:
   kubectl chain plugin index add acme https://git.example/acme/plugins
@@ -28,22 +28,22 @@ pub enum Index {
 /// Add an index
 #[derive(Debug, Clone, Args)]
 #[command(after_help = "Examples:
-  # A git repository
+  # Add a Git repository
   kubectl chain plugin index add acme https://git.example/acme/plugins
 
-  # A folder, which is read where it is
+  # Add a local directory, which is read in place
   kubectl chain plugin index add local ./plugins
 
-  # One whose plugins are all signed by one key
+  # Require every plugin in the index to be signed by a key
   kubectl chain plugin index add local ./plugins --key minisign.pub")]
 pub struct Add {
-    /// What to call it
+    /// Name for the index
     #[arg(value_name = "NAME")]
     pub name: String,
-    /// URL of the repository, or a folder
+    /// URL of a Git repository, or a local directory
     #[arg(value_name = "URL|DIR")]
     pub place: String,
-    /// Take only plugins that are signed by this key of minisign or cosign
+    /// Accept only plugins signed by this minisign or cosign key
     #[arg(long, value_name = "FILE|KEY", value_hint = ValueHint::AnyPath)]
     pub key: Option<String>,
 }
@@ -54,26 +54,26 @@ pub struct Add {
   kubectl chain plugin index list")]
 pub struct List {}
 
-/// Read indexes again
+/// Fetch the latest contents of indexes
 #[derive(Debug, Clone, Args)]
 #[command(after_help = "Examples:
-  # All of them
+  # Update all indexes
   kubectl chain plugin index update
 
-  # One
+  # Update one index
   kubectl chain plugin index update acme")]
 pub struct Update {
-    /// The index; none means all
+    /// Index to update (default: all)
     #[arg(value_name = "NAME")]
     pub index: Option<String>,
 }
 
-/// Remove an index; plugins that came from it stay
+/// Remove an index; its plugins remain installed
 #[derive(Debug, Clone, Args)]
 #[command(after_help = "Examples:
   kubectl chain plugin index remove acme")]
 pub struct Remove {
-    /// The index
+    /// Index to remove
     #[arg(value_name = "NAME")]
     pub index: String,
 }
@@ -81,8 +81,9 @@ pub struct Remove {
 impl Index {
     /// Runs it.
     pub fn run(self, context: &Context) -> anyhow::Result<bool> {
-        let indexes = PluginIndexes::of_user()
-            .context("there is no folder for indexes\nhint: set HOME or XDG_DATA_HOME")?;
+        let indexes = PluginIndexes::of_user().context(
+            "cannot determine the directory for indexes\nhint: set HOME or XDG_DATA_HOME",
+        )?;
         let printer = &context.printer;
         match self {
             Self::Add(command) => {
@@ -96,16 +97,18 @@ impl Index {
                 }
                 printer.line(&format!("index/{} added", index.name))?;
                 let count = index.plugins().len();
-                printer.note(&format!("it has {count} plugins"));
+                printer.note(&format!("plugins in the index: {count}"));
                 if let Some(key) = key {
-                    printer.note(&format!("each must be signed by {key}"));
+                    printer.note(&format!(
+                        "every plugin in the index must be signed by {key}"
+                    ));
                 }
             }
             Self::List(_) => {
                 let all = indexes.all();
                 if all.is_empty() {
                     let text = format!(
-                        "there is no index yet\nhint: to add one, run: {}",
+                        "no indexes are configured\nhint: to add one, run: {}",
                         suggest!("plugin", "index", "add", "NAME", "URL")
                     );
                     printer.note(&text);

@@ -8,13 +8,13 @@ use crate::commands::Context;
 use crate::pipeline::options::{is_secret, properties};
 use crate::ui::sanitize;
 
-/// Show what a plugin is, takes and gives
+/// Show a plugin's details, options and permissions
 #[derive(Debug, Clone, Args)]
 #[command(after_help = "Examples:
-  # One that is built in
+  # Show a built-in plugin
   kubectl chain plugin info kms_sm
 
-  # A file of somebody's, before it is used
+  # Inspect a third-party plugin before you use it
   kubectl chain plugin info ./kms_other.wasm -o yaml")]
 pub struct Info {
     /// Plugin name, or path of a .wasm file

@@ -9,26 +9,26 @@ use crate::plugin::registry::http::HttpClient;
 use crate::plugin::registry::source::Source;
 use crate::plugin::registry::{FetchedPlugin, fetch};
 
-/// Install a plugin, so that every command knows it by name
+/// Install a plugin so that you can use it by name
 ///
-/// Shows what the plugin is and which permissions it asks for, and asks whether
-/// to grant them. It runs in a sandbox; its images run in your cluster, and see
-/// the data of their pods.
+/// Shows the plugin's details and asks you to grant the permissions that it
+/// requests. The plugin runs in a sandbox, but its images run in your cluster
+/// and can read the data of their pods.
 #[derive(Debug, Clone, Args)]
 #[command(after_help = "Examples:
-  # A file
+  # Install from a file
   kubectl chain plugin install ./storage_example.wasm
 
-  # From an OCI registry
+  # Install from an OCI registry
   kubectl chain plugin install oci://registry.example/team/storage:1.0
 
-  # From an index, in a version of one's choice
+  # Install a specific version from an index
   kubectl chain plugin install acme/storage_example@1.0
 
-  # Only if it is signed by the key of its maker
+  # Require a signature by the publisher's key
   kubectl chain plugin install ./storage_example.wasm --key minisign.pub")]
 pub struct Install {
-    /// Where the plugin is
+    /// Source of the plugin
     #[arg(
         value_name = "SOURCE",
         help = "A .wasm file, https://..., oci://REGISTRY/REPOSITORY:TAG, or [INDEX/]NAME[@VERSION]"
@@ -40,7 +40,7 @@ pub struct Install {
     #[command(flatten)]
     #[allow(missing_docs)]
     pub signer: SignerFlags,
-    /// Speak to registries without TLS
+    /// Connect to registries without TLS
     #[arg(long)]
     pub plain_http: bool,
 }
@@ -68,7 +68,7 @@ impl Install {
             }
             trusted_keys()?.set(&publisher, Some(signer))?;
             context.printer.note(&format!(
-                "from now on all plugins from {publisher} must be signed by {signer}"
+                "all plugins from {publisher} must now be signed by {signer}"
             ));
         }
         Ok(true)
@@ -83,9 +83,9 @@ pub(super) async fn read(
 ) -> anyhow::Result<FetchedPlugin> {
     match source {
         Source::File(_) => {}
-        Source::Web(url) => context.printer.note(&format!("reading {url}")),
-        Source::Oci(artefact) => context.printer.note(&format!("reading {artefact}")),
-        Source::Index(entry) => context.printer.note(&format!("reading {entry}")),
+        Source::Web(url) => context.printer.note(&format!("fetching {url}")),
+        Source::Oci(artefact) => context.printer.note(&format!("fetching {artefact}")),
+        Source::Index(entry) => context.printer.note(&format!("fetching {entry}")),
     }
     Ok(fetch(source, http).await?)
 }

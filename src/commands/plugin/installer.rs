@@ -15,13 +15,13 @@ use crate::plugin::registry::FetchedPlugin;
 use crate::plugin::{Plugin, SharedPlugin};
 use crate::ui::{Printer, sanitize};
 
-/// The user's answer, where he gives it on the command line.
+/// Flags that answer the confirmation prompt.
 #[derive(Debug, Clone, Default, Args)]
 pub struct Consent {
-    /// Grant the plugin a permission that it asks for; may be repeated
+    /// Grant a permission that the plugin requests; may be repeated
     #[arg(long, value_name = "PERMISSION")]
     pub grant: Vec<String>,
-    /// Do not ask, and grant all that it asks for
+    /// Skip confirmation and grant all requested permissions
     #[arg(short, long)]
     pub yes: bool,
 }
@@ -58,7 +58,7 @@ impl<'c> Installer<'c> {
         let built_in = self.context.catalog.built_in_named(name);
         if let Some(same) = built_in.as_ref().filter(|it| it.digest == plugin.digest) {
             printer.line(&format!("plugin/{name} unchanged (built in)"))?;
-            printer.note(&format!("this program has {} already", title(same)));
+            printer.note(&format!("{} is already built in", title(same)));
             return Ok(());
         }
         let all = self.plugins.all()?;
@@ -78,18 +78,18 @@ impl<'c> Installer<'c> {
         }
         let is_told = is_known && signed_by == key_before;
         if !signed_by.is_empty() && !is_told {
-            printer.note(&format!("it is signed by {signed_by}"));
+            printer.note(&format!("signed by {signed_by}"));
         }
         let loses_signature = signed_by.is_empty() && !key_before.is_empty();
         if loses_signature {
             printer.warning(&format!(
-                "the {name} that is installed is signed by {key_before}, and nobody has checked who made this one"
+                "the installed build of {name} is signed by {key_before}, but the new build has no verified signature"
             ));
         }
         let takes_over = loses_signature || (built_in.is_some() && before.is_none());
         let granted = self.granted(plugin, &asked, missing, takes_over)?;
         if !is_known {
-            printer.note(&format!("compiling {name}, so that it starts at once"));
+            printer.note(&format!("compiling {name}"));
         }
         plugin.compile(&self.context.engine()?)?;
         let entry = InstalledPlugin {
@@ -151,7 +151,8 @@ impl<'c> Installer<'c> {
                     list.join(", ")
                 };
                 bail!(
-                    "--grant {grant}: plugin {name} does not ask for that\nhint: it asks for {list}; PLUGIN=PERMISSION means one of several plugins"
+                    "--grant {grant}: plugin {name} does not request this permission\nhint: it requests {list}; to select one of \
+                     several plugins, use PLUGIN=PERMISSION"
                 );
             }
             named.insert(permission.to_owned());
@@ -175,17 +176,18 @@ impl<'c> Installer<'c> {
         let question = if missing.is_empty() {
             format!("Install {name}?")
         } else {
-            format!("Install {name}, and grant all of this?")
+            format!("Install {name} and grant these permissions?")
         };
         let answer = question::ask(
             printer,
             &format!("{question} [y/N]"),
             &format!(
-                "plugin {name} is not installed: nobody can be asked, since standard input is not a terminal\nhint: --grant PERMISSION grants one thing that it asks for, -y all"
+                "plugin {name} was not installed: cannot ask for confirmation because standard input is not a terminal\nhint: \
+                 pass --grant PERMISSION to grant one permission, or -y to confirm and grant all"
             ),
         )?;
         if !["y", "yes"].contains(&answer.to_ascii_lowercase().as_str()) {
-            bail!("plugin {name} is not installed");
+            bail!("plugin {name} was not installed");
         }
         Ok(missing)
     }
@@ -219,11 +221,11 @@ fn show(
         "" => format!("the stack {}", about.stack),
         role => format!("{role} of stack {}", about.stack),
     };
-    line("fills:", &place);
+    line("implements:", &place);
     line("digest:", &plugin.digest);
     if let Some(before) = before {
         let version = &before.descriptor.version;
-        line("instead of:", &format!("{version} ({})", before.digest));
+        line("replaces:", &format!("{version} ({})", before.digest));
         if Direction::between(version, &about.version) == Direction::Downgrade {
             let from = sanitize::one_line(version);
             printer.warning(&format!("{} is a downgrade from {from}", title(plugin)));
@@ -236,11 +238,11 @@ fn show(
     let secrets: Vec<&str> = secrets.map(|it| it.name.as_str()).collect();
     line("secrets:", &secrets.join(", "));
     for permission in asked(plugin) {
-        line("asks for:", &permission);
+        line("requests:", &permission);
     }
     if let Some(built_in) = built_in {
         printer.warning(&format!(
-            "it takes the place of the built-in plugin {}, in every chain that is made from now on",
+            "this plugin overrides the built-in plugin {} in all new chains",
             title(built_in)
         ));
     }

@@ -10,25 +10,25 @@ use crate::plugin::Plugin;
 use crate::plugin::installed::InstalledPlugins;
 use crate::ui::Table;
 
-/// List the plugins in sight
+/// List built-in and installed plugins
 ///
-/// The last column says whether a plugin is built in or installed; a built-in one
-/// in whose place an installed one is used is overridden.
+/// The last column shows whether a plugin is built in or installed. A built-in
+/// plugin is marked as overridden if an installed plugin replaces it.
 #[derive(Debug, Clone, Args)]
 #[command(after_help = "Examples:
-  # All of them
+  # List all plugins
   kubectl chain plugin list
 
-  # The names of those of one stack
+  # List the plugin names of one stack
   kubectl chain plugin list --stack fabric -o name")]
 pub struct List {
-    /// Only plugins of this stack
+    /// List only the plugins of this stack
     #[arg(long, value_name = "STACK")]
     pub stack: Option<String>,
     /// Output format
     #[arg(short, long, value_enum)]
     pub output: Option<Format>,
-    /// First make the list of installed plugins anew from their files
+    /// Rebuild the list of installed plugins from their files first
     #[arg(long)]
     pub rebuild: bool,
     /// List the builds that are kept for existing chains instead
@@ -84,7 +84,7 @@ impl List {
             }
             None if plugins.is_empty() => {
                 context.printer.note(
-                    "no plugins: this build carries none; name .wasm files on the command line",
+                    "this build has no built-in plugins; pass .wasm files on the command line",
                 );
             }
             None => {

@@ -13,15 +13,15 @@ use crate::plugin::installed::archive;
 use crate::plugin::registry::FetchedPlugin;
 use crate::plugin::registry::source::Source;
 
-/// Install the plugins of a file that save wrote
+/// Install plugins from an archive created by `plugin save`
 #[derive(Debug, Clone, Args)]
 #[command(after_help = "Examples:
   kubectl chain plugin load plugins.tgz
 
-  # With a permission for one of them
+  # Also grant a permission to one of the plugins
   kubectl chain plugin load plugins.tgz --grant storage_example=hostPath")]
 pub struct Load {
-    /// The archive
+    /// Archive to read
     #[arg(value_name = "FILE")]
     pub file: PathBuf,
     #[command(flatten)]
@@ -35,9 +35,9 @@ impl Load {
         let path = self.file.display();
         let file = File::open(&self.file).with_context(|| format!("cannot read {path}"))?;
         let packed = archive::read(file)
-            .with_context(|| format!("{path} is no archive of kubectl chain plugin save"))?;
+            .with_context(|| format!("{path} is not an archive from the `plugin save` command"))?;
         if packed.is_empty() {
-            bail!("{path} has no plugin");
+            bail!("{path} contains no plugins");
         }
         let installer = Installer::new(context, &self.consent)?;
         for (component, origin) in packed {

@@ -23,35 +23,35 @@ use crate::pipeline::role_example::{RoleExample, RoleOfStack};
 use crate::plugin::{SharedPlugin, is_file_name, nearest};
 use crate::ui::{Level, Message};
 
-/// Begin a plugin: a project that builds, tests and renders
+/// Create a new plugin project
 ///
-/// The project fills a role of a stack with example values, such as the facts
-/// that the other plugins need, so that a chain works with it from the start.
-/// No file is written over.
+/// The project implements one role of a stack. It contains example values, such
+/// as the facts that other plugins need, so it builds and renders a chain
+/// without changes. Existing files are never overwritten.
 #[derive(Debug, Clone, Args)]
 #[command(after_help = "Examples:
-  # In Rust, with the SDK of a checkout
+  # Create a Rust project that uses the SDK from a local checkout
   kubectl chain plugin new my_kms --stack cita-cloud --role kms --sdk ../chain
 
-  # In JavaScript
+  # Create a JavaScript project
   kubectl chain plugin new gauge --stack quorum --role monitor --language js")]
 pub struct New {
-    /// Name of the plugin: lower-case letters, digits and _
+    /// Name of the plugin: lowercase letters, digits and _
     #[arg(value_name = "NAME")]
     pub name: String,
-    /// The stack, by name or as a .wasm file
+    /// Stack name, or path of the stack's .wasm file
     #[arg(long, value_name = "STACK")]
     pub stack: String,
-    /// The role that it fills
+    /// Role that the plugin implements
     #[arg(long, value_name = "ROLE")]
     pub role: String,
-    /// Folder of the project (default: the name)
+    /// Project directory (default: the plugin name)
     #[arg(long, value_name = "DIR")]
     pub dir: Option<PathBuf>,
-    /// Where the SDK for Rust is: a checkout, or the URL of a Git repository
+    /// Location of the Rust SDK: a checkout or a Git repository URL
     #[arg(long, value_name = "PATH|URL")]
     pub sdk: Option<String>,
-    /// The language
+    /// Programming language
     #[arg(long, value_enum, default_value = "rust")]
     pub language: Language,
 }
@@ -59,9 +59,9 @@ pub struct New {
 /// `--language` of `plugin new`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
 pub enum Language {
-    /// On the SDK
+    /// Rust, with the plugin SDK
     Rust,
-    /// For componentize-js
+    /// JavaScript, with ComponentizeJS
     #[value(name = "javascript", alias = "js")]
     JavaScript,
 }
@@ -82,12 +82,11 @@ impl New {
         if let Some(fault) = fault {
             let why = fault.to_string();
             let text = format!(
-                "the example values fit the schemas of stack {}, and perhaps not each other: {}",
+                "the example values match the schemas of stack {}, but may be inconsistent with each other: {}",
                 stack.descriptor.stack,
                 why.lines().next().unwrap_or_default()
             );
-            let hint =
-                "install the other plugins of the stack first, and they are those of a chain";
+            let hint = "to get example values from a working chain, install the other plugins of the stack first";
             let message = Message::new(Level::Warning, text).hint(Some(hint));
             context.printer.message(&message);
         }
@@ -107,7 +106,7 @@ impl New {
                 .line(&format!("{} written", path.display()))?;
         }
         let readme = folder.join("README.md");
-        let next = format!("{} has the commands that come next", readme.display());
+        let next = format!("see {} for the next steps", readme.display());
         context.printer.note(&next);
         Ok(true)
     }
@@ -120,7 +119,7 @@ impl New {
         };
         let Descriptor { name, role, .. } = &stack.descriptor;
         if !role.is_empty() {
-            bail!("{name} is no stack: it fills the role `{role}` of one");
+            bail!("{name} is not a stack: it implements the role `{role}`");
         }
         Ok(stack)
     }
@@ -134,7 +133,7 @@ fn unknown_role(stack: &Descriptor, role: &str) -> anyhow::Error {
         .collect();
     let hint = match nearest(role, known.iter().copied()) {
         Some(near) => format!("did you mean `{near}`?"),
-        None => format!("its roles: {}", Vec::from_iter(known).join(", ")),
+        None => format!("available roles: {}", Vec::from_iter(known).join(", ")),
     };
     anyhow::anyhow!("stack `{}` has no role `{role}`\nhint: {hint}", stack.stack)
 }
@@ -144,14 +143,14 @@ fn write(folder: &Path, files: &Files) -> anyhow::Result<Vec<PathBuf>> {
     let paths: Vec<PathBuf> = files.keys().map(|path| folder.join(path)).collect();
     if let Some(taken) = paths.iter().find(|path| path.symlink_metadata().is_ok()) {
         bail!(
-            "{} exists, and no file is written over\nhint: --dir names another folder",
+            "{} already exists\nhint: choose another directory with --dir",
             taken.display()
         );
     }
     for (path, text) in paths.iter().zip(files.values()) {
         let parent = path.parent().unwrap_or(folder);
         std::fs::create_dir_all(parent)
-            .with_context(|| format!("cannot make {}", parent.display()))?;
+            .with_context(|| format!("cannot create {}", parent.display()))?;
         // Another program may have made it since.
         std::fs::File::create_new(path)
             .and_then(|mut file| file.write_all(text.as_bytes()))

@@ -17,7 +17,7 @@ use crate::state::Store as _;
 /// A build is kept when an update replaces it, or when a chain uses it from a
 /// .wasm file. This command deletes the kept builds that no stored revision of
 /// any chain records. It checks all namespaces, or only the one that -n names.
-/// It cannot see chains in --output-dir folders. Installed plugins remain.
+/// It cannot see chains in --output-dir directories. Installed plugins remain.
 #[derive(Debug, Clone, Args)]
 #[command(after_help = "Examples:
   # Show what would be deleted
@@ -70,7 +70,7 @@ impl Prune {
             }
             let answer = question::ask(
                 printer,
-                "Chains in other places, including --output-dir folders, may still need these builds. Delete them? [y/N]",
+                "Chains elsewhere, including in --output-dir directories, may still need these builds. Delete them? [y/N]",
                 "cannot ask for confirmation: standard input is not a terminal\nhint: add -y to delete the builds",
             )?;
             if !["y", "yes"].contains(&answer.to_ascii_lowercase().as_str()) {

@@ -10,8 +10,8 @@ use crate::plugin::registry::source::{OciReference, Source};
 
 /// Push a plugin to an OCI registry
 ///
-/// The registry knows you by docker login. Others install the plugin from there,
-/// and wkg and oras read it, too.
+/// Uses the credentials from `docker login`. Other users can then install the
+/// plugin from the registry, or pull it with wkg or oras.
 #[derive(Debug, Clone, Args)]
 #[command(after_help = "Examples:
   kubectl chain plugin push ./storage.wasm oci://registry.example/storage:1.0")]
@@ -19,10 +19,10 @@ pub struct Push {
     /// A .wasm file, or an installed plugin
     #[arg(value_name = "FILE.wasm")]
     pub plugin: String,
-    /// Where it goes
+    /// Destination
     #[arg(value_name = "TARGET", help = "oci://REGISTRY/REPOSITORY:TAG")]
     pub target: String,
-    /// Speak to the registry without TLS
+    /// Connect to the registry without TLS
     #[arg(long)]
     pub plain_http: bool,
 }
@@ -34,7 +34,7 @@ impl Push {
         let plugin = context.catalog.find(&self.plugin)?;
         let Some(component) = plugin.component()? else {
             bail!(
-                "plugin {} is built in: only its compiled code is here\nhint: name a .wasm file",
+                "cannot push the built-in plugin {}: only its native code is available\nhint: specify a .wasm file",
                 plugin.name()
             );
         };
@@ -50,8 +50,8 @@ impl Push {
 fn target(text: &str) -> anyhow::Result<OciReference> {
     match Source::parse(text) {
         Ok(Source::Oci(target)) if target.digest.is_none() => Ok(target),
-        Ok(Source::Oci(_)) => bail!("{text}: a plugin is pushed to a tag, not to a digest"),
-        Ok(_) => bail!("{text}: a plugin is pushed to oci://REGISTRY/REPOSITORY:TAG"),
+        Ok(Source::Oci(_)) => bail!("invalid target {text}: expected a tag, not a digest"),
+        Ok(_) => bail!("invalid target {text}: expected oci://REGISTRY/REPOSITORY:TAG"),
         Err(fault) => Err(fault.into()),
     }
 }

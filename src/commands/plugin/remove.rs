@@ -13,13 +13,13 @@ use crate::suggestion::suggest;
 /// must install the build again.
 #[derive(Debug, Clone, Args)]
 #[command(after_help = "Examples:
-  # A plugin, with all its builds
+  # Remove a plugin and all its builds
   kubectl chain plugin remove storage_example
 
-  # One kept build, by the start of its digest
+  # Remove one kept build by its digest prefix
   kubectl chain plugin remove storage_example@sha256:2cf24dba5fb0")]
 pub struct Remove {
-    /// The plugins, or single kept builds as NAME@DIGEST
+    /// Plugins to remove, or individual kept builds as NAME@DIGEST
     #[arg(value_name = "NAME", required = true)]
     pub installed: Vec<String>,
 }
@@ -52,7 +52,7 @@ impl Remove {
                 .line(&format!("plugin/{argument} removed"))?;
             let plugin = context.catalog.known(argument).ok();
             if plugin.is_some_and(|it| it.replaces.is_some()) {
-                let text = format!("{name} is the built-in plugin again");
+                let text = format!("{name} now refers to the built-in plugin again");
                 context.printer.note(&text);
             }
         }

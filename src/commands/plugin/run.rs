@@ -15,28 +15,28 @@ use crate::ui::sanitize;
 
 /// Call one function of a plugin
 ///
-/// Without an input it prints one that works: what a host gives and answers for
-/// a small chain. The result is JSON on stdout; on stderr are the lines that the
-/// plugin logs, all of them, and the time and memory that the call took.
+/// Without --input, prints an example input: the arguments and host responses
+/// for a small chain. With --input, prints the result as JSON to stdout. All
+/// plugin logs, the duration and the memory usage go to stderr.
 #[derive(Debug, Clone, Args)]
 #[command(after_help = "Examples:
-  # What a plugin renders about a node, and then for a node that you changed
+  # Save an example input, edit it if needed, and call `render` with it
   kubectl chain plugin run ./my_storage.wasm render > input.json
   kubectl chain plugin run ./my_storage.wasm render --input input.json")]
 pub struct Run {
-    /// The .wasm file, or the name of a plugin in sight
+    /// Path of a .wasm file, or name of a built-in or installed plugin
     #[arg(value_name = "FILE.wasm")]
     pub plugin: String,
-    /// The function, as the contract names it
+    /// Contract function to call
     #[arg(value_name = "CALL", value_enum)]
     pub call: Function,
-    /// Other plugins that the small chain of the example needs
+    /// Other plugins that the example chain needs
     #[arg(value_name = "OTHER.wasm")]
     pub others: Vec<PathBuf>,
-    /// The input as JSON; - is standard input
+    /// JSON input file, or - for standard input
     #[arg(long, value_name = "FILE")]
     pub input: Option<PathBuf>,
-    /// Decides all random bytes
+    /// Seed for all random bytes
     #[arg(long, value_name = "0-255", default_value_t = SEED)]
     pub seed: u8,
 }
@@ -55,7 +55,7 @@ impl Run {
                 printer.line(&serde_json::to_string_pretty(&input.to_json())?)?;
                 let call = self.call.name();
                 printer.note(&format!(
-                    "this is an input for `{call}`: --input FILE makes the call"
+                    "this is an example input for `{call}`; to make the call, save it and pass --input FILE"
                 ));
                 return Ok(true);
             }
@@ -72,7 +72,7 @@ impl Run {
         let milliseconds = time.as_secs_f64() * 1000.0;
         let (used, allowed) = (output.memory >> 10, plugin.budget().memory >> 20);
         printer.note(&format!(
-            "it took {milliseconds:.1} ms, and {used} KiB of the {allowed} MiB that it may have"
+            "the call took {milliseconds:.1} ms and used {used} KiB of memory (limit: {allowed} MiB)"
         ));
         Ok(true)
     }

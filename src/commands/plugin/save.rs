@@ -11,19 +11,19 @@ use crate::plugin::Plugin;
 use crate::plugin::installed::{InstalledPlugins, archive};
 use crate::plugin::registry::source::Source;
 
-/// Save installed plugins to a file, for a site without a network
+/// Save installed plugins to an archive for offline installation
 #[derive(Debug, Clone, Args)]
 #[command(after_help = "Examples:
-  # Two plugins
+  # Save two plugins
   kubectl chain plugin save plugins.tgz storage_example kms_example
 
-  # All that are installed
+  # Save all installed plugins
   kubectl chain plugin save plugins.tgz")]
 pub struct Save {
-    /// The archive
+    /// Archive to write
     #[arg(value_name = "FILE")]
     pub file: PathBuf,
-    /// The plugins (default: all that are installed)
+    /// Plugins to save (default: all installed plugins)
     #[arg(value_name = "NAME")]
     pub installed: Vec<String>,
 }
@@ -65,7 +65,7 @@ impl Save {
         context
             .printer
             .line(&format!("{} written", self.file.display()))?;
-        let packed = format!("it has {}", names.join(", "));
+        let packed = format!("the archive contains {}", names.join(", "));
         context.printer.note(&packed);
         Ok(true)
     }

@@ -10,13 +10,13 @@ use crate::ui::Table;
 /// Search the indexes for plugins
 #[derive(Debug, Clone, Args)]
 #[command(after_help = "Examples:
-  # All plugins of all indexes
+  # List all plugins in all indexes
   kubectl chain plugin search
 
-  # Those that have a word in their name, stack, role or summary
+  # Search the name, stack, role and summary for a word
   kubectl chain plugin search storage")]
 pub struct Search {
-    /// A word about it
+    /// Word to search for
     #[arg(value_name = "WORD")]
     pub word: Option<String>,
 }
@@ -29,7 +29,7 @@ impl Search {
         let indexes = indexes.unwrap_or_default();
         if indexes.is_empty() {
             printer.note(&format!(
-                "there is no index yet\nhint: to add one, run: {}",
+                "no indexes are configured\nhint: to add one, run: {}",
                 suggest!("plugin", "index", "add", "NAME", "URL")
             ));
             return Ok(true);
@@ -62,7 +62,7 @@ impl Search {
             }
         }
         if table.is_empty() {
-            printer.note("no plugin found");
+            printer.note("no plugins found");
         } else {
             printer.data(table.render(false, true).as_bytes())?;
         }

@@ -16,13 +16,13 @@ use crate::plugin::signature::trusted_keys::TrustedKeys;
 use crate::plugin::signature::{SignatureError, Signer};
 use crate::suggestion::suggest;
 
-/// What the user says about the signature.
+/// Flags for signature verification.
 #[derive(Debug, Clone, Default, Args)]
 pub struct SignerFlags {
-    /// Install it only if it is signed by this key of minisign or cosign
+    /// Require a signature by this minisign or cosign key
     #[arg(long, value_name = "FILE|KEY", value_hint = ValueHint::AnyPath)]
     pub key: Option<String>,
-    /// Install it only if this identity has signed it: a mail address or URI
+    /// Require a keyless signature by this identity (email address or URI)
     #[arg(
         long,
         value_name = "NAME",
@@ -31,7 +31,7 @@ pub struct SignerFlags {
         requires = "certificate_oidc_issuer"
     )]
     pub certificate_identity: Option<String>,
-    /// The same for all identities in which this pattern is found
+    /// Require a keyless signature by an identity that matches this pattern
     #[arg(
         long,
         value_name = "REGEXP",
@@ -40,13 +40,13 @@ pub struct SignerFlags {
         requires = "certificate_oidc_issuer"
     )]
     pub certificate_identity_regexp: Option<String>,
-    /// The server at which the identity logs in to sign
+    /// OIDC issuer of the signing identity
     #[arg(long, value_name = "URL", requires = "identity")]
     pub certificate_oidc_issuer: Option<String>,
     #[command(flatten)]
     #[allow(missing_docs)]
     pub trusted_root: TrustedRootFlag,
-    /// Install it without a signature, though its publisher has a key
+    /// Install without a signature, even if the publisher has a trusted key
     #[arg(long, conflicts_with_all = ["key", "identity"])]
     pub unsigned: bool,
 }
@@ -54,7 +54,7 @@ pub struct SignerFlags {
 /// Where the trusted root of Sigstore is.
 #[derive(Debug, Clone, Default, Args)]
 pub struct TrustedRootFlag {
-    /// Check signatures by identity with this trusted root of Sigstore
+    /// Sigstore trusted root for verifying keyless signatures
     #[arg(long, value_name = "FILE", value_hint = ValueHint::FilePath)]
     pub trusted_root: Option<PathBuf>,
 }
@@ -94,7 +94,7 @@ impl SignerFlags {
 /// The user has no home.
 pub fn trusted_keys() -> anyhow::Result<TrustedKeys> {
     TrustedKeys::of_user()
-        .context("there is no folder for the keys of publishers\nhint: set HOME or XDG_DATA_HOME")
+        .context("cannot determine the directory for trusted publisher keys\nhint: set HOME or XDG_DATA_HOME")
 }
 
 /// Checks a plugin before it is installed by name, and returns who has signed it, if somebody had to. `root` is the file that the
@@ -159,7 +159,7 @@ pub async fn check_update(
         Signer::Minisign(_) | Signer::Cosign(_) => ("key", "--key KEY"),
     };
     bail!(
-        "plugin {} is signed by {before}, and the build that is there now by {now}\nhint: when its maker has told you of a new {what}, run: {}",
+        "plugin {} is signed by {before}, but the new build is signed by {now}\nhint: if the publisher has announced a new {what}, run: {}",
         installed.name(),
         suggest!("plugin", "install", installed.source).with(flags.split(' '))
     );
@@ -172,7 +172,7 @@ fn other_signer(fault: &RegistryError) -> Option<String> {
     };
     match source {
         SignatureError::OtherKey { is } => Some(format!("the minisign key {is}")),
-        SignatureError::Unfit => Some("a key that its signature does not name".to_owned()),
+        SignatureError::Unfit => Some("an unknown key".to_owned()),
         SignatureError::Sigstore(
             SigstoreError::OtherIdentity { is } | SigstoreError::OtherIssuer { is },
         ) => Some(is.clone()),

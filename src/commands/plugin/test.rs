@@ -26,29 +26,28 @@ const FLAGS: &str = "flags";
 /// What the plugin gave.
 const RENDERED: &str = "rendered.yaml";
 
-/// Compare what a plugin renders with what it rendered before
+/// Compare a plugin's rendered output with golden files
 ///
-/// Each folder in the one that --dir names is a case: chain.yaml describes a
-/// chain, or a file called flags has the flags of kubectl chain create for it.
-/// The plugin fills its role, with always the same time and random bytes, and
-/// what it gives is compared with rendered.yaml. The exit code is 1 when
-/// something differs.
+/// Each subdirectory of --dir is a test case. It contains a chain.yaml, or a
+/// file named `flags` with flags of the `create` command. The plugin renders
+/// that chain with a fixed time and random seed, and the output is compared
+/// with rendered.yaml. The exit code is 1 if they differ.
 #[derive(Debug, Clone, Args)]
 #[command(after_help = "Examples:
-  # In the folder of a plugin, after kubectl chain plugin build
+  # Test the built plugin in the current directory
   kubectl chain plugin test
 
-  # Accept what differs, once you have read it
+  # Update the golden files after you review the differences
   kubectl chain plugin test --bless")]
 pub struct Test {
-    /// The .wasm file (default: the one in this folder), and others that the
-    /// chains need
+    /// Plugin to test (default: the .wasm file in the current directory),
+    /// followed by other plugins that the chains need
     #[arg(value_name = "FILE.wasm")]
     pub files: Vec<PathBuf>,
-    /// The folder with the cases
+    /// Directory of the test cases
     #[arg(long, value_name = "DIR", default_value = "tests/golden")]
     pub dir: PathBuf,
-    /// Write what is rendered now
+    /// Overwrite the golden files with the current output
     #[arg(long)]
     pub bless: bool,
 }
@@ -111,12 +110,12 @@ fn only_plugin(folder: &Path) -> anyhow::Result<PathBuf> {
         (Some(only), 0) => Ok(only),
         (None, _) => {
             bail!(
-                "there is no .wasm file here\nhint: to build it, run: {}",
+                "no .wasm file in the current directory\nhint: to build the plugin, run: {}",
                 suggest!("plugin", "build")
             )
         }
         (Some(_), _) => {
-            bail!("there are several .wasm files here\nhint: name the one that is tested")
+            bail!("the current directory has several .wasm files\nhint: specify the file to test")
         }
     }
 }
@@ -127,7 +126,7 @@ fn folders(dir: &Path) -> anyhow::Result<Vec<PathBuf>> {
     folders.retain(|path| path.is_dir());
     if folders.is_empty() {
         bail!(
-            "{} has no case\nhint: make a folder in it, with a {CHAIN}",
+            "no test cases in {}\nhint: create a subdirectory that contains a {CHAIN}",
             dir.display()
         );
     }
@@ -135,7 +134,7 @@ fn folders(dir: &Path) -> anyhow::Result<Vec<PathBuf>> {
 }
 
 fn entries(folder: &Path) -> anyhow::Result<Vec<PathBuf>> {
-    let refuse = || format!("cannot read the folder {}", folder.display());
+    let refuse = || format!("cannot read directory {}", folder.display());
     let entries = std::fs::read_dir(folder).with_context(refuse)?;
     let paths = entries.map(|entry| entry.map(|it| it.path()));
     let mut paths = paths.collect::<Result<Vec<_>, _>>().with_context(refuse)?;
@@ -177,7 +176,7 @@ impl Cases<'_> {
         }
         Ok(Outcome::Failed(match before {
             Some(before) => difference(&before, &rendered, &path, self.printer.err_color()),
-            None => format!("{} is not there yet: --bless writes it", path.display()),
+            None => format!("{} is missing; pass --bless to create it", path.display()),
         }))
     }
 
@@ -189,7 +188,7 @@ impl Cases<'_> {
         } else if flags.exists() {
             LoadedSpec::default()
         } else {
-            bail!("there is neither {CHAIN} nor a file called {FLAGS}");
+            bail!("the test case needs a {CHAIN} or a file named {FLAGS}");
         };
         SampleChain::fill_in(&self.plugin, &self.catalog, &mut loaded);
         if flags.exists() {
@@ -215,7 +214,7 @@ impl Cases<'_> {
         }
         let (parsed, matches) = cli::parse(words, &self.catalog)?;
         let cli::Command::Create(create) = parsed.command else {
-            bail!("{FLAGS}: expected the flags of kubectl chain create");
+            bail!("{FLAGS}: expected flags of the `create` command");
         };
         if create.name.is_some() {
             loaded.file.metadata.name = create.name;

@@ -16,20 +16,20 @@ use crate::plugin::registry::index::PluginIndexes;
 use crate::plugin::registry::source::Source;
 use crate::suggestion::suggest;
 
-/// Update installed plugins from where they came
+/// Update installed plugins from their sources
 ///
 /// The command first updates the indexes. The previous build is kept, and existing
 /// chains use it until you apply them with --accept-plugin. A signed plugin is only
 /// replaced by a build that is signed by the same key or identity.
 #[derive(Debug, Clone, Args)]
 #[command(after_help = "Examples:
-  # All of them
+  # Update all installed plugins
   kubectl chain plugin update
 
-  # One, with whatever the new build asks for
+  # Update one plugin and grant all permissions that the new build requests
   kubectl chain plugin update storage_example -y")]
 pub struct Update {
-    /// The plugin; none means all
+    /// Plugin to update (default: all)
     #[arg(value_name = "NAME")]
     pub installed: Option<String>,
     #[command(flatten)]
@@ -38,7 +38,7 @@ pub struct Update {
     #[command(flatten)]
     #[allow(missing_docs)]
     pub trusted_root: TrustedRootFlag,
-    /// Speak to registries without TLS
+    /// Connect to registries without TLS
     #[arg(long)]
     pub plain_http: bool,
 }
@@ -55,7 +55,7 @@ impl Update {
         }
         let all = plugins.all()?;
         if all.is_empty() {
-            context.printer.note("no plugin is installed");
+            context.printer.note("no plugins are installed");
         }
         self.update_indexes(&all, context);
         let mut is_done = true;
@@ -72,7 +72,7 @@ impl Update {
         let name = plugin.name();
         if plugin.source.is_empty() {
             bail!(
-                "plugin {name}: where it came from is not known\nhint: to install a newer build, run: {}",
+                "cannot update plugin {name}: its source is unknown\nhint: to install a newer build, run: {}",
                 suggest!("plugin", "install", "SOURCE").with(signer_flags(&plugin.signed_by))
             );
         }
@@ -81,7 +81,7 @@ impl Update {
         let mut fetched = read(&source, &http, context).await?;
         if fetched.plugin.name() != name {
             bail!(
-                "plugin {name}: {} has the plugin `{}` now",
+                "cannot update plugin {name}: {} now contains a plugin named `{}`",
                 plugin.source,
                 fetched.plugin.name()
             );
@@ -109,7 +109,9 @@ impl Update {
         for index in indexes.all() {
             if is_any || names.contains(&Some(index.name.clone())) {
                 match index.update() {
-                    Ok(_) => context.printer.note(&format!("read index {}", index.name)),
+                    Ok(_) => context
+                        .printer
+                        .note(&format!("updated index {}", index.name)),
                     // What it said before is there still.
                     Err(fault) => context.printer.warning(&fault.to_string()),
                 }

@@ -95,7 +95,9 @@ impl ChainContext {
     pub async fn current(context: &Context, home: &Connection, name: &str) -> anyhow::Result<Self> {
         let store = ClusterStore::new(home, name, "", &home.namespace);
         let stored = store.load_head().await?;
-        let stored = stored.with_context(|| format!("chain `{name}` was deleted meanwhile"))?;
+        let stored = stored.with_context(|| {
+            format!("chain `{name}` was deleted while this command was running")
+        })?;
         let (mut catalog, silent) = (context.catalog.clone(), Printer::silent());
         Self::load(context, &mut catalog, &silent, home, stored.head).await
     }
@@ -114,7 +116,7 @@ impl ChainContext {
     ) -> anyhow::Result<Self> {
         if head.revision == 0 {
             bail!(
-                "chain `{}` was not created completely\nhint: run your `{}` command again, with the same flags",
+                "the creation of chain `{}` did not finish\nhint: run your `{}` command again, with the same flags",
                 head.chain,
                 suggest!("create", head.chain).in_namespace(&connection.namespace)
             );
@@ -131,7 +133,7 @@ impl ChainContext {
                 ..Metadata::default()
             },
             spec: serde_json::from_value(revision.spec.clone())
-                .with_context(|| format!("the spec of chain `{}` cannot be read", head.chain))?,
+                .with_context(|| format!("cannot read the spec of chain `{}`", head.chain))?,
             ..ChainFile::default()
         };
         catalog.select_recorded(&revision, &BTreeSet::new());
@@ -151,7 +153,7 @@ impl ChainContext {
             })?;
             if plugin.digest != pin.digest {
                 printer.warning(&format!(
-                    "plugin {} is not the build that chain {} was made with: {} instead of {}",
+                    "the available build of plugin {} differs from the build that chain {} records: {} instead of {}",
                     pin.plugin, head.chain, plugin.digest, pin.digest
                 ));
             }

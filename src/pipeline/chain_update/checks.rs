@@ -106,7 +106,7 @@ fn changed(
     let role = role.map(|role| format!("{}-", kebab(role)));
     let flag = format!("--{}{}", role.unwrap_or_default(), kebab(name));
     let option = format!("option `{name}` of {plugin}");
-    let another = "make another chain, with a name of its own";
+    let another = "create a new chain with a different name";
     // What is too long to be shown is too long to be typed.
     let typed = |was: &str| {
         if was.ends_with('…') {
@@ -117,25 +117,25 @@ fn changed(
     };
     let (message, hint) = match (was.map(short), is.map(short)) {
         (Some(was), None) => (
-            format!("{option} was {was} when the chain was made, and is not set any more"),
+            format!("{option} was {was} when the chain was created and cannot be unset"),
             format!(
-                "set it again, in the file or by {}; or {another}",
+                "set it again in the file or with {}, or {another}",
                 typed(&was)
             ),
         ),
         (Some(was), Some(is)) => (
-            format!("{option} was {was} when the chain was made and cannot become {is}"),
+            format!("{option} was {was} when the chain was created and cannot be changed to {is}"),
             format!(
-                "it is fixed for the life of the chain: set it back, {}; or {another}",
+                "the option is immutable: restore it with {}, or {another}",
                 typed(&was)
             ),
         ),
         (None, is) => (
             format!(
-                "{option} was not set when the chain was made and cannot become {} now",
+                "{option} was not set when the chain was created and cannot be changed to {}",
                 is.unwrap_or_default()
             ),
-            format!("leave {flag} out; or {another}"),
+            format!("omit {flag}, or {another}"),
         ),
     };
     ChainUpdateError::Fixed { message, hint }
@@ -164,7 +164,7 @@ pub(super) fn new_secrets(outcome: &Outcome) -> leak::Scanner<'_> {
             .filter(|(_, item)| item.secret)
             .map(|((role, _, name), item)| {
                 (
-                    format!("`{name}` of {role} about {}", vault.subject),
+                    format!("`{name}` of {role} for {}", vault.subject),
                     item.bytes.as_slice(),
                 )
             })
@@ -186,13 +186,13 @@ mod tests {
         let (a, b) = (json!(903), json!(7));
         assert_eq!(
             said(Some(&a), None),
-            "option `chainId` of goquorum was 903 when the chain was made, and is not set any more\nhint: set it again, in the file or by --client-chain-id 903; or make another chain, with a name of its own"
+            "option `chainId` of goquorum was 903 when the chain was created and cannot be unset\nhint: set it again in the file or with --client-chain-id 903, or create a new chain with a different name"
         );
         assert!(
             said(Some(&a), Some(&b))
-                .contains("was 903 when the chain was made and cannot become 7\n")
+                .contains("was 903 when the chain was created and cannot be changed to 7\n")
         );
-        assert!(said(None, Some(&b)).contains("was not set when the chain was made"));
+        assert!(said(None, Some(&b)).contains("was not set when the chain was created"));
         let file = json!("{\n  \"alloc\": {}\n}");
         assert!(said(Some(&file), None).contains("was {… when"));
     }

@@ -105,23 +105,23 @@ fn refuse(head: &Head, differences: Vec<String>) -> Result<(), ChainUpdateError>
     let for_life = first.starts_with("stack is ") || first.starts_with("release is ");
     let (state, way) = if head.phase == Phase::Tombstone {
         (
-            "was deleted, and keeps its keys and volumes; it",
-            format!("`{}` revives it as it was", suggest!("create", chain)),
+            "was deleted, but its keys and volumes were kept, and it has",
+            format!("recreate it unchanged with `{}`", suggest!("create", chain)),
         )
     } else if head.phase == Phase::Forming {
         (
-            "is being made, and",
-            "to finish it, type the create command again that began it".to_owned(),
+            "is still being created with",
+            "run the original `create` command again to finish it".to_owned(),
         )
     } else if for_life {
         (
-            "exists, and",
-            "a chain keeps its stack and release".to_owned(),
+            "already exists with",
+            "the stack and release of a chain cannot be changed".to_owned(),
         )
     } else {
         (
-            "exists, and",
-            format!("`{}` changes it", suggest!("apply", chain)),
+            "already exists with",
+            format!("change it with `{}`", suggest!("apply", chain)),
         )
     };
     let more = differences.len().saturating_sub(NAMED);
@@ -134,8 +134,8 @@ fn refuse(head: &Head, differences: Vec<String>) -> Result<(), ChainUpdateError>
     }
     Err(ChainUpdateError::Exists {
         chain: chain.clone(),
-        how: format!("{state} differs from what is asked for: {what}"),
-        hint: format!("{way}; another name makes another chain"),
+        how: format!("{state} a different spec: {what}"),
+        hint: format!("{way}; to create a separate chain, use another name"),
     })
 }
 

@@ -192,7 +192,10 @@ mod tests {
         set(&folder, 0o777);
         assert_eq!(read(&folder, &name), None);
         let fault = write(&folder, &name, b"native code").unwrap_err();
-        assert!(fault.to_string().contains("others can write"), "{fault}");
+        assert!(
+            fault.to_string().contains("writable by other users"),
+            "{fault}"
+        );
     }
 
     #[test]

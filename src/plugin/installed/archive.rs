@@ -108,10 +108,10 @@ fn next(from: &mut impl Read) -> io::Result<Option<(String, Vec<u8>)>> {
         String::from_utf8_lossy(&bytes.collect::<Vec<u8>>()).into_owned()
     };
     let size = u64::from_str_radix(field(124, 12).trim(), 8)
-        .map_err(|_| io::Error::other("an entry does not say how long it is"))?;
+        .map_err(|_| io::Error::other("an archive entry has an invalid size"))?;
     if size > MAX_FILE_BYTES {
         return Err(io::Error::other(format!(
-            "an entry is larger than {} MiB",
+            "an archive entry is larger than {} MiB",
             MAX_FILE_BYTES >> 20
         )));
     }

@@ -54,7 +54,7 @@ pub(super) fn read(folder: &Dir) -> Result<Vec<InstalledPlugin>, Fault> {
             return if components.is_empty() {
                 Ok(Vec::new())
             } else {
-                Err(Fault::Damaged("it is not there".to_owned()))
+                Err(Fault::Damaged("the file is missing".to_owned()))
             };
         }
         Err(fault) => return Err(Fault::Folder(fault)),

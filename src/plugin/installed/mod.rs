@@ -66,10 +66,12 @@ impl InstalledPlugin {
 #[derive(Debug, thiserror::Error)]
 pub enum InstalledError {
     /// The user has no home.
-    #[error("there is no folder for installed plugins\nhint: set HOME or XDG_DATA_HOME")]
+    #[error(
+        "cannot determine the directory for installed plugins\nhint: set HOME or XDG_DATA_HOME"
+    )]
     NoFolder,
     /// The folder or a file in it.
-    #[error("cannot use the folder of installed plugins, {path}")]
+    #[error("cannot access the installed plugins at {path}")]
     Folder {
         /// The folder.
         path: PathBuf,
@@ -79,7 +81,7 @@ pub enum InstalledError {
     },
     /// The index cannot be read.
     #[error(
-        "{path}, the list of installed plugins, is damaged: {why}\nhint: to rebuild the list, run: {}",
+        "the list of installed plugins ({path}) is corrupt: {why}\nhint: to rebuild the list, run: {}",
         suggest!("plugin", "list", "--rebuild")
     )]
     Damaged {
@@ -90,7 +92,7 @@ pub enum InstalledError {
     },
     /// The index has a later format.
     #[error(
-        "{path}, the list of installed plugins, was written by a later kubectl chain than this one, {}\nhint: update this one",
+        "the list of installed plugins ({path}) was written by a newer kubectl-chain; this is version {}\nhint: upgrade kubectl-chain",
         env!("CARGO_PKG_VERSION")
     )]
     Later {
@@ -98,7 +100,7 @@ pub enum InstalledError {
         path: PathBuf,
     },
     /// No plugin of that name is installed.
-    #[error("no plugin `{name}` is installed{}", suggestion.as_ref().map(|near| format!(", did you mean `{near}`")).unwrap_or_default())]
+    #[error("plugin `{name}` is not installed{}", suggestion.as_ref().map(|near| format!("; did you mean `{near}`?")).unwrap_or_default())]
     Unknown {
         /// What was asked for.
         name: String,

@@ -53,10 +53,13 @@ fn plugins_are_added_replaced_and_removed() {
     );
     std::fs::write(plugins.component(&stone), "other").unwrap();
     let fault = installed.component().unwrap_err().to_string();
-    assert!(fault.contains("it is not what was installed"), "{fault}");
+    assert!(
+        fault.contains("has changed since it was installed"),
+        "{fault}"
+    );
 
     let fault = plugins.remove("ston").unwrap_err().to_string();
-    let near = "no plugin `ston` is installed, did you mean `stone`";
+    let near = "plugin `ston` is not installed; did you mean `stone`?";
     assert_eq!(fault, near);
     plugins.remove("stone").unwrap();
     assert_eq!(names(&plugins), ["gravel 1"]);
@@ -106,7 +109,7 @@ fn a_damaged_index_is_told_and_made_anew() {
     for damaged in [&whole[..whole.len() / 2], b"{}", b""] {
         std::fs::write(&index, damaged).unwrap();
         let fault = plugins.all().unwrap_err().to_string();
-        assert!(fault.contains("is damaged"), "{fault}");
+        assert!(fault.contains("is corrupt"), "{fault}");
         assert!(fault.contains("plugin list --rebuild"), "{fault}");
         // No change makes it worse.
         assert!(plugins.remove("stone").is_err());
@@ -115,12 +118,12 @@ fn a_damaged_index_is_told_and_made_anew() {
     }
     std::fs::remove_file(&index).unwrap();
     let fault = plugins.all().unwrap_err().to_string();
-    assert!(fault.contains("it is not there"), "{fault}");
+    assert!(fault.contains("the file is missing"), "{fault}");
     plugins.rebuild().unwrap();
 
     std::fs::write(&index, br#"{"format": 2, "all": []}"#).unwrap();
     let fault = plugins.all().unwrap_err().to_string();
-    assert!(fault.contains("later kubectl chain"), "{fault}");
+    assert!(fault.contains("newer kubectl-chain"), "{fault}");
 }
 
 #[cfg(unix)]

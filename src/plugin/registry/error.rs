@@ -12,7 +12,10 @@ pub type BoxError = Box<dyn std::error::Error + Send + Sync>;
 #[derive(Debug, thiserror::Error)]
 pub enum RegistryError {
     /// What the user named is none of the known kinds of sources.
-    #[error("`{given}`: {why}\nhint: {}", super::source::KINDS)]
+    #[error(
+        "invalid plugin source `{given}`: {why}\nhint: {}",
+        super::source::KINDS
+    )]
     Source {
         /// What was named.
         given: String,
@@ -21,14 +24,14 @@ pub enum RegistryError {
     },
     /// Plain HTTP to another machine.
     #[error(
-        "{url}: plain HTTP is only for this machine, since everybody on the way can read and change it\nhint: name it with https; for a registry without TLS there is --plain-http"
+        "{url}: plain HTTP is insecure and only allowed for localhost\nhint: use https, or pass --plain-http for a registry without TLS"
     )]
     PlainHttp {
         /// The address.
         url: Url,
     },
     /// This machine cannot speak TLS.
-    #[error("TLS cannot be set up: {0}")]
+    #[error("cannot initialize TLS: {0}")]
     Tls(String),
     /// Nobody answers there, or not in terms of HTTP.
     #[error("cannot reach {host}")]
@@ -40,13 +43,13 @@ pub enum RegistryError {
         source: BoxError,
     },
     /// The server took the request, and says nothing.
-    #[error("{host} does not answer\nhint: run the same command again")]
+    #[error("timed out waiting for {host}\nhint: run the same command again")]
     Silent {
         /// Host and port.
         host: String,
     },
     /// The server refuses, or does not have it.
-    #[error("{what}: {host} answers {status}{said}")]
+    #[error("{what}: {host} returned {status}{said}")]
     Status {
         /// What was asked for.
         what: String,
@@ -58,7 +61,7 @@ pub enum RegistryError {
         said: String,
     },
     /// The registry wants another user.
-    #[error("{registry} refuses this user for `{repository}`{said}\nhint: {hint}")]
+    #[error("{registry} denied access to `{repository}`{said}\nhint: {hint}")]
     Denied {
         /// The registry.
         registry: String,
@@ -70,7 +73,7 @@ pub enum RegistryError {
         hint: String,
     },
     /// There is nothing by that tag or digest.
-    #[error("{registry} has no `{reference}` in `{repository}`")]
+    #[error("`{reference}` not found in repository `{repository}` of {registry}")]
     Missing {
         /// The registry.
         registry: String,
@@ -80,7 +83,7 @@ pub enum RegistryError {
         reference: String,
     },
     /// It is larger than such a thing may be.
-    #[error("{what} is larger than {} MiB, the most that is taken", most >> 20)]
+    #[error("{what} is larger than the limit of {} MiB", most >> 20)]
     TooLarge {
         /// What it is.
         what: String,
@@ -88,7 +91,9 @@ pub enum RegistryError {
         most: u64,
     },
     /// The connection ended in the middle.
-    #[error("{what} broke off after {got} bytes\nhint: run the same command again")]
+    #[error(
+        "the download of {what} was interrupted after {got} bytes\nhint: run the same command again"
+    )]
     BrokeOff {
         /// What was read.
         what: String,
@@ -96,7 +101,7 @@ pub enum RegistryError {
         got: usize,
     },
     /// The bytes are not those that were asked for.
-    #[error("{what} has the digest {is}, and not {expected}: it is not what was asked for")]
+    #[error("digest mismatch for {what}: expected {expected}, got {is}")]
     Digest {
         /// What was read.
         what: String,
@@ -114,7 +119,7 @@ pub enum RegistryError {
         why: String,
     },
     /// The user's logins cannot be read.
-    #[error("{what} gives no login for {registry}: {why}")]
+    #[error("cannot get credentials for {registry} from {what}: {why}")]
     Login {
         /// The file or program.
         what: String,
@@ -127,7 +132,7 @@ pub enum RegistryError {
     #[error("{0}")]
     Index(String),
     /// A folder or file of an index.
-    #[error("cannot use {path}")]
+    #[error("cannot access {path}")]
     File {
         /// The file.
         path: std::path::PathBuf,
@@ -137,7 +142,8 @@ pub enum RegistryError {
     },
     /// A component that must be signed is not.
     #[error(
-        "{what} is not signed: there is no {place}\nhint: it must be signed by {key}; to install it without a signature, pass --unsigned to `plugin install`"
+        "{what} is not signed: found no {place}\nhint: it must be signed by {key}; to install it without a signature, \
+         pass --unsigned to the `plugin install` command"
     )]
     Unsigned {
         /// The plugin.

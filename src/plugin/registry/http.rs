@@ -149,7 +149,7 @@ impl HttpClient {
         }
         Err(RegistryError::Content {
             what: host(&url),
-            why: "its redirects do not end".to_owned(),
+            why: "too many redirects".to_owned(),
         })
     }
 }

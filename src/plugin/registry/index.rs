@@ -111,7 +111,7 @@ impl PluginIndexes {
                 },
                 |near| format!("did you mean `{near}`?"),
             );
-            RegistryError::Index(format!("there is no index `{name}`\nhint: {hint}"))
+            RegistryError::Index(format!("index `{name}` not found\nhint: {hint}"))
         })
     }
 
@@ -121,13 +121,15 @@ impl PluginIndexes {
     /// The name is taken, or git cannot clone the repository.
     pub fn add(&self, name: &str, place: &str) -> Result<PluginIndex, RegistryError> {
         if !is_name(name) {
-            let why = "an index has lower-case letters, digits, `_` and `-` in its name";
-            return Err(RegistryError::Index(format!("`{name}`: {why}")));
+            let why = "an index name may contain only lowercase letters, digits, `_` and `-`";
+            return Err(RegistryError::Index(format!(
+                "invalid name `{name}`: {why}"
+            )));
         }
         let index = self.at(name);
         if index.path.symlink_metadata().is_ok() {
             return Err(RegistryError::Index(format!(
-                "there is an index `{name}`\nhint: to remove it, run: {}",
+                "index `{name}` already exists\nhint: to remove it, run: {}",
                 suggest!("plugin", "index", "remove", name)
             )));
         }
@@ -200,7 +202,7 @@ impl PluginIndexes {
         match found.pop() {
             Some(found) if names.len() == 1 => Ok(found),
             Some(_) => Err(RegistryError::Index(format!(
-                "several indexes have a plugin `{name}`\nhint: name one of them: {}",
+                "plugin `{name}` is in several indexes\nhint: specify one of: {}",
                 names.join(", ")
             ))),
             None => Err(unknown(name, &all)),
@@ -215,17 +217,19 @@ fn unknown(name: &str, indexes: &[PluginIndex]) -> RegistryError {
         Some(near) => format!("did you mean `{near}`?"),
         None if indexes.is_empty() => {
             format!(
-                "there is no index yet; to add one, run: {}",
+                "no indexes are configured; to add one, run: {}",
                 suggest!("plugin", "index", "add", "NAME", "URL")
             )
         }
         None => format!(
-            "`{}` lists all plugins; `{}` reads the indexes again",
+            "list all plugins with `{}`, or update the indexes with `{}`",
             suggest!("plugin", "search"),
             suggest!("plugin", "index", "update")
         ),
     };
-    RegistryError::Index(format!("no index has a plugin `{name}`\nhint: {hint}"))
+    RegistryError::Index(format!(
+        "plugin `{name}` not found in any index\nhint: {hint}"
+    ))
 }
 
 impl PluginIndex {
@@ -294,11 +298,11 @@ impl PluginIndex {
         let entry: IndexEntry =
             toml::from_slice(&bytes).map_err(|fault| refuse(fault.message()))?;
         if entry.versions.is_empty() {
-            return Err(refuse("it has no `[[versions]]`"));
+            return Err(refuse("the file has no `[[versions]]`"));
         }
         if let Some(version) = entry.versions.iter().find(|it| !is_digest(&it.digest)) {
             let why = format!(
-                "version `{}` has no `digest` of `sha256:` and 64 hex digits",
+                "version `{}` has no valid `digest`: expected `sha256:` and 64 hex digits",
                 version.version
             );
             return Err(refuse(&why));
@@ -315,7 +319,7 @@ impl PluginIndex {
         self.read(&file, most)?
             .ok_or_else(|| RegistryError::Content {
                 what: self.path.display().to_string(),
-                why: format!("the version has no `source`, and there is no {file}"),
+                why: format!("the version has no `source`, and {file} is missing"),
             })
     }
 
@@ -373,7 +377,7 @@ impl IndexEntry {
         found.ok_or_else(|| {
             let known: Vec<&str> = self.versions.iter().map(|it| it.version.as_str()).collect();
             RegistryError::Index(format!(
-                "there is no version `{}`\nhint: there are {}",
+                "version `{}` not found\nhint: available versions: {}",
                 wanted.unwrap_or_default(),
                 known.join(", ")
             ))
@@ -391,7 +395,7 @@ fn git(words: &[&OsStr]) -> Result<String, RegistryError> {
     let output = command.args(words).stdin(Stdio::null()).output();
     let output = output.map_err(|fault| {
         RegistryError::Index(format!(
-            "git cannot be run: {fault}\nhint: install git, or add a folder as the index"
+            "cannot run git: {fault}\nhint: install git, or add a local directory as the index"
         ))
     })?;
     if output.status.success() {

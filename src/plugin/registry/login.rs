@@ -123,7 +123,7 @@ impl Entry {
         let plain = STANDARD.decode(auth.trim()).ok();
         let plain = plain.and_then(|bytes| String::from_utf8(bytes).ok());
         let pair = plain.as_deref().and_then(|text| text.split_once(':'));
-        let (user, password) = pair.ok_or("its `auth` is not USER:PASSWORD in base64")?;
+        let (user, password) = pair.ok_or("invalid `auth`: expected USER:PASSWORD in base64")?;
         Ok(Some(Login::Password {
             user: user.to_owned(),
             password: password.trim_end_matches('\0').to_owned(),
@@ -140,7 +140,7 @@ fn ask(helper: &str, registry: &str) -> Result<Option<Login>, RegistryError> {
         why,
     };
     if helper.contains(['/', '\\']) {
-        return Err(refuse("that is no name of a program".to_owned()));
+        return Err(refuse("invalid credential helper name".to_owned()));
     }
     let mut child = Command::new(&program)
         .arg("get")
@@ -166,8 +166,9 @@ fn ask(helper: &str, registry: &str) -> Result<Option<Login>, RegistryError> {
         return Err(refuse(why));
     }
     // The error of the parser could quote the secret.
-    let answer: HelperAnswer = serde_json::from_str(&text)
-        .map_err(|_| refuse("its answer is not JSON with Username and Secret".to_owned()))?;
+    let answer: HelperAnswer = serde_json::from_str(&text).map_err(|_| {
+        refuse("invalid response: expected JSON with Username and Secret".to_owned())
+    })?;
     Ok(Some(if answer.username == "<token>" {
         Login::IdentityToken(answer.secret)
     } else {

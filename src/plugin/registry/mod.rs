@@ -121,8 +121,9 @@ async fn from_index(
     reference: &IndexReference,
     http: &HttpClient,
 ) -> Result<FetchedPlugin, RegistryError> {
-    let indexes = PluginIndexes::of_user()
-        .ok_or_else(|| RegistryError::Index("there is no folder for indexes".to_owned()))?;
+    let indexes = PluginIndexes::of_user().ok_or_else(|| {
+        RegistryError::Index("cannot determine the directory for indexes".to_owned())
+    })?;
     let (index, entry) = indexes.entry(reference)?;
     let version = entry.version(reference.version.as_deref())?;
     let mut fetched = if version.source.is_empty() {
@@ -138,7 +139,7 @@ async fn from_index(
             Source::File(_) | Source::Index(_) => {
                 return Err(RegistryError::Content {
                     what: format!("index {}", index.name),
-                    why: format!("the source of {reference} is no address of a server"),
+                    why: format!("the source of {reference} is not a remote URL"),
                 });
             }
         };
@@ -150,7 +151,7 @@ async fn from_index(
         let url = Url::parse(&version.signature).ok().filter(is_web);
         let url = url.ok_or_else(|| RegistryError::Content {
             what: format!("index {}", index.name),
-            why: format!("the signature of {reference} is no address of a server"),
+            why: format!("the signature of {reference} is not an HTTP or HTTPS URL"),
         })?;
         fetched.signature = SignaturePlace::Url(url);
     }
@@ -159,7 +160,10 @@ async fn from_index(
     if fetched.plugin.name() != reference.name {
         return Err(RegistryError::Content {
             what: format!("index {}", index.name),
-            why: format!("{what} is the plugin `{}`", fetched.plugin.name()),
+            why: format!(
+                "{what} points to a plugin named `{}`",
+                fetched.plugin.name()
+            ),
         });
     }
     Ok(fetched)

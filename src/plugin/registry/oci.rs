@@ -165,15 +165,15 @@ pub fn check_digest(what: &str, is: &str, expected: Option<&str>) -> Result<(), 
 /// The layer of a manifest that is the component.
 fn layer(manifest: &[u8]) -> Result<Blob, String> {
     let manifest: Manifest = serde_json::from_slice(manifest)
-        .map_err(|fault| format!("it is not that of a single plugin: {fault}"))?;
+        .map_err(|fault| format!("not the manifest of a single plugin: {fault}"))?;
     let mut layers = manifest.layers.into_iter();
     match (layers.next(), layers.next()) {
         (Some(layer), None) if layer.media_type == LAYER => Ok(layer),
         (Some(layer), None) => Err(format!(
-            "it has a layer of type {}, and a plugin is {LAYER}",
+            "the layer has media type {}, expected {LAYER}",
             layer.media_type
         )),
-        _ => Err(format!("a plugin has one layer, of type {LAYER}")),
+        _ => Err(format!("expected exactly one layer, of media type {LAYER}")),
     }
 }
 
@@ -206,7 +206,7 @@ pub async fn push(
         .request(Method::PUT, &url, &headers, manifest.into())
         .await?;
     if !response.status().is_success() {
-        return Err(session.refusal("the manifest", response).await);
+        return Err(session.refusal("manifest upload", response).await);
     }
     Ok(OciReference {
         digest: Some(digest),
@@ -265,13 +265,13 @@ async fn upload(session: &mut Session<'_>, bytes: &[u8]) -> Result<(), RegistryE
         .request(Method::POST, &begin, &none, Bytes::new())
         .await?;
     if !response.status().is_success() {
-        return Err(session.refusal("an upload", response).await);
+        return Err(session.refusal("blob upload", response).await);
     }
     let place = response.headers().get(LOCATION);
     let place = place.and_then(|it| it.to_str().ok());
     let place = place.ok_or_else(|| RegistryError::Content {
         what: session.reference.registry.clone(),
-        why: "it does not say where an upload goes".to_owned(),
+        why: "the registry returned no upload location".to_owned(),
     })?;
     let mut place = session.url(place)?;
     place.query_pairs_mut().append_pair("digest", &digest);
@@ -281,7 +281,7 @@ async fn upload(session: &mut Session<'_>, bytes: &[u8]) -> Result<(), RegistryE
     let body = Bytes::copy_from_slice(bytes);
     let response = session.request(Method::PUT, &place, &headers, body).await?;
     if !response.status().is_success() {
-        return Err(session.refusal("an upload", response).await);
+        return Err(session.refusal("blob upload", response).await);
     }
     Ok(())
 }

@@ -89,7 +89,7 @@ impl<'c> Session<'c> {
             .join(path)
             .map_err(|fault| RegistryError::Content {
                 what: self.reference.registry.clone(),
-                why: format!("`{path}` is no address: {fault}"),
+                why: format!("invalid URL `{path}`: {fault}"),
             })
     }
 
@@ -123,7 +123,7 @@ impl<'c> Session<'c> {
                     is_asked = true;
                 }
                 StatusCode::UNAUTHORIZED | StatusCode::FORBIDDEN => {
-                    let words = read(response, "the refusal", MAX_WORDS).await;
+                    let words = read(response, "the error response", MAX_WORDS).await;
                     return Err(self.denied(&words.unwrap_or_default()));
                 }
                 _ => return Ok(response),
@@ -134,7 +134,7 @@ impl<'c> Session<'c> {
     /// The error for an answer that is no success.
     pub async fn refusal(&self, what: &str, response: Response<Incoming>) -> RegistryError {
         let status = response.status();
-        let words = read(response, "the refusal", MAX_WORDS).await;
+        let words = read(response, "the error response", MAX_WORDS).await;
         RegistryError::Status {
             what: what.to_owned(),
             host: self.reference.registry.clone(),
@@ -167,7 +167,7 @@ impl<'c> Session<'c> {
         };
         let mut proof = HeaderValue::from_str(&proof).map_err(|_| RegistryError::Content {
             what: self.reference.registry.clone(),
-            why: "its token is no text".to_owned(),
+            why: "the token contains invalid characters".to_owned(),
         })?;
         proof.set_sensitive(true);
         Ok(proof)
@@ -186,7 +186,7 @@ impl<'c> Session<'c> {
         };
         let realm = challenge.parameters.get("realm");
         let realm = realm.and_then(|realm| Url::parse(realm).ok());
-        let mut realm = realm.ok_or_else(|| refuse("it has no address"))?;
+        let mut realm = realm.ok_or_else(|| refuse("the realm URL is missing or invalid"))?;
         let usual = format!("repository:{}:{}", self.reference.repository, self.actions);
         let scope = challenge.parameters.get("scope").unwrap_or(&usual);
         let service = challenge.parameters.get("service");
@@ -230,10 +230,10 @@ impl<'c> Session<'c> {
             });
         }
         // The error of the parser could quote the token.
-        let answer: TokenAnswer =
-            serde_json::from_slice(&answer).map_err(|_| refuse("its answer is not JSON"))?;
+        let answer: TokenAnswer = serde_json::from_slice(&answer)
+            .map_err(|_| refuse("the response is not valid JSON"))?;
         let token = answer.token.or(answer.access_token);
-        token.ok_or_else(|| refuse("it gives no token"))
+        token.ok_or_else(|| refuse("the response contains no token"))
     }
 
     /// The error for a user whom the registry does not take.

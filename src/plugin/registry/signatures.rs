@@ -43,11 +43,11 @@ impl SignaturePlace {
         let ending = signer.ending();
         let file = |name: &dyn fmt::Display| format!("{name}{ending}");
         match self {
-            Self::Nowhere => "signature in an archive".to_owned(),
+            Self::Nowhere => "signature in the archive".to_owned(),
             Self::File(path) => file(&path.display()),
             Self::BesideUrl(url) => beside(url, ending).to_string(),
             Self::Url(url) => url.to_string(),
-            Self::Registry(artefact) => format!("signature by cosign beside {artefact}"),
+            Self::Registry(artefact) => format!("cosign signature for {artefact}"),
             Self::Index(index, digest) => {
                 let component = file(&format!("{}.wasm", digest.trim_start_matches("sha256:")));
                 format!("{component} in index {}", index.name)

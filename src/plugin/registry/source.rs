@@ -9,7 +9,7 @@ use super::error::RegistryError;
 use crate::plugin::is_file_name;
 
 /// The kinds of sources, for hints.
-pub const KINDS: &str = "name a .wasm file, https://…, oci://REGISTRY/REPOSITORY:TAG, or a plugin that `plugin search` finds";
+pub const KINDS: &str = "specify a .wasm file, https://…, oci://REGISTRY/REPOSITORY:TAG, or the name of a plugin in an index";
 
 /// The scheme of artefacts in a registry.
 const OCI: &str = "oci://";
@@ -67,11 +67,11 @@ impl Source {
         if text.contains("://") {
             let url = Url::parse(text).map_err(|fault| refuse(&fault.to_string()))?;
             if !["https", "http"].contains(&url.scheme()) || url.host_str().is_none() {
-                return Err(refuse("it is no address of a web server"));
+                return Err(refuse("not an HTTP or HTTPS URL"));
             }
             if !url.username().is_empty() || url.password().is_some() {
                 return Err(refuse(
-                    "it has a user name, which would be stored and shown with the plugin",
+                    "the URL contains a user name, which would be stored and displayed with the plugin",
                 ));
             }
             return Ok(Self::Web(url));
@@ -81,7 +81,7 @@ impl Source {
         }
         IndexReference::parse(text)
             .map(Self::Index)
-            .ok_or_else(|| refuse("it is neither a file, an address nor the name of a plugin"))
+            .ok_or_else(|| refuse("not a file, a URL or a plugin name"))
     }
 
     /// Whose plugins are there: the server with the first folder, such as `oci://registry.example/team`. None for files, and for
@@ -115,7 +115,7 @@ impl OciReference {
         let rest = text.strip_prefix(OCI).unwrap_or(text);
         let (registry, rest) = rest
             .split_once('/')
-            .ok_or_else(|| refuse("it names no repository"))?;
+            .ok_or_else(|| refuse("the repository is missing"))?;
         let (rest, digest) = match rest.split_once('@') {
             Some((rest, digest)) => (rest, Some(digest)),
             None => (rest, None),
@@ -126,23 +126,23 @@ impl OciReference {
         };
         let is_host = |it: char| it.is_ascii_alphanumeric() || "-.:[]".contains(it);
         if registry.is_empty() || !registry.chars().all(is_host) {
-            return Err(refuse("its registry is no host"));
+            return Err(refuse("the registry is not a valid host name"));
         }
         if !repository.split('/').all(is_path_component) {
             return Err(refuse(
-                "its repository may have lower-case letters, digits, and `.`, `_`, `-` between them",
+                "the repository may contain only lowercase letters and digits, separated by `.`, `_` or `-`",
             ));
         }
         if tag.is_some_and(|tag| !is_tag(tag)) {
             return Err(refuse(
-                "its tag may have 128 letters, digits, `.`, `_` and `-`",
+                "the tag must be at most 128 letters, digits, `.`, `_` or `-`",
             ));
         }
         if digest.is_some_and(|digest| !is_digest(digest)) {
-            return Err(refuse("its digest is not `sha256:` and 64 hex digits"));
+            return Err(refuse("the digest must be `sha256:` and 64 hex digits"));
         }
         if tag.is_none() && digest.is_none() {
-            return Err(refuse("it names no tag"));
+            return Err(refuse("the tag is missing"));
         }
         Ok(Self {
             registry: registry.to_owned(),
@@ -303,21 +303,21 @@ mod tests {
     #[test]
     fn what_is_no_source_is_told_with_what_is_one() {
         for (text, why) in [
-            ("", "neither a file"),
-            ("Stone", "neither a file"),
-            ("a/b/c", "neither a file"),
-            ("ftp://x/stone.wasm", "no address of a web server"),
+            ("", "not a file"),
+            ("Stone", "not a file"),
+            ("a/b/c", "not a file"),
+            ("ftp://x/stone.wasm", "not an HTTP or HTTPS URL"),
             ("https://ann:secret@x.example/stone.wasm", "a user name"),
-            ("oci://registry.example", "no repository"),
-            ("oci://registry.example/stone", "no tag"),
-            ("oci://registry.example/Stone:1", "lower-case"),
-            ("oci://registry.example/../stone:1", "lower-case"),
+            ("oci://registry.example", "repository is missing"),
+            ("oci://registry.example/stone", "tag is missing"),
+            ("oci://registry.example/Stone:1", "lowercase"),
+            ("oci://registry.example/../stone:1", "lowercase"),
             ("oci://registry.example/stone:1@sha256:12", "64 hex digits"),
-            ("oci://a b/stone:1", "no host"),
+            ("oci://a b/stone:1", "not a valid host name"),
         ] {
             let fault = Source::parse(text).unwrap_err().to_string();
             assert!(fault.contains(why), "{text}: {fault}");
-            assert!(fault.contains("\nhint: name a .wasm file"), "{fault}");
+            assert!(fault.contains("\nhint: specify a .wasm file"), "{fault}");
         }
     }
 }

@@ -18,12 +18,14 @@ pub struct Entropy {
 pub enum EntropyRefusal {
     /// The call makes no secrets.
     #[error(
-        "it asked for {0} random bytes, and only `provision` has any\nhint: a mistake of the plugin: it must draw in `provision` and keep what it makes; an operation has the `seed` of its request"
+        "it requested {0} random bytes, but randomness is only available in `provision`\nhint: this is a bug in the \
+         plugin: generate random values in `provision` and keep them; in an operation, use the `seed` of the request"
     )]
     Phase(u32),
     /// More than a request may ask for.
     #[error(
-        "it asked for {0} random bytes at once, and gets at most {MAX_REQUEST}\nhint: a mistake of the plugin: it must ask several times, and gets other bytes each time"
+        "it requested {0} random bytes in one call, but the limit is {MAX_REQUEST}\nhint: this is a bug in the plugin: \
+         split the request into several calls, which each return different bytes"
     )]
     Length(u32),
 }

@@ -58,21 +58,24 @@ fn mistake(data: &StoreData, source: &wasmtime::Error) -> Option<String> {
 fn explanation(data: &StoreData, time: Duration, source: &wasmtime::Error) -> String {
     if data.limits.exceeded {
         return format!(
-            "it wanted more than {} MiB of memory",
+            "it exceeded the memory limit of {} MiB",
             data.limits.memory >> 20
         );
     }
     match source.downcast_ref::<Trap>() {
-        Some(Trap::Interrupt) => format!("it did not end within {} s", time.as_secs_f32()),
-        Some(Trap::StackOverflow) => "it ran out of stack".to_owned(),
+        Some(Trap::Interrupt) => format!("it timed out after {} s", time.as_secs_f32()),
+        Some(Trap::StackOverflow) => "it overflowed its stack".to_owned(),
         Some(trap) => format!("it trapped: {trap}"),
         None => {
             let cause = source.root_cause().to_string();
             // wasmtime has no error type for this; a test checks that the message is still the same.
             if cause.contains("fuel allocated for hostcalls") {
-                format!("it gave more than {} MiB at once", MAX_OUTPUT_BYTES >> 20)
+                format!(
+                    "it exceeded the output limit of {} MiB per call",
+                    MAX_OUTPUT_BYTES >> 20
+                )
             } else {
-                format!("it broke the contract: {cause}")
+                format!("it violated the plugin contract: {cause}")
             }
         }
     }

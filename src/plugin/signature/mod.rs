@@ -29,7 +29,7 @@ pub const MAX_SIGNATURE_BYTES: u64 = 1 << 20;
 pub enum SignatureError {
     /// What the user gave is no public key.
     #[error(
-        "`{given}` is no public key: {why}\nhint: name a file such as minisign.pub or cosign.pub, or type the line that minisign prints"
+        "invalid public key `{given}`: {why}\nhint: specify a file such as minisign.pub or cosign.pub, or the key that minisign prints"
     )]
     Key {
         /// What was given.
@@ -38,26 +38,26 @@ pub enum SignatureError {
         why: String,
     },
     /// The text is no signature of the kind that belongs to the key.
-    #[error("what should be its signature by {tool} is none")]
+    #[error("the signature is not a valid {tool} signature")]
     Malformed {
         /// The program that makes such signatures.
         tool: &'static str,
     },
     /// The signature names another key of minisign.
-    #[error("its signature is by the minisign key {is}")]
+    #[error("it is signed by the minisign key {is}")]
     OtherKey {
         /// The id of that key, as minisign writes it.
         is: String,
     },
     /// The signature names the key, and is of other bytes.
-    #[error("it is not what was signed")]
+    #[error("the signature does not match the file")]
     Changed,
     /// The signature does not fit the key and the bytes; such a signature names no key.
-    #[error("its signature is by another key, or of something else")]
+    #[error("the signature was made with another key or for another file")]
     Unfit,
     /// What should be the signature is something else, and large.
     #[error(
-        "{what} is larger than {} MiB, and so no signature\nhint: get the signature again from its maker",
+        "{what} is larger than {} MiB, which is too large for a signature\nhint: get the signature from the publisher again",
         MAX_SIGNATURE_BYTES >> 20
     )]
     TooLarge {
@@ -68,7 +68,7 @@ pub enum SignatureError {
     #[error(transparent)]
     Sigstore(#[from] SigstoreError),
     /// The keys that the user gave cannot be read or written.
-    #[error("cannot use {path}, the keys of publishers")]
+    #[error("cannot access the trusted publisher keys at {path}")]
     Store {
         /// The file.
         path: PathBuf,
@@ -109,7 +109,7 @@ impl Signer {
             Ok(_) => Self::read(&text).map_err(refuse),
             // Whoever typed a key wants to know what is wrong with it, and not that there is no such file.
             Err(fault) if fault.kind() == std::io::ErrorKind::NotFound => {
-                Err(refuse(format!("there is no such file, and {why}")))
+                Err(refuse(format!("no such file, and {why}")))
             }
             Err(fault) => Err(refuse(fault.to_string())),
         }
@@ -151,10 +151,7 @@ impl Signer {
         } else if let Some(key) = CosignKey::from_der(&bytes) {
             Ok(Self::Cosign(key))
         } else {
-            Err(
-                "it is neither a key of minisign nor one for ECDSA on P-256, as cosign makes them"
-                    .to_owned(),
-            )
+            Err("it is neither a minisign key nor a cosign key (ECDSA P-256)".to_owned())
         }
     }
 
@@ -247,19 +244,22 @@ mod tests {
             fault.unwrap_err().to_string()
         };
         for (text, why) in [
-            ("", "neither a key of minisign"),
-            ("RWQf6LRCGA9i", "neither a key of minisign"),
+            ("", "neither a minisign key"),
+            ("RWQf6LRCGA9i", "neither a minisign key"),
             (
                 "-----BEGIN PRIVATE KEY-----\nAAAA\n-----END PRIVATE KEY-----\n",
                 "it is a private key",
             ),
-            ("-----BEGIN PUBLIC KEY-----\nAAAA\n", "neither a key"),
+            (
+                "-----BEGIN PUBLIC KEY-----\nAAAA\n",
+                "neither a minisign key",
+            ),
         ] {
             let fault = told(text);
             assert!(fault.contains(why), "{text}: {fault}");
-            assert!(fault.contains("\nhint: name a file"), "{fault}");
+            assert!(fault.contains("\nhint: specify a file"), "{fault}");
         }
         let fault = Signer::named("none.pub").unwrap_err().to_string();
-        assert!(fault.contains("there is no such file"), "{fault}");
+        assert!(fault.contains("no such file"), "{fault}");
     }
 }

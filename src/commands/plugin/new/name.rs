@@ -16,21 +16,23 @@ pub fn check(name: &str, catalog: &Catalog) -> anyhow::Result<()> {
     let is_fine = |c: char| is_letter(c) || c.is_ascii_digit() || c == '_';
     if !name.starts_with(is_letter) || !name.chars().all(is_fine) || name.len() > MAX_LENGTH {
         let hint = match near(name) {
-            near if near.is_empty() => "such as `my_storage`".to_owned(),
+            near if near.is_empty() => "use a name such as `my_storage`".to_owned(),
             near => format!("did you mean `{near}`?"),
         };
         bail!(
-            "name `{name}`: expected up to {MAX_LENGTH} lower-case letters, digits and `_`, beginning with a letter\nhint: {hint}"
+            "invalid name `{name}`: expected up to {MAX_LENGTH} lowercase letters, digits and `_`, starting with a letter\nhint: {hint}"
         );
     }
     if OF_RUST.contains(&name) {
-        bail!("name `{name}`: a library of Rust is called so\nhint: such as `my_{name}`");
+        bail!(
+            "invalid name `{name}`: a Rust library has the same name\nhint: use a name such as `my_{name}`"
+        );
     }
     let mut plugins = catalog.all().map(|plugin| &plugin.descriptor);
     let taken = plugins.find(|it| it.name == name || it.aliases.iter().any(|it| it == name));
     if let Some(other) = taken {
         bail!(
-            "name `{name}`: a plugin of stack {} is called so\nhint: such as `my_{name}`",
+            "invalid name `{name}`: a plugin of stack {} has the same name\nhint: use a name such as `my_{name}`",
             other.stack
         );
     }
@@ -72,13 +74,16 @@ mod tests {
             ("My-Storage", "`my_storage`"),
             ("2 fast", "`fast`"),
             ("kms.v2", "`kms_v2`"),
-            ("42", "such as `my_storage`"),
+            ("42", "use a name such as `my_storage`"),
             ("std", "`my_std`"),
             ("kms_sm", "`my_kms_sm`"),
             ("kms", "`my_kms`"),
         ] {
             let said = said(name);
-            assert!(said.starts_with(&format!("name `{name}`: ")), "{said}");
+            assert!(
+                said.starts_with(&format!("invalid name `{name}`: ")),
+                "{said}"
+            );
             assert!(said.contains(near), "{said}");
         }
         assert!(said(&"x".repeat(64)).contains(&format!("`{}`", "x".repeat(63))));

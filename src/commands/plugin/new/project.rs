@@ -38,7 +38,7 @@ impl Project {
             format!(" --release {release}")
         };
         let origin = match &self.example.usual_plugin {
-            Some(plugin) => format!(", those of `{plugin}` in a small chain"),
+            Some(plugin) => format!(" taken from `{plugin}` in a small chain"),
             None => String::new(),
         };
         let image = it.images.first().map(|it| it.default.clone());

@@ -131,7 +131,7 @@ fn facts_of_kinds(facts: &BTreeMap<String, Value>) -> String {
 fn no_container(project: &Project) -> String {
     match &project.example.usual_plugin {
         Some(plugin) if !project.example.has_container => format!(
-            "// `{plugin}` has no container. If yours needs none either, leave out this function,\n// the image and the port."
+            "// `{plugin}` has no container. If your plugin needs none, remove this function,\n// the image and the port."
         ),
         _ => String::new(),
     }

@@ -16,7 +16,8 @@ pub fn dependency(sdk: Option<&str>) -> anyhow::Result<String> {
     let known = REPOSITORY.filter(|url| !url.is_empty());
     let Some(sdk) = sdk.or(known) else {
         bail!(
-            "this build does not know where the SDK is\nhint: --sdk PATH names a checkout of kubectl chain, --sdk URL its Git repository"
+            "this build has no default location for the SDK\nhint: pass --sdk with the path of a kubectl-chain checkout or \
+             the URL of its Git repository"
         );
     };
     // Strings of JSON are strings of TOML.
@@ -35,12 +36,12 @@ pub fn dependency(sdk: Option<&str>) -> anyhow::Result<String> {
         .find(|it| is_sdk(it))
     else {
         bail!(
-            "--sdk {sdk}: the SDK is not there\nhint: name a checkout of kubectl chain, or the folder of the crate chain-plugin-sdk"
+            "--sdk {sdk}: SDK not found\nhint: specify a kubectl-chain checkout, or the directory of the chain-plugin-sdk crate"
         );
     };
     let path = folder
         .canonicalize()
-        .with_context(|| format!("cannot use {}", folder.display()))?;
+        .with_context(|| format!("cannot access {}", folder.display()))?;
     let path = path.display().to_string();
     Ok(format!("{{ path = {} }}", json!(path)))
 }

@@ -15,7 +15,7 @@ fn a_file_that_exists_stays_and_nothing_is_written_beside_it() {
     let files = Files::from([("a/new", "1".to_owned()), ("b", "2".to_owned())]);
     std::fs::write(folder.path().join("b"), "old").unwrap();
     let fault = write(folder.path(), &files).unwrap_err().to_string();
-    assert!(fault.contains("/b exists"), "{fault}");
+    assert!(fault.contains("/b already exists"), "{fault}");
     assert!(!folder.path().join("a").exists());
 
     std::fs::remove_file(folder.path().join("b")).unwrap();
@@ -33,7 +33,7 @@ fn a_role_that_there_is_not_is_told_with_those_that_there_are() {
     let stack: Descriptor = serde_json::from_value(stack).unwrap();
     let said = |role: &str| unknown_role(&stack, role).to_string();
     assert!(said("storge").ends_with("hint: did you mean `storage`?"));
-    assert!(said("monitor").ends_with("hint: its roles: client, storage"));
+    assert!(said("monitor").ends_with("hint: available roles: client, storage"));
 }
 
 /// A plugin that is nothing but its descriptor.

@@ -16,7 +16,7 @@ pub fn difference(before: &str, now: &str, path: &Path, colored: bool) -> String
     let name = path.display().to_string();
     let text = shown
         .context_radius(CONTEXT)
-        .header(&name, "what is rendered now")
+        .header(&name, "current output")
         .to_string();
     // A plugin wrote most of it.
     let text = sanitize::text(text.trim_end());

@@ -30,7 +30,7 @@ impl Change {
         let services = || resolved.all().chain(resolved.overrides.values());
         for name in &self.accept_plugin {
             if !services().any(|service| service.plugin.name() == name) {
-                bail!("--accept-plugin {name}: the chain has no plugin of that name");
+                bail!("--accept-plugin {name}: the chain does not use this plugin");
             }
         }
         let is_pinned = |plugin: &OutsidePlugin| {
@@ -41,7 +41,7 @@ impl Change {
         if let Some(plugin) = plugins.find(|it| self.locked && !is_pinned(it)) {
             let digest = plugin.digest.as_deref().unwrap_or_default();
             bail!(
-                "--locked: the file does not say which build of the plugin `{0}` it wants\nhint: under `spec`, write plugins: [{{name: {0}, digest: '{digest}'}}]",
+                "--locked: the file does not pin a build of plugin `{0}`\nhint: under `spec`, add plugins: [{{name: {0}, digest: '{digest}'}}]",
                 plugin.name
             );
         }

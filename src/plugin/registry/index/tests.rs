@@ -45,7 +45,7 @@ fn a_plugin_is_found_in_the_one_index_that_has_it() {
     assert_eq!(entry.version(None).unwrap().version, "1.1");
     assert_eq!(entry.version(Some("1.0")).unwrap().version, "1.0");
     let fault = entry.version(Some("2")).unwrap_err().to_string();
-    assert!(fault.ends_with("there are 1.0, 1.1"), "{fault}");
+    assert!(fault.ends_with("available versions: 1.0, 1.1"), "{fault}");
 
     indexes.remove("acme").unwrap();
     assert!(
@@ -73,9 +73,9 @@ fn an_entry_that_is_wrong_or_too_large_is_told_by_its_file() {
         ("summary = \"x\"", "no `[[versions]]`"),
         (
             "[[versions]]\nversion = \"1\"",
-            "version `1` has no `digest`",
+            "version `1` has no valid `digest`",
         ),
-        (&" ".repeat(2 << 20), "is larger than 1 MiB"),
+        (&" ".repeat(2 << 20), "is larger than the limit of 1 MiB"),
     ] {
         let fault = told(text);
         assert!(fault.contains(why), "{fault}");

@@ -143,7 +143,9 @@ impl Bundle {
             serde_json::from_str(json).map_err(|fault| refusal(&fault.to_string()))?;
         let version = version(&document.media_type).ok_or_else(|| {
             let kind = &document.media_type;
-            refusal(&format!("`{kind}` is no bundle of version 0.1 to 0.3"))
+            refusal(&format!(
+                "unsupported media type `{kind}`: expected bundle version 0.1 to 0.3"
+            ))
         })?;
         let material = document.verification_material;
         let chain = material.x509_certificate_chain.into_iter();
@@ -156,7 +158,7 @@ impl Bundle {
             (None, Some(raw)) => {
                 let mut signatures = raw.signatures.into_iter();
                 let (Some(signature), None) = (signatures.next(), signatures.next()) else {
-                    return Err(refusal("its envelope must have one signature"));
+                    return Err(refusal("the envelope must have exactly one signature"));
                 };
                 let envelope = Envelope {
                     kind: raw.payload_type,
@@ -164,7 +166,7 @@ impl Bundle {
                 };
                 (signature.sig.0, Some(envelope))
             }
-            _ => return Err(refusal("it must have one signature, or one envelope")),
+            _ => return Err(refusal("expected either one signature or one envelope")),
         };
         let entries = material.tlog_entries.into_iter().take(MAX_ENTRIES);
         let entries = entries.map(|entry| entry.read(version));
@@ -184,7 +186,7 @@ impl Bundle {
         let Some(certificate) = &signature.certificate else {
             return Err(SigstoreError::ByKey);
         };
-        let damaged = |what: &str| refusal(&format!("its {what} is damaged"));
+        let damaged = |what: &str| refusal(&format!("the {what} is corrupt"));
         let certificate = from_pem(certificate).ok_or_else(|| damaged("certificate"))?;
         let text = decode(&signature.signature);
         let entry = signature.log_entry.as_deref().map(|json| {
@@ -212,7 +214,7 @@ impl RawEntry {
     /// The entry, as a bundle of version 0.`version` must have it.
     fn read(self, version: u8) -> Result<LogEntry, SigstoreError> {
         let index = |number: Number| {
-            u64::try_from(number.0).map_err(|_| refusal("the number of its log entry is negative"))
+            u64::try_from(number.0).map_err(|_| refusal("the log entry has a negative index"))
         };
         let proof = match self.inclusion_proof {
             Some(RawProof {
@@ -318,12 +320,12 @@ mod tests {
             (changed("/messageSignature", Value::Null), "one signature"),
             (
                 changed("/messageSignature/signature", json!("?")),
-                "not in base64",
+                "invalid base64",
             ),
         ] {
             let fault = fault.unwrap_err().to_string();
             assert!(fault.contains(why), "{fault}");
-            assert!(fault.contains("\nhint: get the file again"), "{fault}");
+            assert!(fault.contains("\nhint: get the bundle from"), "{fault}");
         }
         let by_key = changed("/verificationMaterial/certificate", Value::Null);
         assert!(matches!(by_key, Err(SigstoreError::ByKey)));

@@ -61,7 +61,7 @@ impl Envelope {
         }
         let statement: Statement =
             serde_json::from_slice(&self.payload).map_err(|fault| SigstoreError::Bundle {
-                why: format!("the statement in its envelope: {fault}"),
+                why: format!("invalid statement in the envelope: {fault}"),
             })?;
         let kind = &statement.predicate_type;
         if kind != SIGNED && !kind.starts_with(BUILT) {

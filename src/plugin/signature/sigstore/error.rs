@@ -9,7 +9,8 @@ use jiff::Timestamp;
 pub enum SigstoreError {
     /// What the user typed names nobody.
     #[error(
-        "{why}\nhint: --certificate-identity is who signs, such as ann@acme.example, and --certificate-oidc-issuer the server where he logs in, such as https://accounts.example"
+        "{why}\nhint: --certificate-identity is the signer, such as ann@acme.example, and --certificate-oidc-issuer is \
+         the signer's OIDC provider, such as https://accounts.example"
     )]
     Identity {
         /// What is wrong with it.
@@ -17,7 +18,8 @@ pub enum SigstoreError {
     },
     /// The user has no trusted root.
     #[error(
-        "there is no trusted root of Sigstore, which signatures without a key are checked with: {path}\nhint: cosign 3.0.4 or later writes it: {}{}; --trusted-root names another file",
+        "cannot verify keyless signatures: the Sigstore trusted root {path} is missing\nhint: pass another file with \
+         --trusted-root, or create it with cosign 3.0.4 or later: {}{}",
         folder_first(path),
         renewal(path)
     )]
@@ -27,12 +29,13 @@ pub enum SigstoreError {
     },
     /// The user has no folder for a trusted root.
     #[error(
-        "there is no folder for the trusted root of Sigstore\nhint: set HOME or XDG_CONFIG_HOME, or name a file with --trusted-root"
+        "cannot determine the directory for the Sigstore trusted root\nhint: set HOME or XDG_CONFIG_HOME, or pass a \
+         file with --trusted-root"
     )]
     NoFolder,
     /// The trusted root cannot be read.
     #[error(
-        "{path} is no trusted root of Sigstore: {why}\nhint: {} writes it anew",
+        "invalid Sigstore trusted root {path}: {why}\nhint: to recreate it, run: {}",
         renewal(path)
     )]
     TrustedRoot {
@@ -43,7 +46,8 @@ pub enum SigstoreError {
     },
     /// The text is no bundle.
     #[error(
-        "what should be its Sigstore bundle is none: {why}\nhint: get the file again from its maker, who makes it by cosign sign-blob --bundle, with cosign 2 also --new-bundle-format"
+        "invalid Sigstore bundle: {why}\nhint: get the bundle from the publisher again; it must be created with \
+         `cosign sign-blob --bundle` (cosign 2 also needs --new-bundle-format)"
     )]
     Bundle {
         /// What is wrong with it.
@@ -51,17 +55,19 @@ pub enum SigstoreError {
     },
     /// The signature is by a key, so it names nobody.
     #[error(
-        "its signature is by a key, and names nobody\nhint: --key FILE, with the public key of its maker, checks such a signature"
+        "the signature was made with a key and has no certificate identity\nhint: pass the publisher's public key with --key FILE"
     )]
     ByKey,
     /// The signature is of other bytes.
     #[error(
-        "it is not what was signed\nhint: plugin and signature must be of the same release; get both again from its maker"
+        "the signature does not match the file\nhint: the plugin and the signature must be from the same release; get \
+         both from the publisher again"
     )]
     Changed,
     /// The envelope says something else about the component than that it is signed.
     #[error(
-        "its bundle is no signature, but a statement of the kind `{kind}`\nhint: its maker signs it by cosign sign-blob, or cosign sign in a registry; provenance of SLSA counts as well"
+        "the bundle contains an attestation of type `{kind}`, not a signature\nhint: ask the publisher to sign with \
+         `cosign sign-blob`, or with `cosign sign` in a registry; SLSA provenance is also accepted"
     )]
     Statement {
         /// The type of the predicate.
@@ -69,17 +75,20 @@ pub enum SigstoreError {
     },
     /// No log says that and when it was signed.
     #[error(
-        "its bundle has no entry of the log of signatures, which says when it was signed\nhint: its maker signs it again with cosign, and leaves the log on"
+        "the bundle has no transparency log entry to prove the signing time\nhint: ask the publisher to sign again \
+         with cosign, with the transparency log enabled"
     )]
     Unlogged,
     /// The time of the signature is only said by a timestamp authority, if at all.
     #[error(
-        "no log has signed when it was signed; a timestamp of RFC 3161 alone, as Rekor 2 needs it, is not enough here\nhint: its maker signs it again with the default services of cosign, which are those of Rekor 1"
+        "the bundle has no signed entry timestamp; an RFC 3161 timestamp alone, as used with Rekor 2, is not \
+         supported\nhint: ask the publisher to sign again with the default services of cosign (Rekor 1)"
     )]
     NoTime,
     /// The trusted root does not have the log.
     #[error(
-        "its log entry is of a log that {root} does not trust at that time, {log}\nhint: the trusted root may be old: {} writes it anew",
+        "the log entry is from transparency log {log}, which {root} does not trust at the signing time\nhint: the \
+         trusted root may be outdated; to update it, run: {}",
         renewal(root)
     )]
     UnknownLog {
@@ -90,32 +99,35 @@ pub enum SigstoreError {
     },
     /// The log did not sign the time of the entry.
     #[error(
-        "the log has not signed the time in its log entry\nhint: the bundle was changed: get it again from its maker"
+        "the signed entry timestamp of the log entry is invalid\nhint: the bundle was modified; get it from the publisher again"
     )]
     EntryTime,
     /// The log did not sign the checkpoint.
     #[error(
-        "the checkpoint in its bundle is not signed by the log\nhint: the bundle was changed: get it again from its maker"
+        "the checkpoint in the bundle is not signed by the transparency log\nhint: the bundle was modified; get it from the publisher again"
     )]
     Checkpoint,
     /// The proof leads elsewhere.
     #[error(
-        "its log entry is not in the log: the inclusion proof does not lead to the root in the checkpoint\nhint: the bundle was changed: get it again from its maker"
+        "the inclusion proof of the log entry does not match the root hash in the checkpoint\nhint: the bundle was \
+         modified; get it from the publisher again"
     )]
     Proof,
     /// The bundle must have a proof, and has none.
     #[error(
-        "its bundle has no inclusion proof with a checkpoint, which bundles have since version 0.2\nhint: get the bundle again from its maker"
+        "the bundle has no inclusion proof with a checkpoint, which is required since bundle version 0.2\nhint: get \
+         the bundle from the publisher again"
     )]
     NoProof,
     /// The log entry is about something else.
     #[error(
-        "its log entry is about another signature or another file\nhint: the bundle was put together from several: get the one that cosign wrote from its maker"
+        "the log entry is for another signature or another file\nhint: the bundle mixes parts of several bundles; get \
+         the original from the publisher"
     )]
     OtherEntry,
     /// The certificate was not valid when it was used.
     #[error(
-        "its certificate was valid from {from} to {to}, and was used at {used}\nhint: its maker must sign it again"
+        "the certificate was valid from {from} to {to}, but was used at {used}\nhint: ask the publisher to sign the plugin again"
     )]
     Expired {
         /// From when the certificate was valid.
@@ -127,7 +139,8 @@ pub enum SigstoreError {
     },
     /// Nobody whom the trusted root has issued the certificate.
     #[error(
-        "its certificate is by no authority that {root} trusts at that time, {used}\nhint: the trusted root may be old: {} writes it anew; for a Sigstore of one's own, --trusted-root names its file",
+        "the certificate was not issued by an authority that {root} trusts at the signing time ({used})\nhint: for a \
+         private Sigstore instance, pass --trusted-root; to update an outdated trusted root, run: {}",
         renewal(root)
     )]
     UnknownAuthority {
@@ -138,7 +151,8 @@ pub enum SigstoreError {
     },
     /// No certificate log has seen the certificate.
     #[error(
-        "its certificate has no timestamp of a certificate log that {root} trusts, so whom it names could not notice it\nhint: the trusted root may be old: {} writes it anew; else its maker must sign it again",
+        "the certificate has no timestamp from a certificate transparency log that {root} trusts\nhint: the publisher \
+         may need to sign again; to update an outdated trusted root, run: {}",
         renewal(root)
     )]
     HiddenCertificate {
@@ -147,7 +161,8 @@ pub enum SigstoreError {
     },
     /// Somebody else has signed it.
     #[error(
-        "it is signed by {is}\nhint: ask its maker who signs; for a name that changes with each release there is --certificate-identity-regexp"
+        "it is signed by {is}\nhint: ask the publisher which identity signs the plugin; if it changes with each \
+         release, use --certificate-identity-regexp"
     )]
     OtherIdentity {
         /// Who, and who says so.
@@ -155,7 +170,8 @@ pub enum SigstoreError {
     },
     /// Somebody of that name has signed it, as another server says.
     #[error(
-        "another server says who signed it: {is}\nhint: ask its maker where he logs in to sign, and name that with --certificate-oidc-issuer"
+        "the signer has a different OIDC issuer: {is}\nhint: ask the publisher for the OIDC issuer, and pass it with \
+         --certificate-oidc-issuer"
     )]
     OtherIssuer {
         /// Who, and who says so.

@@ -41,13 +41,13 @@ impl CertificateIdentity {
     fn new(name: &str, is_pattern: bool, issuer: &str) -> Result<Self, SigstoreError> {
         let refuse = |why: String| Err(SigstoreError::Identity { why });
         if name.is_empty() {
-            return refuse("nobody has an empty name".to_owned());
+            return refuse("the certificate identity is empty".to_owned());
         }
         if issuer.is_empty() || issuer.contains(char::is_whitespace) {
-            return refuse(format!("`{issuer}` is no address of a server"));
+            return refuse(format!("invalid OIDC issuer URL `{issuer}`"));
         }
         if is_pattern && let Err(fault) = Regex::new(name) {
-            return refuse(format!("`{name}` is no regular expression: {fault}"));
+            return refuse(format!("invalid regular expression `{name}`: {fault}"));
         }
         Ok(Self {
             name: name.to_owned(),
@@ -151,9 +151,9 @@ mod tests {
     #[test]
     fn what_names_nobody_is_refused_with_an_example() {
         for (name, issuer, why) in [
-            ("", ISSUER, "an empty name"),
-            ("ann", "", "no address of a server"),
-            ("(", ISSUER, "no regular expression"),
+            ("", ISSUER, "identity is empty"),
+            ("ann", "", "invalid OIDC issuer URL"),
+            ("(", ISSUER, "invalid regular expression"),
         ] {
             let fault = CertificateIdentity::like(name, issuer).unwrap_err();
             let fault = fault.to_string();

@@ -26,7 +26,7 @@ impl TryFrom<String> for Bytes {
     type Error = &'static str;
 
     fn try_from(text: String) -> Result<Self, Self::Error> {
-        decode(&text).map(Self).ok_or("a text is not in base64")
+        decode(&text).map(Self).ok_or("invalid base64")
     }
 }
 
@@ -40,7 +40,7 @@ impl TryFrom<Value> for Number {
         };
         number
             .map(Self)
-            .ok_or_else(|| format!("{value} is no whole number"))
+            .ok_or_else(|| format!("{value} is not an integer"))
     }
 }
 
@@ -48,9 +48,9 @@ impl TryFrom<String> for Time {
     type Error = String;
 
     fn try_from(text: String) -> Result<Self, Self::Error> {
-        text.parse()
-            .map(Self)
-            .map_err(|_| format!("`{text}` is no time such as 2026-08-01T12:00:00Z"))
+        text.parse().map(Self).map_err(|_| {
+            format!("invalid time `{text}`: expected a time such as 2026-08-01T12:00:00Z")
+        })
     }
 }
 
@@ -78,8 +78,11 @@ mod tests {
     fn other_values_are_named() {
         for (fault, said) in [
             (read::<Bytes>(json!("?")).unwrap_err(), "base64"),
-            (read::<Number>(json!("x")).unwrap_err(), "whole number"),
-            (read::<Number>(json!(1.5)).unwrap_err(), "1.5 is no whole"),
+            (read::<Number>(json!("x")).unwrap_err(), "not an integer"),
+            (
+                read::<Number>(json!(1.5)).unwrap_err(),
+                "1.5 is not an integer",
+            ),
             (read::<Time>(json!("today")).unwrap_err(), "`today`"),
         ] {
             assert!(fault.contains(said), "{fault}");

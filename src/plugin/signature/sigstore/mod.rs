@@ -47,7 +47,7 @@ impl Bundle {
     ) -> Result<(), SigstoreError> {
         let certificate = Certificate::parse(&self.certificate);
         let certificate = certificate.ok_or_else(|| SigstoreError::Bundle {
-            why: "its certificate is damaged".to_owned(),
+            why: "the certificate is corrupt".to_owned(),
         })?;
         let enveloped = self.envelope.as_ref().map(Envelope::signed);
         let signed = enveloped.as_deref().unwrap_or(bytes);

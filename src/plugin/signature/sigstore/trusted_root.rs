@@ -138,7 +138,7 @@ impl TrustedRoot {
             }
         }
         if bytes.len() as u64 == most {
-            let why = format!("it is larger than {} MiB", MAX_SIGNATURE_BYTES >> 20);
+            let why = format!("the file is larger than {} MiB", MAX_SIGNATURE_BYTES >> 20);
             return Err(SigstoreError::TrustedRoot { path, why });
         }
         match Self::parse(&bytes) {
@@ -172,7 +172,7 @@ impl TrustedRoot {
         };
         Ok(Self {
             path: PathBuf::new(),
-            authorities: authorities.ok_or("one of its certificates is damaged")?,
+            authorities: authorities.ok_or("a certificate is corrupt")?,
             logs: logs(document.tlogs),
             certificate_logs: logs(document.ctlogs),
         })
