@@ -132,14 +132,6 @@ impl ConnectFlags {
         }
     }
 
-    /// The flags for a suggested command about `namespace` in the same context: `--context west -n blocks`.
-    pub fn selecting(&self, namespace: &str) -> String {
-        match &self.context {
-            Some(context) => format!("--context {context} -n {namespace}"),
-            None => format!("-n {namespace}"),
-        }
-    }
-
     /// The flags for another context of the same user, without those that are about one server or one login.
     #[must_use]
     pub fn for_context(&self, context: &str) -> Self {
