@@ -36,18 +36,18 @@ define embed
 	@$(TARGET)/$(1)/chain-plugin $(if $(filter release,$(1)),--release) $(BUILTINS) $(PLUGINS)
 endef
 
-## help          list these targets
+## help                List these targets
 .PHONY: help
 help:
-	@echo 'kubectl chain: make TARGET'
+	@echo 'Usage: make TARGET'
 	@sed -n 's/^## /  /p' $(firstword $(MAKEFILE_LIST))
 
-## demo          see a chain created; needs no cluster, and uses yours with CLUSTER=current
+## demo                Create a chain on a local control plane; CLUSTER=current uses your cluster
 .PHONY: demo
 demo: setup-quietly
 	@CLUSTER=$(CLUSTER) tests/demo/run
 
-## test          run all tests, on a real control plane that is built once
+## test                Run the tests on a local control plane, which is built on first use
 .PHONY: test
 test: plugins
 ifndef CHAIN_TEST_KUBECONFIG
@@ -65,11 +65,11 @@ endif
 			passed, failed, ignored, programs }' $(TARGET)/test.log; \
 	exit $$status
 
-## test-real     test-real-cluster and test-real-programs: tests with real nodes, see docs/contributing/testing.md
+## test-real           Run both test suites with real nodes; see docs/contributing/testing.md
 .PHONY: test-real
 test-real: test-real-cluster test-real-programs
 
-## test-real-cluster  scenarios under traffic on CHAIN_TEST_KUBECONFIG; RUN=NETWORK/SCENARIO selects some
+## test-real-cluster   Run scenarios under traffic on CHAIN_TEST_KUBECONFIG; filter with RUN=NETWORK/SCENARIO
 .PHONY: test-real-cluster
 test-real-cluster: $(if $(CHAIN_TEST_BINARY),,build)
 	npm ci --prefix tests/real/gateway --ignore-scripts --no-audit --no-fund
@@ -77,19 +77,19 @@ test-real-cluster: $(if $(CHAIN_TEST_BINARY),,build)
 	CHAIN_TEST_BINARY=$(abspath $(or $(CHAIN_TEST_BINARY),$(TARGET)/release/kubectl-chain)) CGO_ENABLED=0 \
 		go -C tests/real test -v -count=1 -timeout=0 -run 'TestReal/$(RUN)'
 
-## test-real-programs  tests with Fabric's programs as local processes; SKIP="1_4 ..." leaves some out
+## test-real-programs  Test with Fabric binaries as local processes; skip tests with SKIP="1_4 ..."
 # The tests that inject a fault at each request start hundreds of networks, and are left out too.
 .PHONY: test-real-programs
 test-real-programs: setup-quietly
 	cargo test -p fabric-loopback -p fabric-rehearsal --tests --no-fail-fast -- --ignored --test-threads=1 \
 		$(addprefix --skip ,through_faults each_request_may_be_lost $(SKIP))
 
-## test-js       build and try the sample plugin in JavaScript; needs npm
+## test-js             Build and test the JavaScript sample plugin (requires npm)
 .PHONY: test-js
 test-js: plugins
 	cargo test --workspace $(CRASHING) --test plugin_check -- --ignored the_plugin_in_javascript_works
 
-## lint          formatting, clippy and shellcheck; warnings are errors
+## lint                Check formatting, and run clippy and shellcheck; warnings are errors
 .PHONY: lint
 lint: setup-quietly
 	cargo fmt --all --check
@@ -104,68 +104,68 @@ lint: setup-quietly
 		else echo 'shellcheck is not installed: skipped'; fi
 	@echo 'make lint: clean'
 
-## build         the release binary, with the plugins embedded
+## build               Build the release binary with the built-in plugins
 .PHONY: build
 build: plugins-release
 	@CHAIN_BUILTINS=$(abspath $(BUILTINS)) $(CARGO_RELEASE) --bin kubectl-chain
 	@ls -l $(TARGET)/release/kubectl-chain | awk '{ printf "%s, %.1f MB\n", $$NF, $$5 / 1e6 }'
 
-## install       put the release binary into BINDIR (~/.local/bin)
+## install             Install the release binary into BINDIR (default: ~/.local/bin)
 .PHONY: install
 install: build
 	@mkdir -p "$(BINDIR)"
 	@install -m 0755 $(TARGET)/release/kubectl-chain "$(BINDIR)/kubectl-chain"
 	@echo "installed $(BINDIR)/kubectl-chain"
 	@"$(BINDIR)/kubectl-chain" completion install --dir "$(BINDIR)"
-	@case ":$$PATH:" in *":$(BINDIR):"*) echo 'now: kubectl chain --help';; \
-		*) echo "$(BINDIR) is not on PATH, so kubectl does not find it yet;"; \
-		   echo "add to your shell's profile: export PATH=\"$(BINDIR):\$$PATH\"";; esac
+	@case ":$$PATH:" in *":$(BINDIR):"*) echo 'to get started, run: kubectl chain --help';; \
+		*) echo "$(BINDIR) is not on PATH, so kubectl cannot find the plugin;"; \
+		   echo "add this line to your shell profile: export PATH=\"$(BINDIR):\$$PATH\"";; esac
 
-## dist          archives, checksums and krew manifest of a release, in dist/; TARGETS="native ..." chooses
+## dist                Build release archives, checksums and the krew manifest in dist/; select with TARGETS="native ..."
 .PHONY: dist
 dist: setup-quietly
 	@packaging/dist $(TARGETS)
 
-## test-krew     install, upgrade and remove the plugin with a real krew
+## test-krew           Test installation, upgrade and removal with krew
 .PHONY: test-krew
 test-krew: setup-quietly
 	@packaging/dist native
 	@packaging/test-krew dist
 
-## test-install  install the plugin from the Git repository with cargo, as users do
+## test-install        Test `cargo install` from the Git repository
 .PHONY: test-install
 test-install: setup-quietly
 	@packaging/test-install
 
-## test-publish  build the SDK as cargo would publish it, and its documentation
+## test-publish        Test publishing the SDK (dry run), and build its documentation
 .PHONY: test-publish
 test-publish: setup-quietly
 	cargo publish --dry-run --allow-dirty --all-features --target-dir $(TARGET)/publish $(PUBLISHED)
 	RUSTDOCFLAGS='-D warnings' cargo doc --no-deps --all-features $(PUBLISHED)
 
-## test-registry push and install a plugin with a real OCI registry
+## test-registry       Test pushing and installing a plugin with a real OCI registry
 # With the program of the tests: after `make test` nothing is compiled again.
 .PHONY: test-registry
 test-registry: plugins
 	@$(CARGO_DEV) $(CRASHING) --bin kubectl-chain
 	@packaging/test-registry $(TARGET)/debug/kubectl-chain
 
-## bench         measure time, memory and size; fails where they are worse than in docs/reference/performance.md
+## bench               Measure time, memory and size; fail on regressions from docs/reference/performance.md
 .PHONY: bench
 bench: build
 	@tests/bench/run
 
-## profile       where the release binary spends its time; ARGS="create ..." is the command, needs perf
+## profile             Profile the release binary (requires perf); set the command with ARGS="create ..."
 .PHONY: profile
 profile: ARGS ?= create profile --nodes 1000 --dry-run=client -o yaml
 profile: plugins-release
-	@command -v perf >/dev/null || { echo 'perf is not installed; Debian has it as linux-perf'; exit 1; }
+	@command -v perf >/dev/null || { echo 'perf is not installed; on Debian, install linux-perf'; exit 1; }
 	@CHAIN_BUILTINS=$(abspath $(BUILTINS)) cargo rustc --release $(NO_PATHS) --bin kubectl-chain -- -C strip=none
 	perf record --quiet --freq 10000 --output $(TARGET)/perf.data $(TARGET)/release/kubectl-chain $(ARGS) >/dev/null
 	@perf report --stdio --quiet --input $(TARGET)/perf.data --sort dso --percent-limit 1
 	@perf report --stdio --quiet --input $(TARGET)/perf.data --sort symbol --percent-limit 0.5
 
-## plugins       build the plugins alone, for `cargo build` and `cargo test` to embed
+## plugins             Build only the plugins, which `cargo build` and `cargo test` embed
 .PHONY: plugins
 plugins: setup-quietly
 	@$(CARGO_DEV) --bin chain-plugin
@@ -184,7 +184,7 @@ build-demo: setup-quietly
 	$(call embed,demo)
 	@CHAIN_BUILTINS=$(abspath $(BUILTINS)) $(CARGO_HOST) --profile demo --bin kubectl-chain
 
-## setup         find or install what the other targets need
+## setup               Check and install the build dependencies
 .PHONY: setup
 setup:
 	@./setup
@@ -193,7 +193,7 @@ setup:
 setup-quietly:
 	@./setup -q
 
-## clean         remove everything that was built, but the control plane in its cache
+## clean               Remove all build output except the cached control plane
 .PHONY: clean
 clean:
 	cargo clean --quiet

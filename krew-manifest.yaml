@@ -1,11 +1,11 @@
-# Template of the krew manifest. `packaging/manifest` fills it in from the archives of a release, and leaves these lines out.
+# Template of the krew manifest. `packaging/manifest` fills it in from the release archives and removes these comments.
 #
-#   {{NAME}}                       of the plugin: chain, or a longer one
-#   {{VERSION}}                    with a leading v, e.g. v0.1.0
-#   {{HOMEPAGE}}                   of the project
-#   {{URL}}, {{SHA256}}            of one archive, for the platform {{OS}}, {{ARCH}}
+#   {{NAME}}                       plugin name, e.g. chain or blockchain
+#   {{VERSION}}                    version with a leading v, e.g. v0.1.0
+#   {{HOMEPAGE}}                   project URL
+#   {{URL}}, {{SHA256}}            URL and checksum of the archive for {{OS}}, {{ARCH}}
 #
-# The entry below `platforms` is repeated for each archive. It has no `files`: krew then installs all of the archive.
+# The entry below `platforms` is repeated for each archive. It has no `files`, so krew installs the whole archive.
 apiVersion: krew.googlecontainertools.github.com/v1alpha2
 kind: Plugin
 metadata:
@@ -15,22 +15,22 @@ spec:
   homepage: "{{HOMEPAGE}}"
   shortDescription: Create and operate blockchain networks
   description: |
-    Creates blockchain networks and operates them: keys, configuration and
-    manifests of each node, applied to the cluster or written to a folder.
+    Creates and operates Hyperledger Fabric, Besu, GoQuorum and CITA-Cloud
+    networks. It generates the keys, configuration and manifests for each node,
+    and applies them to your cluster or writes them to a directory.
 
       kubectl {{NAME}} create --wait
       kubectl {{NAME}} status
 
-    Every blockchain is a set of plugins. A plugin is one WebAssembly component
-    that runs in a sandbox: it sees no files, no network and no credentials.
-    Plugins of others are single files, named on the command line.
+    You can add other blockchains with WebAssembly plugins. Plugins run in a
+    sandbox, without direct access to your files, network or credentials.
   caveats: |
-    To let kubectl complete this plugin as it completes its own commands:
+    To enable shell completion, run:
 
       kubectl {{NAME}} completion install
 
-    krew does not know of the file that this writes. Remove it when you
-    uninstall the plugin.
+    This command writes the file kubectl_complete-{{NAME}}, which krew does not
+    manage. Delete that file before you uninstall the plugin.
   platforms:
     - selector:
         matchLabels:
