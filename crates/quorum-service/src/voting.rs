@@ -4,7 +4,7 @@ use chain_plugin_sdk::descriptor::Operation;
 use chain_plugin_sdk::{Host, Outcome};
 use quorum_formats::address::Address;
 use serde::{Deserialize, Serialize};
-use serde_json::{Value, json};
+use serde_json::json;
 
 use crate::facts::{ClientFacts, ClientVotes, Identity, VoteMethods, known};
 use crate::quorum::hook;
