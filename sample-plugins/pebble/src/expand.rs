@@ -67,7 +67,7 @@ impl Stack for PebbleStack {
     }
 }
 
-/// Makes subjects, with the ordinals and birth times of those that exist already.
+/// Builds subjects, keeping the ordinals and creation times of existing subjects.
 struct SubjectFactory<'a> {
     spec: &'a ExpandSpec,
     born: &'a [Subject],
@@ -76,7 +76,7 @@ struct SubjectFactory<'a> {
 }
 
 impl SubjectFactory<'_> {
-    /// A subject: one that exists keeps its ordinal and birth time, a new one gets the next ordinal.
+    /// Returns a subject. An existing subject keeps its ordinal and creation time; a new subject gets the next ordinal.
     fn subject(&mut self, kind: &str, id: &str, name: &str, parent: Option<&str>) -> Subject {
         let (ordinal, born_ms) = match self.born.iter().find(|it| it.id == id) {
             Some(old) => (old.ordinal, old.born_ms),

@@ -21,7 +21,7 @@ chain_plugin_sdk::export_plugin!(Pebble, stack = PebbleStack, convert = BeachRea
 
 /// The descriptor of the stack.
 pub fn descriptor() -> Descriptor {
-    // `kubectl chain plugin info` shows the description to whoever writes a plugin for the role.
+    // `kubectl chain plugin info` shows the description to plugin authors.
     let fact = |kind: &str, key: &str, description: &str| {
         let schema = json!({
             "type": "object",

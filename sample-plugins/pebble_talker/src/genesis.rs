@@ -27,7 +27,7 @@ pub struct Circle {
 pub struct Genesis {
     /// Name of the chain.
     pub chain: String,
-    /// Birth in milliseconds since 1970, as text: some readers lose digits of large numbers.
+    /// Creation time in Unix milliseconds. It is a string because some JSON parsers round large numbers.
     pub born_ms: String,
     /// The first message.
     pub greeting: String,

@@ -1,6 +1,6 @@
 // `victoria_metrics`: the role `monitor` of the stack `quorum`.
 //
-// One pod for the chain. It rereads the list of nodes, so a node more restarts nothing.
+// One pod for the chain. It rereads the list of nodes, so adding a node does not restart it.
 
 const descriptor = {
   name: 'victoria_metrics',
@@ -43,7 +43,7 @@ const file = (name, text) => {
   return { name, content: { tag: 'bytes', val: bytes(text) }, mode: 0o644, secret: false };
 };
 
-/** A session. The host opens as many as it likes, so it holds nothing that a later call needs. */
+/** A session. The host may open any number of sessions, so a session must not hold state. */
 class Session {
   constructor(topology) {
     this.topology = topology;
