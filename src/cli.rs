@@ -342,7 +342,9 @@ mod tests {
                     .skip(1)
                     .map(|word| word.trim_matches('\''));
                 // Parsed by the host's own flags and those of all built-in plugins.
-                if let Err(fault) = parse(words, &catalog) {
+                if let Err(fault) = parse(words, &catalog)
+                    && fault.kind() != clap::error::ErrorKind::DisplayHelp
+                {
                     faults.push(format!("{typed} --help: {line}: {fault}"));
                 }
             }

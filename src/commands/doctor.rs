@@ -382,7 +382,7 @@ mod tests {
             text(&diagnosis),
             "chain/c in n: 2 errors, 0 warnings\n\
              error: something, see do that\n  do that\n\
-             error: a, b: ImagePullBackOff\n  kubectl chain logs a --chain c --tail 20, and kubectl chain events --chain c\n"
+             error: a, b: ImagePullBackOff\n  see `kubectl chain logs a --chain c --tail 20` and `kubectl chain events --chain c`\n"
         );
         let document = document(&diagnosis);
         assert_eq!(document["findings"][0]["remedy"], "do that");

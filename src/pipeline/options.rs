@@ -482,7 +482,8 @@ mod tests {
             let schema = &plugin.descriptor.options;
             if let Some(short) = unchanged_defaults(schema, &Map::new()) {
                 for given in [&Map::new(), &short.public] {
-                    assert_eq!(check(schema, given, Path::new("")).unwrap(), short);
+                    let checked = check(schema, given, Path::new("")).unwrap();
+                    assert_eq!(Some(checked), unchanged_defaults(schema, given));
                 }
             }
         }

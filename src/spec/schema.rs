@@ -135,7 +135,7 @@ fn plugin() -> Value {
         "name": key("name of the plugin", json!("mine"), text()),
         "version": key("version of the plugin; informational only", json!("0.1.0"), text()),
         "digest": key("digest of the required build; if omitted, any build is accepted", json!("sha256:…"), text()),
-        "source": key("location from which `plugin install` can get this build; informational only", json!("registry.example/mine:0.1.0"), text()),
+        "source": key("location from which `plugin install` can get this build; informational only", json!("oci://registry.example/mine:0.1.0"), text()),
         "signedBy": key("public key or certificate identity that signed this build", json!("ann@acme.example (https://accounts.example)"), text()),
     }))
 }

@@ -354,7 +354,7 @@ fn who_should_run_and_does_not_is_missed() {
         chain.faults[0].message,
         "missing: service/c, statefulset.apps/c-node2"
     );
-    let hint = Some("kubectl chain apply c -n default --force-conflicts".to_owned());
+    let hint = Some("kubectl chain apply c --force-conflicts -n default".to_owned());
     assert_eq!(chain.faults[0].hint, hint);
     assert_eq!(chain.nodes[1].hint, hint);
     // A pod that is left of a workload has nobody who makes it again.

@@ -144,7 +144,7 @@ mod tests {
         for (words, said) in [
             (
                 &["cal=x"][..],
-                "arguments: there is no `cal`; did you mean `call`?",
+                "arguments: unknown field `cal`; did you mean `call`?",
             ),
             (
                 &["call=x", "init=2"],

@@ -148,6 +148,7 @@ mod tests {
         let revision = |digest: &str| -> Revision {
             serde_json::from_value(json!({
                 "number": 1, "createdMs": 1, "by": "a@b", "tool": "0.1.0", "spec": {}, "public": "p", "inventory": [],
+                "command": {"id": "x", "name": "apply"},
                 "lock": {"": {"plugin": "brook", "version": "1.0.0", "digest": digest}}
             }))
             .unwrap()

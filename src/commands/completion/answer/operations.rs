@@ -152,7 +152,7 @@ mod tests {
         );
         assert_eq!(
             answer("run channel-fetch trade block=1 ", &network),
-            "json=\tas JSON, all layers decoded\n:6\n"
+            "json=\twrite the block as fully decoded JSON\n:6\n"
         );
         assert_eq!(
             offered("run channel-fetch trade json=t", &network),
