@@ -165,7 +165,7 @@ async fn chains_are_listed_selected_and_described() {
         &tool,
         &format!("create --chain test --stack quorum {SMALL} --wait"),
     );
-    assert!(notes.contains("GoQuorum has had no support"), "{notes}");
+    assert!(notes.contains("GoQuorum has been unsupported"), "{notes}");
 
     assert_eq!(tool.run("list -o name"), "chain/prod\nchain/test\n");
     assert_eq!(tool.run("get -l env!=prod -o name"), "chain/test\n");
@@ -226,7 +226,7 @@ async fn stop_start_and_set_image_can_wait() {
 
     let (changed, notes) = streams(&tool, "stop chain/a --wait node0 --timeout 1m");
     assert_eq!(changed, "statefulset.apps/a-0 configured\n");
-    assert!(!notes.contains("inside the cluster only"), "{notes}");
+    assert!(!notes.contains("only inside the cluster"), "{notes}");
     assert!(!of_chain(&admin, "", "Pod").await.contains_key("a-0-0"));
     let error = tool.fails("wait --for=condition=Stopped --timeout=0", 1);
     assert!(error.contains("not stopped: node1, node2"), "{error}");

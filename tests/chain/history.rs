@@ -26,7 +26,7 @@ async fn a_change_is_seen_before_remembered_after_and_taken_back() {
         admin.namespace
     );
     assert!(shown.contains(&file), "{shown}");
-    for line in ["plan: new: node/node2", "plan: file: nodes: 2 -> 3"] {
+    for line in ["plan: add node/node2", "plan: configuration: nodes: 2 -> 3"] {
         assert!(plan.contains(line), "{plan}");
     }
     assert!(
@@ -67,11 +67,11 @@ async fn a_change_is_seen_before_remembered_after_and_taken_back() {
     let vaults = uids(&admin, "", "Secret").await;
     let output = tool.output("diff back --revision 1");
     assert_eq!(output.status.code(), Some(1));
-    assert!(text(&output.stderr).contains("plan: gone: node/node2"));
+    assert!(text(&output.stderr).contains("plan: remove node/node2"));
     let output = tool.output("rollback back");
     let said = text(&output.stderr);
     assert!(output.status.success(), "{said}");
-    assert!(said.contains("plan: stays: keys"), "{said}");
+    assert!(said.contains("plan: keep keys"), "{said}");
     let sets = of_chain(&admin, "apps", "StatefulSet").await;
     assert!(sets.keys().eq(["back-0", "back-1"]), "{:?}", sets.keys());
     assert_eq!(

@@ -25,12 +25,12 @@ async fn a_chains_name_before_nodes_leads_to_them_and_alone_stops_nobody() {
     assert_eq!(wanted(&admin, "k").await, is(1, 0));
     let said = tool.fails("stop k", 1);
     assert!(
-        said.contains("`k` is the whole chain: all its 2 pods would stop\nhint: if that is meant: kubectl chain stop k --all"),
+        said.contains("`k` is the whole chain: all its 2 pods would stop\nhint: to stop the whole chain, run: kubectl chain stop k --all"),
         "{said}"
     );
     let said = tool.fails("stop k node0 --all", 1);
     assert!(
-        said.contains("--all is the whole chain `k`, and node0 is a part of it"),
+        said.contains("--all selects the whole chain `k` and cannot be combined with node0"),
         "{said}"
     );
     assert_eq!(wanted(&admin, "k").await, is(1, 0));
@@ -38,7 +38,7 @@ async fn a_chains_name_before_nodes_leads_to_them_and_alone_stops_nobody() {
     assert_eq!(wanted(&admin, "k").await, is(0, 0));
     assert!(
         tool.run("stop k")
-            .contains("chain/k unchanged (stopped before)")
+            .contains("chain/k unchanged (already stopped)")
     );
     tool.run("start k node0");
     assert_eq!(wanted(&admin, "k").await, is(1, 0));
@@ -55,7 +55,7 @@ async fn a_chains_name_before_nodes_leads_to_them_and_alone_stops_nobody() {
     // The same words elsewhere: nodes of other chains are not meant.
     let said = tool.fails("delete k node0 -y", 1);
     assert!(
-        said.contains("hint: `kubectl chain stop k node0 -n "),
+        said.contains("hint: to stop the node, run `kubectl chain stop k node0 -n "),
         "{said}"
     );
     let said = tool.fails("logs k nobody", 1);
@@ -76,16 +76,16 @@ async fn what_a_volume_cannot_change_is_said_once_for_all() {
     );
     let said = tool.fails("apply disk --storage-class fast", 1);
     assert!(
-        said.contains("volumes disk-0-data, disk-1-data, disk-2-data have storage class `slow`, and the class of a volume cannot be changed to `fast`\nhint: keep it: --storage-class slow"),
+        said.contains("volumes disk-0-data, disk-1-data, disk-2-data have storage class `slow`, which cannot be changed to `fast`\nhint: keep the class with --storage-class slow"),
         "{said}"
     );
     assert!(
-        !said.contains("refused") && !said.contains("Forbidden"),
+        !said.contains("rejected") && !said.contains("Forbidden"),
         "{said}"
     );
     let said = tool.fails("apply disk --storage-size 1Gi", 1);
     assert!(
-        said.contains("have 2Gi, and a volume cannot shrink to 1Gi"),
+        said.contains("have size 2Gi and cannot shrink to 1Gi"),
         "{said}"
     );
 }

@@ -27,7 +27,7 @@ async fn what_get_prints_of_a_chain_with_installed_plugins_is_applied() {
     assert!(other.run("get").contains("stones"));
     for line in ["apply stones --nodes 3", "run --chain stones"] {
         let said = other.fails(line, 1);
-        assert!(said.contains("is not installed here"), "{line}: {said}");
+        assert!(said.contains("is not installed\n"), "{line}: {said}");
         assert!(said.contains("run: kubectl chain plugin install"));
     }
 }

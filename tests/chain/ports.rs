@@ -129,7 +129,7 @@ async fn an_editor_of_one_namespace_finds_ports_without_seeing_the_others() {
         1,
     );
     assert!(
-        said.contains("that you may not see") && said.contains("--expose-port 3"),
+        said.contains("that you cannot list") && said.contains("--expose-port 3"),
         "{said}"
     );
     first.run("delete first -y --purge");
@@ -211,7 +211,7 @@ async fn a_chain_of_one_name_in_another_namespace_has_an_id_of_its_own_for_good(
         1,
     );
     assert!(
-        said.contains("hint: choose another one with --client-chain-id"),
+        said.contains("hint: choose another value with --client-chain-id"),
         "{said}"
     );
 }

@@ -10,10 +10,11 @@ fn pair(tool: &Tool, line: &str) -> [Output; 2] {
     })
 }
 
-/// A loser says that somebody else is at it, and what to do.
+/// A loser reports the concurrent change.
 fn told(output: &Output) -> bool {
     let said = text(&output.stderr);
-    said.contains("somebody else")
+    said.contains("another command")
+        || said.contains("another client")
         || said.contains("is being changed")
         || said.contains("holds")
         || said.contains("lock")

@@ -70,9 +70,9 @@ async fn a_quota_on_what_containers_do_not_say_is_told_before_the_first_write() 
     let create = "create big --expose-type ClusterIP --nodes";
     let said = tool.fails(&format!("{create} 1"), 1);
     assert!(
-        said.contains("would refuse its pods")
+        said.contains("would reject its pods")
             && said.contains("failed quota: bounded: must specify limits.memory")
-            && said.contains("hint: set it in the chain's file"),
+            && said.contains("hint: set the missing resources in the chain file"),
         "{said}"
     );
     assert!(crash::vaults(&admin).await.is_empty());
@@ -84,7 +84,7 @@ async fn a_quota_on_what_containers_do_not_say_is_told_before_the_first_write() 
     put(&admin, range).await;
     let said = tool.fails(&format!("{create} 2"), 1);
     assert!(
-        said.contains("quota \"bounded\" allows 3221225472 of limits.memory")
+        said.contains("quota \"bounded\" limits limits.memory to 3221225472")
             && said.contains("needs 3758096384 more"),
         "{said}"
     );
@@ -122,7 +122,8 @@ async fn a_node_port_that_is_taken_is_told_before_the_first_write() {
         1,
     );
     assert!(
-        said.contains(", outside 30000-32767") && said.contains("--expose-port 3"),
+        said.contains(", outside the cluster's node port range 30000-32767")
+            && said.contains("--expose-port 3"),
         "{said}"
     );
     assert!(crash::vaults(&admin).await.is_empty());

@@ -46,7 +46,7 @@ async fn a_deleted_chain_comes_back_as_it_was_or_not_at_all() {
         let told = tool.fails(line, 1);
         for part in [
             differs,
-            "keeps its keys and volumes",
+            "but its keys and volumes",
             "kubectl chain create shop",
             "another name",
         ] {
@@ -58,7 +58,7 @@ async fn a_deleted_chain_comes_back_as_it_was_or_not_at_all() {
 
     let (out, told) = said(&tool, "create shop");
     assert!(
-        told.contains("shop was deleted: it comes back as it was (quorum"),
+        told.contains("recreating deleted chain shop (quorum"),
         "{told}"
     );
     assert!(out.contains("statefulset.apps/shop-node1 created"), "{out}");
@@ -138,7 +138,10 @@ async fn labels_stay_and_an_old_file_stops_and_starts_nobody() {
     // What a file says of it holds.
     std::fs::write(&file, chain(", stopped: [node0]")).unwrap();
     let said = tool.fails(&apply, 1);
-    assert!(said.contains("first kubectl chain start node1"), "{said}");
+    assert!(
+        said.contains("first run `kubectl chain start node1"),
+        "{said}"
+    );
     tool.run("start node1");
     // The file does not say the log level, so the others restart, too.
     tool.run(&format!("{apply} --allow-quorum-loss"));

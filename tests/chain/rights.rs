@@ -17,7 +17,7 @@ async fn edit_is_enough_to_create_change_and_delete_and_view_to_look() {
     assert!(said.contains("Role") && said.contains("create"), "{said}");
     let said = tool.fails("get --as stranger", 1);
     assert!(
-        said.contains("forbidden") || said.contains("may not"),
+        said.contains("forbidden") || said.contains("not allowed to"),
         "{said}"
     );
     tool.run("delete rights -y --purge --as alice");

@@ -77,7 +77,7 @@ async fn what_was_taken_away_by_hand_is_missed_and_the_hint_mends_it() {
         "{shown}"
     );
     assert!(
-        shown.contains("not there: service/st-2, statefulset.apps/st-2"),
+        shown.contains("missing: service/st-2, statefulset.apps/st-2"),
         "{shown}"
     );
     let (_, document, _) = said(&tool, "status st -o json");

@@ -140,7 +140,7 @@ async fn what_is_wrong_is_found_and_repaired() {
     let output = tool.output("doctor ill");
     let found = text(&output.stdout);
     assert_eq!(output.status.code(), Some(1), "{found}");
-    assert!(found.contains("error: not there: service/ill-1"), "{found}");
+    assert!(found.contains("error: missing: service/ill-1"), "{found}");
     assert!(found.contains("  kubectl chain apply ill -n"), "{found}");
     let output = tool.output("doctor ill -o json");
     let document: Value = serde_json::from_slice(&output.stdout).unwrap();

@@ -10,8 +10,8 @@ use kubectl_chain::cli;
 use kubectl_chain::plugin::Catalog;
 
 /// Subcommands whose suggestions must name a namespace.
-const VERBS: &str = "apply backup cp create dashboard delete describe diff doctor events exec export get graph history join logs \
-    metrics port-forward repair restart restore rollback run scale set start status stop take-over wait";
+const VERBS: &str = "apply backup cp create dashboard delete describe diff doctor events exec export get graph history join list \
+    logs metrics port-forward repair restart restore rollback run scale set start status stop take-over wait";
 
 static CATALOG: LazyLock<Catalog> = LazyLock::new(|| Catalog::built_in().unwrap());
 
@@ -60,15 +60,10 @@ pub fn check(line: &str, output: &Output) {
     }
 }
 
-/// Splits a command as a shell does, up to a redirection or a pipe.
+/// Splits a command as a shell does, up to a redirection, a pipe or `&&`.
 fn split(command: &str) -> Vec<String> {
-    let command = command
-        .split(" >")
-        .next()
-        .unwrap()
-        .split(" |")
-        .next()
-        .unwrap();
+    let ends = [" >", " |", " &&"].map(|operator| command.find(operator));
+    let command = &command[..ends.into_iter().flatten().min().unwrap_or(command.len())];
     let script = format!("set -f; printf '%s\\0' {command}");
     let output = Command::new("sh").args(["-c", &script]).output().unwrap();
     assert!(output.status.success(), "a shell cannot read: {command}");
