@@ -161,7 +161,7 @@ async fn the_page_moves_a_chain_to_another_cluster() {
     let (code, said) = run(&home, restore);
     assert_eq!(code, Some(1), "{said}");
     assert!(
-        said.contains("still runs") && said.contains("stop demo --all"),
+        said.contains("is still running") && said.contains("stop demo --all"),
         "{said}"
     );
     assert!(west.of_chain("", "ConfigMap").await.is_empty());
@@ -186,7 +186,7 @@ async fn the_page_moves_a_chain_to_another_cluster() {
     assert!(!home.of_chain("", "Service").await.is_empty());
     let (code, said) = run(&home, restore);
     assert_eq!(code, Some(1), "{said}");
-    assert!(said.contains("there is a chain `demo`"), "{said}");
+    assert!(said.contains("chain `demo` already exists"), "{said}");
     let (code, said) = run(&home, delete);
     assert_eq!(code, Some(0), "{said}");
 }
@@ -227,9 +227,12 @@ async fn what_cannot_be_opened_changes_nothing() {
             "the passphrase is wrong",
         ),
         ("secret.age -i key.txt", "is encrypted with a passphrase"),
-        ("demo.age --passphrase-file words", "is encrypted for keys"),
-        ("cut.age -i key.txt", "is damaged, or its end is missing"),
-        ("other.age -i key.txt", "is no backup"),
+        (
+            "demo.age --passphrase-file words",
+            "is encrypted with a key",
+        ),
+        ("cut.age -i key.txt", "is damaged or truncated"),
+        ("other.age -i key.txt", "is not a backup"),
         ("none.age -i key.txt", "cannot read none.age"),
     ] {
         let said = home.fails(&format!("restore {line}"));
@@ -239,7 +242,7 @@ async fn what_cannot_be_opened_changes_nothing() {
     assert!(home.of_chain("", "Secret").await.is_empty());
     home.run("restore demo.age -i key.txt");
     let said = home.fails("restore demo.age -i key.txt");
-    assert!(said.contains("there is a chain `demo`"), "{said}");
+    assert!(said.contains("chain `demo` already exists"), "{said}");
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -345,7 +348,7 @@ async fn a_copy_does_not_take_the_organisations_of_the_original() {
     assert_eq!(code, Some(1), "{said}");
     let way = format!("delete net --purge -n {}", home.admin.namespace);
     assert!(
-        said.contains("would be written over") && said.contains(&way),
+        said.contains("would overwrite keys and volumes") && said.contains(&way),
         "{said}"
     );
     assert!(copy.of_chain("", "ConfigMap").await.is_empty());
@@ -361,10 +364,16 @@ async fn secrets_without_a_record_become_the_chain_again() {
     // What a tool leaves that restores Secrets and volumes.
     home.kubectl(&["delete", "configmap,statefulset"], "--all");
     let said = home.fails("create bare --stack quorum --nodes 5 --expose-type ClusterIP");
-    assert!(said.contains("are not among them"), "{said}");
+    assert!(
+        said.contains("the keys of node/node4 are missing"),
+        "{said}"
+    );
     let (code, out, said) = home.output(create);
     assert_eq!(code, Some(0), "{out}{said}");
-    assert!(said.contains("formed again"), "{said}");
+    assert!(
+        said.contains("recreating the chain with these keys"),
+        "{said}"
+    );
     assert_eq!(keys(&home).await, had, "no key is made twice");
     assert_eq!(home.file("genesis.json").await, genesis);
 }

@@ -35,7 +35,7 @@ async fn a_restore_forms_no_quorum_without_the_newest_copy() {
     }
     let stderr = home.fails("backup q -o q.age -R backup.pub --timeout 1s");
     assert!(
-        stderr.contains("node0 does not catch up with the other nodes (block 5 of 9)"),
+        stderr.contains("node0 is not catching up with the other nodes (block 5 of 9)"),
         "{stderr}"
     );
     assert_eq!(running(&home).await.len(), 4);
@@ -79,7 +79,7 @@ async fn a_restore_forms_no_quorum_without_the_newest_copy() {
     nodes[2].set_height(10);
     home.run(restore);
     assert_eq!(running(&home).await.len(), 4);
-    assert!(home.fails(restore).contains("there is a chain `q`"));
+    assert!(home.fails(restore).contains("chain `q` already exists"));
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -136,7 +136,7 @@ async fn only_one_copy_of_a_chain_runs() {
     copy.run("start demo --all");
     let refused = |operator: &Operator, line: &str, other: &Operator| {
         let stderr = operator.fails(line);
-        let reason = format!("runs in namespace `{}`", other.admin.namespace);
+        let reason = format!("is running in namespace `{}`", other.admin.namespace);
         assert!(stderr.contains(&reason), "{line}: {stderr}");
     };
     for line in [
@@ -211,7 +211,7 @@ async fn a_failing_or_stalled_tar_ends_the_command() {
     replace_tar(&pods.join("demo-0-volumes"), full);
     let stderr = home.fails("restore demo.age -i key.txt");
     assert!(
-        stderr.contains("cannot fill demo-0-data of node0"),
+        stderr.contains("cannot restore demo-0-data of node0"),
         "{stderr}"
     );
     assert!(stderr.contains("No space left on device"), "{stderr}");

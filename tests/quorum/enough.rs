@@ -64,7 +64,7 @@ async fn what_leaves_too_few_validators_is_refused_with_the_arithmetic_and_the_w
     may_go(&one, "r-validators", 0).await;
     let said = one.fails("stop node0");
     assert!(
-        said.contains("this leaves 2: node1, node2; node3 is down already")
+        said.contains("this leaves 2: node1, node2; node3 is already down")
             && said.contains("kubectl chain start node3 --chain r"),
         "{said}"
     );

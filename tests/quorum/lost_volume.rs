@@ -56,7 +56,7 @@ async fn lost_private_state_is_reported_until_the_user_accepts_the_loss() {
     assert_eq!(one.run("repair p node1"), "node1 needs no repair\n");
     assert!(
         one.fails("repair node7")
-            .contains("the chain has no `node7`")
+            .contains("`node7` not found in the chain")
     );
 }
 
@@ -85,7 +85,7 @@ async fn a_terminating_pod_is_no_running_voter() {
         ready,
     );
     let stderr = one.fails("stop node0");
-    assert!(stderr.contains("node3 is down already"), "{stderr}");
+    assert!(stderr.contains("node3 is already down"), "{stderr}");
     finalizers("null");
     wait_until_gone(&one.admin, "t-node3-0").await;
 

@@ -95,7 +95,11 @@ async fn parties_join_each_other_by_one_file_each_way() {
         "{said}"
     );
     alpha.write_file("own.yaml", &from_alpha);
-    assert!(alpha.fails("join -f own.yaml").contains("own"));
+    assert!(
+        alpha
+            .fails("join -f own.yaml")
+            .contains("was exported from this chain")
+    );
     let other = Operator::new(second, "other").await;
     other.run(&format!("create demo {flags} --nodes 3"));
     let from_other = other.run("export demo --party other --host other.example");
@@ -304,7 +308,7 @@ async fn a_party_that_leaves_is_no_longer_named_as_a_peer() {
 
     let said = one.fails("join --remove tow --chain parting");
     assert!(
-        said.contains("no party `tow`") && said.contains("the others are two"),
+        said.contains("no party `tow`") && said.contains("known parties: two"),
         "{said}"
     );
     one.run("join --remove two --chain parting --dry-run=server");
@@ -325,7 +329,7 @@ async fn a_party_that_leaves_is_no_longer_named_as_a_peer() {
             .contains(&two.admin.namespace)
     );
     let again = one.fails("join --remove two --chain parting");
-    assert!(again.contains("none has"), "{again}");
+    assert!(again.contains("this chain has no other parties"), "{again}");
     // Who left may come back.
     one.run("join -f two.yaml");
     assert_eq!(one.file("permissioned-nodes.json").await, together);

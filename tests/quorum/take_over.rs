@@ -90,7 +90,7 @@ async fn a_network_moves_node_by_node_and_back() {
     let plan = one.run("take-over demo --dry-run");
     assert!(
         plan.starts_with(
-            "node1: deployment/node1-deployment stops, then statefulset/demo-node1 starts"
+            "node1: would stop deployment/node1-deployment, then start statefulset/demo-node1"
         ),
         "{plan}"
     );
@@ -103,7 +103,7 @@ async fn a_network_moves_node_by_node_and_back() {
     assert!(reached(&one, "node2").starts_with("pod/node2-deployment-"));
     let said = one.fails("start demo --all");
     assert!(
-        said.contains("deployment/node2-deployment still runs")
+        said.contains("deployment/node2-deployment is still running")
             && said.contains("kubectl chain take-over demo"),
         "{said}"
     );
@@ -111,7 +111,10 @@ async fn a_network_moves_node_by_node_and_back() {
     let (code, moved, said) = one.output("take-over demo");
     assert_eq!(code, Some(0), "{said}");
     assert!(moved.contains("node1 unchanged\n"), "{moved}");
-    assert!(said.contains("what ran before has no pods"), "{said}");
+    assert!(
+        said.contains("the original workloads are scaled to zero"),
+        "{said}"
+    );
     for node in 1..=4 {
         let pod = format!("pod/demo-node{node}-0");
         assert_eq!(reached(&one, &format!("node{node}")).trim(), pod);
@@ -128,5 +131,5 @@ async fn a_chain_of_its_own_takes_nobodys_place() {
     let one = Operator::new(plane(), "own").await;
     one.run("create own --stack quorum --nodes 1");
     let said = one.fails("take-over own");
-    assert!(said.contains("kubectl chain convert"), "{said}");
+    assert!(said.contains("use the `convert` command"), "{said}");
 }

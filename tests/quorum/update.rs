@@ -52,9 +52,12 @@ async fn a_node_more_changes_nothing_but_the_lists_that_name_peers() {
     assert!(shown.contains("created (server dry run)"), "{shown}");
     let (code, out, told) = one.output(&format!("apply {flags} --nodes 4 --wait"));
     assert_eq!(code, Some(0), "{out}\n{told}");
-    for line in ["plan: new: node/node3\n", " 0 gone, "] {
-        assert!(told.contains(line), "{told}");
-    }
+    assert!(told.contains("plan: add node/node3\n"), "{told}");
+    let summary = told.lines().find(|line| line.starts_with("plan: create "));
+    assert!(
+        summary.is_some_and(|line| !line.contains("; delete ") && !line.contains("; keep ")),
+        "{told}"
+    );
     let after = all(&one).await;
     let changed: Vec<&(String, String)> = before
         .iter()
@@ -78,7 +81,7 @@ async fn a_node_more_changes_nothing_but_the_lists_that_name_peers() {
     // What only the genesis reads cannot change, and says so.
     let said = one.fails(&format!("apply {flags} --nodes 4 --client-chain-id 77"));
     assert!(
-        said.contains("chainId") && said.contains("cannot become"),
+        said.contains("chainId") && said.contains("cannot be changed to"),
         "{said}"
     );
 
@@ -114,7 +117,10 @@ async fn a_node_that_was_stopped_stays_so_until_it_is_started() {
     assert_eq!(changed, ["statefulset.apps/halts-node1 configured"]);
     assert_eq!(replicas("halts-node1").await, 0);
     assert_eq!(replicas("halts-node0").await, 1);
-    assert!(one.run("stop node1").contains("stopped before"));
+    assert!(
+        one.run("stop node1")
+            .contains("unchanged (already stopped)")
+    );
     // Who adds a node does not start another by the way.
     one.run(&format!("apply halts {flags} --nodes 4"));
     assert_eq!(replicas("halts-node1").await, 0);
