@@ -104,8 +104,8 @@ pub fn schema() -> Value {
             },
             "portBlocks": {
                 "type": "string",
-                "description": "comma-separated first ports, one per node, of blocks of nine ports at the node's `host`: network, sync, rpc, \
-                 call, process, exporter, chaincode, eventhub, debug; a node's `portBlock` option takes precedence (default: \
+                "description": "first external port of each node, comma-separated; a node uses nine consecutive ports at its `host` (network, sync, rpc, \
+                 call, process, exporter, chaincode, eventhub, debug); a node's `portBlock` option takes precedence (default: \
                  assigned by the cluster)",
             },
             "deviceCertificate": {

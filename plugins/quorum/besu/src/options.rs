@@ -146,7 +146,7 @@ pub fn schema() -> Value {
             },
             "profile": {
                 "type": "string", "enum": ["enterprise", "none"], "default": "enterprise",
-                "description": "Besu configuration profile: enterprise has the defaults for private networks, none for public networks",
+                "description": "Besu configuration profile: `enterprise` sets defaults for private networks; `none` keeps the defaults for public networks",
             },
             "storageFormat": {
                 "type": "string", "enum": ["forest", "bonsai"], "default": "forest", "x-chain-fixed": true,
