@@ -81,6 +81,19 @@ fn code(text: &str) -> String {
     }
 }
 
+/// Formats a description as a table cell. Outside code spans, Markdown would hide a placeholder such as `<host>` as an HTML tag.
+fn description(text: &str) -> String {
+    let spans = text.split('`').enumerate().map(|(index, span)| {
+        if index % 2 == 0 {
+            span.replace('<', "\\<")
+        } else {
+            span.to_owned()
+        }
+    });
+    let escaped = spans.collect::<Vec<_>>().join("`");
+    escaped.replace('|', "\\|").replace('\n', " ")
+}
+
 /// Adds a row for each key below `at`.
 fn keys(schema: &Value, at: &str, rows: &mut Vec<String>) {
     for (name, below) in schema["properties"].as_object().into_iter().flatten() {
@@ -103,7 +116,7 @@ fn keys(schema: &Value, at: &str, rows: &mut Vec<String>) {
             kind(below),
             code(&default),
             code(&example(&key, below)),
-            text.replace('|', "\\|")
+            description(text)
         ));
         let is_known = at == "spec.nodes[]" && SHARED_KEYS.contains(&name.as_str());
         if name != "byKind" && !is_known {
@@ -152,7 +165,7 @@ fn example(key: &str, schema: &Value) -> String {
 }
 
 /// Adds a row for each option of a plugin. Plugins with an identical option share the row.
-fn options(at: &str, plugin: &SharedPlugin, rows: &mut BTreeMap<String, Vec<String>>) {
+fn options(at: &str, plugin: &SharedPlugin, rows: &mut BTreeMap<[String; 2], Vec<String>>) {
     let all = plugin.descriptor.options["properties"].as_object();
     for (name, schema) in all.into_iter().flatten() {
         let default = schema.get("default").map(flow).unwrap_or_default();
@@ -161,10 +174,14 @@ fn options(at: &str, plugin: &SharedPlugin, rows: &mut BTreeMap<String, Vec<Stri
             .unwrap_or_default()
             .to_owned();
         if is_secret(schema) {
-            write!(text, " (secret; also `{name}File` or `{name}Env`)").unwrap();
+            write!(
+                text,
+                "; secret, also accepted as `{name}File` or `{name}Env`"
+            )
+            .unwrap();
         }
         if schema["x-chain-fixed"] == true {
-            text.push_str(" (immutable)");
+            text.push_str("; immutable");
         }
         let key = format!("{at}.{name}");
         let row = format!(
@@ -172,9 +189,10 @@ fn options(at: &str, plugin: &SharedPlugin, rows: &mut BTreeMap<String, Vec<Stri
             kind(schema),
             code(&default),
             code(&example(&key, schema)),
-            text.replace('|', "\\|").replace('\n', " ")
+            description(&text)
         );
-        rows.entry(row).or_default().push(plugin.name().to_owned());
+        let plugins = rows.entry([key, row]).or_default();
+        plugins.push(plugin.name().to_owned());
     }
 }
 
@@ -214,9 +232,12 @@ fn the_page_has_every_option_of_the_built_in_plugins() {
         for kind in kinds.filter(|it| !it.key.is_empty() && !it.summary.is_empty()) {
             writeln!(text, "- `spec.{}`: {}", kind.key, kind.summary).unwrap();
         }
-        text.push_str("\n| Key | Type | Default | Example | Description | Plugins |\n");
+        if !text.ends_with("\n\n") {
+            text.push('\n');
+        }
+        text.push_str("| Key | Type | Default | Example | Description | Plugins |\n");
         text.push_str("| --- | --- | --- | --- | --- | --- |\n");
-        for (row, plugins) in rows {
+        for ([_, row], plugins) in rows {
             writeln!(text, "{row} {} |", plugins.join(", ")).unwrap();
         }
         text.push('\n');
