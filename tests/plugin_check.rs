@@ -1,4 +1,4 @@
-//! `plugin check`: every plugin of this repository passes, and each that should not is told why, with what to do.
+//! `plugin check`: every plugin in this repository passes, and an invalid plugin gets an error with a hint.
 
 #![allow(
     missing_docs,
@@ -124,13 +124,16 @@ async fn hostile(name: &str) -> Vec<String> {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_guest_that_does_as_it_should_passes_and_one_that_counts_does_not() {
     // It has no license, which is a warning.
-    assert_eq!(hostile("good").await, ["identity W /license it is empty"]);
+    assert_eq!(
+        hostile("good").await,
+        ["identity W /license must not be empty"]
+    );
     let said = hostile("session_counts").await.join("\n");
     for way in [
-        "with a session of its own for every call",
-        "in another order",
+        "with a separate session for each call",
+        "in a different order",
     ] {
-        let line = "rehearsal F  what is rendered about node/";
+        let line = "rehearsal F  the rendered output for node/";
         assert!(said.contains(line) && said.contains(way), "{said}");
     }
 }
@@ -140,16 +143,16 @@ async fn guests_that_mean_harm_fail_their_check_and_nothing_else() {
     let said = hostile("render_loop").await;
     assert!(
         said.iter()
-            .any(|it| it.starts_with("rehearsal F") && it.contains("did not end within 1 s")),
+            .any(|it| it.starts_with("rehearsal F") && it.contains("timed out after 1 s")),
         "{said:?}"
     );
     let said = hostile("forbidden_import").await;
-    let wasi = "contract F  it imports wasi:cli/environment@0.2.0, which no host offers";
+    let wasi = "contract F  the plugin imports wasi:cli/environment@0.2.0, which the host does not provide";
     assert!(said.contains(&wasi.to_owned()), "{said:?}");
     // What does not keep the contract is never started: the first would not come back.
     for guest in ["start_loop", "missing_export"] {
         let said = hostile(guest).await;
-        let fault = "contract F  it does not export the interface `plugin`".to_owned();
+        let fault = "contract F  the component does not export the interface `plugin`".to_owned();
         assert!(said.contains(&fault), "{guest}: {said:?}");
         assert!(
             !said.iter().any(|it| it.starts_with("describe F")),
@@ -172,7 +175,8 @@ async fn a_section_that_says_otherwise_than_the_plugin_is_found() {
     let said = found(&checked(&plugin, &catalog, false).await);
     assert!(
         said.contains(
-            &"describe F  the section `chain:descriptor` is not what `describe` gives".to_owned()
+            &"describe F  the section `chain:descriptor` does not match the result of `describe`"
+                .to_owned()
         ),
         "{said:?}"
     );
@@ -225,12 +229,12 @@ fn an_author_sees_a_line_for_each_check() {
         "{out}"
     );
 
-    // Without its stack nobody can use it, and most of it cannot be checked.
+    // Without its stack, the plugin is unusable and most checks cannot run.
     let (code, out, said) = run(&["plugin", "check", &talker], home.path());
     assert_eq!(code, Some(1), "{out}\n{said}");
     assert!(out.contains("plugin/pebble_talker stack failed"), "{out}");
     assert!(
-        said.contains("error: pebble_talker: /stack: there is no stack `pebble` in sight\nhint: name its .wasm file"),
+        said.contains("error: pebble_talker: /stack: stack `pebble` not found\nhint: pass the stack's .wasm file"),
         "{said}"
     );
 
@@ -250,7 +254,7 @@ fn an_author_sees_a_line_for_each_check() {
 
 /// A component that is nothing but its descriptor.
 fn described(descriptor: &Value) -> Vec<u8> {
-    // Who reads a component takes the first section of a name; here there is none before.
+    // The host reads the first section with a given name, so remove the existing sections.
     let bare = hostile_component("missing_export");
     let at = bare
         .windows(14)
@@ -292,13 +296,13 @@ fn a_new_version_is_held_against_the_one_before() {
     assert!(out.contains(" against failed"), "{out}");
     assert!(
         said.contains(
-            "error: pebble_chorus: /kept: `seal` is gone\nhint: kept items are append-only"
+            "error: pebble_chorus: /kept: `seal` was removed\nhint: kept items are append-only"
         ),
         "{said}"
     );
-    assert!(said.contains("warning: pebble_chorus: /options/properties/pace/type: `pace`: it was \"integer\", and is \"string\""), "{said}");
+    assert!(said.contains("warning: pebble_chorus: /options/properties/pace/type: `pace`: changed from \"integer\" to \"string\""), "{said}");
     assert!(
-        said.contains("warning: pebble_chorus: /permissions: it asks for root now"),
+        said.contains("warning: pebble_chorus: /permissions: the plugin now requests root"),
         "{said}"
     );
 }
@@ -315,7 +319,7 @@ fn a_plugin_that_takes_a_flag_of_the_hosts_is_refused_wherever_it_is_loaded() {
     assert!(
         fault
             .to_string()
-            .contains("/options/properties/context of its descriptor would be the flag --context"),
+            .contains("/options/properties/context in the descriptor conflicts with the built-in flag --context"),
         "{fault}"
     );
     let path = home.path().join("greedy.wasm");
@@ -336,7 +340,7 @@ fn a_plugin_that_takes_a_flag_of_the_hosts_is_refused_wherever_it_is_loaded() {
         let (code, out, said) = run(&words, home.path());
         assert_eq!(code, Some(1), "{words:?}\n{out}\n{said}");
         assert!(
-            said.contains("--context, which is kubectl chain's own"),
+            said.contains("conflicts with the built-in flag --context"),
             "{words:?}\n{said}"
         );
     }

@@ -1,11 +1,10 @@
-//! Compiled plugins are kept for the next command. Where that is not possible, a plugin works all the same, and the user is told
-//! once what to do.
+//! Compiled plugins are cached for the next command. If the cache is unusable, plugins still work and the command prints one hint.
 
 use std::path::PathBuf;
 
 use super::*;
 
-/// A user with somebody else's plugin in his home.
+/// A home directory that contains a third-party plugin.
 struct User(tempfile::TempDir);
 
 impl User {
@@ -36,7 +35,7 @@ impl User {
 }
 
 /// Runs a command, whose plugin must have worked, and returns what it said about the cache. The check itself fails: the plugin's
-/// stack is not there.
+/// stack is missing.
 fn note(command: &mut Command) -> String {
     let output = command.output().unwrap();
     let out = String::from_utf8_lossy(&output.stdout);
@@ -82,13 +81,13 @@ fn several_commands_at_once_share_one_file() {
 #[test]
 fn who_has_no_cache_is_told_why_unless_none_is_wanted() {
     let user = User::new();
-    // Nobody can make a folder here, not even root.
+    // A file with this name blocks the cache directory, even for root.
     std::fs::write(user.path(".cache"), "").unwrap();
     let said = note(&mut user.command());
     let folder = user.path(".cache/kubectl-chain/plugins");
     assert!(said.contains(folder.to_str().unwrap()), "{said}");
     assert!(said.contains("Not a directory"), "{said}");
-    assert!(said.contains("hint: KUBECTL_CHAIN_CACHE=DIR"), "{said}");
+    assert!(said.contains("hint: set KUBECTL_CHAIN_CACHE to"), "{said}");
 
     let own = user.path("own");
     assert_eq!(note(user.command().env("KUBECTL_CHAIN_CACHE", &own)), "");
@@ -103,7 +102,7 @@ fn who_has_no_cache_is_told_why_unless_none_is_wanted() {
 #[test]
 fn without_space_nothing_is_left_behind() {
     let user = User::new();
-    // A file may have a few kilobytes; whoever writes more is told so, as on a full disk.
+    // Limit files to a few kilobytes, so that writes fail as they do on a full disk.
     let limited = "trap '' XFSZ; ulimit -f 8; exec \"$0\" plugin check good.wasm";
     let mut command = Command::new("sh");
     command

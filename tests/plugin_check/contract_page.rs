@@ -1,4 +1,4 @@
-//! The facts in `docs/reference/contract.md` are those of the built-in stacks.
+//! Generates the table of facts in `docs/reference/contract.md` from the built-in stacks.
 
 use std::collections::BTreeMap;
 use std::fmt::Write as _;

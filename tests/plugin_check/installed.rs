@@ -4,7 +4,7 @@ use std::path::PathBuf;
 
 use super::*;
 
-/// A user with a home of his own.
+/// A user with a temporary home directory.
 pub struct User(tempfile::TempDir);
 
 impl User {
@@ -89,10 +89,10 @@ fn a_plugin_is_installed_with_what_the_user_grants() {
         "plugin/pebble installed\n"
     );
     let said = user.fails("plugin install pebble_chorus.wasm", 1);
-    assert!(said.contains("asks for:    take:talker/seed"), "{said}");
-    assert!(said.contains("hint: --grant PERMISSION"), "{said}");
+    assert!(said.contains("requests:    take:talker/seed"), "{said}");
+    assert!(said.contains("hint: pass --grant PERMISSION"), "{said}");
     let said = user.fails("plugin install pebble_chorus.wasm --grant root", 1);
-    assert!(said.contains("it asks for take:talker/seed"), "{said}");
+    assert!(said.contains("it requests take:talker/seed"), "{said}");
     let said = user.run("plugin install pebble_chorus.wasm -y");
     assert_eq!(
         said,
@@ -112,7 +112,7 @@ fn a_plugin_is_installed_with_what_the_user_grants() {
     user.run("plugin remove pebble_chorus");
     assert!(!user.run("plugin list").contains("pebble_chorus"));
     let said = user.fails("plugin remove pebble_chorus", 1);
-    assert!(said.contains("no plugin `pebble_chorus` is installed"));
+    assert!(said.contains("plugin `pebble_chorus` is not installed"));
 }
 
 #[test]
@@ -140,9 +140,12 @@ fn a_chain_of_installed_plugins_goes_round_by_its_files() {
     let digest = digest_in(&spec, "pebble_talker");
     assert_eq!(digest_in(&user.run(again), "pebble_talker"), digest);
     let said = user.fails(&format!("{CREATE} --locked --dry-run=client"), 1);
-    assert!(said.contains("--locked: the file does not say"), "{said}");
+    assert!(
+        said.contains("--locked: the file does not pin a build"),
+        "{said}"
+    );
 
-    // Whoever does not have them is told how they come, and no other option is blamed.
+    // If a plugin is missing, the error shows how to install it and blames no other option.
     user.run("plugin remove pebble_talker");
     for line in [
         "apply demo --nodes 3 --output-dir out",
@@ -151,14 +154,14 @@ fn a_chain_of_installed_plugins_goes_round_by_its_files() {
     ] {
         let said = user.fails(line, 1);
         assert!(
-            said.contains("plugin `pebble_talker` is not installed here"),
+            said.contains("plugin `pebble_talker` is not installed"),
             "{line}: {said}"
         );
         assert!(said.contains("run: kubectl chain plugin install FILE.wasm"));
     }
     user.run("plugin remove pebble pebble_chorus");
     let said = user.fails(again, 1);
-    assert!(said.contains("plugin `pebble` is not installed here"));
+    assert!(said.contains("plugin `pebble` is not installed"));
 }
 
 #[test]
@@ -196,7 +199,8 @@ fn another_build_of_a_plugin_is_refused_until_the_user_accepts_it() {
     }
     let said = user.fails("apply demo --accept-plugin talker --output-dir out", 1);
     assert!(
-        said.contains("but the installed plugin is") || said.contains("no plugin of that name")
+        said.contains("but the installed plugin is")
+            || said.contains("the chain does not use this plugin")
     );
     user.run("apply demo --accept-plugin pebble_talker --output-dir out");
     // From then on it is the chain's.
@@ -217,7 +221,11 @@ fn plugins_are_carried_to_a_site_without_a_network() {
     user.run("plugin save plugins.tgz pebble pebble_chorus");
     let other = User::new();
     std::fs::copy(user.path("plugins.tgz"), other.path("plugins.tgz")).unwrap();
-    assert!(other.fails("plugin load plugins.tgz", 1).contains("-y all"));
+    assert!(
+        other
+            .fails("plugin load plugins.tgz", 1)
+            .contains("-y to confirm and grant all")
+    );
     let said = other.run("plugin load plugins.tgz --grant pebble_chorus=take:talker/seed");
     assert!(said.contains("plugin/pebble_chorus installed"), "{said}");
     assert_eq!(
@@ -226,7 +234,7 @@ fn plugins_are_carried_to_a_site_without_a_network() {
     );
     other.write("plugins.tgz", b"apiVersion: v1\n");
     let said = other.fails("plugin load plugins.tgz", 1);
-    assert!(said.contains("is no archive of"), "{said}");
+    assert!(said.contains("is not an archive from"), "{said}");
 }
 
 #[test]
@@ -237,7 +245,7 @@ fn a_damaged_list_is_told_and_mended() {
     let output = user.command("plugin list -o name").output().unwrap();
     let said = String::from_utf8_lossy(&output.stderr);
     assert!(output.status.success(), "{said}");
-    assert!(said.starts_with("warning: ") && said.contains("is damaged"));
+    assert!(said.starts_with("warning: ") && said.contains("is corrupt"));
     let hint = "run: kubectl chain plugin list --rebuild";
     assert!(said.contains(hint), "{said}");
     assert!(user.fails("plugin remove pebble", 1).contains(hint));
@@ -260,7 +268,7 @@ fn an_installed_plugin_takes_the_place_of_a_built_in_one_in_sight_of_the_user() 
     descriptor["version"] = json!("9.9.9");
     user.write("kms.wasm", &described(&descriptor));
     let said = user.fails("plugin install kms.wasm", 1);
-    assert!(said.contains("takes the place of the built-in plugin kms_sm"));
+    assert!(said.contains("overrides the built-in plugin kms_sm"));
     user.run("plugin install kms.wasm -y");
     let listed = user.run("plugin list");
     let lines: Vec<&str> = listed

@@ -1,4 +1,4 @@
-//! `sample-plugins/victoria_metrics`, built as its author builds it: with npm, which not everybody has, and 360 MB of packages.
+//! `sample-plugins/victoria_metrics`, built with npm. The test is opt-in because it downloads 360 MB of packages.
 
 use std::collections::BTreeMap;
 use std::process::Command as Process;

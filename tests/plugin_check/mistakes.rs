@@ -1,4 +1,4 @@
-//! The mistakes of a plugin's first days: keys that are no secret, entropy where there is none, a panic.
+//! Common mistakes in a new plugin: predictable keys, randomness outside `provision`, and panics.
 
 use kubectl_chain::spec::RawFile;
 
@@ -39,23 +39,23 @@ async fn a_key_of_any_length_is_random() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_secret_that_does_not_come_from_entropy_is_none() {
     for (mistake, what) in [
-        ("constant", "is the same in a chain with other entropy"),
+        ("constant", "is the same in a chain with different entropy"),
         ("zeros", "is all zeros"),
     ] {
         let said = found_with(json!({"mistake": mistake})).await;
         assert_eq!(said.len(), 2, "one for each node: {said:?}");
         for line in said {
             assert!(
-                line.starts_with("rehearsal F  the secret `key` about node/"),
+                line.starts_with("rehearsal F  the secret `key` for node/"),
                 "{line}"
             );
             assert!(
-                line.ends_with(&format!("{what}: anybody can know it")),
+                line.ends_with(&format!("{what}, so it is predictable")),
                 "{line}"
             );
         }
     }
-    // What the user gives is the same each time, and a secret all the same.
+    // A value from the user is the same in every run, but is still a secret.
     let given = json!({"key": "a key that its owner has had for years"});
     assert_eq!(found_with(given).await, Vec::<String>::new());
 }
@@ -66,7 +66,7 @@ async fn entropy_outside_of_provision_is_an_error_and_no_zeros() {
     assert_eq!(
         said,
         [
-            "rehearsal F  plugin mistakes failed in configure chain: it asked for 32 random bytes, and only `provision` has any"
+            "rehearsal F  plugin mistakes failed in configure chain: it requested 32 random bytes, but randomness is only available in `provision`"
         ]
     );
 }

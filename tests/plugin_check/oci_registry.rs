@@ -1,4 +1,4 @@
-//! An OCI registry in this process, on loopback: as much of one as pushing and pulling need, with faults on demand.
+//! An in-process OCI registry on loopback. It supports push and pull, and can inject failures.
 
 use std::collections::BTreeMap;
 use std::io::{BufRead as _, BufReader, Read as _, Write as _};

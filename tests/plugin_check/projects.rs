@@ -66,7 +66,7 @@ fn new_projects_pass_their_tests_without_a_warning() {
     cargo
         .args(["test", "--workspace", "--lib"])
         .current_dir(built());
-    // Whoever tests this repository may have set them for its build.
+    // These variables may be set for the build of this repository.
     for name in [
         "CARGO_ENCODED_RUSTFLAGS",
         "CARGO_TARGET_DIR",
@@ -112,7 +112,7 @@ fn a_project_is_begun_in_a_new_place_and_with_words_that_there_are() {
         ),
         (
             "plugin new mine --stack cita-cloud --role kms --sdk nowhere",
-            "--sdk nowhere: the SDK is not there",
+            "--sdk nowhere: SDK not found",
         ),
     ] {
         let said = user.fails(line, 1);
@@ -125,7 +125,7 @@ fn a_project_is_begun_in_a_new_place_and_with_words_that_there_are() {
     let line = "plugin new mine --stack quorum --role monitor --language js";
     assert!(user.run(line).contains("mine/wit/contract.wit written\n"));
     let said = user.fails(line, 1);
-    assert!(said.contains("no file is written over"), "{said}");
+    assert!(said.contains("already exists"), "{said}");
 }
 
 #[test]
@@ -154,7 +154,9 @@ fn an_input_that_is_printed_makes_the_call() {
     let descriptor: Value = serde_json::from_str(&descriptor).unwrap();
     assert_eq!(descriptor["name"], "my_storage");
     let said = user.fails(&format!("plugin run {own} describe"), 0);
-    let (before, _) = said.split_once(" KiB of the 256 MiB").expect(&said);
+    let (before, _) = said
+        .split_once(" KiB of memory (limit: 256 MiB)")
+        .expect(&said);
     let memory: usize = before.rsplit(' ').next().unwrap().parse().unwrap();
     assert!(
         (1024..4096).contains(&memory),
@@ -163,7 +165,7 @@ fn an_input_that_is_printed_makes_the_call() {
 
     user.write("input.json", b"{}");
     let said = user.fails(&format!("plugin run {own} render --input input.json"), 1);
-    assert!(said.contains("`render` needs `topology`"), "{said}");
+    assert!(said.contains("`render` requires `topology`"), "{said}");
 }
 
 #[test]
@@ -182,7 +184,7 @@ fn what_a_plugin_renders_is_held_against_what_it_rendered_before() {
     std::fs::write(cases.join("by_flags/flags"), "# One\n--nodes 1\n").unwrap();
 
     let said = user.fails("plugin test", 1);
-    let missing = "by_flags/rendered.yaml is not there yet: --bless writes it";
+    let missing = "by_flags/rendered.yaml is missing; pass --bless to create it";
     assert!(said.contains(missing), "{said}");
     let lines =
         |result: &str| format!("tests/golden/by_file {result}\ntests/golden/by_flags {result}\n");

@@ -6,7 +6,7 @@ use super::installed::User;
 use super::oci_registry::{OciRegistry, digest};
 use super::*;
 
-/// A user with a small plugin called `hostile`, and a registry to which he has pushed it.
+/// A user with a small plugin called `hostile`, and a registry that contains the plugin.
 fn pushed() -> (User, OciRegistry, String) {
     let (user, registry) = (User::new(), OciRegistry::start());
     user.write("good.wasm", &hostile_component("good"));
@@ -54,29 +54,29 @@ fn what_is_missing_cut_or_changed_is_not_installed() {
         assert_eq!(said.matches("error:").count(), 1, "{said}");
     };
     let other = format!("oci://{}/team/hostile:2", registry.address);
-    refused(&other, "has no `2` in `team/hostile`");
+    refused(&other, "`2` not found in repository `team/hostile`");
     registry.set(|it| it.is_cut = true);
-    refused(&artefact, "broke off after");
+    refused(&artefact, "was interrupted after");
     registry.set(|it| {
         it.is_cut = false;
         for blob in it.blobs.values_mut() {
             blob.reverse();
         }
     });
-    refused(&artefact, "it is not what was asked for");
+    refused(&artefact, "digest mismatch for");
     let pinned = format!("{artefact}@{}", digest(b"another"));
     registry.set(|it| {
         let manifest = it.manifests["team/hostile:1"].clone();
         let key = format!("team/hostile:{}", digest(b"another"));
         it.manifests.insert(key, manifest);
     });
-    refused(&pinned, "it is not what was asked for");
+    refused(&pinned, "digest mismatch for");
     registry.set(|it| {
         let large = vec![b' '; 2 << 20];
         it.manifests.insert("team/hostile:1".to_owned(), large);
     });
-    refused(&artefact, "is larger than 1 MiB");
-    refused("oci://registry.example/x", "it names no tag");
+    refused(&artefact, "is larger than the limit of 1 MiB");
+    refused("oci://registry.example/x", "the tag is missing");
     assert!(!user.run("plugin list").contains("hostile"));
 }
 
@@ -109,10 +109,8 @@ fn a_login_is_that_of_docker() {
     assert_eq!(user.run(&install), "plugin/hostile unchanged\n");
     config(r#"{"credsStore": "none"}"#);
     let said = user.fails(&install, 1);
-    assert!(
-        said.contains("docker-credential-none gives no login"),
-        "{said}"
-    );
+    let expected = format!("cannot get credentials for {address} from docker-credential-none");
+    assert!(said.contains(&expected), "{said}");
 }
 
 #[test]
@@ -143,7 +141,7 @@ fn an_index_leads_to_a_plugin_and_says_which_it_must_be() {
     let found = user.run("plugin search HARM");
     assert!(found.contains("acme/hostile") && !found.contains('\u{1b}'));
     let said = user.fails("plugin install hostile", 1);
-    assert!(said.contains("it is not what was asked for"), "{said}");
+    assert!(said.contains("digest mismatch for"), "{said}");
     entry(&digest(&component));
     assert_eq!(
         user.run("plugin install acme/hostile@0.0.0"),

@@ -55,17 +55,17 @@ async fn a_mistake_in_an_object_is_told_once_with_its_path() {
         (
             "field",
             "pod",
-            "spec.containers[careless].imagePullpolicy: Kubernetes has no such field; did you mean `imagePullPolicy`?",
+            "spec.containers[careless].imagePullpolicy: unknown field; did you mean `imagePullPolicy`?",
         ),
         (
             "missing",
             "pod",
-            "spec.containers[careless].ports[sing].containerPort is required, and missing",
+            "spec.containers[careless].ports[sing].containerPort is required",
         ),
         (
             "type",
             "Service",
-            "spec.ports[0].port: expected an integer of 32 bits, found a string",
+            "spec.ports[0].port: expected a 32-bit integer, found a string",
         ),
     ] {
         let said = found(&checks_with(mistake).await);
@@ -82,17 +82,17 @@ async fn a_secret_that_others_can_read_is_found_wherever_it_stands() {
         (
             "environment",
             "spec.containers[careless].env[SEED].value",
-            "the secret `seed` of chorus about node/",
+            "the secret `seed` of chorus for node/",
         ),
         (
             "annotation",
             "metadata.annotations.example.com/seed",
-            "random bytes that were drawn about node/",
+            "random bytes generated for node/",
         ),
         (
             "log",
-            "a line that users see",
-            "random bytes that were drawn about node/",
+            "a message shown to users",
+            "random bytes generated for node/",
         ),
     ] {
         let said = found(&checks_with(mistake).await);
@@ -110,7 +110,7 @@ async fn a_permission_that_nothing_used_is_named_and_one_that_is_used_is_not() {
     let checks = checks_with("").await;
     assert_eq!(
         found(&checks),
-        ["rehearsal W /permissions/0 nothing in the rehearsal used `hostPath`"]
+        ["rehearsal W /permissions/0 `hostPath` was not used in the rehearsal"]
     );
     // Nothing is known of the fields of a CRD.
     let detail = &checks.last().unwrap().detail;

@@ -15,7 +15,7 @@ use super::installed::User;
 use super::oci_registry::{OciRegistry, digest};
 use super::*;
 
-/// Somebody who signs as minisign does.
+/// A signer that uses the format of minisign.
 struct Minisign {
     id: [u8; 8],
     pair: Ed25519KeyPair,
@@ -48,7 +48,7 @@ impl Minisign {
     }
 }
 
-/// Somebody who signs as cosign does.
+/// A signer that uses the format of cosign.
 struct Cosign(EcdsaKeyPair);
 
 impl Cosign {
@@ -88,13 +88,16 @@ fn a_file_is_installed_and_updated_if_its_maker_signed_it() {
     user.write("minisign.pub", maker.key().as_bytes());
     let install = "plugin install good.wasm --key minisign.pub";
     let said = user.fails(install, 1);
-    assert!(said.contains("there is no good.wasm.minisig"), "{said}");
+    assert!(said.contains("found no good.wasm.minisig"), "{said}");
     user.write("good.wasm.minisig", &other.sign(&component));
     let said = user.fails(install, 1);
     assert!(said.contains("minisign key 0202020202020202"), "{said}");
     user.write("good.wasm.minisig", &maker.sign(b"another"));
     let said = user.fails(install, 1);
-    assert!(said.contains("it is not what was signed"), "{said}");
+    assert!(
+        said.contains("the signature does not match the file"),
+        "{said}"
+    );
     assert!(!user.run("plugin list").contains("hostile"));
     user.write("good.wasm.minisig", &maker.sign(&component));
     assert_eq!(user.run(install), "plugin/hostile installed\n");
@@ -112,10 +115,13 @@ fn a_file_is_installed_and_updated_if_its_maker_signed_it() {
     }
     user.write("good.wasm.minisig", &maker.sign(&newer));
     assert_eq!(user.run("plugin update"), "plugin/hostile updated\n");
-    // Nor does an unsigned build take the place of a signed one without a word.
+    // An unsigned build cannot silently replace a signed build either.
     user.write("good.wasm", &component);
     let said = user.fails("plugin install good.wasm", 1);
-    assert!(said.contains("nobody has checked who made"), "{said}");
+    assert!(
+        said.contains("the new build has no verified signature"),
+        "{said}"
+    );
 }
 
 #[test]
@@ -132,7 +138,7 @@ fn an_index_with_a_key_leads_to_nothing_unsigned() {
     user.run(&format!("plugin index add acme index --key {key}"));
     assert!(user.run("plugin index list").contains(&key));
     let said = user.fails("plugin install hostile", 1);
-    assert!(said.contains("is not signed: there is no"), "{said}");
+    assert!(said.contains("is not signed: found no"), "{said}");
 
     // An entry may say where else the signature is.
     let server = OciRegistry::start();
@@ -170,7 +176,7 @@ fn an_artefact_is_signed_as_cosign_does_and_so_is_all_of_its_publisher() {
     let (_, manifest) = artefact_of.rsplit_once('@').unwrap();
     let install = format!("plugin install {artefact} --key cosign.pub");
     let said = user.fails(&install, 1);
-    assert!(said.contains("there is no signature by cosign"), "{said}");
+    assert!(said.contains("found no cosign signature"), "{said}");
     // What cosign puts beside an artefact; `about` is the digest that it has signed.
     let sign = |about: &str| {
         let text = json!({"critical": {
@@ -194,7 +200,10 @@ fn an_artefact_is_signed_as_cosign_does_and_so_is_all_of_its_publisher() {
     };
     sign(&digest(b"another"));
     let said = user.fails(&install, 1);
-    assert!(said.contains("it is not what was signed"), "{said}");
+    assert!(
+        said.contains("the signature does not match the file"),
+        "{said}"
+    );
     sign(manifest);
     assert_eq!(user.run(&install), "plugin/hostile installed\n");
 

@@ -31,10 +31,7 @@ fn a_file_is_installed_and_updated_if_its_maker_signed_it() {
     let install = format!("plugin install good.wasm {ANN_SIGNS}");
     user.write("good.wasm", &component);
     let said = user.fails(&install, 1);
-    assert!(
-        said.contains("there is no good.wasm.sigstore.json"),
-        "{said}"
-    );
+    assert!(said.contains("found no good.wasm.sigstore.json"), "{said}");
     let write = |bundle: Value| user.write(BUNDLE, bundle.to_string().as_bytes());
     write(sigstore.sign(&component, ANN));
     assert_eq!(user.run(&install), "plugin/hostile installed\n");
@@ -54,7 +51,7 @@ fn a_file_is_installed_and_updated_if_its_maker_signed_it() {
     let said = user.fails("plugin update hostile", 1);
     for part in [
         "signed by ann@acme.example (https://accounts.example)",
-        "now by bob@acme.example (https://accounts.example)",
+        "the new build is signed by bob@acme.example (https://accounts.example)",
         "--certificate-identity NAME",
     ] {
         assert!(said.contains(part), "{said}");
@@ -100,35 +97,41 @@ fn each_fault_is_refused_in_words_of_its_own() {
                 issuer: "https://other.example",
                 ..ANN
             }),
-            "another server says who signed it: ann@acme.example (https://other.example)",
+            "the signer has a different OIDC issuer: ann@acme.example (https://other.example)",
         ),
         (
             signed(Signing {
                 after: LIFETIME + 1,
                 ..ANN
             }),
-            "valid from 2026-08-01T00:00:00Z to 2026-08-01T00:10:00Z, and was used at 2026-08-01T00:10:01Z",
+            "valid from 2026-08-01T00:00:00Z to 2026-08-01T00:10:00Z, but was used at 2026-08-01T00:10:01Z",
         ),
         (
             signed(Signing {
                 is_shown: false,
                 ..ANN
             }),
-            "no timestamp of a certificate log",
+            "no timestamp from a certificate transparency log",
         ),
-        (Sigstore::new().sign(&component, ANN), "is of a log that"),
-        (sigstore.sign(b"another", ANN), "it is not what was signed"),
+        (
+            Sigstore::new().sign(&component, ANN),
+            "does not trust at the signing time",
+        ),
+        (
+            sigstore.sign(b"another", ANN),
+            "the signature does not match the file",
+        ),
         (
             with("", other_entry),
-            "about another signature or another file",
+            "for another signature or another file",
         ),
         (
             with("/inclusionProof/hashes/0", json!(NO_HASH)),
-            "the inclusion proof does not lead to the root",
+            "the inclusion proof of the log entry does not match the root hash",
         ),
         (
             by_other_key,
-            "the checkpoint in its bundle is not signed by",
+            "the checkpoint in the bundle is not signed by",
         ),
         (
             with("/inclusionProof", Value::Null),
@@ -136,11 +139,11 @@ fn each_fault_is_refused_in_words_of_its_own() {
         ),
         (
             with("/integratedTime", json!("1785542401")),
-            "the log has not signed the time",
+            "the signed entry timestamp of the log entry is invalid",
         ),
         (
             with("/inclusionPromise", Value::Null),
-            "no log has signed when it was signed",
+            "the bundle has no signed entry timestamp",
         ),
     ];
     let mut refused: Vec<(String, &str)> = refused
@@ -151,7 +154,7 @@ fn each_fault_is_refused_in_words_of_its_own() {
     refused.extend([
         (
             whole[..whole.len() / 2].to_owned(),
-            "Sigstore bundle is none",
+            "invalid Sigstore bundle",
         ),
         (" ".repeat((1 << 20) + 1), "is larger than 1 MiB"),
     ]);
@@ -184,12 +187,21 @@ fn a_trusted_root_is_asked_for_with_the_command_that_writes_it() {
     user.write("root.json", b"{}");
     let named = format!("{install} --trusted-root root.json");
     let said = user.fails(&named, 1);
-    assert!(said.contains("root.json is no trusted root"), "{said}");
+    assert!(
+        said.contains("invalid Sigstore trusted root root.json"),
+        "{said}"
+    );
     let root = sigstore.trusted_root();
     let strangers = Sigstore::new().trusted_root();
     for (part, words) in [
-        ("certificateAuthorities", "by no authority that root.json"),
-        ("ctlogs", "no timestamp of a certificate log that root.json"),
+        (
+            "certificateAuthorities",
+            "not issued by an authority that root.json",
+        ),
+        (
+            "ctlogs",
+            "no timestamp from a certificate transparency log that root.json",
+        ),
     ] {
         let mut other = root.clone();
         other[part] = strangers[part].clone();
@@ -272,7 +284,10 @@ fn an_artefact_is_signed_by_what_older_versions_of_cosign_write() {
     let install = format!("plugin install {artefact} {ANN_SIGNS}");
     sign(&digest(b"another"));
     let said = user.fails(&install, 1);
-    assert!(said.contains("it is not what was signed"), "{said}");
+    assert!(
+        said.contains("the signature does not match the file"),
+        "{said}"
+    );
     sign(&manifest);
     assert_eq!(user.run(&install), "plugin/hostile installed\n");
 }
@@ -284,7 +299,7 @@ fn an_artefact_is_signed_by_a_bundle_that_refers_to_it() {
     let (artefact, manifest) = push(&user, &registry);
     let install = format!("plugin install {artefact} {ANN_SIGNS}");
     let said = user.fails(&install, 1);
-    assert!(said.contains("there is no signature by cosign"), "{said}");
+    assert!(said.contains("found no cosign signature"), "{said}");
     let sign = |about: &[u8]| {
         let kind = "application/vnd.dev.sigstore.bundle.v0.3+json";
         let bundle = sigstore.sign_artefact(about, ANN).to_string().into_bytes();
@@ -306,7 +321,10 @@ fn an_artefact_is_signed_by_a_bundle_that_refers_to_it() {
     };
     sign(b"another");
     let said = user.fails(&install, 1);
-    assert!(said.contains("it is not what was signed"), "{said}");
+    assert!(
+        said.contains("the signature does not match the file"),
+        "{said}"
+    );
     let key = format!("team/hostile:{manifest}");
     let signed = registry.state.lock().unwrap().manifests[&key].clone();
     sign(&signed);

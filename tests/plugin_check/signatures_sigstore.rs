@@ -1,6 +1,6 @@
-//! A Sigstore of a few lines: an authority, a certificate log and a log of signatures, with keys that nobody else knows.
+//! A minimal Sigstore with generated keys: a certificate authority, a certificate transparency log and a signature log.
 //!
-//! What it signs is right, unless a test asks for a fault or changes the bundle afterwards.
+//! Its signatures are valid, unless a test requests an error or changes the bundle afterwards.
 
 use std::time::Duration;
 
@@ -76,7 +76,7 @@ impl Sigstore {
             params.distinguished_name.push(name_type, name);
             params.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
             params.key_usages = vec![KeyUsagePurpose::KeyCertSign];
-            // As those of Fulcio: an authority must be for this, too.
+            // As in Fulcio, the CA certificate must also allow this key usage.
             params.extended_key_usages = vec![ExtendedKeyUsagePurpose::CodeSigning];
             params
         };
