@@ -439,18 +439,22 @@ fn fail(printer: &Printer, fault: &anyhow::Error, code: ExitCode) -> ExitCode {
         printer.note(message);
         return ExitCode::from(*code);
     }
-    printer.message(&Message::from_error(fault.as_ref()).hint(hint(fault)));
+    let message = Message::from_error(fault.as_ref());
+    let message = match fault.downcast_ref::<shared::change::FailedRevision>() {
+        Some(failed) => message
+            .add_hint(&format!(
+                "to undo the change, run: {}",
+                failed.rollback_command()
+            ))
+            .add_hint("to continue once the cause is fixed, run the same command again"),
+        None => message.hint(hint(fault)),
+    };
+    printer.message(&message);
     code
 }
 
 /// The hint of the first cause that has one.
 fn hint(fault: &anyhow::Error) -> Option<String> {
-    if let Some(failed) = fault.downcast_ref::<shared::change::FailedRevision>() {
-        return Some(format!(
-            "to undo the change, run: {}\nhint: to continue once the cause is fixed, run the same command again",
-            failed.rollback_command()
-        ));
-    }
     fault.chain().find_map(|cause| {
         if let Some(cluster) = cause.downcast_ref::<ClusterError>() {
             return cluster.hint();

@@ -105,6 +105,16 @@ impl Message {
         self
     }
 
+    /// Adds a hint below the message's existing hint, if it has one.
+    #[must_use]
+    pub fn add_hint(mut self, hint: &str) -> Self {
+        self.hint = Some(match self.hint.take() {
+            Some(first) => format!("{first}\nhint: {hint}"),
+            None => hint.to_owned(),
+        });
+        self
+    }
+
     /// The text without a newline at its end. Control characters are dropped: parts of it come from plugins and
     /// clusters.
     pub fn render(&self, colored: bool) -> String {
