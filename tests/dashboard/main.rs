@@ -245,7 +245,7 @@ async fn a_chain_is_looked_at_in_a_browser_by_keyboard_and_on_a_phone() {
     browser.press("Escape");
     browser.wait("!document.querySelector('dialog').open");
     let focused = browser.evaluate("document.activeElement.textContent");
-    assert_eq!(focused, "node0", "the keyboard goes on where it was");
+    assert_eq!(focused, "node0", "the focus returns to the node");
 
     // When the program ends, the page says so.
     drop(page);

@@ -41,11 +41,14 @@ async fn a_peer_in_another_cluster_gets_blocks_by_the_address_outside() {
     );
     alpha.write_file("chain.yaml", ALPHA);
     let (code, _, said) = alpha.output("create -f chain.yaml --dry-run=server");
-    let warning = "`host` one.far.example, orderer.far.example resolve to nothing on this machine";
+    let warning = "`host` one.far.example, orderer.far.example do not resolve on this computer";
     assert!(code == Some(0) && said.contains(warning), "{said}");
     alpha.run("create -f chain.yaml --wait");
     let (_, _, said) = alpha.output("apply -f chain.yaml");
-    assert!(!said.contains("to nothing"), "they are said once: {said}");
+    assert!(
+        !said.contains("not resolve"),
+        "the warning is repeated: {said}"
+    );
     let from_alpha = alpha.run("export far --party alpha");
     for address in ["orderer.far.example:443", "one.far.example:443"] {
         assert!(from_alpha.contains(address), "{from_alpha}");
@@ -57,7 +60,7 @@ async fn a_peer_in_another_cluster_gets_blocks_by_the_address_outside() {
     let history = beta.run("history far");
     beta.write_file("chain.yaml", &BETA.replace("two.far", "ONE.far"));
     let said = beta.fails("apply -f chain.yaml");
-    let refusal = "the address of peer0.fartwo, one.far.example:443, is already used by alpha-peer0.farone of another party";
+    let refusal = "the address one.far.example:443 of peer0.fartwo is already used by alpha-peer0.farone of another party";
     assert!(said.contains(refusal), "{said}");
     assert_eq!(
         beta.run("history far").lines().count(),

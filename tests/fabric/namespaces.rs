@@ -72,7 +72,7 @@ async fn the_way_home(one: &Operator, other: &Operator) {
     assert_eq!(places, [home.as_str()], "{all}");
 
     // Looks: all of the chain from its home, and one's own node without it.
-    let note = format!("net is at home in namespace {home}");
+    let note = format!("using the primary namespace of chain net: {home}");
     for line in ["status", "status net"] {
         let (code, shown, said) = here.output(line);
         assert!(code == Some(0) && said.contains(&note), "{line}: {said}");
@@ -102,7 +102,7 @@ async fn the_way_home(one: &Operator, other: &Operator) {
     assert!(said.contains(&typed), "{said}");
     let said = here.fails("create net --stack fabric --peers 1");
     assert!(
-        said.contains("has objects of another chain `net`"),
+        said.contains("has objects of another chain named `net`"),
         "{said}"
     );
     assert!(said.contains(home.as_str()), "{said}");
@@ -123,7 +123,7 @@ async fn the_way_home(one: &Operator, other: &Operator) {
     plane()
         .user(&one.admin.in_namespace("nsa"), "neighbour", "view")
         .await;
-    let closed = format!("namespace \"{home}\", which you may not look into");
+    let closed = format!("namespace \"{home}\", which you do not have permission to read");
     let (code, shown, said) = here.output("status net --as neighbour");
     assert!(code == Some(0) && said.contains(&closed), "{said}");
     assert!(shown.contains("1/1 nodes ready"), "{shown}");
@@ -257,7 +257,7 @@ async fn a_run_that_stopped_among_the_places_is_finished_by_the_next() {
             .unwrap();
         assert_eq!(stopped.status.code(), Some(86), "{at}: it did not stop");
         let (code, _, said) = one.output("delete net -y --purge");
-        let was_done = said.contains("no chain `net`");
+        let was_done = said.contains("chain `net` not found");
         assert!(code == Some(0) || was_done, "{at}: {said}");
         for namespace in [format!("{name}p"), format!("{name}o")] {
             for kind in ["ConfigMap", "Secret"] {
@@ -327,7 +327,10 @@ async fn each_organisation_lives_in_a_namespace_of_its_own() {
     // It may be typed in any of the places.
     let (code, _, said) = at(&one, "nsa").output("apply net --peers 2 --wait");
     assert_eq!(code, Some(0), "{said}");
-    assert!(said.contains("net is at home in namespace"), "{said}");
+    assert!(
+        said.contains("using the primary namespace of chain net"),
+        "{said}"
+    );
     let again = one.run("apply net");
     assert!(
         again.lines().all(|line| line.ends_with(" unchanged")),

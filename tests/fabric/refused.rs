@@ -16,7 +16,7 @@ async fn what_cannot_work_is_refused_by_its_name() {
             "--release 3.1 --orderer orderer_kafka",
             &[
                 "orderer_kafka",
-                "for 3.1 there is orderer_bft, orderer_raft",
+                "release 3.1 is supported by orderer_bft, orderer_raft",
                 "`--release 1.4`",
             ],
         ),
@@ -38,7 +38,7 @@ async fn what_cannot_work_is_refused_by_its_name() {
         ),
         ("--chaincode basic=x", &["--channel mychannel"]),
         ("--channel My_Channel", &["My_Channel"]),
-        ("--orgs nsx --peers -1", &["--peers", "how many"]),
+        ("--orgs nsx --peers -1", &["--peers", "expected a count"]),
         ("--channel c --batch-timeout soon", &["batchTimeout"]),
     ] {
         let (code, out, said) = one.output(&format!(

@@ -129,7 +129,7 @@ async fn a_timeout_ends_the_wait_for_silent_nodes_and_the_next_run_goes_on() {
         }
         said = one.fails("apply silent --timeout 3s");
     }
-    assert!(said.contains("did not end within 3 s"), "{said}");
+    assert!(said.contains("timed out after 3 s"), "{said}");
     let _front = Front::of(plane(), "silent").unwrap();
     one.run("apply silent --wait");
     one.run(r#"run chaincode-invoke kv --chain silent call=["add","n","1"]"#);
