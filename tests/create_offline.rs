@@ -338,7 +338,7 @@ fn a_slip_of_the_hand_is_met_with_the_nearest_name() {
     assert!(
         place
             .refused("create --kms network_p2p --dry-run=client", 1)
-            .contains("fills `network`")
+            .contains("has role `network`")
     );
 }
 
@@ -367,7 +367,7 @@ fn a_file_is_refused_at_its_line() {
         ),
         (
             "  services:\n    kms:\n    - {name: a}\n    - {name: b}\n",
-            ["chain.yaml:6:", "once is enough"],
+            ["chain.yaml:6:", "allows only one"],
         ),
         ("  services:\n    kms: none\n", ["chain.yaml:6:", "kms"]),
         (
@@ -385,7 +385,7 @@ fn a_file_is_refused_at_its_line() {
         ),
         (
             "  nodes:\n  - name: a\n    cluster: east\n",
-            ["chain.yaml:7:", "there is no cluster `east`"],
+            ["chain.yaml:7:", "unknown cluster `east`"],
         ),
     ] {
         place.write("chain.yaml", &format!("{head}{rest}"));
@@ -413,7 +413,7 @@ fn names_that_kubernetes_refuses_are_refused_here() {
     assert!(
         place
             .refused("create Demo --dry-run=client", 1)
-            .contains("lower-case")
+            .contains("lowercase")
     );
     let long = "a".repeat(41);
     assert!(
@@ -506,7 +506,7 @@ fn plugins_are_listed_and_shown() {
     for stack in ["cita_cloud", "quorum", "fabric"] {
         let info = place.run(&format!("plugin info {stack}"));
         let (_, facts) = info.split_once("\nfacts: ").expect(&info);
-        assert!(facts.contains(" about the chain\n"), "{facts}");
+        assert!(facts.contains(" for the chain\n"), "{facts}");
         assert!(!facts.contains("any value"), "{facts}");
         assert!(
             facts.lines().all(|line| line.chars().count() <= 80),
@@ -549,13 +549,13 @@ fn a_folder_never_gets_a_second_identity() {
     let public = files(&place.path().join("g"));
     let said = place.refused("create z --nodes 1 --output-dir g", 1);
     assert!(
-        said.contains("with --no-secrets") && said.contains("pass it"),
+        said.contains("with --no-secrets") && said.contains("add --no-secrets"),
         "{said}"
     );
     // As a fresh clone of what Git holds: the keys are elsewhere.
     std::fs::rename(place.path().join("g.secrets"), place.path().join("kept")).unwrap();
     let said = place.refused("create z --nodes 1 --output-dir g --no-secrets", 1);
-    assert!(said.contains("its keys are not in"), "{said}");
+    assert!(said.contains("its keys are missing from"), "{said}");
     assert_eq!(files(&place.path().join("g")), public);
     std::fs::rename(place.path().join("kept"), place.path().join("g.secrets")).unwrap();
     place.run("create z --nodes 1 --output-dir g --no-secrets");
@@ -578,7 +578,7 @@ fn what_kubernetes_would_refuse_is_refused_before_it_is_asked() {
     refused("--storage-size 10G1", "storage.size `10G1`");
     refused(
         "--storage-claim a --storage-size 1Gi",
-        "leave out `class` and `size`, or `claim`",
+        "`claim` cannot be combined with `class` or `size`",
     );
     refused("--image-pull-secret B_AD", "pull secret `B_AD`");
     for (spec, said) in [
@@ -612,7 +612,7 @@ fn what_kubernetes_would_refuse_is_refused_before_it_is_asked() {
         refused("-f chain.yaml", said);
     }
     place.write("chain.yaml", "");
-    refused("-f chain.yaml", "holds no chain");
+    refused("-f chain.yaml", "the file is empty");
     refused("--controller-log-level inof", "did you mean `info`");
 }
 
@@ -676,9 +676,13 @@ fn apply_in_a_folder_changes_the_chain_that_is_there_and_founds_none_by_a_slip()
     let place = Place::new();
     place.run("create demo --nodes 1 --expose-type ClusterIP -n blue --output-dir out");
     let said = place.refused("apply demp --nodes 2 --output-dir out", 1);
-    assert!(said.contains("there is `demo`"), "{said}");
+    assert!(said.contains("did you mean `demo`?"), "{said}");
     let said = place.refused("apply --nodes 2 --output-dir out", 1);
-    assert!(said.contains("kubectl chain apply demo"), "{said}");
+    // Without `--output-dir`, the suggested command would change a cluster.
+    assert!(
+        said.contains("kubectl chain apply demo --output-dir out"),
+        "{said}"
+    );
     place.run("apply demo --nodes 2 --output-dir out");
     let manifest = std::fs::read_to_string(place.path().join("out/demo.yaml")).unwrap();
     assert!(manifest.contains("name: demo-1\n"), "a node more");
@@ -697,7 +701,7 @@ fn without_a_cluster_it_is_told_that_nobody_knows_what_a_chain_is() {
     let said = String::from_utf8_lossy(&output.stderr);
     assert!(output.status.success(), "{said}");
     assert!(
-        said.contains("cannot tell whether chain `shop` exists"),
+        said.contains("cannot check whether chain `shop` exists"),
         "{said}"
     );
     assert!(said.contains("kubectl chain get shop -o yaml"), "{said}");
@@ -707,7 +711,7 @@ fn without_a_cluster_it_is_told_that_nobody_knows_what_a_chain_is() {
     let output = place.command(line).output().unwrap();
     let said = String::from_utf8_lossy(&output.stderr);
     assert!(
-        output.status.success() && !said.contains("cannot tell"),
+        output.status.success() && !said.contains("cannot check"),
         "{said}"
     );
 }

@@ -79,15 +79,15 @@ fn one_that_does_as_it_should_is_not_refused() {
 fn an_endless_loop_is_ended_wherever_it_is() {
     assert_eq!(
         fails("start_loop"),
-        "plugin hostile failed in start: it did not end within 1 s"
+        "plugin hostile failed in start: it timed out after 1 s"
     );
     assert_eq!(
         fails("open_loop"),
-        "plugin hostile failed in open: it did not end within 1 s"
+        "plugin hostile failed in open: it timed out after 1 s"
     );
     assert_eq!(
         fails("render_loop"),
-        "plugin hostile failed in render node/0: it did not end within 1 s"
+        "plugin hostile failed in render node/0: it timed out after 1 s"
     );
 }
 
@@ -95,11 +95,11 @@ fn an_endless_loop_is_ended_wherever_it_is() {
 fn memory_is_given_up_to_a_limit() {
     assert_eq!(
         fails("memory_bomb"),
-        "plugin hostile failed in render node/0: it wanted more than 256 MiB of memory"
+        "plugin hostile failed in render node/0: it exceeded the memory limit of 256 MiB"
     );
     assert_eq!(
         fails("memory_at_birth"),
-        "plugin hostile failed in start: it wanted more than 256 MiB of memory"
+        "plugin hostile failed in start: it exceeded the memory limit of 256 MiB"
     );
 }
 
@@ -107,7 +107,7 @@ fn memory_is_given_up_to_a_limit() {
 fn a_guest_that_calls_itself_for_ever_runs_out_of_its_own_stack() {
     assert_eq!(
         fails("stack_bomb"),
-        "plugin hostile failed in render node/0: it ran out of stack"
+        "plugin hostile failed in render node/0: it overflowed its stack"
     );
 }
 
@@ -119,7 +119,7 @@ fn the_small_stack_of_a_thread_of_the_host_is_not_overrun_either() {
         .unwrap()
         .join()
         .unwrap();
-    assert!(text.ends_with("it ran out of stack"), "{text}");
+    assert!(text.ends_with("it overflowed its stack"), "{text}");
 }
 
 #[test]
@@ -142,7 +142,7 @@ fn a_panic_is_told_with_its_message_and_line() {
 fn who_asks_for_entropy_where_there_is_none_fails_and_gets_no_zeros() {
     let fault = render(&hostile("entropy_late"), Arc::new(EmptyView)).unwrap_err();
     let text = fault.to_string();
-    let head = "plugin hostile failed in render node/0: it asked for 32 random bytes, and only `provision` has any\nhint: ";
+    let head = "plugin hostile failed in render node/0: it requested 32 random bytes, but randomness is only available in `provision`\nhint: ";
     assert!(text.starts_with(head), "{text}");
 }
 
@@ -157,7 +157,7 @@ fn output_is_bounded_whether_it_is_there_or_not() {
     }
     assert_eq!(
         fails("output_flood"),
-        "plugin hostile failed in render node/0: it gave more than 64 MiB at once"
+        "plugin hostile failed in render node/0: it exceeded the output limit of 64 MiB per call"
     );
 }
 
@@ -169,7 +169,7 @@ fn answers_that_no_contract_knows_are_refused() {
         ("bad_pointer", "pointer"),
     ] {
         let text = fails(name);
-        let about = "plugin hostile failed in render node/0: it broke the contract: ";
+        let about = "plugin hostile failed in render node/0: it violated the plugin contract: ";
         assert!(text.starts_with(about), "{text}");
         assert!(text.contains(why), "{text}");
     }
@@ -200,17 +200,17 @@ impl GuestView for Counting {
 fn a_flood_of_log_lines_fills_nobodys_memory() {
     let door = Arc::new(Counting::default());
     let fault = render(&hostile("log_flood"), Arc::clone(&door) as _).unwrap_err();
-    assert!(fault.to_string().contains("it did not end"), "{fault}");
+    assert!(fault.to_string().contains("it timed out"), "{fault}");
     assert_eq!(*door.lines.lock().unwrap(), 1000);
 }
 
 #[test]
 fn what_is_no_plugin_of_the_contract_is_refused_by_name() {
     let text = fails("forbidden_import");
-    let head = "hostile is not a plugin for this host: ";
+    let head = "hostile is not a compatible plugin: ";
     assert!(
         text.starts_with(&format!(
-            "{head}it imports what the contract does not offer: "
+            "{head}it has an import that the plugin contract does not provide: "
         )),
         "{text}"
     );
@@ -232,7 +232,7 @@ fn refused(bytes: Vec<u8>) -> String {
 
 #[test]
 fn a_file_that_is_no_component_is_refused() {
-    let head = "x.wasm is not a plugin for this host: ";
+    let head = "x.wasm is not a compatible plugin: ";
     let mut cut = hostile_component("good");
     cut.truncate(cut.len() / 2);
     for bytes in [
@@ -258,15 +258,15 @@ fn a_plugin_of_another_contract_is_refused_with_both_versions() {
             (2, 0, 0),
             r#"{"name": "x"}"#
         )),
-        "x.wasm is not a plugin for this host: it speaks contract 2.0.0, this host speaks 1.0; use a host for 2.0 or rebuild the plugin"
+        "x.wasm is not a compatible plugin: it requires contract 2.0.0, but this kubectl-chain supports 1.0; use a kubectl-chain that supports 2.0, or rebuild the plugin"
     );
     assert!(
         refused(with_plugin_sections(component(), (1, 1, 0), "{}"))
-            .contains("speaks contract 1.1.0")
+            .contains("requires contract 1.1.0")
     );
     let mut damaged = component();
     chain_plugin_toolchain::section::append(&mut damaged, "chain:contract", b"1.0");
-    assert!(refused(damaged).ends_with("its section `chain:contract` is damaged"));
+    assert!(refused(damaged).ends_with("the `chain:contract` section is corrupt"));
 }
 
 #[test]
@@ -277,21 +277,24 @@ fn a_broken_descriptor_is_refused_without_running_anything() {
     };
     let deep = format!("{{\"options\": {}", "[".repeat(100_000));
     for (descriptor, why) in [
-        ("", "its descriptor does not fit: EOF"),
-        ("{\"name\": ", "its descriptor does not fit: EOF"),
+        ("", "invalid descriptor: EOF"),
+        ("{\"name\": ", "invalid descriptor: EOF"),
         ("{\"name\": 7}", "invalid type: integer `7`"),
         (
             "{\"name\": \"x\", \"ports\": [{\"number\": 70000}]}",
             "invalid value: integer `70000`",
         ),
-        ("{}", "its name must be"),
-        ("{\"name\": \"../x\"}", "its name must be"),
-        ("{\"name\": \"\\u001b[2J\"}", "its name must be"),
+        ("{}", "the plugin name must be"),
+        ("{\"name\": \"../x\"}", "the plugin name must be"),
+        ("{\"name\": \"\\u001b[2J\"}", "the plugin name must be"),
         (&deep, "recursion limit"),
     ] {
         let text = with(descriptor);
         assert!(text.contains(why), "{text}");
-        assert!(text.starts_with("x.wasm is not a plugin"), "{text}");
+        assert!(
+            text.starts_with("x.wasm is not a compatible plugin"),
+            "{text}"
+        );
     }
 }
 
@@ -301,6 +304,6 @@ fn a_file_without_an_end_is_not_read_to_it() {
     let fault = Plugin::from_file(std::path::Path::new("/dev/zero")).unwrap_err();
     assert_eq!(
         fault.to_string(),
-        "/dev/zero is not a plugin for this host: it is larger than 64 MiB"
+        "/dev/zero is not a compatible plugin: the file is larger than 64 MiB"
     );
 }

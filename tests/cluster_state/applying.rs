@@ -209,7 +209,10 @@ async fn what_a_chain_owns_is_adopted_only_once_it_is_gone_for_good() {
         panic!("the name was free");
     };
     let (said, hint) = refused().await;
-    assert!(said.contains("chain \"other\", whose home is"), "{said}");
+    assert!(
+        said.contains("chain \"other\", with primary namespace"),
+        "{said}"
+    );
     assert!(!hint.contains("--purge"), "{hint}");
     let mut deleted = head("other", "u-other");
     deleted.phase = Phase::Tombstone;
@@ -217,7 +220,7 @@ async fn what_a_chain_owns_is_adopted_only_once_it_is_gone_for_good() {
         version = next;
     }
     let (said, hint) = refused().await;
-    assert!(said.contains("keeps its keys and volumes"), "{said}");
+    assert!(said.contains("still has its keys and volumes"), "{said}");
     assert!(hint.contains("delete other --purge"), "{hint}");
     let _ = store.delete_head(&version).await.unwrap();
     let home = plane().namespace("ownedhome").await;

@@ -243,7 +243,7 @@ async fn pods_are_judged_by_the_level_of_their_namespace() {
     assert_eq!(
         found(&admin, std::slice::from_ref(&host)).await,
         [format!(
-            "statefulset.apps/c-host: namespace {namespace:?} would refuse its pods: violates PodSecurity \"baseline:latest\": hostPath volumes (volume \"logs\")"
+            "statefulset.apps/c-host: namespace {namespace:?} would reject its pods: violates PodSecurity \"baseline:latest\": hostPath volumes (volume \"logs\")"
         )]
     );
     // Whoever may make no pods is told what is known without the server.

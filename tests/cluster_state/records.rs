@@ -431,7 +431,7 @@ async fn a_place_of_another_is_refused_and_its_owner_named() {
     assert_eq!(
         said,
         format!(
-            "chain \"c\" cannot use namespace \"{}\": configmap \"chain-c\" there belongs to another chain \"c\", whose home is namespace \"elsewhere\"\nhint: give this chain another name, or delete the other: kubectl chain delete c -n elsewhere",
+            "chain \"c\" cannot use namespace \"{}\": configmap \"chain-c\" belongs to another chain \"c\", which is managed from namespace \"elsewhere\"\nhint: give this chain another name, or, to delete the other chain, run: kubectl chain delete c -n elsewhere",
             place.namespace
         )
     );
@@ -446,7 +446,7 @@ async fn a_place_of_another_is_refused_and_its_owner_named() {
         panic!("the name was free");
     };
     let said = refused().await;
-    assert!(said.contains("is the head of another chain"), "{said}");
+    assert!(said.contains("holds the state of another chain"), "{said}");
     assert!(said.contains(&format!("kubectl chain delete c -n {}", place.namespace)));
     let _ = at_home.delete_head(&stands).await.unwrap();
 
@@ -457,7 +457,7 @@ async fn a_place_of_another_is_refused_and_its_owner_named() {
         .await
         .unwrap();
     let said = refused().await;
-    assert!(said.contains("belongs to no known chain"), "{said}");
+    assert!(said.contains("does not belong to a known chain"), "{said}");
     assert!(said.contains("kubectl delete configmap chain-c"), "{said}");
 }
 

@@ -37,7 +37,7 @@ fn a_channel_of_1_4_may_have_an_endorsement_policy() {
     let output = place.command(&line).output().unwrap();
     let said = String::from_utf8_lossy(&output.stderr);
     assert!(output.status.success(), "{said}");
-    assert!(said.contains("marsh: its policy Endorsement"), "{said}");
+    assert!(said.contains("marsh: policy Endorsement"), "{said}");
 }
 
 #[test]
@@ -54,7 +54,7 @@ fn the_hint_about_a_name_that_is_too_long_says_whose() {
     let said = place.refused(&format!("create -f chain.yaml {DRY}"), 1);
     assert!(said.contains(&format!("chaincode {long}")), "{said}");
     assert!(
-        said.contains("hint: a name of at most 45 characters for the chaincode"),
+        said.contains("hint: use a name of at most 45 characters for the chaincode"),
         "{said}"
     );
 }
@@ -79,7 +79,7 @@ fn a_chain_that_is_there_keeps_its_msp_ids() {
         let said = String::from_utf8_lossy(&output.stderr);
         assert!(output.status.success(), "{said}");
         assert!(
-            said.contains("org oldmill keeps its `mspId`, OldmillMSP"),
+            said.contains("`mspId` of org oldmill cannot be changed: keeping OldmillMSP"),
             "{said}"
         );
         assert_eq!(ids(&place), (true, false), "{line}");
@@ -99,7 +99,7 @@ fn names_in_any_script_are_taken_by_every_stack_and_told() {
         assert!(output.status.success(), "{text}{said}");
         for name in names {
             assert!(
-                said.contains(&format!("{name} is called `xn-")),
+                said.contains(&format!("{name} is named `xn-")),
                 "{name}: {said}"
             );
         }

@@ -126,10 +126,10 @@ fn text_of_a_code_page_is_read_when_it_says_so_and_else_told_with_its_encoding()
     place.save("gbk.yaml", file(""));
     for said in place.all_refuse("gbk.yaml") {
         for part in [
-            "gbk.yaml:4:11: byte 0xB1",
+            "gbk.yaml:4:11: invalid UTF-8: the 49th byte of the file is 0xB1",
             "GBK",
             "北京分公司的网络",
-            "hint: save it as UTF-8: iconv -f GBK -t UTF-8 gbk.yaml > ",
+            "hint: to convert the file to UTF-8, run: iconv -f GBK -t UTF-8 gbk.yaml > ",
         ] {
             assert!(said.contains(part), "{part}: {said}");
         }
@@ -139,7 +139,7 @@ fn text_of_a_code_page_is_read_when_it_says_so_and_else_told_with_its_encoding()
         [0x30, 0x82, 0x01, 0x00, 0xff, 0xfe, 0x02, 0x01, 0x00, 0x03],
     );
     let said = place.refused("create -f key.der --dry-run=client", 1);
-    assert!(said.contains("no text file"), "{said}");
+    assert!(said.contains("not a text file"), "{said}");
 }
 
 #[test]
@@ -200,23 +200,20 @@ fn several_chains_at_once_are_refused_with_what_to_do() {
     for (files, parts) in [
         (
             "-f two.yaml",
-            [
-                "several chains: two.yaml:1, two.yaml:9",
-                "a file of its own",
-            ],
+            ["several chains: two.yaml:1, two.yaml:9", "in its own file"],
         ),
         (
             "-f one.yaml -f two.yaml",
-            ["several chains", "one at a time"],
+            ["several chains", "one file at a time"],
         ),
         (
             "-f one.yaml -f crypto-config.yaml",
-            ["do not belong to it", "one at a time"],
+            ["a chain file and unrelated files", "one file at a time"],
         ),
         (
             "-f object.yaml",
             [
-                "object.yaml:1: apiVersion `v1` is not known",
+                "object.yaml:1: unknown apiVersion `v1`",
                 "chain.dev/v1alpha1",
             ],
         ),
@@ -260,7 +257,7 @@ fn a_mistake_is_told_where_it_stands() {
             "net.yaml",
             "a: 1\n".to_owned(),
             [
-                "net.yaml: not a file of a kind that is known",
+                "net.yaml: unknown file format",
                 "crypto-config (crypto-config.yaml)",
             ],
         ),
@@ -347,7 +344,7 @@ fn a_file_beyond_the_bounds_is_refused_soon() {
     for (text, said) in [
         (bomb, "more than 1000000 values"),
         (format!("a: {}", "[".repeat(5000)), "deeper than 100 levels"),
-        (long, "more than 16 MiB"),
+        (long, "larger than the limit of 16 MiB"),
     ] {
         place.save("chain.yaml", text);
         let begun = Instant::now();

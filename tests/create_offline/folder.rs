@@ -36,7 +36,7 @@ fn no_private_key_is_taken_by_git() {
         let said = String::from_utf8_lossy(&output.stderr).into_owned();
         assert!(
             said.contains(&format!(
-                "{name}/.gitignore keeps the private keys beside it out of Git"
+                "{name}/.gitignore excludes the private keys in its directory from Git"
             )),
             "{said}"
         );

@@ -52,7 +52,7 @@ fn a_device_under_another_id_is_refused_with_its_field() {
         &format!("kind: Chain\nspec:\n  nodes:\n  - services: {{stack: {{options: {options}}}}}\n"),
     );
     let said = place.refused("create demo -f chain.yaml --dry-run=client", 1);
-    assert!(said.contains("has the certificate of"), "{said}");
+    assert!(said.contains("has the device ID"), "{said}");
 }
 
 #[test]

@@ -33,7 +33,7 @@ fn under_another_name_help_and_hints_say_what_is_typed() {
         ("create --unknown", "Usage: kubectl blockchain create"),
         (
             "delete demo node0",
-            "\nhint: `kubectl blockchain stop demo node0`",
+            "\nhint: to stop the node, run `kubectl blockchain stop demo node0`",
         ),
         ("--version", "kubectl-blockchain "),
     ] {

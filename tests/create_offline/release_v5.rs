@@ -62,5 +62,8 @@ fn an_account_that_is_there_already_belongs_to_one_node() {
         &format!("kind: Chain\nspec:\n  nodes:\n{node}{node}"),
     );
     let said = place.refused("create two -f chain.yaml --dry-run=client", 1);
-    assert!(said.contains("has the account of another node"), "{said}");
+    assert!(
+        said.contains("has the same account as another node"),
+        "{said}"
+    );
 }

@@ -42,8 +42,12 @@ fn chains_of_format_1_keep_every_key_and_their_genesis() {
         );
     }
     // The default of this option has changed. The stored chain keeps the old value until it is set.
-    let spec = || std::fs::read_to_string(place.path().join("fb/chain.yaml")).unwrap();
-    assert!(spec().contains("tickInterval: 500ms"), "{}", spec());
+    let tick_interval = || {
+        let revisions = files(&place.path().join("fb/state/fb/revisions"));
+        let last: Value = serde_json::from_slice(revisions.values().last().unwrap()).unwrap();
+        last["spec"]["services"]["orderer"]["options"]["tickInterval"].clone()
+    };
+    assert_eq!(tick_interval(), "500ms");
     place.run("apply fb --output-dir fb --orderer-tick-interval 200ms");
-    assert!(spec().contains("tickInterval: 200ms"), "{}", spec());
+    assert_eq!(tick_interval(), "200ms");
 }

@@ -30,32 +30,32 @@ fn a_flag_whose_value_no_cluster_takes_is_named_with_what_is_expected() {
     for (flags, said) in [
         (
             "--image-prefix https://mirror.example",
-            "--image-prefix: images.prefix: `https://mirror.example`: an image has no `https://`; expected e.g. mirror.example/",
+            "--image-prefix: images.prefix: `https://mirror.example`: an image must not start with `https://`; expected a prefix such as mirror.example/",
         ),
         (
             "--image-prefix mirror.example",
-            "it must end with `/`; expected e.g. mirror.example/",
+            "the prefix must end with `/`; expected a prefix such as mirror.example/",
         ),
         (
             "--seed-image a:",
-            "--seed-image: images.seed: `a:`: `` is no tag; expected e.g. registry.example/name:v1",
+            "--seed-image: images.seed: `a:`: invalid tag ``; expected an image such as registry.example/name:v1",
         ),
         (
             "--storage-size 0",
-            "--storage-size: storage.size: `0`: expected the size of a volume, such as 10Gi",
+            "--storage-size: storage.size: `0`: expected a volume size, such as 10Gi",
         ),
         ("--storage-size -5", "--storage-size: storage.size: `-5`"),
         (
             "--kms-image r.example/Kms:1",
-            "--kms-image: services.kms.image: `r.example/Kms:1`: `Kms` is not in lower case",
+            "--kms-image: services.kms.image: `r.example/Kms:1`: `Kms` must be lowercase",
         ),
         (
             "-n kube-system",
-            "chain `x` would be in namespace `kube-system`, which is for Kubernetes itself\nhint: name another: -n x",
+            "cannot place chain `x` in namespace `kube-system`, which is reserved for Kubernetes\nhint: use another namespace, such as -n x",
         ),
         (
             "--stack fabric --orgs kube-public,org2",
-            "org/kube-public would be in namespace `kube-public`",
+            "cannot place org/kube-public in namespace `kube-public`",
         ),
         (
             "--stack fabric --orgs -1",
@@ -67,7 +67,7 @@ fn a_flag_whose_value_no_cluster_takes_is_named_with_what_is_expected() {
         ),
         (
             "--controller-block-interval soon",
-            "--controller-block-interval: controller_poc: option `blockInterval`: `soon`: expected a whole number, e.g. 6",
+            "--controller-block-interval: controller_poc: option `blockInterval`: `soon`: expected an integer, e.g. 6",
         ),
     ] {
         let message = place.refused(&format!("create x --dry-run=client -o name {flags}"), 1);
@@ -76,9 +76,9 @@ fn a_flag_whose_value_no_cluster_takes_is_named_with_what_is_expected() {
     for (flags, said) in [
         (
             "--nodes -1",
-            "'-1' for '--nodes <N>': expected a whole number, such as 3",
+            "'-1' for '--nodes <N>': expected an integer, such as 3",
         ),
-        ("--nodes many", "expected a whole number, such as 3"),
+        ("--nodes many", "expected an integer, such as 3"),
         (
             "--expose-port 70000",
             "expected a port from 1 to 65535, such as 30004",
@@ -108,7 +108,7 @@ fn a_key_whose_value_no_cluster_takes_is_named_with_its_line() {
         ),
         (
             "placement: {tolerations: [{effect: NoSchedule}]}",
-            "it has no `key`: expected one, or `operator: Exists`",
+            "`key` is missing; set it, or use `operator: Exists`",
         ),
         (
             "placement: {byKind: {node: {nodeSelector: {disk: \"very fast\"}}}}",
@@ -116,15 +116,15 @@ fn a_key_whose_value_no_cluster_takes_is_named_with_its_line() {
         ),
         (
             "placement: {affinity: {podAntiAffinity: {preferredDuringSchedulingIgnoredDuringExecution: [{weight: 0, podAffinityTerm: {topologyKey: a}}]}}}",
-            "weight: `0`: expected a whole number from 1 to 100",
+            "weight: `0`: expected an integer from 1 to 100",
         ),
         (
             "placement: {topologySpreadConstraints: [{maxSkew: 1, topologyKey: zone}]}",
-            "it has no `whenUnsatisfiable`",
+            "`whenUnsatisfiable` is missing",
         ),
         (
             "services: {kms: {resources: {requests: {cpu: 2}, limits: {cpu: 1}}}}",
-            "services.kms.resources.requests.cpu: `2` is more than the limit, `1`",
+            "services.kms.resources.requests.cpu: the request `2` exceeds the limit `1`",
         ),
         (
             "services: {kms: {resources: {requests: {cpus: 2}}}}",
@@ -132,7 +132,7 @@ fn a_key_whose_value_no_cluster_takes_is_named_with_its_line() {
         ),
         (
             "nodes: [{host: \"https://a.example\"}]",
-            "nodes[0].host: `https://a.example`: a host has no `https://`",
+            "nodes[0].host: `https://a.example`: a host must not start with `https://`",
         ),
         ("expose: {port: 70000}", "expected a number from 0 to 65535"),
         (
@@ -151,7 +151,7 @@ fn a_key_whose_value_no_cluster_takes_is_named_with_its_line() {
         ),
         (
             "chain.dev/record: head",
-            "labels of chain.dev/ say whose an object is",
+            "labels under chain.dev/ are reserved",
         ),
     ] {
         place.write("chain.yaml", &format!("{head}    {label}\n"));

@@ -152,9 +152,9 @@ fn the_page_has_what_is_said_about_each_failure() {
     };
 
     let looped = in_each_call(b'l');
-    let usual = format!("within {} s", DEFAULT_CALL_TIME.as_secs());
-    assert!(looped.ends_with("it did not end within 1 s"), "{looped}");
-    add("Infinite loop", &looped.replace("within 1 s", &usual));
+    let usual = format!("after {} s", DEFAULT_CALL_TIME.as_secs());
+    assert!(looped.ends_with("it timed out after 1 s"), "{looped}");
+    add("Infinite loop", &looped.replace("after 1 s", &usual));
     add("Trap", &in_each_call(b't'));
     for (what, guest) in [
         ("Panic", "panic"),

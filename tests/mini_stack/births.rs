@@ -182,7 +182,7 @@ fn a_hostile_plugin_ends_its_own_run_and_the_next_one_works() {
     assert!(begun.elapsed().as_secs() < 8, "{:?}", begun.elapsed());
     assert_eq!(
         fault.to_string(),
-        "plugin hostile failed in render node/circle0/node0: it did not end within 1 s"
+        "plugin hostile failed in render node/circle0/node0: it timed out after 1 s"
     );
     let good = resolved(words, 3);
     run(&good, &Known::default(), &run_inputs(words), &runtime).unwrap();

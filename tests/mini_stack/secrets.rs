@@ -83,7 +83,7 @@ fn without_consent_the_secret_is_neither_read_nor_bound_and_the_message_says_who
         assert_eq!(
             asks_for_seed(words, &resolved, &outcome, &refused.consents),
             Err(words.translate(
-                "plugin pebble_chorus asked for the secret `seed` of talker about node/circle0/node0, which it may not see",
+                "plugin pebble_chorus is not allowed to read the secret `seed` of talker for node/circle0/node0",
             ))
         );
         let granted = asks_for_seed(words, &resolved, &outcome, &consent(words));
