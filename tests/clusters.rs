@@ -292,11 +292,12 @@ async fn a_place_that_is_anothers_is_refused_before_anything_is_written() {
     ] {
         let said = home.fails(line);
         assert!(
-            said.contains("of cluster \"west\"") && said.contains("belongs to no known chain"),
+            said.contains("of cluster \"west\"")
+                && said.contains("does not belong to a known chain"),
             "{line}: {said}"
         );
         let typed = format!(
-            "kubectl delete configmap chain-taken -n {} --context west",
+            "kubectl delete configmap chain-taken --context west -n {}",
             west.admin.namespace
         );
         assert!(said.contains(&typed), "{line}: {said}");
@@ -306,7 +307,7 @@ async fn a_place_that_is_anothers_is_refused_before_anything_is_written() {
     // A chain of that name is at home there.
     west.run("create taken --stack quorum --nodes 1 --expose-type ClusterIP");
     let said = home.fails("create -f chain.yaml");
-    assert!(said.contains("is the head of another chain"), "{said}");
+    assert!(said.contains("holds the state of another chain"), "{said}");
     assert_eq!(names(home, "", "ConfigMap").await, [""; 0]);
     west.run("delete taken -y --purge");
     home.run("create -f chain.yaml --wait");
@@ -364,19 +365,19 @@ async fn what_cannot_be_reached_or_is_another_is_told() {
     ] {
         let said = home.fails(line);
         assert!(
-            said.contains("leads to another cluster") && said.contains(namespace.as_str()),
+            said.contains("points to a different cluster") && said.contains(namespace.as_str()),
             "{line}: {said}"
         );
     }
     let (code, shown, _) = home.output("status apart");
     assert_eq!(code, Some(1));
     assert!(
-        shown.contains("1/1 nodes ready") && shown.contains("leads to another"),
+        shown.contains("1/1 nodes ready") && shown.contains("points to a different cluster"),
         "{shown}"
     );
     let (code, _, said) = home.output("logs a --chain apart --tail=1");
     assert!(
-        code == Some(0) && said.contains("leads to another"),
+        code == Some(0) && said.contains("points to a different cluster"),
         "{said}"
     );
 
