@@ -281,7 +281,8 @@ async fn purge_waits_for_the_tool_to_let_go_and_then_removes_everything() {
         }
         let lines = chain.tool.run("delete demo -y --purge");
         assert!(lines.ends_with("chain/demo purged\n"), "{lines}");
-        assert_eq!(Vec::from_iter(chain.objects().await.into_keys()), [""; 0]);
+        let left: Vec<_> = chain.objects().await.into_keys().collect();
+        assert_eq!(left, [""; 0]);
     }
 }
 

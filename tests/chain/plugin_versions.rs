@@ -59,6 +59,7 @@ impl User {
             .env("KUBECTL_CHAIN_CACHE", cache)
             .env_remove("XDG_DATA_HOME");
         let output = command.output().unwrap();
+        hints::check(line, &output);
         let printed = text(&output.stdout) + &text(&output.stderr);
         (output.status.success(), printed)
     }

@@ -48,7 +48,7 @@ async fn each_chain_of_a_cluster_has_node_ports_of_its_own_for_good() {
     assert!(made.status.success(), "{said}");
     let port = first_port(&two, "second").await;
     assert_ne!(port, had);
-    let told = format!("info: expose.port is {port}: ");
+    let told = format!("info: expose.port is set to {port}, because ");
     assert_eq!(said.matches(&told).count(), 1, "{said}");
     assert!(
         second
@@ -192,8 +192,8 @@ async fn a_chain_of_one_name_in_another_namespace_has_an_id_of_its_own_for_good(
     let made = second.output("create same --stack quorum --nodes 1");
     let said = text(&made.stderr);
     assert!(made.status.success(), "{said}");
-    let place = "info: services.client.options.chainId is ";
-    let id = said.split(place).nth(1).and_then(|it| it.split(':').next());
+    let place = "info: services.client.options.chainId is set to ";
+    let id = said.split(place).nth(1).and_then(|it| it.split(',').next());
     let id = id.unwrap_or_else(|| panic!("{said}"));
     let stored = second.run("get same -o yaml");
     assert!(stored.contains(&format!("chainId: {id}\n")), "{stored}");

@@ -30,6 +30,7 @@ async fn the_commands_of_the_readme_work() {
             .stdin(std::process::Stdio::null())
             .output()
             .unwrap();
+        hints::check(args, &output);
         let both = format!("{}{}", text(&output.stdout), text(&output.stderr));
         assert!(output.status.success(), "{command}\n{both}");
         (text(&output.stdout), both)

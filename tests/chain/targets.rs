@@ -99,3 +99,27 @@ async fn a_forgotten_namespace_creates_no_chain() {
     );
     assert_eq!(of_chain(&current, "apps", "StatefulSet").await.len(), 1);
 }
+
+#[test]
+fn the_hint_checker_rejects_commands_that_cannot_be_pasted() {
+    let is_accepted = |hint: &str| {
+        let output = Output {
+            status: std::process::ExitStatus::default(),
+            stdout: Vec::new(),
+            stderr: format!("hint: {hint}\n").into_bytes(),
+        };
+        std::panic::catch_unwind(|| hints::check("get", &output)).is_ok()
+    };
+    for (hint, expected) in [
+        ("kubectl chain stop a --context 'my test' -n x", true),
+        ("run `kubectl chain apply a --nodes N -n x` first", true),
+        ("kubectl chain get a -o yaml -n x > chain.yaml", true),
+        ("kubectl chain stop a -n x && kubectl chain get -A", true),
+        ("kubectl chain stop a", false),
+        ("kubectl chain stop a --unknown -n x", false),
+        ("kubectl chain history a -n x shows the revisions", false),
+        ("kubectl chain stop 'a -n x", false),
+    ] {
+        assert_eq!(is_accepted(hint), expected, "{hint}");
+    }
+}
