@@ -232,7 +232,7 @@ async fn the_other_cluster_alone(home: &Operator, west: &Operator) {
 
     let way = format!("--context {context} -n {namespace}");
     let shown = west.run("get");
-    assert!(shown.contains(&format!("home: {way}")), "{shown}");
+    assert!(shown.contains(&format!("primary: {way}")), "{shown}");
     assert_eq!(west.run("get -o name").trim(), "chain/wide");
     let all = west.run("get -A --no-headers");
     let of_wide = all.lines().filter(|it| it.contains(" wide ")).count();

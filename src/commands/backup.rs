@@ -54,10 +54,10 @@ pub struct Backup {
     /// File to write; an existing file is replaced once the backup is complete
     #[arg(short, long, value_name = "FILE")]
     pub output: PathBuf,
-    /// Encrypt with this age public key; can be repeated
+    /// Encrypt with this age public key; may be repeated
     #[arg(short, long, value_name = "KEY")]
     pub recipient: Vec<String>,
-    /// Encrypt with the public keys in this file, one per line; can be repeated
+    /// Encrypt with the public keys in this file, one per line; may be repeated
     #[arg(short = 'R', long, value_name = "FILE")]
     pub recipients_file: Vec<PathBuf>,
     /// Read the passphrase from the first line of this file
@@ -75,7 +75,7 @@ pub struct Backup {
     /// Stop nodes even if the chain loses quorum
     #[arg(long)]
     pub allow_quorum_loss: bool,
-    /// Load a plugin from this file
+    /// Load a plugin from a .wasm file; may be repeated
     #[arg(long = "plugin", value_name = "FILE.wasm")]
     pub plugins: Vec<PathBuf>,
 }

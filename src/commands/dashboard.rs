@@ -44,7 +44,7 @@ pub struct Dashboard {
     /// Local port to listen on; defaults to a free port
     #[arg(long, value_name = "PORT", value_parser = clap::value_parser!(u16).range(1024..))]
     pub port: Option<u16>,
-    /// Load a plugin from a WebAssembly file (repeatable)
+    /// Load a plugin from a .wasm file; may be repeated
     #[arg(long = "plugin", value_name = "FILE.wasm")]
     pub plugins: Vec<std::path::PathBuf>,
 }

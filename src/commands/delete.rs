@@ -251,7 +251,10 @@ impl Delete {
         if answer == self.name {
             Ok(())
         } else {
-            bail!("the chain was not deleted")
+            bail!(
+                "the chain was not deleted: you must type its name, `{}`",
+                self.name
+            )
         }
     }
 }

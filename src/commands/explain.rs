@@ -37,7 +37,7 @@ pub struct Explain {
     /// A stack or `spec`, then field names separated by dots (default: list the stacks)
     #[arg(value_name = "FIELD")]
     pub field: Option<String>,
-    /// Load a plugin from a file
+    /// Load a plugin from a .wasm file; may be repeated
     #[arg(long = "plugin", value_name = "FILE.wasm")]
     pub plugins: Vec<PathBuf>,
 }

@@ -254,7 +254,7 @@ impl Row {
                     home_reference.stack.clone(),
                     none(),
                     none(),
-                    format!("home: {}", home_reference.home.flags()),
+                    format!("primary: {}", home_reference.home.flags()),
                     none(),
                     none(),
                     home_reference.uid.clone(),
@@ -383,7 +383,7 @@ mod tests {
         };
         assert_eq!(
             shown(found, false),
-            "net fabric - - home: -n consortium - -\nwide fabric - - home: --context east -n consortium - -"
+            "net fabric - - primary: -n consortium - -\nwide fabric - - primary: --context east -n consortium - -"
         );
     }
 

@@ -39,7 +39,7 @@ pub struct Graph {
     /// Do not query the nodes
     #[arg(long)]
     pub offline: bool,
-    /// Load a plugin from a WebAssembly file (repeatable)
+    /// Load a plugin from a .wasm file; may be repeated
     #[arg(long = "plugin", value_name = "FILE.wasm")]
     pub plugins: Vec<std::path::PathBuf>,
 }

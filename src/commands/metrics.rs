@@ -44,10 +44,10 @@ pub struct Metrics {
     /// How Prometheus discovers the pods; defaults to operator if the Prometheus Operator is installed
     #[arg(long, value_enum, value_name = "HOW")]
     pub scrape: Option<Scrape>,
-    /// Add a label to all objects (repeatable)
+    /// Add a label to all objects; may be repeated
     #[arg(long = "label", value_name = "KEY=VALUE")]
     pub labels: Vec<String>,
-    /// Load a plugin from a WebAssembly file (repeatable)
+    /// Load a plugin from a .wasm file; may be repeated
     #[arg(long = "plugin", value_name = "FILE.wasm")]
     pub plugins: Vec<std::path::PathBuf>,
 }

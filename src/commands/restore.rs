@@ -80,7 +80,7 @@ pub struct Restore {
     /// Switch the chain to the installed or given build of a plugin; may be repeated
     #[arg(long, value_name = "PLUGIN")]
     pub accept_plugin: Vec<String>,
-    /// Load a plugin from a file
+    /// Load a plugin from a .wasm file; may be repeated
     #[arg(long = "plugin", value_name = "FILE.wasm")]
     pub plugins: Vec<PathBuf>,
 }

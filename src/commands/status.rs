@@ -68,7 +68,7 @@ pub struct Status {
     /// Query the nodes for their block heights, and check the health of the network
     #[arg(long)]
     pub probe: bool,
-    /// Load a plugin from a file
+    /// Load a plugin from a .wasm file; may be repeated
     #[arg(long = "plugin", value_name = "FILE.wasm")]
     pub plugins: Vec<std::path::PathBuf>,
 }

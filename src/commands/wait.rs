@@ -29,7 +29,7 @@ const MIN_CHECK_TIME: Duration = Duration::from_secs(10);
 ///
 /// Exits with 1 if the condition is not met within the timeout. Conditions:
 ///
-///   condition=Ready        NodesReady, and the network can commit transactions
+///   condition=Ready        nodes are ready and can commit transactions
 ///   condition=NodesReady   all nodes that are not stopped are ready
 ///   condition=Stopped      all nodes are stopped and have no pod
 ///   create                 the chain exists
@@ -60,7 +60,7 @@ pub struct Wait {
     /// How long to wait, e.g. 90s or 10m; 0 checks once
     #[arg(long, value_name = "DURATION", default_value = "5m", value_parser = parse_timeout)]
     pub timeout: Duration,
-    /// Load a plugin from a file
+    /// Load a plugin from a .wasm file; may be repeated
     #[arg(long = "plugin", value_name = "FILE.wasm")]
     pub plugins: Vec<std::path::PathBuf>,
 }

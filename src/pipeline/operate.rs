@@ -472,7 +472,7 @@ fn settings(
                 failure(
                     "not-found",
                     format!(
-                        "there is no `{}` of {} about {} that this operation may use; its descriptor names it under `secrets`",
+                        "secret `{}` of {} for {} is not available to this operation; list it under `secrets` in the descriptor",
                         from.name, from.role, from.subject
                     ),
                 )

@@ -55,7 +55,7 @@ async fn the_way_home(one: &Operator, other: &Operator) {
 
     // Lists.
     let shown = here.run("get");
-    let way = format!("home: -n {home}");
+    let way = format!("primary: -n {home}");
     assert!(shown.contains("net") && shown.contains(&way), "{shown}");
     assert_eq!(here.run("get -o name").trim(), "chain/net");
     let (code, document, said) = here.output("get net -o yaml");

@@ -242,7 +242,7 @@ fn an_operation_speaks_as_a_node_by_a_key_that_no_guest_sees() {
         });
         let fault = report.map(|_| ()).unwrap_err();
         assert!(
-            fault.contains("there is no `seed`") && fault.contains("`secrets`"),
+            fault.contains("secret `seed` of") && fault.contains("`secrets`"),
             "{fault}"
         );
         assert!(spoke.is_none());

@@ -61,7 +61,7 @@ pub struct New {
 pub enum Language {
     /// Rust, with the plugin SDK
     Rust,
-    /// JavaScript, with ComponentizeJS
+    /// JavaScript, compiled to a component
     #[value(name = "javascript", alias = "js")]
     JavaScript,
 }

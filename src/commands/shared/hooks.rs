@@ -278,6 +278,9 @@ impl<S: Store> HookRun<'_, S> {
             self.printer.note(&match hook {
                 GATE => format!("waiting for {name} to catch up"),
                 READY => format!("waiting for {name} to be ready"),
+                "after-ready" if operation.name == hook => {
+                    format!("after-ready: finishing the setup of {name}")
+                }
                 _ => format!(
                     "{hook}: running {} (plugin {}) for {subject}",
                     operation.name,

@@ -183,7 +183,7 @@ fn projected(value: &Value, path: &str, out: &mut Vec<Requirement>) {
             match key.as_str() {
                 "configMap" | "secret" | "downwardAPI" => {}
                 "serviceAccountToken" => {
-                    require(out, at, "mounting a service account token", "token")
+                    require(out, at, "mounting a service account token", "token");
                 }
                 key => require(out, at, "this volume type", &format!("volume:{key}")),
             }

@@ -81,7 +81,8 @@ impl std::fmt::Display for Replacement {
 impl Replacement {
     fn add(&mut self, place: String, value: Value, claim: &str, found: &str) {
         let name = place.trim_start_matches('/').replace('/', ".");
-        self.notes.push(format!("{name} is {value}: {found}"));
+        self.notes
+            .push(format!("{name} is set to {value}, because {found}"));
         self.found.push(found.to_owned());
         self.chosen.insert(place, value);
         self.claims.insert(claim.to_owned());

@@ -145,7 +145,7 @@ fn an_orderer_that_others_do_not_reach_is_put_back() {
     let text = format!("{:?}", ended.unwrap_err());
     for part in [
         "2 of the channel's consenters are active",
-        "orderer0.orderer:7050 again",
+        "reverted to orderer0.orderer:7050",
     ] {
         assert!(text.contains(part), "{text}");
     }
