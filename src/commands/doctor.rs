@@ -305,7 +305,14 @@ fn text(diagnosis: &Diagnosis) -> String {
     let errors = errors.count();
     let _ = match (errors, findings.len() - errors) {
         (0, 0) => writeln!(out, "no problems found"),
-        (errors, warnings) => writeln!(out, "{errors} errors, {warnings} warnings"),
+        (errors, warnings) => {
+            let plural = |count: usize| if count == 1 { "" } else { "s" };
+            let (error_suffix, warning_suffix) = (plural(errors), plural(warnings));
+            writeln!(
+                out,
+                "{errors} error{error_suffix}, {warnings} warning{warning_suffix}"
+            )
+        }
     };
     for finding in findings {
         let message = sanitize::text(&finding.message);

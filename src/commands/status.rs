@@ -27,7 +27,7 @@ use crate::cluster::{ClusterError, home_of, list_other_namespaces, records};
 use crate::pipeline::holder::expire;
 use crate::plugin::SharedPlugin;
 use crate::state::{Head, HomeReference, Phase};
-use crate::suggestion::suggest;
+use crate::suggestion::{Scope, complete, suggest};
 use crate::ui::{self, Level, Message, Printer};
 
 /// Show the status of chains and their nodes
@@ -113,10 +113,14 @@ pub(super) async fn look(
             let Some(chain) = chain.filter(|_| can_be_probed(&head)) else {
                 continue;
             };
+            Scope::select_chain(&head.chain, &home.namespace);
             let stored = ChainContext::of(context, &home, head).await?;
             let probe = probe(&stored, chain, &context.printer).await?;
-            chain.faults.extend(probe.node_faults);
-            chain.faults.extend(probe.network_faults);
+            // These hints are printed after all chains are probed, or as JSON, so they get their flags now.
+            for mut fault in probe.node_faults.into_iter().chain(probe.network_faults) {
+                fault.hint = fault.hint.map(|hint| complete(&hint).into_owned());
+                chain.faults.push(fault);
+            }
             for Fault { message, hint } in probe.warnings {
                 let warning = Message::new(Level::Warning, message).hint(hint);
                 context.printer.message(&warning);

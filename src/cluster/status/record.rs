@@ -240,11 +240,11 @@ fn objects<'a>(
             let command = repair.as_ref().unwrap_or(apply_command);
             format!("restore the volume from a backup first, or rebuild the node on an empty volume: {command}")
         });
-        chain.fault_for_objects("missing, including a node's data", &claims, hint);
+        chain.fault_for_objects("missing volume with a node's data", &claims, hint);
     }
     let (volumes, others): (Vec<_>, Vec<_>) = leaving.into_iter().partition(has_data);
     chain.fault_for_objects("being deleted", &others, apply_command.cloned());
-    let deleted = "being deleted, including a node's data, as soon as the pod terminates";
+    let deleted = "volume with a node's data that will be deleted when its pod terminates";
     let hint = "copy the data now: the deletion cannot be undone";
     chain.fault_for_objects(deleted, &volumes, Some(hint.to_owned()));
     chain.missing = missing.into_iter().cloned().collect();

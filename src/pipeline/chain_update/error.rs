@@ -113,8 +113,8 @@ pub enum ChainUpdateError {
     },
     /// A tool applies the chain from Git, and would put back what is changed here.
     #[error(
-        "chain `{chain}` is applied from Git, so the next sync would undo this change\nhint: edit the chain's \
-         directory and commit it; to stop nodes, list them under `stopped` in chain.yaml\nhint: add your flags, and \
+        "chain `{chain}` is applied from Git, so the next sync would undo this change\nhint: update the chain's \
+         directory and commit it; to stop nodes, pass a file with -f that lists them under `spec.stopped`\nhint: with your flags, and --no-secrets if you use it, \
          run: {}\nhint: if Argo CD or Flux no longer applies the chain, run: {}",
         suggest!("apply", chain, "--output-dir", "DIR"),
         Suggestion::kubectl(["annotate", "configmap", &head_name(chain), "chain.dev/gitops-"])
