@@ -65,7 +65,7 @@ impl Server {
         for (path, bytes) in &container.files {
             let name = Path::new(path).file_name().unwrap();
             let mut bytes = bytes.clone();
-            if name == "fabric-ca-server-config.yaml" {
+            if name == "fabric-ca-server-config.yaml" || name == "tlsca-config.yaml" {
                 let text = String::from_utf8(bytes).unwrap();
                 let text = text
                     .replace(path.rsplit_once('/').unwrap().0, given.to_str().unwrap())
@@ -77,8 +77,9 @@ impl Server {
             fs::write(given.join(name), bytes).unwrap();
         }
         let child = Command::new("sh")
-            .arg(given.join("start.sh"))
+            .arg(given.join("start-tlsca.sh"))
             .envs(&container.env)
+            .env("CA_FILES", &given)
             .env("FABRIC_CA_HOME", &data)
             .env("FABRIC_CA_SERVER_HOME", &data)
             .env("FABRIC_CA_SERVER_ADDRESS", "127.0.0.1")
