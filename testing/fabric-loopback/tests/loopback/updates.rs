@@ -2,19 +2,12 @@
 //! real orderer.
 //!
 //! Needs Fabric's programs, see [`fabric_loopback::VARIABLE`].
-#![allow(
-    clippy::unwrap_used,
-    clippy::expect_used,
-    clippy::panic,
-    clippy::indexing_slicing,
-    clippy::print_stdout,
-    missing_docs
-)]
-
-mod network;
 
 use std::collections::BTreeMap;
 
+use crate::network::channel::{CHANNEL, Network, Ordering, block_of};
+use crate::network::organization::{Organization, entropy};
+use crate::network::wire::{retry, time};
 use fabric_channel::edit::{self, Endpoint, Level};
 use fabric_channel::model::{AnchorPeer, BatchSize, OrganizationRole, Release};
 use fabric_channel::policy::{self, MemberSet};
@@ -28,9 +21,6 @@ use fabric_proto::Message;
 use fabric_proto::configuration::{Acls, ApiResource, ConfigGroup, ConfigUpdate, ConfigValue};
 use fabric_transaction::broadcast::BroadcastError;
 use fabric_transaction::failure::Verdict;
-use network::channel::{CHANNEL, Network, Ordering, block_of};
-use network::organization::{Organization, entropy};
-use network::wire::{retry, time};
 
 fn at<'a>(root: &'a mut ConfigGroup, path: &[&str]) -> &'a mut ConfigGroup {
     path.iter()

@@ -1,11 +1,4 @@
 //! Nodes that start from the files and variables of their containers have the identities that the network's facts name.
-#![allow(
-    clippy::unwrap_used,
-    clippy::expect_used,
-    clippy::panic,
-    clippy::indexing_slicing,
-    missing_docs
-)]
 
 use chain_plugin_sdk::{Http, Response};
 use fabric_rehearsal::driver::{Faults, Responder as _, run};

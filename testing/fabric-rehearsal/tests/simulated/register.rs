@@ -1,12 +1,5 @@
 //! Registration at a model of a Fabric CA server: with faults at every request, each identity is registered once, and the password
 //! that the user saw is valid.
-#![allow(
-    clippy::unwrap_used,
-    clippy::expect_used,
-    clippy::panic,
-    clippy::indexing_slicing,
-    missing_docs
-)]
 
 use chain_plugin_sdk::{Diagnostics, Report};
 use fabric_rehearsal::driver::{Fault, Faults, run};

@@ -1,22 +1,10 @@
 //! Chaincode of several parties with faults at every request: each definition is committed once, and each call runs once.
-#![allow(
-    clippy::unwrap_used,
-    clippy::expect_used,
-    clippy::panic,
-    clippy::indexing_slicing,
-    clippy::print_stdout,
-    missing_docs
-)]
-
-mod homes;
-#[path = "homes/steps.rs"]
-mod steps;
 
 use chain_plugin_sdk::Blob;
 use fabric_rehearsal::driver::Faults;
 use fabric_rehearsal::sweep::{distinct_faults, sweep};
 
-use steps::{BY_ONE, BY_TWO, Step, audit_faults, both, run_steps};
+use crate::steps::{BY_ONE, BY_TWO, Step, audit_faults, both, run_steps};
 
 /// Injects one fault at each request of each step, runs that step again and then the others. The result must be the same as
 /// without faults.

@@ -1,13 +1,6 @@
 //! The operations `test-contract` and `accept`: with faults at every request, one contract is deployed, it has the value that was
 //! written, and only its participants see it.
 
-#![allow(
-    missing_docs,
-    clippy::unwrap_used,
-    clippy::panic,
-    clippy::indexing_slicing
-)]
-
 use std::collections::BTreeMap;
 
 use chain_plugin_sdk::Turn;

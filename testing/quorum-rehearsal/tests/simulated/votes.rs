@@ -1,12 +1,5 @@
 //! Votes of istanbul, qbft and clique: whatever is lost or killed, each voter votes once and the result is the same.
 
-#![allow(
-    missing_docs,
-    clippy::unwrap_used,
-    clippy::panic,
-    clippy::indexing_slicing
-)]
-
 use std::collections::BTreeMap;
 
 use quorum_rehearsal::driver::{OperationCall, sweep};

@@ -1,15 +1,6 @@
 //! Operations that only read: expressions in the console, and the status of a node. They report a lost answer and change nothing.
 
-#![allow(
-    missing_docs,
-    clippy::unwrap_used,
-    clippy::panic,
-    clippy::indexing_slicing
-)]
-
-#[path = "looking/health.rs"]
 mod health;
-#[path = "looking/restarts.rs"]
 mod restarts;
 
 use std::collections::BTreeMap;

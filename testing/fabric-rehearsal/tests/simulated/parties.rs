@@ -1,17 +1,8 @@
 //! Two parties in one network, each with its own cluster: what one cannot do alone it sends to the other as files.
-#![allow(
-    clippy::unwrap_used,
-    clippy::expect_used,
-    clippy::panic,
-    clippy::indexing_slicing,
-    missing_docs
-)]
-
-mod homes;
 
 use serde_json::json;
 
-use homes::{BASIC, CHANNEL, File};
+use crate::homes::{BASIC, CHANNEL, File};
 
 #[test]
 fn a_change_is_signed_in_one_home_and_submitted_from_another() {

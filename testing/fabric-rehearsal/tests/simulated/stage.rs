@@ -300,7 +300,6 @@ impl RunningNetwork {
     }
 
     /// A node's log.
-    #[allow(dead_code)]
     pub fn log(&self, name: &str) -> String {
         self.nodes.loopback.node(name).unwrap().log()
     }

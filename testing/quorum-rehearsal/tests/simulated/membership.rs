@@ -1,13 +1,5 @@
 //! Membership of Raft: with faults at every request, a node is added or removed exactly once, and the stored state matches.
 
-#![allow(
-    missing_docs,
-    clippy::unwrap_used,
-    clippy::panic,
-    clippy::indexing_slicing
-)]
-
-#[path = "membership/repair.rs"]
 mod repair;
 
 use quorum_rehearsal::driver::{OperationCall, sweep};

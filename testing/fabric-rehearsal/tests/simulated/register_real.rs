@@ -1,11 +1,4 @@
 //! Registration at a real Fabric CA server: needs `fabric-ca-server`, see [`VARIABLE`].
-#![allow(
-    clippy::unwrap_used,
-    clippy::expect_used,
-    clippy::panic,
-    clippy::indexing_slicing,
-    missing_docs
-)]
 
 use std::fs;
 use std::net::SocketAddr;

@@ -1,18 +1,14 @@
 //! Fabric 1.4: channels that the system channel creates, and chaincode packages.
 //!
 //! Needs Fabric's programs of release 1.4, see [`fabric_loopback::VARIABLE`].
-#![allow(
-    clippy::unwrap_used,
-    clippy::expect_used,
-    clippy::panic,
-    clippy::indexing_slicing,
-    missing_docs
-)]
-
-mod network;
 
 use std::collections::BTreeMap;
 
+use crate::network::channel::{CHANNEL, Network, Plan, block_of, raft_consenter};
+use crate::network::organization::entropy;
+use crate::network::pod;
+use crate::network::pod::GENESIS;
+use crate::network::wire::{retry, time};
 use fabric_channel::block::{block_header_hash, open_config_block};
 use fabric_channel::edit;
 use fabric_channel::lint::{Severity, Target, lint_block};
@@ -42,11 +38,6 @@ use fabric_transaction::proposal::Call;
 use fabric_transaction::proposal::legacy::Instantiation;
 use fabric_transaction::proposal::legacy::{self, LegacyChaincode};
 use fabric_transaction::proposal::system;
-use network::channel::{CHANNEL, Network, Plan, block_of, raft_consenter};
-use network::organization::entropy;
-use network::pod;
-use network::pod::GENESIS;
-use network::wire::{retry, time};
 
 const SYSTEM: &str = "syschan";
 const CONSORTIUM: &str = "SampleConsortium";

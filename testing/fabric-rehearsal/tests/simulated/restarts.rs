@@ -1,12 +1,5 @@
 //! Rolling restarts of orderers and peers: the leader is restarted last, and each node only after the one before it is back in its
 //! channels.
-#![allow(
-    clippy::unwrap_used,
-    clippy::expect_used,
-    clippy::panic,
-    clippy::indexing_slicing,
-    missing_docs
-)]
 
 use chain_plugin_sdk::{Diagnostics, Report};
 use fabric_rehearsal::driver::{FAULTS, Faults, run};

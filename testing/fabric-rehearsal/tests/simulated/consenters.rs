@@ -1,12 +1,4 @@
 //! Adds and removes consenters of a running channel, with Raft and with BFT.
-#![allow(
-    clippy::unwrap_used,
-    clippy::expect_used,
-    clippy::panic,
-    clippy::indexing_slicing,
-    clippy::print_stdout,
-    missing_docs
-)]
 
 use chain_plugin_sdk::{Diagnostics, Report};
 use fabric_channel::tree::bft_quorum;

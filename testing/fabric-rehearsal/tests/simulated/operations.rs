@@ -1,12 +1,4 @@
 //! The operations of the stack against a model of Fabric: what is wished for comes about, whatever is lost on the way.
-#![allow(
-    clippy::unwrap_used,
-    clippy::expect_used,
-    clippy::panic,
-    clippy::indexing_slicing,
-    clippy::print_stdout,
-    missing_docs
-)]
 
 mod addresses;
 mod calls;

@@ -1,25 +1,13 @@
 //! Chaincode of several parties: one has the orderers, each reaches only its own peers, and they exchange proposals and
 //! endorsements as files.
-#![allow(
-    clippy::unwrap_used,
-    clippy::expect_used,
-    clippy::panic,
-    clippy::indexing_slicing,
-    clippy::print_stdout,
-    missing_docs
-)]
-
-mod homes;
-#[path = "homes/steps.rs"]
-mod steps;
 
 use chain_plugin_sdk::Blob;
 use fabric_rehearsal::driver::Faults;
 use fabric_service::Release;
 use serde_json::{Value, json};
 
-use homes::{BASIC, CHANNEL, File, Parties};
-use steps::{BY_ONE, BY_TWO, ONE, TWO, audit_faults, both, run_steps};
+use crate::homes::{BASIC, CHANNEL, File, Parties};
+use crate::steps::{BY_ONE, BY_TWO, ONE, TWO, audit_faults, both, run_steps};
 
 /// The counter that `add` changes, as each party reads it.
 fn sums(parties: &mut Parties) -> Vec<String> {

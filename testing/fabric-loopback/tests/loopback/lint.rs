@@ -2,21 +2,14 @@
 //! reports as refused, and accept everything else.
 //!
 //! Needs Fabric's programs, see [`fabric_loopback::VARIABLE`].
-#![allow(
-    clippy::unwrap_used,
-    clippy::expect_used,
-    clippy::panic,
-    clippy::indexing_slicing,
-    clippy::print_stdout,
-    missing_docs
-)]
-
-mod network;
 
 use std::fs;
 use std::thread::sleep;
 use std::time::Duration;
 
+use crate::network::channel::{Network, Ordering};
+use crate::network::faults::{BFT_FAULTS, FAULTS, Fault};
+use crate::network::organization::{entropy, now};
 use fabric_channel::block::{block_data_hash, open_config_block};
 use fabric_channel::genesis::{MetadataFormat, Seed, block_of};
 use fabric_channel::lint::{Diagnostic, Severity, Target, lint_block};
@@ -27,9 +20,6 @@ use fabric_proto::Message;
 use fabric_proto::common::Block;
 use fabric_proto::configuration::ConfigGroup;
 use fabric_transaction::proposal::system;
-use network::channel::{Network, Ordering};
-use network::faults::{BFT_FAULTS, FAULTS, Fault};
-use network::organization::{entropy, now};
 
 /// Cases in which the linter and the nodes differ, each with the reason why that is accepted.
 const KNOWN_DIFFERENCES: &[(&str, &str)] = &[

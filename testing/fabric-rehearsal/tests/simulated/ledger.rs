@@ -1,11 +1,4 @@
 //! Checks that the model of Fabric refuses what real nodes refuse.
-#![allow(
-    clippy::unwrap_used,
-    clippy::expect_used,
-    clippy::panic,
-    clippy::indexing_slicing,
-    missing_docs
-)]
 
 use chain_plugin_sdk::{Failure, Http, Response};
 use fabric_proto::Message as _;

@@ -1,23 +1,13 @@
 //! Operations that change the members of a channel or the nodes of a chain: after a lost answer or a killed process, running the
 //! same command again gives the same result.
-#![allow(
-    clippy::unwrap_used,
-    clippy::expect_used,
-    clippy::panic,
-    clippy::indexing_slicing,
-    clippy::print_stdout,
-    missing_docs
-)]
 
-mod homes;
-
+use crate::homes::{CHANNEL, File, Parties};
 use chain_plugin_sdk::{Blob, Diagnostics, Report};
 use fabric_rehearsal::driver::{Faults, run};
 use fabric_rehearsal::ledger::Ledger;
 use fabric_rehearsal::network::{Network, Orderers, Spec};
 use fabric_rehearsal::sweep::{distinct_faults, sweep};
 use fabric_service::Release;
-use homes::{CHANNEL, File, Parties};
 use serde_json::{Value, json};
 
 /// An operation, and what it is about.

@@ -1,16 +1,10 @@
 //! Adds and removes consenters and renews their certificates while a real channel runs.
 //!
 //! Needs Fabric's programs, see [`fabric_loopback::VARIABLE`].
-#![allow(
-    clippy::unwrap_used,
-    clippy::expect_used,
-    clippy::panic,
-    clippy::indexing_slicing,
-    missing_docs
-)]
 
-mod network;
-
+use crate::network::channel::{CHANNEL, Network, Ordering, block_of, raft_consenter};
+use crate::network::organization::IDENTITY;
+use crate::network::wire::retry;
 use fabric_channel::edit::{
     Endpoint, add_raft_consenter, remove_raft_consenter, replace_raft_consenter,
 };
@@ -18,9 +12,6 @@ use fabric_loopback::Programs;
 use fabric_proto::Message;
 use fabric_transaction::failure::Verdict;
 use fabric_transaction::participation::Relation;
-use network::channel::{CHANNEL, Network, Ordering, block_of, raft_consenter};
-use network::organization::IDENTITY;
-use network::wire::retry;
 
 /// Waits until an orderer is an active consenter and is connected to all others.
 fn takes_part(network: &Network, orderer: &str, of: u64) {

@@ -1,25 +1,15 @@
 //! The operations of the stack against real nodes that run what the plugins render.
 //!
 //! Needs the programs, see [`fabric_loopback::VARIABLE`].
-#![allow(
-    clippy::unwrap_used,
-    clippy::expect_used,
-    clippy::panic,
-    clippy::indexing_slicing,
-    clippy::print_stdout,
-    missing_docs
-)]
-
-mod stage;
 
 use std::time::Instant;
 
+use crate::stage::RunningNetwork;
 use fabric_loopback::Programs;
 use fabric_rehearsal::driver::{Fault, Faults};
 use fabric_rehearsal::network::{Orderers, Spec, kinds};
 use fabric_service::Release;
 use serde_json::{Value, json};
-use stage::RunningNetwork;
 
 const CHANNEL: &str = "channel/mychannel";
 const BASIC: &str = "chaincode/basic";

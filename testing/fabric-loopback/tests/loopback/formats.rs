@@ -1,18 +1,12 @@
 //! Checks the files and messages that our crates make with real orderers, peers and chaincode servers.
 //!
 //! Needs Fabric's programs, see [`fabric_loopback::VARIABLE`].
-#![allow(
-    clippy::unwrap_used,
-    clippy::expect_used,
-    clippy::panic,
-    clippy::indexing_slicing,
-    missing_docs
-)]
-
-mod network;
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use crate::network::channel::{CHANNEL, Network, Ordering, block_of};
+use crate::network::organization::entropy;
+use crate::network::wire::{retry, time};
 use fabric_channel::block::{block_header_hash, open_config_block};
 use fabric_channel::update::{compute_update, sign_update, submission_envelope, unsigned};
 use fabric_channel::{edit, policy};
@@ -35,9 +29,6 @@ use fabric_transaction::package::{self, Code, Connection, Package};
 use fabric_transaction::participation::Relation;
 use fabric_transaction::proposal::{Call, lifecycle, system};
 use fabric_transaction::{commit, config_block};
-use network::channel::{CHANNEL, Network, Ordering, block_of};
-use network::organization::entropy;
-use network::wire::{retry, time};
 
 fn hash(block: &Block) -> [u8; 32] {
     block_header_hash(block.header.as_ref().unwrap())

@@ -1,7 +1,6 @@
 //! A network of real Fabric programs, configured and called by our crates.
 
 // Each test file uses a part of it.
-#![allow(dead_code)]
 
 pub mod channel;
 pub mod faults;

@@ -8,7 +8,6 @@ use fabric_service::Release;
 use serde_json::{Value, json};
 
 pub const CHANNEL: &str = "channel/mychannel";
-#[allow(dead_code)]
 pub const BASIC: &str = "chaincode/basic";
 
 /// The settings that the files of all parties have in common.
@@ -74,7 +73,6 @@ impl File {
     }
 
     /// The same in two clusters: neither resolves the names of the other one's Services.
-    #[allow(dead_code)]
     pub fn apart(&self) -> Parties {
         let mut parties = self.parties();
         for (party, home) in ["one", "two"].into_iter().zip(&parties.homes) {

@@ -1,11 +1,4 @@
 //! Chaincode of 1.4: installed from a file, instantiated once, upgraded by another version.
-#![allow(
-    clippy::unwrap_used,
-    clippy::expect_used,
-    clippy::panic,
-    clippy::indexing_slicing,
-    missing_docs
-)]
 
 use chain_plugin_sdk::{Blob, Diagnostics, Report};
 use fabric_proto::Message as _;
