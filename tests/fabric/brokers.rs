@@ -41,8 +41,9 @@ async fn one_apply_grows_brokers_and_their_ensemble() {
     ) else {
         return;
     };
-    furnish(&exec);
     let one = Operator::new(plane(), "fabricbrokers").await;
+    let exec = exec.join(&one.admin.namespace);
+    furnish(&exec);
     let create = "create old --stack fabric --release 1.4 --orderer orderer_kafka --kafka kafka_zookeeper \
         --namespaces one --orgs 1 --peers 1 --orderers 1 --kafkas 1 --zookeepers 1 --wait";
     let (_, _, said) = one.output(create);

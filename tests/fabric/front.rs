@@ -193,7 +193,7 @@ async fn follow(shared: Arc<Shared>, connection: Connection, chain: String, pods
                 running.insert(uid, begun);
             }
         }
-        tokio::time::sleep(Duration::from_millis(30)).await;
+        tokio::time::sleep(Duration::from_millis(100)).await;
     }
 }
 

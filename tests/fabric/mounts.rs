@@ -38,7 +38,7 @@ fn list<'a>(of: &'a Value, path: &str) -> impl Iterator<Item = &'a Value> {
 /// The pods of orderers and peers of a chain that run, by UID.
 pub async fn pods(connection: &Connection, chain: &str) -> BTreeMap<String, Pod> {
     let kind = ApiKind::known("", "Pod").unwrap();
-    let labels = format!("chain.dev/chain={chain}");
+    let labels = format!("chain.dev/chain={chain},app.kubernetes.io/name=fabric");
     let query = ListQuery {
         labels: &labels,
         ..ListQuery::default()

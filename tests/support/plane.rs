@@ -1,4 +1,4 @@
-//! A real control plane for the tests of one binary: started once, and stopped when the process ends.
+//! A real control plane for the tests of one program: started once, and stopped when the process ends.
 //!
 //! `CHAIN_TEST_KUBECONFIG` names another cluster to use instead. Each test works in a namespace of its own and need not
 //! tidy up.
@@ -73,6 +73,8 @@ fn start(suffix: &str) -> PathBuf {
         .arg("start")
         .arg(&folder)
         .env("CHAIN_CONTROLPLANE_PARENT", std::process::id().to_string())
+        // The servers compete with the tests for CPU time, so they collect garbage less often.
+        .env("CHAIN_CONTROLPLANE_GOGC", "300")
         .status()
         .unwrap_or_else(|error| panic!("cannot run {}: {error}", run.display()));
     assert!(status.success(), "the control plane did not start");

@@ -36,7 +36,7 @@ func (p *pods) ExecInContainer(ctx context.Context, name, _, container string, c
 	home := p.dir.pod(namespace, podName)
 	record(filepath.Join(home, "exec.jsonl"), container, command)
 
-	path := strings.Join([]string{filepath.Join(home, "bin"), p.dir.path("exec"), os.Getenv("PATH")}, string(os.PathListSeparator))
+	path := strings.Join([]string{filepath.Join(home, "bin"), p.dir.path("exec", namespace), p.dir.path("exec"), os.Getenv("PATH")}, string(os.PathListSeparator))
 	program, err := lookPath(command[0], path)
 	if err != nil {
 		return err

@@ -75,6 +75,9 @@ func (d folder) spawn(name, program string, args []string, files ...*os.File) (p
 	cmd.Dir = string(d)
 	// No proxy, kubeconfig or other setting of the caller reaches them.
 	cmd.Env = []string{"HOME=" + string(d), "PATH=" + os.Getenv("PATH"), "TMPDIR=" + os.TempDir()}
+	if percent := os.Getenv("CHAIN_CONTROLPLANE_GOGC"); percent != "" {
+		cmd.Env = append(cmd.Env, "GOGC="+percent)
+	}
 	cmd.Stdout, cmd.Stderr = log, log
 	cmd.ExtraFiles = files
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true}
