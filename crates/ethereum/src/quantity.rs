@@ -1,7 +1,7 @@
 //! Numbers of up to 256 bits, as genesis files write them: decimal, or hexadecimal after `0x`.
 //!
 //! Balances do not fit a machine word, and nothing here calculates with them: they are read, kept
-//! big-endian, and written.
+//! big-endian, and written. We do not use the parser of `ruint`, because it also accepts `0b`, `0o` and underscores.
 
 use core::fmt;
 use core::str::FromStr;

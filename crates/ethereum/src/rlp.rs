@@ -1,8 +1,9 @@
-//! Recursive length prefix, the encoding of headers, states and extra data.
+//! Recursive length prefix (RLP), the encoding of headers, states and extra data.
 //!
-//! An item is a string of bytes or a list of items. Decoding is strict as in the client: lengths and
-//! single bytes have one encoding each, and nothing may follow the item.
+//! An item is a byte string or a list of items. `alloy-rlp` reads and writes the encoding; this module adds a tree of items
+//! and a nesting limit. Decoding is as strict as in the clients: it accepts only the canonical form, without trailing bytes.
 
+use alloy_rlp::Header;
 use thiserror::Error;
 
 /// Lists deeper than this are refused: nothing in this family nests more than four deep.
@@ -20,7 +21,7 @@ pub enum RlpError {
     /// A length, or a single byte, is not in its shortest form.
     #[error("RLP data is not in canonical form")]
     NotCanonical,
-    /// Lists in lists in lists.
+    /// Lists are nested more than 16 levels deep.
     #[error("RLP data is nested too deeply")]
     TooDeep,
     /// A list stands where a string was expected, or the other way round, or of another length.
@@ -53,27 +54,18 @@ impl Item {
     /// The encoding.
     #[must_use]
     pub fn encode(&self) -> Vec<u8> {
-        let mut out = Vec::new();
-        self.write(&mut out);
-        out
-    }
-
-    fn write(&self, out: &mut Vec<u8>) {
         match self {
-            Self::Bytes(bytes) => match bytes.as_slice() {
-                [single] if *single < 0x80 => out.push(*single),
-                bytes => {
-                    write_length(out, 0x80, bytes.len());
-                    out.extend_from_slice(bytes);
-                }
-            },
+            Self::Bytes(bytes) => alloy_rlp::encode(bytes.as_slice()),
             Self::List(items) => {
-                let mut payload = Vec::new();
-                for item in items {
-                    item.write(&mut payload);
-                }
-                write_length(out, 0xc0, payload.len());
-                out.extend_from_slice(&payload);
+                let payload: Vec<u8> = items.iter().flat_map(Self::encode).collect();
+                let header = Header {
+                    list: true,
+                    payload_length: payload.len(),
+                };
+                let mut encoded = Vec::new();
+                header.encode(&mut encoded);
+                encoded.extend(payload);
+                encoded
             }
         }
     }
@@ -91,22 +83,21 @@ impl Item {
         }
     }
 
-    fn read(data: &[u8], depth: u8) -> Result<(Self, &[u8]), RlpError> {
+    fn read(mut data: &[u8], depth: u8) -> Result<(Self, &[u8]), RlpError> {
         if depth > MAX_DEPTH {
             return Err(RlpError::TooDeep);
         }
-        let (&first, rest) = data.split_first().ok_or(RlpError::Truncated)?;
-        if first < 0x80 {
-            return Ok((Self::Bytes(vec![first]), rest));
-        }
-        let base = if first < 0xc0 { 0x80 } else { 0xc0 };
-        let (length, rest) = read_length(first.wrapping_sub(base), rest)?;
-        let (mut payload, rest) = rest.split_at_checked(length).ok_or(RlpError::Truncated)?;
-        if base == 0x80 {
-            if matches!(payload, [single] if *single < 0x80) {
-                return Err(RlpError::NotCanonical);
-            }
-            return Ok((Self::Bytes(payload.to_vec()), rest));
+        let header = Header::decode(&mut data).map_err(|error| match error {
+            alloy_rlp::Error::LeadingZero
+            | alloy_rlp::Error::NonCanonicalSingleByte
+            | alloy_rlp::Error::NonCanonicalSize => RlpError::NotCanonical,
+            _ => RlpError::Truncated,
+        })?;
+        let (mut payload, rest) = data
+            .split_at_checked(header.payload_length)
+            .ok_or(RlpError::Truncated)?;
+        if !header.list {
+            return Ok((Self::bytes(payload), rest));
         }
         let mut items = Vec::new();
         while !payload.is_empty() {
@@ -147,45 +138,6 @@ impl Item {
             Self::Bytes(_) => Err(RlpError::Shape("list")),
         }
     }
-}
-
-fn write_length(out: &mut Vec<u8>, base: u8, length: usize) {
-    if let Some(short) = u8::try_from(length).ok().filter(|length| *length <= 55) {
-        out.push(base.wrapping_add(short));
-        return;
-    }
-    let digits = length.to_be_bytes();
-    let zeros = digits.iter().take_while(|byte| **byte == 0).count();
-    let count = digits.len().saturating_sub(zeros);
-    out.push(
-        base.wrapping_add(55)
-            .wrapping_add(u8::try_from(count).unwrap_or(8)),
-    );
-    out.extend(digits.iter().skip(zeros));
-}
-
-/// The length that starts with `code` (0 to 63), and what follows it.
-fn read_length(code: u8, rest: &[u8]) -> Result<(usize, &[u8]), RlpError> {
-    let Some(count) = code.checked_sub(55).filter(|count| *count > 0) else {
-        return Ok((usize::from(code), rest));
-    };
-    let (digits, rest) = rest
-        .split_at_checked(usize::from(count))
-        .ok_or(RlpError::Truncated)?;
-    if digits.first() == Some(&0) {
-        return Err(RlpError::NotCanonical);
-    }
-    let mut length: usize = 0;
-    for digit in digits {
-        length = length
-            .checked_mul(256)
-            .and_then(|length| length.checked_add(usize::from(*digit)))
-            .ok_or(RlpError::Truncated)?;
-    }
-    if length <= 55 {
-        return Err(RlpError::NotCanonical);
-    }
-    Ok((length, rest))
 }
 
 #[cfg(test)]
