@@ -5,6 +5,8 @@
 
 use sm3::{Digest, Sm3};
 
+use crate::protobuf::{BlockHeader, Message as _};
+
 /// The content of `genesis.toml`.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Genesis {
@@ -13,10 +15,6 @@ pub struct Genesis {
     /// Hash of the block before; zeros.
     pub prevhash: [u8; 32],
 }
-
-/// Protobuf wire types of the header's fields.
-const VARINT: u8 = 0;
-const LENGTH_DELIMITED: u8 = 2;
 
 impl Genesis {
     /// The name of the file.
@@ -56,20 +54,16 @@ impl Genesis {
         )
     }
 
-    /// The header of block 0 in protobuf: `BlockHeader {1 prevhash, 2 timestamp, 3 height,
-    /// 4 transactions_root, 5 proposer}`. The height is 0 and therefore absent; root and proposer
-    /// are 32 zero bytes.
+    /// The header of block 0 in protobuf. The transactions root and the proposer are 32 zero bytes.
     #[must_use]
     pub fn encoded_header(&self) -> Vec<u8> {
-        let mut header = Vec::with_capacity(112);
-        push_bytes(&mut header, 1, &self.prevhash);
-        if self.timestamp_ms != 0 {
-            header.push((2 << 3) | VARINT);
-            push_varint(&mut header, self.timestamp_ms);
-        }
-        push_bytes(&mut header, 4, &[0; 32]);
-        push_bytes(&mut header, 5, &[0; 32]);
-        header
+        let header = BlockHeader {
+            prevhash: self.prevhash.to_vec(),
+            timestamp: self.timestamp_ms,
+            transactions_root: vec![0; 32],
+            proposer: vec![0; 32],
+        };
+        header.encode_to_vec()
     }
 
     /// The hash of block 0 in a chain of the sm family: SM3 of the header.
@@ -77,20 +71,6 @@ impl Genesis {
     pub fn block_hash_sm(&self) -> [u8; 32] {
         Sm3::digest(self.encoded_header()).into()
     }
-}
-
-fn push_bytes(out: &mut Vec<u8>, field: u8, bytes: &[u8; 32]) {
-    out.push((field << 3) | LENGTH_DELIMITED);
-    out.push(32);
-    out.extend_from_slice(bytes);
-}
-
-fn push_varint(out: &mut Vec<u8>, mut value: u64) {
-    while value > 0x7f {
-        out.push((value & 0x7f) as u8 | 0x80);
-        value >>= 7;
-    }
-    out.push((value & 0x7f) as u8);
 }
 
 #[cfg(test)]

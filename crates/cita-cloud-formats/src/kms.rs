@@ -13,7 +13,7 @@ use aes::Aes128;
 use blake2::Blake2b512;
 use sm3::{Digest, Sm3};
 use sm4::Sm4;
-use sm4::cipher::{BlockCipherEncrypt, KeyInit};
+use sm4::cipher::{KeyIvInit, StreamCipher};
 use thiserror::Error;
 use zeroize::Zeroizing;
 
@@ -88,21 +88,19 @@ impl Password {
     /// The column `account.privkey`: the private scalar, encrypted.
     #[must_use]
     pub fn encrypt(&self, generation: Generation, private: &[u8; 32]) -> [u8; 32] {
-        let (cipher, iv) = self.cipher(generation);
-        let [first, second] = halves(private);
-        let first = xor(&keystream(&cipher, &iv), &first);
-        let second = xor(&keystream(&cipher, &first), &second);
-        join(&first, &second)
+        let [key, iv] = halves(&self.derived(generation));
+        let mut bytes = *private;
+        cfb_mode::Encryptor::<Sm4>::new(&key.into(), &iv.into()).encrypt(&mut bytes);
+        bytes
     }
 
     /// The private scalar of a column `account.privkey`.
     #[must_use]
     pub fn decrypt(&self, generation: Generation, encrypted: &[u8; 32]) -> Zeroizing<[u8; 32]> {
-        let (cipher, iv) = self.cipher(generation);
-        let [first, second] = halves(encrypted);
-        let plain_first = xor(&keystream(&cipher, &iv), &first);
-        let plain_second = xor(&keystream(&cipher, &first), &second);
-        Zeroizing::new(join(&plain_first, &plain_second))
+        let [key, iv] = halves(&self.derived(generation));
+        let mut bytes = Zeroizing::new(*encrypted);
+        cfb_mode::Decryptor::<Sm4>::new(&key.into(), &iv.into()).decrypt(bytes.as_mut_slice());
+        bytes
     }
 
     /// The column `config.password` of either family.
@@ -122,7 +120,7 @@ impl Password {
     ) -> [u8; 32] {
         match family {
             Family::Sm => self.encrypt(generation, private),
-            Family::Eth => self.count(generation, private),
+            Family::Eth => self.aes_ctr(generation, private),
         }
     }
 
@@ -137,12 +135,12 @@ impl Password {
         match family {
             Family::Sm => self.decrypt(generation, encrypted),
             // Counter mode is its own inverse.
-            Family::Eth => Zeroizing::new(self.count(generation, encrypted)),
+            Family::Eth => Zeroizing::new(self.aes_ctr(generation, encrypted)),
         }
     }
 
     /// AES-128 in counter mode; the counter has all 128 bits of the initial vector.
-    fn count(&self, generation: Generation, bytes: &[u8; 32]) -> [u8; 32] {
+    fn aes_ctr(&self, generation: Generation, bytes: &[u8; 32]) -> [u8; 32] {
         let mut derived = Zeroizing::new([0; 32]);
         match generation {
             Generation::V4 => {
@@ -154,18 +152,9 @@ impl Password {
             Generation::V5 => *derived = self.stored_hash_of(Family::Eth),
         }
         let [key, iv] = halves(&derived);
-        let cipher = Aes128::new(&key.into());
-        let stream = |counter: u128| -> [u8; 16] {
-            let mut block = counter.to_be_bytes().into();
-            cipher.encrypt_block(&mut block);
-            block.into()
-        };
-        let counter = u128::from_be_bytes(iv);
-        let [first, second] = halves(bytes);
-        join(
-            &xor(&stream(counter), &first),
-            &xor(&stream(counter.wrapping_add(1)), &second),
-        )
+        let mut output = *bytes;
+        ctr::Ctr128BE::<Aes128>::new(&key.into(), &iv.into()).apply_keystream(&mut output);
+        output
     }
 
     /// Whether an account of a `kms.db` decrypts, in this generation, to the key of its own public
@@ -184,11 +173,6 @@ impl Password {
             Generation::V5 => self.stored_hash(),
         })
     }
-
-    fn cipher(&self, generation: Generation) -> (Sm4, [u8; 16]) {
-        let [key, iv] = halves(&self.derived(generation));
-        (Sm4::new(&key.into()), iv)
-    }
 }
 
 impl fmt::Debug for Password {
@@ -197,35 +181,12 @@ impl fmt::Debug for Password {
     }
 }
 
-/// One step of the CFB mode: the bytes that the next 16 are combined with.
-fn keystream(cipher: &Sm4, feedback: &[u8; 16]) -> [u8; 16] {
-    let mut block = (*feedback).into();
-    cipher.encrypt_block(&mut block);
-    block.into()
-}
-
-fn xor(a: &[u8; 16], b: &[u8; 16]) -> [u8; 16] {
-    let mut out = *a;
-    for (to, from) in out.iter_mut().zip(b) {
-        *to ^= from;
-    }
-    out
-}
-
 fn halves(whole: &[u8; 32]) -> [[u8; 16]; 2] {
     let mut halves = [[0; 16]; 2];
     for (to, from) in halves.as_flattened_mut().iter_mut().zip(whole) {
         *to = *from;
     }
     halves
-}
-
-fn join(first: &[u8; 16], second: &[u8; 16]) -> [u8; 32] {
-    let mut whole = [0; 32];
-    for (to, from) in whole.iter_mut().zip(first.iter().chain(second)) {
-        *to = *from;
-    }
-    whole
 }
 
 #[cfg(test)]

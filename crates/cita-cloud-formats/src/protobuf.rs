@@ -1,84 +1,189 @@
-//! The little of protobuf that requests to a running chain need: numbers and bytes, with their field numbers.
+//! The protobuf messages of CITA-Cloud that the plugins use, with the names and tags of `cita_cloud_proto`.
 //!
-//! A field that has its default is left out, as all writers of proto3 do: the hash of a transaction is that of these bytes.
+//! Each message declares only the fields that we read or write. All numbers are `u64`, which has the same encoding as `uint32`.
 
-/// Wire types.
-const VARINT: u64 = 0;
-const LENGTH_DELIMITED: u64 = 2;
+pub use prost::Message;
 
-/// The value of a field.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Value<'a> {
-    /// A number or a bool.
-    Number(u64),
-    /// Bytes, a string, or a message.
-    Bytes(&'a [u8]),
+/// The height of a block.
+#[derive(Clone, PartialEq, Eq, Message)]
+pub struct BlockNumber {
+    /// The height.
+    #[prost(uint64, tag = "1")]
+    pub block_number: u64,
 }
 
-/// Appends a number as it stands behind a tag or before bytes.
-pub fn push_varint(out: &mut Vec<u8>, mut value: u64) {
-    while value > 0x7f {
-        out.push(u8::try_from(value & 0x7f).unwrap_or(0) | 0x80);
-        value >>= 7;
+/// The hash of a block or transaction.
+#[derive(Clone, PartialEq, Eq, Message)]
+pub struct Hash {
+    /// The hash.
+    #[prost(bytes = "vec", tag = "1")]
+    pub hash: Vec<u8>,
+}
+
+/// The header of a block. The height (tag 3) is omitted: we encode only block 0.
+#[derive(Clone, PartialEq, Eq, Message)]
+pub struct BlockHeader {
+    /// The hash of the previous block.
+    #[prost(bytes = "vec", tag = "1")]
+    pub prevhash: Vec<u8>,
+    /// When the block was proposed, in milliseconds since 1970.
+    #[prost(uint64, tag = "2")]
+    pub timestamp: u64,
+    /// The root hash of the transactions.
+    #[prost(bytes = "vec", tag = "4")]
+    pub transactions_root: Vec<u8>,
+    /// The address of the proposer.
+    #[prost(bytes = "vec", tag = "5")]
+    pub proposer: Vec<u8>,
+}
+
+/// A block without the content of its transactions.
+#[derive(Clone, PartialEq, Eq, Message)]
+pub struct CompactBlock {
+    /// The header.
+    #[prost(message, optional, tag = "2")]
+    pub header: Option<BlockHeader>,
+}
+
+/// The settings of a chain, as `GetSystemConfig` returns them.
+#[derive(Clone, PartialEq, Eq, Message)]
+pub struct SystemConfig {
+    /// The version of transactions.
+    #[prost(uint64, tag = "1")]
+    pub version: u64,
+    /// The address of the super admin.
+    #[prost(bytes = "vec", tag = "3")]
+    pub admin: Vec<u8>,
+    /// Seconds between blocks.
+    #[prost(uint64, tag = "4")]
+    pub block_interval: u64,
+    /// The addresses of the validators, in order.
+    #[prost(bytes = "vec", repeated, tag = "5")]
+    pub validators: Vec<Vec<u8>>,
+    /// Whether the chain accepts only the super admin's changes.
+    #[prost(bool, tag = "6")]
+    pub emergency_brake: bool,
+    /// The hash of the last transaction that changed the block interval.
+    #[prost(bytes = "vec", tag = "10")]
+    pub block_interval_pre_hash: Vec<u8>,
+    /// The hash of the last transaction that changed the validators.
+    #[prost(bytes = "vec", tag = "11")]
+    pub validators_pre_hash: Vec<u8>,
+    /// The hash of the last transaction that changed the emergency brake.
+    #[prost(bytes = "vec", tag = "12")]
+    pub emergency_brake_pre_hash: Vec<u8>,
+}
+
+/// The settings in releases before the emergency brake was added. They have a hash at tag 6, so they are not a valid
+/// [`SystemConfig`].
+#[derive(Message)]
+struct LegacySystemConfig {
+    #[prost(uint64, tag = "1")]
+    version: u64,
+    #[prost(bytes = "vec", tag = "3")]
+    admin: Vec<u8>,
+    #[prost(uint64, tag = "4")]
+    block_interval: u64,
+    #[prost(bytes = "vec", repeated, tag = "5")]
+    validators: Vec<Vec<u8>>,
+}
+
+impl SystemConfig {
+    /// Decodes the settings of any release. Use this instead of `decode`, which rejects the layout of early releases.
+    /// Returns `None` if the message is malformed.
+    #[must_use]
+    pub fn read(message: &[u8]) -> Option<Self> {
+        Self::decode(message).ok().or_else(|| {
+            let legacy = LegacySystemConfig::decode(message).ok()?;
+            Some(Self {
+                version: legacy.version,
+                admin: legacy.admin,
+                block_interval: legacy.block_interval,
+                validators: legacy.validators,
+                ..Self::default()
+            })
+        })
     }
-    out.push(u8::try_from(value).unwrap_or(0));
 }
 
-/// Appends a number under `field`; nothing when it is 0.
-pub fn push_number(out: &mut Vec<u8>, field: u64, value: u64) {
-    if value != 0 {
-        push_varint(out, (field << 3) | VARINT);
-        push_varint(out, value);
-    }
+/// A change of one setting. The super admin signs the hash of its encoding.
+#[derive(Clone, PartialEq, Eq, Message)]
+pub struct UtxoTransaction {
+    /// The version of transactions.
+    #[prost(uint64, tag = "1")]
+    pub version: u64,
+    /// The hash of the last transaction that changed the setting.
+    #[prost(bytes = "vec", tag = "2")]
+    pub pre_tx_hash: Vec<u8>,
+    /// The new value.
+    #[prost(bytes = "vec", tag = "3")]
+    pub output: Vec<u8>,
+    /// The number of the setting.
+    #[prost(uint64, tag = "4")]
+    pub lock_id: u64,
 }
 
-/// Appends bytes under `field`; nothing when there are none.
-pub fn push_bytes(out: &mut Vec<u8>, field: u64, value: &[u8]) {
-    if !value.is_empty() {
-        push_message(out, field, value);
-    }
+/// A signature and its signer.
+#[derive(Clone, PartialEq, Eq, Message)]
+pub struct Witness {
+    /// The signature.
+    #[prost(bytes = "vec", tag = "1")]
+    pub signature: Vec<u8>,
+    /// The address of the signer.
+    #[prost(bytes = "vec", tag = "2")]
+    pub sender: Vec<u8>,
 }
 
-/// Appends a message under `field`, an empty one too.
-pub fn push_message(out: &mut Vec<u8>, field: u64, value: &[u8]) {
-    push_varint(out, (field << 3) | LENGTH_DELIMITED);
-    push_varint(out, value.len() as u64);
-    out.extend_from_slice(value);
+/// A signed change of one setting.
+#[derive(Clone, PartialEq, Eq, Message)]
+pub struct UnverifiedUtxoTransaction {
+    /// The change.
+    #[prost(message, optional, tag = "1")]
+    pub transaction: Option<UtxoTransaction>,
+    /// The hash of the encoded change.
+    #[prost(bytes = "vec", tag = "2")]
+    pub transaction_hash: Vec<u8>,
+    /// The signatures of that hash.
+    #[prost(message, repeated, tag = "3")]
+    pub witnesses: Vec<Witness>,
 }
 
-/// The fields of a message in their order, with their numbers; none when it is no message of numbers and bytes.
-#[must_use]
-pub fn fields(mut message: &[u8]) -> Option<Vec<(u64, Value<'_>)>> {
-    let mut all = Vec::new();
-    while !message.is_empty() {
-        let tag = varint(&mut message)?;
-        let value = match tag & 7 {
-            VARINT => Value::Number(varint(&mut message)?),
-            LENGTH_DELIMITED => {
-                let length = usize::try_from(varint(&mut message)?).ok()?;
-                let (bytes, rest) = message.split_at_checked(length)?;
-                message = rest;
-                Value::Bytes(bytes)
-            }
-            _ => return None,
-        };
-        all.push((tag >> 3, value));
-    }
-    Some(all)
+/// The argument of `SendRawTransaction`.
+#[derive(Clone, PartialEq, Eq, Message)]
+pub struct RawTransaction {
+    /// The signed change. The other kind of transaction has tag 1.
+    #[prost(message, optional, tag = "2")]
+    pub utxo_tx: Option<UnverifiedUtxoTransaction>,
 }
 
-/// A number, taken from the front.
-fn varint(bytes: &mut &[u8]) -> Option<u64> {
-    let mut value = 0_u64;
-    for shift in (0..64).step_by(7) {
-        let (byte, rest) = bytes.split_first()?;
-        *bytes = rest;
-        value |= u64::from(byte & 0x7f) << shift;
-        if byte & 0x80 == 0 {
-            return Some(value);
-        }
-    }
-    None
+/// The response to `GetNetworkStatus`.
+#[derive(Clone, PartialEq, Eq, Message)]
+pub struct NetworkStatusResponse {
+    /// The number of peers.
+    #[prost(uint64, tag = "1")]
+    pub peer_count: u64,
+}
+
+/// A message from the network service to another service.
+#[derive(Clone, PartialEq, Eq, Message)]
+pub struct NetworkMsg {
+    /// The receiving service, such as `consensus`.
+    #[prost(string, tag = "1")]
+    pub module: String,
+    /// The type of the payload.
+    #[prost(string, tag = "2")]
+    pub r#type: String,
+    /// The payload.
+    #[prost(bytes = "vec", tag = "4")]
+    pub msg: Vec<u8>,
+}
+
+/// The `Message` of raft-rs, which is the payload of a [`NetworkMsg`] for `consensus_raft`.
+#[derive(Clone, PartialEq, Eq, Message)]
+pub struct RaftMessage {
+    /// The Raft ID of the receiver.
+    #[prost(uint64, tag = "2")]
+    pub to: u64,
 }
 
 #[cfg(test)]
@@ -86,31 +191,38 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_is_written_is_read() {
-        let mut message = Vec::new();
-        push_number(&mut message, 1, 0);
-        push_number(&mut message, 2, 300);
-        push_bytes(&mut message, 3, &[]);
-        push_bytes(&mut message, 4, b"ab");
-        push_message(&mut message, 5, &[]);
-        assert_eq!(message, [0x10, 0xac, 2, 0x22, 2, b'a', b'b', 0x2a, 0]);
-        let expected = [
-            (2, Value::Number(300)),
-            (4, Value::Bytes(b"ab")),
-            (5, Value::Bytes(b"")),
-        ];
-        assert_eq!(fields(&message).unwrap(), expected);
+    fn settings_are_read_by_their_tags_and_unknown_fields_are_skipped() {
+        let encoded = b"\x08\x01\x12\x01c\x1a\x01a\x20\xac\x02\x2a\x01v\x2a\x01w\x30\x01\x4a\x01-\x52\x01x\x5a\x01y\x62\x01z\x68\x05";
+        let expected = SystemConfig {
+            version: 1,
+            admin: b"a".to_vec(),
+            block_interval: 300,
+            validators: vec![b"v".to_vec(), b"w".to_vec()],
+            emergency_brake: true,
+            block_interval_pre_hash: b"x".to_vec(),
+            validators_pre_hash: b"y".to_vec(),
+            emergency_brake_pre_hash: b"z".to_vec(),
+        };
+        assert_eq!(SystemConfig::read(encoded).unwrap(), expected);
     }
 
     #[test]
-    fn what_is_cut_off_is_no_message() {
-        for wrong in [
+    fn settings_of_early_releases_have_a_hash_in_place_of_the_brake() {
+        let config = SystemConfig::read(b"\x1a\x01a\x20\x06\x2a\x01v\x32\x01x\x52\x01y").unwrap();
+        assert_eq!((config.block_interval, config.emergency_brake), (6, false));
+        assert_eq!(config.admin, b"a");
+        assert_eq!(config.validators, [b"v"]);
+    }
+
+    #[test]
+    fn malformed_messages_are_rejected() {
+        for malformed in [
             &[0x10][..],
             &[0x22, 2, b'a'],
             &[0x0d, 1, 2, 3, 4],
             &[0xff; 11],
         ] {
-            assert_eq!(fields(wrong), None, "{wrong:?}");
+            assert!(SystemConfig::read(malformed).is_none(), "{malformed:?}");
         }
     }
 }

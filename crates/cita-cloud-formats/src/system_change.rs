@@ -4,26 +4,11 @@
 //! change names both, so that of two that were made at once the second is refused. Checked against
 //! the controller and `cloud-cli` of CITA-Cloud.
 
-use crate::protobuf::{Value, fields, push_bytes, push_message, push_number};
+use crate::protobuf::{
+    Message as _, RawTransaction, SystemConfig, UnverifiedUtxoTransaction, UtxoTransaction, Witness,
+};
 use crate::signature::sign;
 use crate::v6::Family;
-
-/// The settings of a chain, as a controller answers (`GetSystemConfig`).
-#[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub struct SystemConfig {
-    /// Version of transactions.
-    pub version: u64,
-    /// Address of the super admin.
-    pub admin: Vec<u8>,
-    /// Seconds between blocks.
-    pub block_interval: u64,
-    /// Addresses by which nodes vote, in their order.
-    pub validators: Vec<Vec<u8>>,
-    /// Whether the chain takes no transactions but these.
-    pub emergency_brake: bool,
-    /// Hashes of the last changes, by the numbers of their fields.
-    last_changes: Vec<(u64, Vec<u8>)>,
-}
 
 /// What is to change.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -34,26 +19,6 @@ pub enum Change {
     Validators(Vec<Vec<u8>>),
     /// Whether the chain takes no other transactions.
     EmergencyBrake(bool),
-}
-
-impl SystemConfig {
-    /// Reads the answer of a controller; none when it is no such message.
-    #[must_use]
-    pub fn read(message: &[u8]) -> Option<Self> {
-        let mut config = Self::default();
-        for (number, value) in fields(message)? {
-            match (number, value) {
-                (1, Value::Number(version)) => config.version = version,
-                (3, Value::Bytes(admin)) => config.admin = admin.to_vec(),
-                (4, Value::Number(interval)) => config.block_interval = interval,
-                (5, Value::Bytes(validator)) => config.validators.push(validator.to_vec()),
-                (6, Value::Number(brake)) => config.emergency_brake = brake != 0,
-                (10..=12, Value::Bytes(hash)) => config.last_changes.push((number, hash.to_vec())),
-                _ => {}
-            }
-        }
-        Some(config)
-    }
 }
 
 impl Change {
@@ -67,12 +32,12 @@ impl Change {
         }
     }
 
-    /// The lock of the setting, and the field with the hash of its last change.
-    const fn lock(&self) -> (u64, u64) {
+    /// Returns the lock ID of the setting, and the hash of its last change.
+    fn lock<'a>(&self, config: &'a SystemConfig) -> (u64, &'a [u8]) {
         match self {
-            Self::BlockInterval(_) => (1003, 10),
-            Self::Validators(_) => (1004, 11),
-            Self::EmergencyBrake(_) => (1005, 12),
+            Self::BlockInterval(_) => (1003, &config.block_interval_pre_hash),
+            Self::Validators(_) => (1004, &config.validators_pre_hash),
+            Self::EmergencyBrake(_) => (1005, &config.emergency_brake_pre_hash),
         }
     }
 
@@ -96,26 +61,29 @@ impl Change {
         private: &[u8; 32],
         admin: &[u8],
     ) -> Option<Vec<u8>> {
-        let (lock, field) = self.lock();
-        let last = config.last_changes.iter().find(|(it, _)| *it == field);
-        let last = last.map_or(&[][..], |(_, hash)| hash.as_slice());
-        let mut change = Vec::new();
-        push_number(&mut change, 1, config.version);
-        push_bytes(&mut change, 2, last);
-        push_bytes(&mut change, 3, &self.output());
-        push_number(&mut change, 4, lock);
-        let hash = family.hash(&change);
-        let mut witness = Vec::new();
-        push_bytes(&mut witness, 1, &sign(family, private, &hash)?);
-        push_bytes(&mut witness, 2, admin);
-        let mut signed = Vec::new();
-        push_message(&mut signed, 1, &change);
-        push_bytes(&mut signed, 2, &hash);
-        push_message(&mut signed, 3, &witness);
-        let mut raw = Vec::new();
-        // The other kind of transaction is field 1.
-        push_message(&mut raw, 2, &signed);
-        Some(raw)
+        let (lock_id, last_change) = self.lock(config);
+        let transaction = UtxoTransaction {
+            version: config.version,
+            pre_tx_hash: last_change.to_vec(),
+            output: self.output(),
+            lock_id,
+        };
+        let hash = family.hash(&transaction.encode_to_vec());
+        let witness = Witness {
+            signature: sign(family, private, &hash)?,
+            sender: admin.to_vec(),
+        };
+        let signed = UnverifiedUtxoTransaction {
+            transaction: Some(transaction),
+            transaction_hash: hash.to_vec(),
+            witnesses: vec![witness],
+        };
+        Some(
+            RawTransaction {
+                utxo_tx: Some(signed),
+            }
+            .encode_to_vec(),
+        )
     }
 }
 
@@ -123,27 +91,16 @@ impl Change {
 mod tests {
     use super::*;
 
-    /// Three validators, an interval of 3, and hashes of 33 zeros, as a chain begins.
+    /// The settings of a new chain with three validators. The hashes of the last changes are 33 zeros.
     fn config() -> SystemConfig {
-        let mut message = Vec::new();
-        push_bytes(&mut message, 2, &[1; 32]);
-        push_bytes(&mut message, 3, &[2; 20]);
-        push_number(&mut message, 4, 3);
-        for validator in 0..3 {
-            push_bytes(&mut message, 5, &[validator; 20]);
-        }
-        for field in 7..=12 {
-            push_bytes(&mut message, field, &[0; 33]);
-        }
-        SystemConfig::read(&message).unwrap()
-    }
-
-    fn bytes(message: &[u8], field: u64) -> &[u8] {
-        let found = fields(message).unwrap();
-        let found = found.into_iter().find(|(number, _)| *number == field);
-        match found {
-            Some((_, Value::Bytes(bytes))) => bytes,
-            other => panic!("field {field} is {other:?}"),
+        SystemConfig {
+            admin: vec![2; 20],
+            block_interval: 3,
+            validators: (0..3).map(|validator| vec![validator; 20]).collect(),
+            block_interval_pre_hash: vec![0; 33],
+            validators_pre_hash: vec![0; 33],
+            emergency_brake_pre_hash: vec![0; 33],
+            ..SystemConfig::default()
         }
     }
 
@@ -170,26 +127,67 @@ mod tests {
         ] {
             let raw = change.transaction(&config, Family::Sm, &[7; 32], &[2; 20]);
             let raw = raw.unwrap();
-            let signed = bytes(&raw, 2);
-            let inner = bytes(signed, 1);
-            assert_eq!(bytes(inner, 2), [0; 33]);
-            assert_eq!(bytes(inner, 3), output);
-            assert!(fields(inner).unwrap().contains(&(4, Value::Number(lock))));
-            let hash = Family::Sm.hash(inner);
-            assert_eq!(bytes(signed, 2), hash);
-            let witness = bytes(signed, 3);
+            let signed = RawTransaction::decode(raw.as_slice())
+                .unwrap()
+                .utxo_tx
+                .unwrap();
+            let inner = signed.transaction.unwrap();
+            assert_eq!(inner.pre_tx_hash, [0; 33]);
+            assert_eq!(inner.output, output);
+            assert_eq!(inner.lock_id, lock);
+            let hash = Family::Sm.hash(&inner.encode_to_vec());
+            assert_eq!(signed.transaction_hash, hash);
             let signature = sign(Family::Sm, &[7; 32], &hash).unwrap();
-            assert_eq!(bytes(witness, 1), signature);
-            assert_eq!(bytes(witness, 2), [2; 20]);
+            assert_eq!(
+                signed.witnesses,
+                [Witness {
+                    signature,
+                    sender: vec![2; 20]
+                }]
+            );
         }
     }
 
+    /// The controller hashes its own encoding of the change, so ours must be identical. Releasing the brake has no output field.
     #[test]
-    fn to_release_the_brake_is_to_say_nothing() {
-        let raw = Change::EmergencyBrake(false);
-        let raw = raw.transaction(&config(), Family::Eth, &[7; 32], &[2; 20]);
-        let raw = raw.unwrap();
-        let inner = fields(bytes(bytes(&raw, 2), 1)).unwrap();
-        assert!(inner.iter().all(|(number, _)| *number != 3));
+    fn transactions_have_the_canonical_encoding() {
+        let config = SystemConfig {
+            version: 1,
+            block_interval_pre_hash: b"x".to_vec(),
+            validators_pre_hash: b"y".to_vec(),
+            emergency_brake_pre_hash: b"z".to_vec(),
+            ..config()
+        };
+        let field = |key: u8, bytes: &[u8]| {
+            let mut encoded = vec![key];
+            prost::encode_length_delimiter(bytes.len(), &mut encoded).unwrap();
+            [&encoded, bytes].concat()
+        };
+        for (change, inner) in [
+            (
+                Change::BlockInterval(6),
+                &b"\x08\x01\x12\x01x\x1a\x04\0\0\0\x06\x20\xeb\x07"[..],
+            ),
+            (
+                Change::Validators(vec![b"v".to_vec()]),
+                b"\x08\x01\x12\x01y\x1a\x01v\x20\xec\x07",
+            ),
+            (
+                Change::EmergencyBrake(false),
+                b"\x08\x01\x12\x01z\x20\xed\x07",
+            ),
+        ] {
+            let hash = Family::Eth.hash(inner);
+            let signature = sign(Family::Eth, &[7; 32], &hash).unwrap();
+            let witness = [field(0x0a, &signature), field(0x12, &[2; 20])].concat();
+            let signed = [
+                field(0x0a, inner),
+                field(0x12, &hash),
+                field(0x1a, &witness),
+            ]
+            .concat();
+            let raw = change.transaction(&config, Family::Eth, &[7; 32], &[2; 20]);
+            assert_eq!(raw.unwrap(), field(0x12, &signed));
+        }
     }
 }

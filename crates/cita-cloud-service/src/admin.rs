@@ -11,8 +11,9 @@ use chain_plugin_sdk::descriptor::Operation;
 use chain_plugin_sdk::{
     Diagnostic, Diagnostics, Host, Outcome, Ref, Report, Request, Step, Topology, Turn, warning,
 };
+use cita_cloud_formats::protobuf::SystemConfig;
 use cita_cloud_formats::signature;
-use cita_cloud_formats::system_change::{Change, SystemConfig};
+use cita_cloud_formats::system_change::Change;
 use cita_cloud_formats::v6::Family;
 use cita_cloud_formats::v6::account::parse_private_key;
 use plugin_pods::fault::{refuse, refuse_with};

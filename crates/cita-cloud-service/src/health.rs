@@ -5,7 +5,7 @@ use chain_plugin_sdk::health::{Arguments, PERMANENT};
 use chain_plugin_sdk::{
     Diagnostic, Diagnostics, Host, Report, Request, Severity, Topology, error, warning,
 };
-use cita_cloud_formats::system_change::SystemConfig;
+use cita_cloud_formats::protobuf::SystemConfig;
 use plugin_pods::fault;
 
 pub use plugin_pods::descriptor::health as operation;

@@ -4,8 +4,9 @@ use std::collections::BTreeMap;
 
 use chain_plugin_sdk::Outcome;
 use chain_plugin_sdk::async_operation::{StepRunner, join_all};
-use cita_cloud_formats::protobuf::{Value, fields, push_number};
-use cita_cloud_formats::system_change::SystemConfig;
+use cita_cloud_formats::protobuf::{
+    BlockNumber, CompactBlock, Hash, Message, NetworkStatusResponse, SystemConfig,
+};
 use plugin_pods::operation::step;
 
 use crate::rpc;
@@ -30,22 +31,16 @@ async fn send(runner: &StepRunner, node: &str, method: &str, message: &[u8]) -> 
     runner.act(step(node, "", REQUEST_TIMEOUT_MS, act)).await
 }
 
-/// Calls a method that takes a `BlockNumber`, and returns a bytes field of its answer.
-async fn field_at(
+/// Calls a method that takes a `BlockNumber`, and decodes the response.
+async fn query_block<M: Message + Default>(
     runner: &StepRunner,
     node: &str,
     method: &str,
-    height: u64,
-    field: u64,
-) -> Option<Vec<u8>> {
-    let mut message = Vec::new();
-    push_number(&mut message, 1, height);
-    let outcome = send(runner, node, method, &message).await;
-    let answer = fields(rpc::answer(&outcome).ok()?)?;
-    answer.into_iter().find_map(|found| match found {
-        (number, Value::Bytes(bytes)) if number == field => Some(bytes.to_vec()),
-        _ => None,
-    })
+    block_number: u64,
+) -> Option<M> {
+    let request = BlockNumber { block_number }.encode_to_vec();
+    let outcome = send(runner, node, method, &request).await;
+    M::decode(rpc::answer(&outcome).ok()?).ok()
 }
 
 /// The height of a node's chain. The controller answers with or without a quorum.
@@ -75,30 +70,23 @@ pub fn highest(heights: &Heights) -> Option<(&str, u64)> {
 /// # Errors
 /// Why the node gave no settings.
 pub async fn system_config(runner: &StepRunner, node: &str) -> Result<SystemConfig, String> {
-    let outcome = send(runner, node, rpc::GET_SYSTEM_CONFIG, &[]).await;
-    SystemConfig::read(rpc::answer(&outcome)?)
-        .ok_or_else(|| "cannot parse the controller's response".to_owned())
+    rpc::system_config(&send(runner, node, rpc::GET_SYSTEM_CONFIG, &[]).await)
 }
 
 /// The hash of a block, or `None` if the node does not answer or does not have the block.
 pub async fn block_hash(runner: &StepRunner, node: &str, height: u64) -> Option<Vec<u8>> {
-    // `Hash {bytes hash = 1}`
-    field_at(runner, node, rpc::GET_BLOCK_HASH, height, 1).await
+    let Hash { hash } = query_block(runner, node, rpc::GET_BLOCK_HASH, height).await?;
+    (!hash.is_empty()).then_some(hash)
 }
 
 /// The header of a block. Its fields are empty if the node does not answer.
 pub async fn header(runner: &StepRunner, node: &str, height: u64) -> Header {
-    // `CompactBlock {header = 2}` with `BlockHeader {uint64 timestamp = 2, bytes proposer = 5}`
-    let bytes = field_at(runner, node, rpc::GET_BLOCK, height, 2).await;
-    let mut header = Header::default();
-    for field in bytes.as_deref().and_then(fields).into_iter().flatten() {
-        match field {
-            (2, Value::Number(time_ms)) => header.time_ms = Some(time_ms),
-            (5, Value::Bytes(address)) => header.proposer = address.to_vec(),
-            _ => {}
-        }
+    let block: Option<CompactBlock> = query_block(runner, node, rpc::GET_BLOCK, height).await;
+    let header = block.and_then(|block| block.header).unwrap_or_default();
+    Header {
+        time_ms: (header.timestamp != 0).then_some(header.timestamp),
+        proposer: header.proposer,
     }
-    header
 }
 
 /// Milliseconds since a block was proposed. The result includes any clock skew between this computer and the proposer.
@@ -111,9 +99,6 @@ pub async fn block_age_ms(runner: &StepRunner, node: &str, height: u64) -> Optio
 pub async fn peer_count(runner: &StepRunner, node: &str) -> Option<usize> {
     let act = rpc::call_at(rpc::NETWORK_PORT, rpc::GET_NETWORK_STATUS, &[]);
     let outcome = runner.act(step(node, "", REQUEST_TIMEOUT_MS, act)).await;
-    // `NetworkStatusResponse {uint64 peer_count = 1}`
-    match fields(rpc::answer_of("network", &outcome).ok()?)?.first() {
-        Some((1, Value::Number(count))) => usize::try_from(*count).ok(),
-        _ => Some(0),
-    }
+    let status = NetworkStatusResponse::decode(rpc::answer_of("network", &outcome).ok()?).ok()?;
+    usize::try_from(status.peer_count).ok()
 }

@@ -1,7 +1,7 @@
 //! Calls of a running node by operations: gRPC as a step of the contract, and what comes back.
 
 use chain_plugin_sdk::{Act, Http, Outcome};
-use cita_cloud_formats::protobuf::{self, fields};
+use cita_cloud_formats::protobuf::{BlockNumber, Message as _, SystemConfig};
 use serde_json::Value;
 
 /// The port of the controller, by its name.
@@ -91,15 +91,24 @@ pub fn answer_of<'a>(who: &str, outcome: &'a Outcome) -> Result<&'a [u8], String
     message(&response.body).ok_or_else(|| format!("cannot parse the {who}'s response"))
 }
 
+/// Decodes the settings in a response to [`GET_SYSTEM_CONFIG`].
+///
+/// # Errors
+/// As for [`answer`], or if the message is malformed.
+pub fn system_config(outcome: &Outcome) -> Result<SystemConfig, String> {
+    SystemConfig::read(answer(outcome)?)
+        .ok_or_else(|| "cannot parse the controller's response".to_owned())
+}
+
 /// The height in an answer to [`GET_BLOCK_NUMBER`].
 ///
 /// # Errors
 /// As for [`answer`].
 pub fn block_number(outcome: &Outcome) -> Result<u64, String> {
-    match fields(answer(outcome)?).as_deref() {
-        // A height of 0 is left out.
-        Some([]) => Ok(0),
-        Some([(1, protobuf::Value::Number(height))]) => Ok(*height),
+    let message = answer(outcome)?;
+    match BlockNumber::decode(message) {
+        // The decoder skips unknown fields, so without the length check, another message would count as height 0.
+        Ok(height) if height.encoded_len() == message.len() => Ok(height.block_number),
         _ => Err("the controller's response is not a block number".to_owned()),
     }
 }

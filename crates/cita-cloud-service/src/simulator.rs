@@ -13,7 +13,9 @@ use chain_plugin_sdk::{
     Act, Diagnostics, Failure, Host, Outcome, Report, Request, Response, Step, TestHost, Topology,
     Turn,
 };
-use cita_cloud_formats::protobuf::{Value as Field, fields, push_bytes, push_number};
+use cita_cloud_formats::protobuf::{
+    BlockHeader, BlockNumber, CompactBlock, Hash, Message as _, NetworkStatusResponse, SystemConfig,
+};
 use serde_json::{Value, json};
 
 use crate::chain_info::hex;
@@ -277,32 +279,36 @@ impl Network {
 
     fn answer(&self, index: usize, method: &str, request: &[u8]) -> Option<Vec<u8>> {
         let node = &self.nodes[index];
-        let height = match fields(request).unwrap().first() {
-            Some((1, Field::Number(height))) => *height,
-            _ => 0,
-        };
+        let height = BlockNumber::decode(request).unwrap().block_number;
         if matches!(node.fault, Some(Fault::Stopped | Fault::Unreachable)) || height > node.height {
             return None;
         }
-        let mut message = Vec::new();
-        match method {
-            rpc::GET_BLOCK_NUMBER => push_number(&mut message, 1, node.height),
+        let message = match method {
+            rpc::GET_BLOCK_NUMBER => BlockNumber {
+                block_number: node.height,
+            }
+            .encode_to_vec(),
             rpc::GET_BLOCK_HASH => {
                 let is_forked = matches!(node.fault, Some(Fault::Forked(from)) if height >= from);
-                push_bytes(&mut message, 1, format!("{height} {is_forked}").as_bytes());
+                let hash = format!("{height} {is_forked}").into_bytes();
+                Hash { hash }.encode_to_vec()
             }
             rpc::GET_BLOCK => {
-                let mut header = Vec::new();
-                push_number(&mut header, 2, self.last_block_ms);
-                push_bytes(&mut header, 5, &address(self.leader));
-                push_bytes(&mut message, 2, &header);
+                let header = Some(BlockHeader {
+                    timestamp: self.last_block_ms,
+                    proposer: address(self.leader),
+                    ..BlockHeader::default()
+                });
+                CompactBlock { header }.encode_to_vec()
             }
             rpc::GET_SYSTEM_CONFIG => {
-                push_number(&mut message, 4, self.interval);
-                for validator in &self.validators {
-                    push_bytes(&mut message, 5, &address(*validator));
-                }
-                push_number(&mut message, 6, self.emergency_brake.into());
+                let config = SystemConfig {
+                    block_interval: self.interval,
+                    validators: self.validators.iter().copied().map(address).collect(),
+                    emergency_brake: self.emergency_brake,
+                    ..SystemConfig::default()
+                };
+                config.encode_to_vec()
             }
             rpc::GET_NETWORK_STATUS => {
                 let is_isolated = node.fault == Some(Fault::Isolated);
@@ -312,10 +318,11 @@ impl Network {
                     self.running().len() - 1
                 };
                 let itself = u64::from(self.release == v6::RELEASE);
-                push_number(&mut message, 1, others as u64 + itself);
+                let peer_count = others as u64 + itself;
+                NetworkStatusResponse { peer_count }.encode_to_vec()
             }
             other => panic!("{other}"),
-        }
+        };
         Some(message)
     }
 }

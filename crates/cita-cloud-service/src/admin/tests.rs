@@ -2,7 +2,7 @@
 
 use chain_plugin_sdk::{Act, Response, TestHost};
 use cita_cloud_formats::account::Account;
-use cita_cloud_formats::protobuf::{Value as Field, fields, push_bytes, push_number};
+use cita_cloud_formats::protobuf::{Message as _, RawTransaction};
 
 use super::*;
 
@@ -26,43 +26,31 @@ struct Chain {
 
 impl Chain {
     fn config(&self) -> Vec<u8> {
-        let mut message = Vec::new();
-        push_bytes(&mut message, 3, &self.admin);
-        push_number(&mut message, 4, self.interval);
-        for validator in &self.validators {
-            push_bytes(&mut message, 5, validator);
-        }
-        push_number(&mut message, 6, u64::from(self.brake));
-        push_bytes(&mut message, 11, &[0; 33]);
-        message
+        let config = SystemConfig {
+            admin: self.admin.to_vec(),
+            block_interval: self.interval,
+            validators: self.validators.iter().map(Vec::from).collect(),
+            emergency_brake: self.brake,
+            validators_pre_hash: vec![0; 33],
+            ..SystemConfig::default()
+        };
+        config.encode_to_vec()
     }
 
     /// Does what a transaction says, as the controller does when it is in a block.
     fn take(&mut self, raw: &[u8]) {
-        let inner = |message: &[u8], number: u64| -> Vec<u8> {
-            let found = fields(message).unwrap();
-            let found = found.into_iter().find(|(it, _)| *it == number);
-            match found {
-                Some((_, Field::Bytes(bytes))) => bytes.to_vec(),
-                _ => Vec::new(),
-            }
-        };
-        let signed = inner(raw, 2);
-        assert_eq!(inner(&inner(&signed, 3), 2), self.admin, "the sender");
-        let change = inner(&signed, 1);
-        let output = inner(&change, 3);
-        let lock = fields(&change)
-            .unwrap()
-            .into_iter()
-            .find(|(it, _)| *it == 4);
-        match lock.unwrap().1 {
-            Field::Number(1003) => {
+        let signed = RawTransaction::decode(raw).unwrap().utxo_tx.unwrap();
+        assert_eq!(signed.witnesses[0].sender, self.admin, "the sender");
+        let change = signed.transaction.unwrap();
+        let output = change.output;
+        match change.lock_id {
+            1003 => {
                 self.interval = u32::from_be_bytes(output.try_into().unwrap()).into();
             }
-            Field::Number(1004) => {
+            1004 => {
                 self.validators = output.chunks(20).map(|it| it.try_into().unwrap()).collect();
             }
-            Field::Number(1005) => self.brake = !output.is_empty(),
+            1005 => self.brake = !output.is_empty(),
             other => panic!("lock {other:?}"),
         }
     }

@@ -5,7 +5,6 @@ use std::collections::BTreeMap;
 
 use chain_plugin_sdk::quorum::{Answer, Arguments, Needed, Quorum};
 use chain_plugin_sdk::{Diagnostics, Host, Outcome, Request, Topology, Turn};
-use cita_cloud_formats::protobuf::{self, fields};
 use plugin_pods::fault::at as fault_at;
 use plugin_pods::operation::{done, step};
 use serde_json::json;
@@ -13,9 +12,6 @@ use serde_json::json;
 use super::{RELEASE, crypto};
 use crate::chain_info::{command, hex, validator_address};
 use crate::{Nodes, recorded_validators, rpc};
-
-/// Number of the field `validators` of a `SystemConfig`.
-const VALIDATORS: u64 = 5;
 
 /// Milliseconds that a node may take to answer; short, since a user waits for the command.
 const REQUEST_TIMEOUT_MS: u32 = 5_000;
@@ -137,13 +133,11 @@ impl Voters {
 
 /// The addresses of the validators in an answer, in hex; none when it is no answer.
 fn validators(outcome: &Outcome) -> Option<Vec<String>> {
-    let found: Vec<String> = fields(rpc::answer(outcome).ok()?)?
-        .into_iter()
-        .filter_map(|field| match field {
-            (VALIDATORS, protobuf::Value::Bytes(address)) => Some(address),
-            _ => None,
-        })
-        .map(hex)
+    let config = rpc::system_config(outcome).ok()?;
+    let found: Vec<String> = config
+        .validators
+        .iter()
+        .map(|address| hex(address))
         .collect();
     (!found.is_empty()).then_some(found)
 }

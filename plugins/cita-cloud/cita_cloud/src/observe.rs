@@ -124,7 +124,9 @@ impl Query {
 #[cfg(test)]
 mod tests {
     use chain_plugin_sdk::{Act, Failure, Response, Subject, TestHost};
-    use cita_cloud_formats::protobuf::{push_bytes, push_number};
+    use cita_cloud_formats::protobuf::{
+        BlockHeader, BlockNumber, CompactBlock, Message as _, NetworkStatusResponse,
+    };
     use cita_cloud_service::rpc::{self, GET_NETWORK_STATUS as PEERS};
 
     use super::*;
@@ -154,11 +156,12 @@ mod tests {
         frame
     }
 
-    /// A message with one number.
-    fn number(field: u64, value: u64) -> Vec<u8> {
-        let mut message = Vec::new();
-        push_number(&mut message, field, value);
-        message
+    fn height(block_number: u64) -> Vec<u8> {
+        BlockNumber { block_number }.encode_to_vec()
+    }
+
+    fn peers(peer_count: u64) -> Vec<u8> {
+        NetworkStatusResponse { peer_count }.encode_to_vec()
     }
 
     #[test]
@@ -197,10 +200,12 @@ mod tests {
             now_ms: 0,
             seed: Vec::new(),
         };
-        let mut header = number(2, 1_700_000_000_000);
-        push_bytes(&mut header, 5, &[0x0b; 20]);
-        let mut block = Vec::new();
-        push_bytes(&mut block, 2, &header);
+        let header = Some(BlockHeader {
+            timestamp: 1_700_000_000_000,
+            proposer: vec![0x0b; 20],
+            ..BlockHeader::default()
+        });
+        let block = CompactBlock { header }.encode_to_vec();
         let mut run = Observe::start(topology, request, &host).unwrap();
         let mut turn = run.next(Vec::new(), &host);
         let report = loop {
@@ -215,11 +220,11 @@ mod tests {
                 };
                 let message = match (step.on.as_str(), http.path.as_str()) {
                     ("node/node2", _) => None,
-                    ("node/node1", PEERS) => Some(number(1, 1)),
-                    (_, PEERS) => Some(number(1, 2)),
+                    ("node/node1", PEERS) => Some(peers(1)),
+                    (_, PEERS) => Some(peers(2)),
                     (_, rpc::GET_BLOCK) => Some(block.clone()),
-                    ("node/node0", _) => Some(number(1, 8)),
-                    _ => Some(number(1, 9)),
+                    ("node/node0", _) => Some(height(8)),
+                    _ => Some(height(9)),
                 };
                 Outcome {
                     at_ms: 0,

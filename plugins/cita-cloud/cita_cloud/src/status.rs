@@ -9,7 +9,6 @@ use chain_plugin_sdk::{
     Diagnostics, Host, Operate, Outcome, Report, Request, Topology, Turn, error,
 };
 use cita_cloud_formats::sys_config::SysConfig;
-use cita_cloud_formats::system_change::SystemConfig;
 use cita_cloud_service::facts::ChainFacts;
 use cita_cloud_service::{CHAIN, rpc};
 use plugin_pods::operation::step;
@@ -76,7 +75,7 @@ async fn watch(runner: &StepRunner, node: &str, mut interval: u64, intervals: u6
         if watched >= due(interval).min(MAX_WATCHED_SECONDS) {
             // The super admin may have changed it.
             let answer = ask("querying the block interval", rpc::GET_SYSTEM_CONFIG).await;
-            let config = rpc::answer(&answer).ok().and_then(SystemConfig::read);
+            let config = rpc::system_config(&answer).ok();
             interval = config.map_or(interval, |it| it.block_interval);
         }
         if watched >= due(interval) {

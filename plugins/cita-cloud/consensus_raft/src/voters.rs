@@ -5,9 +5,9 @@
 
 use chain_plugin_sdk::quorum::{Answer, Arguments, Needed, Quorum};
 use chain_plugin_sdk::serde_json::{self, json};
-use chain_plugin_sdk::{Act, Diagnostics, Host, Http, Operate, Outcome, Request, Topology, Turn};
+use chain_plugin_sdk::{Diagnostics, Host, Operate, Outcome, Request, Topology, Turn};
 use cita_cloud_service::facts::ChainFacts;
-use cita_cloud_service::{CHAIN, Nodes};
+use cita_cloud_service::{CHAIN, Nodes, rpc};
 use plugin_pods::fault::at as fault_at;
 use plugin_pods::operation::{done, step};
 
@@ -15,12 +15,6 @@ use crate::numbers::nodes_by_number;
 
 /// The name of the hook.
 pub const NAME: &str = "raft-voters";
-
-/// The method, of the gRPC service of the controller.
-const METHOD: &str = "/controller.RPCService/GetSystemConfig";
-
-/// Number of the field `validators` of a `SystemConfig`.
-const VALIDATORS: u64 = 5;
 
 /// Milliseconds that a node may take to answer; short, since a user waits for the command.
 const REQUEST_TIMEOUT_MS: u32 = 5_000;
@@ -66,7 +60,10 @@ impl Operate for Voters {
         let told = outcomes.first().and_then(validators);
         match (told, self.ready.pop()) {
             (Some(count), _) => self.done(count.max(self.founders)),
-            (None, Some(node)) => Turn::Steps(vec![step(&node, "", REQUEST_TIMEOUT_MS, ask())]),
+            (None, Some(node)) => {
+                let request = rpc::call(rpc::GET_SYSTEM_CONFIG, &[]);
+                Turn::Steps(vec![step(&node, "", REQUEST_TIMEOUT_MS, request)])
+            }
             (None, None) => self.done(self.founders),
         }
     }
@@ -99,60 +96,10 @@ impl Voters {
     }
 }
 
-fn ask() -> Act {
-    let header = |name: &str, value: &str| (name.to_owned(), value.to_owned());
-    Act::Http(Http {
-        port: "rpc".to_owned(),
-        h2: true,
-        tls: None,
-        method: "POST".to_owned(),
-        path: METHOD.to_owned(),
-        headers: vec![
-            header("content-type", "application/grpc"),
-            header("te", "trailers"),
-        ],
-        // A frame, not compressed, around an empty message.
-        body: vec![0; 5],
-    })
-}
-
-/// How many validators an answer names; none when it is no answer.
+/// Counts the validators in a response. Returns `None` if the response is invalid or lists no validator.
 fn validators(outcome: &Outcome) -> Option<usize> {
-    let response = outcome.answer.as_ref().ok()?;
-    let (head, mut message) = response.body.split_first_chunk::<5>()?;
-    let [0, length @ ..] = head else { return None };
-    if usize::try_from(u32::from_be_bytes(*length)).ok()? != message.len() {
-        return None;
-    }
-    let mut count = 0;
-    while !message.is_empty() {
-        let tag = varint(&mut message)?;
-        let skipped = match tag & 7 {
-            0 => {
-                varint(&mut message)?;
-                0
-            }
-            2 => usize::try_from(varint(&mut message)?).ok()?,
-            _ => return None,
-        };
-        message = message.get(skipped..)?;
-        count += usize::from(tag >> 3 == VALIDATORS);
-    }
-    (count > 0).then_some(count)
-}
-
-/// A number of protobuf, taken from the front.
-fn varint(bytes: &mut &[u8]) -> Option<u64> {
-    let mut value = 0_u64;
-    for shift in (0..64).step_by(7) {
-        let (byte, rest) = bytes.split_first()?;
-        *bytes = rest;
-        value |= u64::from(byte & 0x7f) << shift;
-        if byte & 0x80 == 0 {
-            return Some(value);
-        }
-    }
-    None
+    let config = rpc::system_config(outcome).ok()?;
+    Some(config.validators.len()).filter(|count| *count > 0)
 }
 
 #[cfg(test)]

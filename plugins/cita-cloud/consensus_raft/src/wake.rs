@@ -5,7 +5,7 @@
 
 use std::fmt::Write as _;
 
-use cita_cloud_formats::protobuf::{push_bytes, push_number};
+use cita_cloud_formats::protobuf::{Message as _, NetworkMsg, RaftMessage};
 use cita_cloud_service::grpc_call::{call, opening, printable};
 
 /// Name of the script.
@@ -56,15 +56,15 @@ pub fn script(log: &str, port: u16, controller_port: u16, raft_id: u64) -> Strin
 
 /// A call of `ProcessNetworkMsg` with a raft message without a sender, of a kind that a raft only sends to itself.
 fn request(raft_id: u64) -> Vec<u8> {
-    // raft's Message: field 2, to.
-    let mut message = Vec::new();
-    push_number(&mut message, 2, raft_id);
-    // NetworkMsg: module, type, msg.
-    let mut body = Vec::new();
-    for (field, bytes) in [(1, &b"consensus"[..]), (2, b"raft"), (4, &message)] {
-        push_bytes(&mut body, field, bytes);
-    }
-    call("/network.NetworkMsgHandlerService/ProcessNetworkMsg", &body)
+    let body = NetworkMsg {
+        module: "consensus".to_owned(),
+        r#type: "raft".to_owned(),
+        msg: RaftMessage { to: raft_id }.encode_to_vec(),
+    };
+    call(
+        "/network.NetworkMsgHandlerService/ProcessNetworkMsg",
+        &body.encode_to_vec(),
+    )
 }
 
 #[cfg(test)]

@@ -31,29 +31,46 @@ mod tests {
     use std::net::TcpListener;
     use std::process::Command;
 
-    use cita_cloud_formats::protobuf::{push_bytes, push_message, push_number};
+    use prost::Message;
 
     use super::*;
 
-    /// A `NodeStatus`. Of a peer without a height nothing was heard.
+    #[derive(Message)]
+    struct NodeStatus {
+        #[prost(bytes = "vec", tag = "2")]
+        version: Vec<u8>,
+        #[prost(message, optional, tag = "3")]
+        self_status: Option<PeerStatus>,
+        #[prost(message, repeated, tag = "5")]
+        peers_status: Vec<PeerStatus>,
+        #[prost(uint64, tag = "7")]
+        init_block_number: u64,
+    }
+
+    #[derive(Message)]
+    struct PeerStatus {
+        #[prost(uint64, tag = "1")]
+        height: u64,
+        #[prost(bytes = "vec", tag = "2")]
+        address: Vec<u8>,
+        #[prost(bytes = "vec", tag = "3")]
+        node_net_info: Vec<u8>,
+    }
+
+    /// An encoded `NodeStatus`. A peer without a height has not reported its status.
     fn status(began: u64, own: u64, peers: &[Option<u64>]) -> Vec<u8> {
-        let node = |height: Option<u64>| {
-            let mut node = Vec::new();
-            if let Some(height) = height {
-                push_number(&mut node, 1, height);
-                push_bytes(&mut node, 2, &[0x2a; 20]);
-            }
-            push_message(&mut node, 3, &[0x08; 200]);
-            node
+        let node = |height: Option<u64>| PeerStatus {
+            height: height.unwrap_or(0),
+            address: height.map_or_else(Vec::new, |_| vec![0x2a; 20]),
+            node_net_info: vec![0x08; 200],
         };
-        let mut message = Vec::new();
-        push_bytes(&mut message, 2, b"6.7.3");
-        push_message(&mut message, 3, &node(Some(own)));
-        for peer in peers {
-            push_message(&mut message, 5, &node(*peer));
-        }
-        push_number(&mut message, 7, began);
-        message
+        let status = NodeStatus {
+            version: b"6.7.3".to_vec(),
+            self_status: Some(node(Some(own))),
+            peers_status: peers.iter().copied().map(node).collect(),
+            init_block_number: began,
+        };
+        status.encode_to_vec()
     }
 
     /// The frames of an answer: settings, headers, data in several pieces, trailers.
@@ -125,8 +142,11 @@ mod tests {
 
     #[test]
     fn every_byte_value_is_read_in_any_locale() {
-        let mut message = Vec::new();
-        push_bytes(&mut message, 2, &(0..=255).collect::<Vec<u8>>());
+        let mut message = NodeStatus {
+            version: (0..=255).collect(),
+            ..NodeStatus::default()
+        }
+        .encode_to_vec();
         message.extend(status(0, 0x3fff, &[Some(0x4a5c)]));
         assert_eq!(
             complaint(true, &message).unwrap(),
