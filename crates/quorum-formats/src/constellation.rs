@@ -26,20 +26,6 @@ pub struct Constellation {
     pub verbosity: u8,
 }
 
-/// The name of the environment variable with the IP address of a Service: upper case, hyphens as
-/// underscores, `_SERVICE_HOST`. There is none where service links are off.
-#[must_use]
-pub fn service_host_variable(service: &str) -> String {
-    let prefix = service.to_ascii_uppercase().replace('-', "_");
-    format!("{prefix}_SERVICE_HOST")
-}
-
-/// The URL of a node behind a Service, for a shell to expand.
-#[must_use]
-pub fn service_url(service: &str) -> String {
-    format!("https://${}:{PORT}/", service_host_variable(service))
-}
-
 impl Constellation {
     /// The arguments, in the order of the original.
     #[must_use]
@@ -90,9 +76,9 @@ mod tests {
             folder: "/etc/quorum/qdata/tm".to_owned(),
             socket: "/etc/quorum/qdata/tm/tm.ipc".to_owned(),
             keys: "/etc/quorum/qdata/tm".to_owned(),
-            url: service_url("quorum-node2"),
+            url: "https://$QUORUM_NODE2_SERVICE_HOST:9001/".to_owned(),
             port: PORT,
-            other_nodes: vec![service_url("quorum-node1")],
+            other_nodes: vec!["https://$QUORUM_NODE1_SERVICE_HOST:9001/".to_owned()],
             verbosity: 9,
         }
     }

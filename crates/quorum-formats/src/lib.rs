@@ -25,7 +25,6 @@ pub use plugin_yaml as yaml;
 
 use plugin_ethereum::keccak;
 
-pub mod acceptance;
 pub mod account;
 pub mod cakeshop;
 pub mod client_flags;
@@ -41,12 +40,10 @@ pub mod keystore;
 pub mod node_key;
 pub mod node_list;
 pub mod permission_config;
-pub mod prometheus;
 pub mod qubernetes;
 pub mod scripts;
 pub mod tessera_config;
 pub mod tessera_key;
-pub mod tessera_locked_key;
 pub mod validators_toml;
 pub mod version;
 

@@ -80,18 +80,6 @@ impl NodeKey {
     pub fn key_file(&self) -> Zeroizing<String> {
         Zeroizing::new(hex::encode(self.0.private()))
     }
-
-    /// The exact content of the file `enode`: 128 lower-case hex digits and a newline.
-    #[must_use]
-    pub fn enode_file(&self) -> String {
-        format!("{}\n", self.id())
-    }
-
-    /// The exact content of the file `nodekeyaddress`: the checksummed address and a newline.
-    #[must_use]
-    pub fn address_file(&self) -> String {
-        format!("{}\n", self.address())
-    }
 }
 
 impl From<KeyPair> for NodeKey {
@@ -118,14 +106,8 @@ mod tests {
         for case in vector("nodekeys").as_array().unwrap() {
             let key = NodeKey::parse(text(case, "nodekey_hex")).unwrap();
             assert_eq!(key.key_file().as_str(), text(case, "nodekey_hex"));
-            assert_eq!(
-                key.enode_file(),
-                format!("{}\n", text(case, "enode_id_128hex"))
-            );
-            assert_eq!(
-                key.address_file(),
-                format!("{}\n", text(case, "address_eip55"))
-            );
+            assert_eq!(key.id().to_string(), text(case, "enode_id_128hex"));
+            assert_eq!(key.address().to_string(), text(case, "address_eip55"));
             if let Some(published) = case["published"]["enode_id"].as_str() {
                 assert_eq!(key.id().to_string(), published);
             }

@@ -52,16 +52,6 @@ impl Shape {
             Self::Single
         }
     }
-
-    /// The name of the original's template for this shape.
-    #[must_use]
-    pub const fn template_name(self) -> &'static str {
-        match self {
-            Self::Single => "tessera-config.json",
-            Self::Sockets => "tessera-config-enhanced.json",
-            Self::Addresses => "tessera-config-9.0.json",
-        }
-    }
 }
 
 /// Where the node's own keys are.

@@ -102,4 +102,4 @@ pub const RAFT_ENDPOINT: &str = "raft";
 pub const RAFT_PORT: u16 = 50401;
 
 /// The port on which clients serve metrics.
-pub const METRICS_PORT: u16 = quorum_formats::prometheus::METRICS_PORT;
+pub const METRICS_PORT: u16 = 6060;

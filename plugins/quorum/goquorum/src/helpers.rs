@@ -6,7 +6,7 @@ use quorum_formats::address::Address;
 use quorum_formats::contract::{INITIAL_VALUE, console_script};
 use quorum_formats::quantity::Quantity;
 use quorum_formats::scripts::{HELPERS, of_consensus};
-use quorum_formats::validators_toml::ValidatorsToml;
+use quorum_formats::validators_toml;
 use quorum_service::facts::{self, ClientFacts, ConsensusFacts, PrivacyNode};
 use quorum_service::fault::at as fault_at;
 use quorum_service::{CHAIN, CLIENT, CONSENSUS, Nodes, PRIVACY};
@@ -77,7 +77,7 @@ pub fn files(nodes: &Nodes, at: &CallContext<'_>) -> Result<Vec<Helper>, Diagnos
             let address = Address::checked(&facts.node_address);
             validators.push(address.map_err(fault_at("address", ""))?);
         }
-        add(VALIDATORS_FILE, ValidatorsToml::render(&validators));
+        add(VALIDATORS_FILE, validators_toml::render(&validators));
     }
     Ok(all)
 }
