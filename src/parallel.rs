@@ -1,8 +1,15 @@
-//! Works on the entries of a list on all cores.
+//! Runs work on several cores.
+//!
+//! [`map`] uses rayon, and is for work that takes no lock. Work that calls or compiles a plugin uses [`on_threads`] instead.
+//! A plugin is compiled under a lock, and wasmtime compiles with rayon. A rayon thread that waits for the compiler takes other
+//! tasks in the meantime, so it would deadlock on a task that needs the same plugin.
 
 use std::num::NonZero;
-use std::sync::{LazyLock, Mutex, PoisonError};
+use std::sync::LazyLock;
 use std::thread::{available_parallelism, scope};
+
+use rayon::prelude::*;
+use rayon::{ThreadPool, ThreadPoolBuilder};
 
 /// More threads gain nothing here, and each has sandboxes and a heap of its own.
 const MAX_THREADS: usize = 8;
@@ -17,29 +24,27 @@ pub fn threads() -> usize {
     *THREADS
 }
 
-/// Calls `work` on each entry, and returns the results in order. Whichever thread is free takes the next entry, so entries
-/// may differ in cost. There is a thread for each `per_thread` entries at most: for fewer, it costs more than it saves. A panic
-/// in a thread is passed on.
+/// Calls `work` on each entry, and returns the results in the order of the entries. A thread takes at least `per_thread`
+/// entries at a time, so a short list starts no threads.
 pub fn map<T: Send, R: Send>(
     entries: impl IntoIterator<Item = T>,
     per_thread: usize,
     work: impl Fn(T) -> R + Sync,
 ) -> Vec<R> {
+    // rayon's global pool has a thread for every core, and panics if the system cannot start them.
+    static POOL: LazyLock<Option<ThreadPool>> =
+        LazyLock::new(|| ThreadPoolBuilder::new().num_threads(threads()).build().ok());
     let entries: Vec<T> = entries.into_iter().collect();
-    let threads = threads().min(entries.len() / per_thread.max(1));
-    let mut results: Vec<Option<R>> = entries.iter().map(|_| None).collect();
-    let todo = Mutex::new(entries.into_iter().zip(&mut results));
-    let next = || todo.lock().unwrap_or_else(PoisonError::into_inner).next();
-    on_threads(threads, &|| {
-        while let Some((entry, result)) = next() {
-            *result = Some(work(entry));
-        }
-    });
-    drop(todo);
-    results.into_iter().flatten().collect()
+    if threads().min(entries.len() / per_thread.max(1)) > 1
+        && let Some(pool) = POOL.as_ref()
+    {
+        let entries = entries.into_par_iter().with_min_len(per_thread);
+        return pool.install(|| entries.map(&work).collect());
+    }
+    entries.into_iter().map(work).collect()
 }
 
-/// Runs `work` on this thread, and on others until there are `threads`.
+/// Runs `work` on `threads` threads, including the current thread. The threads belong to no pool, so `work` may block.
 pub fn on_threads(threads: usize, work: &(dyn Fn() + Sync)) {
     scope(|scope| {
         for _ in 1..threads {

@@ -542,32 +542,7 @@ fn parse_timeout(text: &str) -> Result<Option<Duration>, ClusterError> {
     if let Ok(seconds) = text.parse::<u64>() {
         return Ok((seconds > 0).then(|| Duration::from_secs(seconds)));
     }
-    let mut total = Duration::ZERO;
-    let mut number = String::new();
-    let mut chars = text.chars().peekable();
-    while let Some(c) = chars.next() {
-        if c.is_ascii_digit() {
-            number.push(c);
-            continue;
-        }
-        let amount: u64 = number.parse().map_err(|_| bad())?;
-        number.clear();
-        let unit = match (c, chars.peek()) {
-            ('m', Some('s')) => {
-                chars.next();
-                Duration::from_millis(1)
-            }
-            ('h', _) => Duration::from_hours(1),
-            ('m', _) => Duration::from_mins(1),
-            ('s', _) => Duration::from_secs(1),
-            _ => return Err(bad()),
-        };
-        let amount = u32::try_from(amount).map_err(|_| bad())?;
-        total = total.saturating_add(unit.saturating_mul(amount));
-    }
-    if !number.is_empty() {
-        return Err(bad());
-    }
+    let total = chain_plugin_sdk::duration::parse_saturating(text).ok_or_else(bad)?;
     Ok((total > Duration::ZERO).then_some(total))
 }
 
@@ -582,6 +557,7 @@ mod tests {
         assert_eq!(parsed("5"), Some(5_000));
         assert_eq!(parsed("1m30s"), Some(90_000));
         assert_eq!(parsed("250ms"), Some(250));
+        assert_eq!(parsed("1.5s"), Some(1_500));
         assert!(parse_timeout("soon").is_err());
         assert!(parse_timeout("3x").is_err());
     }

@@ -285,6 +285,13 @@ fn latest_event<'a>(
         .max_by_key(|event| when(event))
 }
 
+/// Whether the status or reason of a pod reports that an image cannot be pulled.
+pub fn is_image_pull_error(reason: &str) -> bool {
+    ["ErrImagePull", "ImagePullBackOff", "InvalidImageName"]
+        .iter()
+        .any(|error| reason.contains(error))
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -294,34 +294,11 @@ impl Logs {
     }
 }
 
-/// kubectl's durations: numbers with units, as in `1h30m`.
+/// Parses the value of a flag that takes a positive duration, such as `1h30m`.
 pub(super) fn parse_duration(text: &str) -> anyhow::Result<Duration> {
-    let bad = || format!("{text:?} is not a duration such as 5s, 2m or 1h30m");
-    let mut total = Duration::ZERO;
-    let mut rest = text;
-    while !rest.is_empty() {
-        let digits = rest.find(|c: char| !c.is_ascii_digit()).with_context(bad)?;
-        let (number, tail) = rest.split_at(digits);
-        let end = tail
-            .find(|c: char| c.is_ascii_digit())
-            .unwrap_or(tail.len());
-        let (unit, tail) = tail.split_at(end);
-        let number: u64 = number.parse().with_context(bad)?;
-        let unit = match unit {
-            "ms" => 1,
-            "s" => 1_000,
-            "m" => 60_000,
-            "h" => 3_600_000,
-            _ => anyhow::bail!(bad()),
-        };
-        let part = number.checked_mul(unit).with_context(bad)?;
-        total = total
-            .checked_add(Duration::from_millis(part))
-            .with_context(bad)?;
-        rest = tail;
-    }
-    anyhow::ensure!(total > Duration::ZERO, bad());
-    Ok(total)
+    chain_plugin_sdk::duration::parse_saturating(text)
+        .filter(|duration| !duration.is_zero())
+        .with_context(|| format!("{text:?} is not a duration such as 5s, 2m or 1h30m"))
 }
 
 #[cfg(test)]

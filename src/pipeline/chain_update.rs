@@ -20,6 +20,7 @@ mod lock;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
+use std::sync::atomic::{AtomicUsize, Ordering};
 
 use chain_plugin_sdk::quorum::Quorum;
 use serde_json::Value;
@@ -307,5 +308,11 @@ pub async fn prepare_from<S: Store>(
 fn load_built_in(resolved: &Resolved, runtime: &Runtime) {
     let plugins = resolved.all().map(|service| &service.plugin);
     let built_in = plugins.filter(|plugin| plugin.is_built_in());
-    crate::parallel::map(built_in, 1, |plugin| plugin.compile(runtime).is_ok());
+    let built_in: Vec<_> = built_in.collect();
+    let next = AtomicUsize::new(0);
+    crate::parallel::on_threads(crate::parallel::threads().min(built_in.len()), &|| {
+        while let Some(plugin) = built_in.get(next.fetch_add(1, Ordering::Relaxed)) {
+            let _ = plugin.compile(runtime);
+        }
+    });
 }

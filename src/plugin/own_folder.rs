@@ -2,6 +2,10 @@
 //!
 //! Such a folder and its files must belong to this user or to root, and nobody else may be able to write to them. Files are
 //! reached through the folder that was checked, wherever its path leads a moment later. A file gets its name when it is whole.
+//!
+//! This module also locates all XDG base directories. The `etcetera` crate (0.11) would find other folders. If `HOME` is unset,
+//! it uses the home from the user database. If that has no entry either, as in a container with an arbitrary user ID, it fails
+//! even when the XDG variable is set.
 
 use std::ffi::OsString;
 use std::io::{self, Read as _, Write as _};
@@ -10,6 +14,9 @@ use std::time::UNIX_EPOCH;
 
 use cap_std::ambient_authority;
 use cap_std::fs::{Dir, File, Metadata, OpenOptions};
+
+/// The name of our folder in each base directory.
+const PROGRAM: &str = "kubectl-chain";
 
 /// The folder for data of this program: in `$XDG_DATA_HOME`, else in `$HOME/.local/share`. None for a user without a home.
 pub fn data_of_user(variable: impl Fn(&str) -> Option<OsString>) -> Option<PathBuf> {
@@ -31,7 +38,19 @@ pub fn of_user(
     let home = || absolute("HOME").filter(|home| home.parent().is_some() && home.is_dir());
     absolute(base)
         .or_else(|| home().map(|home| home.join(in_home)))
-        .map(|base| base.join("kubectl-chain"))
+        .map(|base| base.join(PROGRAM))
+}
+
+/// The folder that contains `grants.json`. Unlike [`of_user`], it accepts a relative path and a home that does not exist yet,
+/// because users may have stored grants there.
+pub fn grants_of_user(variable: impl Fn(&str) -> Option<OsString>) -> Option<PathBuf> {
+    let path = |name: &str| {
+        variable(name)
+            .filter(|value| !value.is_empty())
+            .map(PathBuf::from)
+    };
+    let base = path("XDG_CONFIG_HOME").or_else(|| Some(path("HOME")?.join(".config")))?;
+    Some(base.join(PROGRAM))
 }
 
 /// Opens a folder.

@@ -7,6 +7,7 @@
 
 use std::collections::BTreeMap;
 
+use plugin_yaml::json_pointer;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
@@ -179,7 +180,7 @@ impl Bundle {
                 Some(known) if known == check => {}
                 _ if intact => {
                     return Err(changed(
-                        &format!("/checks/{}", escape(path)),
+                        &format!("/checks/{}", json_pointer::escape(path)),
                         "this checksum was changed after the export",
                     ));
                 }
@@ -190,7 +191,7 @@ impl Bundle {
         if let Some(path) = checks.keys().find(|path| !found.contains_key(*path)) {
             return Err(if intact {
                 changed(
-                    &format!("/checks/{}", escape(path)),
+                    &format!("/checks/{}", json_pointer::escape(path)),
                     "this checksum was added after the export",
                 )
             } else {
@@ -242,7 +243,11 @@ fn leaf_checksums(tree: &Value) -> BTreeMap<String, String> {
         match value {
             Value::Object(map) if !map.is_empty() => {
                 for (key, value) in map {
-                    walk(&format!("{path}/{}", escape(key)), value, into);
+                    walk(
+                        &format!("{path}/{}", json_pointer::escape(key)),
+                        value,
+                        into,
+                    );
                 }
             }
             Value::Array(list) if !list.is_empty() => {
@@ -260,11 +265,6 @@ fn leaf_checksums(tree: &Value) -> BTreeMap<String, String> {
     let mut into = BTreeMap::new();
     walk("", tree, &mut into);
     into
-}
-
-/// A key as a part of a JSON pointer (RFC 6901).
-fn escape(key: &str) -> String {
-    key.replace('~', "~0").replace('/', "~1")
 }
 
 #[cfg(test)]

@@ -5,13 +5,13 @@
 //! edit that would change nothing, or that refers to something absent, is an error. Raft and BFT take
 //! one consenter more or less at a time: make one change for each.
 
+use chain_plugin_sdk::duration;
 use fabric_proto::Message;
 use fabric_proto::configuration::{
     BatchTimeout, ConfigGroup, ConfigValue, ConsensusState, ConsensusType, OrdererAddresses,
 };
 use fabric_proto::prost::DecodeError;
 
-use crate::duration;
 use crate::model::{AnchorPeer, BatchSize, Organization, Release};
 use crate::tree::{
     ADMINS, APPLICATION, CHANNEL, ORDERER, TreeError, addresses, anchor_peers,
@@ -246,7 +246,7 @@ fn change_endpoints(
 
 /// Sets the longest wait for a block to fill.
 pub fn set_batch_timeout(root: &mut ConfigGroup, timeout: &str) -> Result<(), EditError> {
-    if duration::parse(timeout).is_none_or(|length| length == 0) {
+    if duration::parse(timeout).is_none_or(|length| length.is_zero()) {
         return Err(EditError::Value {
             field: "batch timeout",
             found: timeout.to_owned(),

@@ -1,7 +1,7 @@
 //! Block 0 of a channel, exactly as `configtxgen` makes it.
 //!
 //! All orderers and peers of a channel must get the same bytes of this block; nonce and time are in
-//! it, so they are handed in (or derived) and the block can be made again from the same inputs.
+//! it, so they are handed in and the block can be made again from the same inputs.
 
 use fabric_proto::Message;
 use fabric_proto::common::{
@@ -10,7 +10,6 @@ use fabric_proto::common::{
     Timestamp,
 };
 use fabric_proto::configuration::{Config, ConfigEnvelope, ConfigGroup};
-use sha2::{Digest, Sha256};
 
 use crate::block::{block_data_hash, transaction_id};
 use crate::model::{Channel, Release};
@@ -26,25 +25,6 @@ pub struct Seed {
     pub nonce: [u8; NONCE_LEN],
     /// Seconds since 1970, the time of making; nobody checks that either.
     pub timestamp: i64,
-}
-
-impl Seed {
-    /// A seed that follows from the configuration and a time: for tools that must give the same
-    /// block when they run again.
-    pub fn derived(channel_id: &str, group: &ConfigGroup, timestamp: i64) -> Self {
-        let hash = Sha256::new()
-            .chain_update(b"genesis block nonce\0")
-            .chain_update(channel_id.as_bytes())
-            .chain_update([0])
-            .chain_update(timestamp.to_be_bytes())
-            .chain_update(group.encode_to_vec())
-            .finalize();
-        let mut nonce = [0; NONCE_LEN];
-        for (to, from) in nonce.iter_mut().zip(hash) {
-            *to = from;
-        }
-        Self { nonce, timestamp }
-    }
 }
 
 /// Form of the block's metadata; both work with either line of releases.

@@ -133,11 +133,6 @@ fn signature_header_json(header: &SignatureHeader) -> Result<Value, BlockError> 
     Ok(json!({"creator": creator, "nonce": bytes(&header.nonce)}))
 }
 
-/// Payload of a block of configuration.
-pub fn config_envelope_json(envelope: &ConfigEnvelope) -> Result<Value, BlockError> {
-    configuration_json(envelope, 0)
-}
-
 fn configuration_json(envelope: &ConfigEnvelope, depth: usize) -> Result<Value, BlockError> {
     let config = match &envelope.config {
         None => Value::Null,

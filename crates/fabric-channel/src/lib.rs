@@ -22,7 +22,6 @@
 pub use fabric_proto as proto;
 
 pub mod block;
-pub mod duration;
 pub mod edit;
 pub mod genesis;
 pub mod json;

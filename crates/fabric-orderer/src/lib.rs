@@ -14,7 +14,6 @@
 )]
 
 pub mod descriptor;
-pub mod duration;
 pub mod options;
 pub mod pod;
 

@@ -1,16 +1,19 @@
 //! Options of the consensus plugins: their schemas, and checks before they go into a channel, where a wrong value would stop
 //! every orderer.
 
-use chain_plugin_sdk::Diagnostics;
+use std::time::Duration;
+
+use chain_plugin_sdk::{Diagnostics, duration};
 use fabric_service::fault::{refuse, refuse_with};
 use serde_json::{Value, json};
 
-use crate::duration;
+/// The schema pattern of a duration option: numbers with units, without a sign.
+pub const DURATION_PATTERN: &str = r"^([0-9]+(\.[0-9]+)?(ns|us|ms|s|m|h))+$";
 
 /// The schema of an option that is a duration. It only applies to channels that are created later.
 pub fn duration_option(default: &str, description: &str) -> Value {
     json!({
-        "type": "string", "pattern": duration::PATTERN, "default": default,
+        "type": "string", "pattern": DURATION_PATTERN, "default": default,
         "description": format!("{description}; applies only to new channels"),
     })
 }
@@ -31,14 +34,14 @@ pub fn boolean_option(default: bool, description: &str) -> Value {
     })
 }
 
-/// Nanoseconds of the option `name`, which must be a duration above zero.
-pub fn positive_duration(name: &str, text: &str) -> Result<u64, Diagnostics> {
-    match duration::nanoseconds(text) {
-        Some(0) => {
+/// Parses the option `name`, which must be a duration above zero.
+pub fn positive_duration(name: &str, text: &str) -> Result<Duration, Diagnostics> {
+    match duration::parse(text) {
+        Some(Duration::ZERO) => {
             let message = format!("option `{name}` is {text}, but must be greater than zero");
             Err(refuse("option", &pointer(name), message))
         }
-        Some(some) => Ok(some),
+        Some(length) => Ok(length),
         None => Err(refuse_with(
             "option",
             &pointer(name),
@@ -58,7 +61,10 @@ pub fn positive(name: &str, value: u64) -> Result<(), Diagnostics> {
 }
 
 /// The option `less` must not be above the option `more`; each with its value and how it is shown.
-pub fn not_above(less: (&str, u64, &str), more: (&str, u64, &str)) -> Result<(), Diagnostics> {
+pub fn not_above<T: PartialOrd>(
+    less: (&str, T, &str),
+    more: (&str, T, &str),
+) -> Result<(), Diagnostics> {
     if less.1 > more.1 {
         let message = format!(
             "option `{}` ({}) must not be greater than option `{}` ({})",

@@ -42,13 +42,4 @@ impl Release {
     pub const fn system_channel(self) -> bool {
         matches!(self, Self::V1_4)
     }
-
-    /// Names of releases from this one on.
-    pub fn and_later(self) -> Vec<String> {
-        Self::ALL
-            .into_iter()
-            .filter(|it| *it >= self)
-            .map(|it| it.name().to_owned())
-            .collect()
-    }
 }

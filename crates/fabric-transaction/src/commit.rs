@@ -1,6 +1,6 @@
 //! Finds out what became of a transaction.
 
-use fabric_proto::peer::{FilteredBlock, ProcessedTransaction, TxValidationCode};
+use fabric_proto::peer::{FilteredBlock, TxValidationCode};
 use thiserror::Error;
 
 use crate::failure::Verdict;
@@ -64,14 +64,6 @@ pub fn check(code: i32) -> Result<(), InvalidTransaction> {
     } else {
         Err(InvalidTransaction { code })
     }
-}
-
-/// Whether a transaction that was looked up (qscc) changed the state.
-///
-/// # Errors
-/// Its code with the meaning.
-pub fn check_processed(transaction: &ProcessedTransaction) -> Result<(), InvalidTransaction> {
-    check(transaction.validation_code)
 }
 
 /// The name of a validation code, as Fabric's tools print it.

@@ -12,14 +12,15 @@
 //! Run `kubectl chain plugin new` to create a project. In the repository, `docs/guides/write-a-plugin.md` is the guide,
 //! `docs/reference/contract.md` is the reference, and `sample-plugins/` has complete plugins.
 //!
-//! With `default-features = false`, the crate contains only the JSON types that the host and plugins exchange:
+//! With `default-features = false`, the crate contains the JSON types that the host and plugins exchange:
 //! [`backup`], [`change`], [`companion_files`], [`descriptor`], [`health`], [`metrics`], [`observe`], [`quorum`],
-//! [`repair`] and [`spec`].
+//! [`repair`] and [`spec`]. It also contains the [`duration`] parser.
 
 pub mod backup;
 pub mod change;
 pub mod companion_files;
 pub mod descriptor;
+pub mod duration;
 pub mod health;
 pub mod metrics;
 pub mod observe;

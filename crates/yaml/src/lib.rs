@@ -8,6 +8,8 @@
 //! ignored, `yes` is a boolean. Merge keys work, and merged entries keep the position where they were written. Aliases share
 //! their node instead of copying it. Files that would become too large by aliases are refused, so that every walk over a tree
 //! ends soon.
+//!
+//! `granit-parser` parses the syntax. This crate builds the tree itself, because the serde YAML crates discard the text of scalars.
 
 #![cfg_attr(
     test,
@@ -18,6 +20,8 @@
         clippy::indexing_slicing
     )
 )]
+
+pub mod json_pointer;
 
 mod build;
 mod fault;
@@ -232,7 +236,7 @@ impl Node {
         let mut found = None;
         let mut node = self;
         for part in pointer.split('/').skip(1) {
-            let part = part.replace("~1", "/").replace("~0", "~");
+            let part = json_pointer::unescape(part);
             let below = match &node.kind {
                 Kind::Map(entries) => {
                     let entry = entries.iter().find(|entry| entry.key == part);

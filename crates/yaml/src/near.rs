@@ -9,38 +9,14 @@ pub fn near<'a>(word: &str, known: impl IntoIterator<Item = &'a str>) -> Option<
     near.min().map(|(_, known)| known)
 }
 
-/// Damerau-Levenshtein distance (optimal string alignment): letters to add, remove, change or swap with the next. Ignores case.
-fn edit_distance(one: &str, other: &str) -> usize {
-    let lower =
-        |text: &str| -> Vec<char> { text.chars().map(|c| c.to_ascii_lowercase()).collect() };
-    let (one, other) = (lower(one), lower(other));
-    // No known word is that long, and the computation would take long.
-    if one.len() > 64 {
-        return one.len();
+/// Counts the letters to add, remove, change or swap with the next letter (optimal string alignment). Ignores ASCII case.
+fn edit_distance(word: &str, known: &str) -> usize {
+    // No known word is that long, and the computation takes quadratic time.
+    let length = word.chars().count();
+    if length > 64 {
+        return length;
     }
-    let mut before: Vec<usize> = Vec::new();
-    let mut last: Vec<usize> = (0..=other.len()).collect();
-    for (row, letter) in one.iter().enumerate() {
-        let mut next = vec![row + 1];
-        for (column, wanted) in other.iter().enumerate() {
-            let at =
-                |line: &[usize], column: usize| line.get(column).copied().unwrap_or(usize::MAX / 2);
-            let changed = at(&last, column) + usize::from(letter != wanted);
-            let mut cost = changed
-                .min(at(&last, column + 1) + 1)
-                .min(at(&next, column) + 1);
-            let swapped = row > 0
-                && column > 0
-                && one.get(row - 1) == Some(wanted)
-                && other.get(column - 1) == Some(letter);
-            if swapped {
-                cost = cost.min(at(&before, column - 1) + 1);
-            }
-            next.push(cost);
-        }
-        before = std::mem::replace(&mut last, next);
-    }
-    last.last().copied().unwrap_or(one.len())
+    strsim::osa_distance(&word.to_ascii_lowercase(), &known.to_ascii_lowercase())
 }
 
 #[cfg(test)]

@@ -10,6 +10,7 @@ use super::{ChainStatus, Fault, NodeStatus, repair_command};
 use crate::cluster::error::one_line;
 use crate::cluster::live::is_terminating;
 use crate::cluster::object_api::show_object;
+use crate::cluster::readiness;
 use crate::cluster::reasons::list;
 use crate::cluster::vaults;
 use crate::spec::Stopped;
@@ -186,11 +187,10 @@ impl RecordedChain<'_> {
                 node.status,
                 node.why.as_deref().unwrap_or_default()
             );
-            let errors = ["ErrImagePull", "ImagePullBackOff", "InvalidImageName"];
             let command = revision?.command.as_ref()?.name.split(' ').next()?;
             let follows_change = self.head.revision > 1 && ["apply", "set"].contains(&command);
             let rollback = suggest!("rollback", self.head.chain).in_namespace(self.home);
-            (follows_change && errors.iter().any(|error| reason.contains(error)))
+            (follows_change && readiness::is_image_pull_error(&reason))
                 .then(|| format!("if the last change set this image, run: {rollback}"))
         })
     }

@@ -22,7 +22,6 @@ use std::time::Duration;
 
 use anyhow::{Context as _, bail};
 use clap::{ArgMatches, Args, ValueEnum};
-use serde_json::Value;
 
 pub use self::cluster::{FailedRevision, ready_nodes};
 use self::free_values::TakenValues;
@@ -182,7 +181,7 @@ pub async fn amend(
     match amendment {
         Amendment::Spec(patch) | Amendment::Stop(patch) => {
             let mut spec = serde_json::to_value(&file.spec)?;
-            merge_patch(&mut spec, patch);
+            json_patch::merge(&mut spec, patch);
             file.spec = serde_json::from_value(spec)
                 .context("this change makes the chain's spec invalid")?;
         }
@@ -246,26 +245,6 @@ fn stored_request(
     let mut catalog = context.catalog.clone();
     let resolved = resolve_pinned(Inputs { loaded, namespace }, &mut catalog)?;
     ResolvedRequest::new(context, resolved, change)
-}
-
-/// JSON merge patch: objects are merged, null deletes, all else is replaced.
-fn merge_patch(target: &mut Value, patch: &Value) {
-    let Value::Object(patch) = patch else {
-        *target = patch.clone();
-        return;
-    };
-    if !target.is_object() {
-        *target = Value::Object(serde_json::Map::new());
-    }
-    if let Value::Object(target) = target {
-        for (key, value) in patch {
-            if value.is_null() {
-                target.remove(key);
-            } else {
-                merge_patch(target.entry(key.clone()).or_insert(Value::Null), value);
-            }
-        }
-    }
 }
 
 impl Change {

@@ -19,13 +19,8 @@ pub type Grants = BTreeMap<String, BTreeSet<String>>;
 
 /// The user's file: `$XDG_CONFIG_HOME/kubectl-chain/grants.json`, else below `$HOME/.config`.
 pub fn file() -> Option<PathBuf> {
-    let set = |name: &str| {
-        std::env::var_os(name)
-            .filter(|value| !value.is_empty())
-            .map(PathBuf::from)
-    };
-    let base = set("XDG_CONFIG_HOME").or_else(|| set("HOME").map(|home| home.join(".config")))?;
-    Some(base.join("kubectl-chain").join("grants.json"))
+    own_folder::grants_of_user(|name| std::env::var_os(name))
+        .map(|folder| folder.join("grants.json"))
 }
 
 /// The content of `grants.json`, by the plugin's digest: another build of a plugin needs a grant of its own.

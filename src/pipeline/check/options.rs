@@ -98,7 +98,7 @@ fn external_references(value: &Value, path: &str, found: &mut Vec<(String, Strin
     match value {
         Value::Object(map) => {
             for (key, value) in map {
-                let here = format!("{path}/{}", key.replace('~', "~0").replace('/', "~1"));
+                let here = format!("{path}/{}", plugin_yaml::json_pointer::escape(key));
                 if let ("$ref" | "$dynamicRef", Some(target)) = (key.as_str(), value.as_str())
                     && !target.starts_with('#')
                 {

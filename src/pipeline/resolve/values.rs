@@ -9,6 +9,8 @@ mod shape;
 
 use std::collections::BTreeMap;
 
+use plugin_yaml::json_pointer;
+
 use crate::spec::host::invalid_host;
 use crate::spec::image::{invalid_image_prefix, invalid_image_reference};
 use crate::spec::labels::{invalid_label_key, invalid_label_value};
@@ -105,7 +107,7 @@ impl ExplicitValues<'_> {
 
     fn labels(&self, pointer: &str, labels: &BTreeMap<String, String>) -> Result<(), SpecError> {
         for (key, value) in labels {
-            let pointer = format!("{pointer}/{}", escaped(key));
+            let pointer = format!("{pointer}/{}", json_pointer::escape(key));
             self.refuse_if(&pointer, || invalid_label_key(key))?;
             self.refuse_value(&pointer, value, || invalid_label_value(value))?;
         }
@@ -119,7 +121,7 @@ impl ExplicitValues<'_> {
     ) -> Result<(), SpecError> {
         let own = labels.keys().find(|key| key.starts_with(HOST_DOMAIN));
         own.map_or(Ok(()), |key| {
-            let pointer = format!("{pointer}/{}", escaped(key));
+            let pointer = format!("{pointer}/{}", json_pointer::escape(key));
             self.refuse_if(&pointer, || {
                 Some(format!("labels under {HOST_DOMAIN} are reserved; use your own prefix, e.g. example.com/team"))
             })
@@ -128,7 +130,7 @@ impl ExplicitValues<'_> {
 
     fn annotations(&self, pointer: &str, all: &BTreeMap<String, String>) -> Result<(), SpecError> {
         for key in all.keys() {
-            let pointer = format!("{pointer}/{}", escaped(key));
+            let pointer = format!("{pointer}/{}", json_pointer::escape(key));
             self.refuse_if(&pointer, || {
                 if key.starts_with(HOST_DOMAIN) && key != KEEP {
                     return Some(format!(
@@ -182,11 +184,6 @@ impl ExplicitValues<'_> {
     }
 }
 
-/// A key as a part of a JSON pointer.
-fn escaped(key: &str) -> String {
-    key.replace('~', "~0").replace('/', "~1")
-}
-
 /// A JSON pointer as people write it: `placement.tolerations[0].effect`.
 fn key(pointer: &str) -> String {
     let mut text = String::new();
@@ -197,7 +194,7 @@ fn key(pointer: &str) -> String {
             if !text.is_empty() {
                 text.push('.');
             }
-            text.push_str(&part.replace("~1", "/").replace("~0", "~"));
+            text.push_str(&json_pointer::unescape(part));
         }
     }
     text

@@ -223,7 +223,7 @@ impl Network {
     /// What a plugin refuses.
     pub fn amend(&mut self, patch: &Value) -> Result<(), Diagnostics> {
         let mut kinds = self.spec.kinds.clone();
-        merge(&mut kinds, patch);
+        json_patch::merge(&mut kinds, patch);
         self.change(&kinds)
     }
 
@@ -544,21 +544,3 @@ impl Network {
     }
 }
 
-/// A merge patch (RFC 7386).
-fn merge(to: &mut Value, patch: &Value) {
-    let Value::Object(patch) = patch else {
-        *to = patch.clone();
-        return;
-    };
-    if !to.is_object() {
-        *to = json!({});
-    }
-    let Value::Object(all) = to else { return };
-    for (key, value) in patch {
-        if value.is_null() {
-            all.remove(key);
-        } else {
-            merge(all.entry(key.clone()).or_insert(Value::Null), value);
-        }
-    }
-}

@@ -75,15 +75,6 @@ fn a_system_channel_of_2_5_holds_consortiums_and_the_pointer() {
 }
 
 #[test]
-fn a_derived_seed_follows_the_inputs() {
-    let group = channel_group(&vectors::raft_channel()).unwrap();
-    let seed = Seed::derived("mychannel", &group, 5);
-    assert_eq!(seed, Seed::derived("mychannel", &group, 5));
-    assert_ne!(seed.nonce, Seed::derived("mychannel", &group, 6).nonce);
-    assert_ne!(seed.nonce, Seed::derived("mychannel2", &group, 5).nonce);
-}
-
-#[test]
 fn what_cannot_be_built_says_why() {
     let seed = Seed {
         nonce: [0; NONCE_LEN],

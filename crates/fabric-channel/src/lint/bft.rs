@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use chain_plugin_sdk::duration;
 use fabric_identity::Certificate;
 use fabric_proto::Message;
 use fabric_proto::configuration::{ConfigGroup, Consenter, Orderers, smartbft};
@@ -14,7 +15,6 @@ use super::capability::LEVEL_NO_GLOBAL;
 use super::certificate::{Authorities, readable};
 use super::consensus::{ConsenterEntry, msp_config};
 use super::{Linter, Severity, path_of};
-use crate::duration;
 use crate::model::Release;
 use crate::tree::{ORDERER, bft_quorum};
 
@@ -192,7 +192,7 @@ impl Linter<'_> {
             ),
             ("collect_timeout", &options.collect_timeout),
         ] {
-            match duration::parse(text).filter(|length| *length > 0) {
+            match duration::parse(text).filter(|length| !length.is_zero()) {
                 Some(length) => {
                     lengths.insert(name, length);
                 }

@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use chain_plugin_sdk::duration;
 use fabric_identity::Certificate;
 use fabric_identity::check::{self, ChainError};
 use fabric_identity::validity::ValidityState;
@@ -15,7 +16,6 @@ use super::capability::LEVEL_NO_GLOBAL;
 use super::certificate::{Authorities, first, readable};
 use super::organization::{is_host, split_address};
 use super::{Linter, Severity, path_of};
-use crate::duration;
 use crate::model::Release;
 use crate::tree::{CONSORTIUMS, ORDERER};
 
@@ -141,7 +141,7 @@ impl Linter<'_> {
             Some("election_tick, heartbeat_tick and max_inflight_blocks must not be 0")
         } else if options.election_tick <= options.heartbeat_tick {
             Some("election_tick must be greater than heartbeat_tick")
-        } else if duration::parse(&options.tick_interval).is_none_or(|length| length == 0) {
+        } else if duration::parse(&options.tick_interval).is_none_or(|length| length.is_zero()) {
             Some("tick_interval must be a positive duration")
         } else {
             None

@@ -1,11 +1,11 @@
 //! Values of the root and of the orderers that every channel needs.
 
+use chain_plugin_sdk::duration;
 use fabric_proto::configuration::{
     BatchSize, BatchTimeout, BlockDataHashingStructure, ConfigGroup, HashingAlgorithm,
 };
 
 use super::{Linter, Severity, path_of};
-use crate::duration;
 use crate::tree::{CHANNEL, ORDERER};
 
 impl Linter<'_> {
@@ -98,7 +98,7 @@ impl Linter<'_> {
 
     fn batch_timeout(&mut self, path: &str, timeout: &str) {
         let path = format!("{path}/BatchTimeout");
-        match duration::parse(timeout) {
+        match duration::parse(timeout).map(|length| length.as_nanos()) {
             None | Some(0) => self.wrong(
                 "batch-timeout",
                 path,

@@ -1,5 +1,6 @@
 //! What a package holds: where a chaincode server listens, an image, or an archive of sources.
 
+use chain_plugin_sdk::duration;
 use serde::{Deserialize, Serialize};
 
 use super::{PackageError, gzip, json, tar};
@@ -119,7 +120,9 @@ impl Connection {
         if !self.address.contains("{{") && !is_host_and_port(&self.address) {
             return bad("address", &self.address, "host:port");
         }
-        if !self.dial_timeout.contains("{{") && !is_duration(&self.dial_timeout) {
+        if !self.dial_timeout.contains("{{")
+            && duration::parse_saturating(&self.dial_timeout).is_none()
+        {
             return bad(
                 "dial_timeout",
                 &self.dial_timeout,
@@ -332,29 +335,4 @@ fn is_host_and_port(address: &str) -> bool {
             && port.bytes().all(|byte| byte.is_ascii_digit())
             && port.parse::<u16>().is_ok_and(|port| port != 0)
     })
-}
-
-/// A duration as Go's `ParseDuration` takes it: numbers with units, and nothing negative here.
-fn is_duration(text: &str) -> bool {
-    let mut rest = text;
-    if rest.is_empty() {
-        return false;
-    }
-    while !rest.is_empty() {
-        let number = rest
-            .find(|c: char| !c.is_ascii_digit() && c != '.')
-            .unwrap_or(rest.len());
-        let (digits, behind) = rest.split_at_checked(number).unwrap_or_default();
-        let units = ["ns", "us", "µs", "ms", "s", "m", "h"];
-        let end = behind
-            .find(|c: char| c.is_ascii_digit())
-            .unwrap_or(behind.len());
-        let (unit, next) = behind.split_at_checked(end).unwrap_or_default();
-        let dots = digits.matches('.').count();
-        if digits.len() <= dots || dots > 1 || !units.contains(&unit) {
-            return false;
-        }
-        rest = next;
-    }
-    true
 }

@@ -85,7 +85,7 @@ pub fn check(definition: &[u8]) -> Result<(), IndexFault> {
 }
 
 fn pointer(key: &str) -> String {
-    format!("/{}", key.replace('~', "~0").replace('/', "~1"))
+    format!("/{}", plugin_yaml::json_pointer::escape(key))
 }
 
 /// Checks what stands under `index`.

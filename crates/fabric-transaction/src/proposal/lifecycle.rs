@@ -8,9 +8,8 @@
 use fabric_proto::Message;
 use fabric_proto::peer::{
     ApproveChaincodeDefinitionForMyOrgArgs, ChaincodeType, CheckCommitReadinessArgs,
-    CommitChaincodeDefinitionArgs, GetInstalledChaincodePackageArgs, InstallChaincodeArgs,
-    QueryApprovedChaincodeDefinitionArgs, QueryChaincodeDefinitionArgs,
-    QueryChaincodeDefinitionsArgs, QueryInstalledChaincodeArgs, QueryInstalledChaincodesArgs,
+    CommitChaincodeDefinitionArgs, InstallChaincodeArgs, QueryApprovedChaincodeDefinitionArgs,
+    QueryChaincodeDefinitionArgs, QueryInstalledChaincodeArgs, QueryInstalledChaincodesArgs,
 };
 
 use super::Call;
@@ -55,15 +54,6 @@ pub fn installed_package(package_id: &str) -> Call {
     call("", "QueryInstalledChaincode", &argument)
 }
 
-/// Gets an installed package back: a
-/// [`GetInstalledChaincodePackageResult`](fabric_proto::peer::GetInstalledChaincodePackageResult).
-pub fn fetch_package(package_id: &str) -> Call {
-    let argument = GetInstalledChaincodePackageArgs {
-        package_id: package_id.to_owned(),
-    };
-    call("", "GetInstalledChaincodePackage", &argument)
-}
-
 /// Approves a definition for the organisation of the peer that is asked. A transaction; its result is empty.
 pub fn approve(channel: &str, definition: &ApproveChaincodeDefinitionForMyOrgArgs) -> Call {
     call(channel, "ApproveChaincodeDefinitionForMyOrg", definition)
@@ -87,16 +77,6 @@ pub fn committed(channel: &str, name: &str) -> Call {
         name: name.to_owned(),
     };
     call(channel, "QueryChaincodeDefinition", &argument)
-}
-
-/// Asks for all committed definitions: a
-/// [`QueryChaincodeDefinitionsResult`](fabric_proto::peer::QueryChaincodeDefinitionsResult).
-pub fn all_committed(channel: &str) -> Call {
-    call(
-        channel,
-        "QueryChaincodeDefinitions",
-        &QueryChaincodeDefinitionsArgs {},
-    )
 }
 
 /// Asks what the organisation of the peer has approved, at a sequence or (0) the newest: a

@@ -150,10 +150,6 @@ fn lifecycle_calls_take_a_function_and_a_message() {
     assert_eq!(lifecycle::installed().args[1], b"");
     for (call, function) in [
         (lifecycle::installed_package("p"), "QueryInstalledChaincode"),
-        (
-            lifecycle::fetch_package("p"),
-            "GetInstalledChaincodePackage",
-        ),
         (lifecycle::committed("c", "p"), "QueryChaincodeDefinition"),
     ] {
         assert_eq!(args(&call), [function, "\n\u{1}p"]);

@@ -21,7 +21,7 @@ impl Path<'_> {
         match self {
             Self::Root => String::new(),
             Self::Key(above, key) => {
-                let key = key.replace('~', "~0").replace('/', "~1");
+                let key = crate::json_pointer::escape(key);
                 format!("{}/{key}", above.pointer())
             }
             Self::Index(above, index) => format!("{}/{index}", above.pointer()),
@@ -68,7 +68,7 @@ impl DeserializeError {
     pub fn field(&self) -> String {
         let mut field = String::new();
         for part in self.pointer.split('/').skip(1) {
-            let part = part.replace("~1", "/").replace("~0", "~");
+            let part = crate::json_pointer::unescape(part);
             if part.bytes().all(|byte| byte.is_ascii_digit()) {
                 let _ = write!(field, "[{part}]");
             } else {

@@ -12,6 +12,7 @@ use fabric_service::extra::{Chaincode, Collection, CollectionEndorsement};
 use fabric_service::fault::{refuse, refuse_with};
 use fabric_transaction::definition::{Definition, InvalidDefinition};
 use fabric_transaction::package::{Index, check_index};
+use plugin_yaml::json_pointer;
 
 /// An example of a signature policy, for hints.
 const POLICY_EXAMPLE: &str =
@@ -69,7 +70,11 @@ pub fn index_faults(about: &Chaincode, path: &str) -> Vec<(String, String)> {
             let Err(fault) = check_index(definition.to_string().as_bytes()) else {
                 continue;
             };
-            let path = format!("{path}/indexes/{}{}", escaped(name), fault.pointer());
+            let path = format!(
+                "{path}/indexes/{}{}",
+                json_pointer::escape(name),
+                fault.pointer()
+            );
             faults.push((
                 path,
                 format!("chaincode {}: index {name}: {fault}", about.name),
@@ -85,11 +90,6 @@ pub fn check_indexes(about: &Chaincode, path: &str) -> Result<(), Diagnostics> {
     first.map_or(Ok(()), |(path, message)| {
         Err(refuse_with("indexes", &path, message, INDEX_EXAMPLE))
     })
-}
-
-/// A name as a part of a JSON pointer.
-fn escaped(name: &str) -> String {
-    name.replace('~', "~0").replace('/', "~1")
 }
 
 /// Whether a text is the path of a policy of a channel, from its root.

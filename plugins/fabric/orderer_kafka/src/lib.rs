@@ -19,7 +19,7 @@ use chain_plugin_sdk::descriptor::{Descriptor, Phase};
 use chain_plugin_sdk::{
     CallContext, Diagnostics, Plugin, Provisioned, Rendered, Topology, export_plugin,
 };
-use fabric_orderer::{Pod, descriptor, duration, options};
+use fabric_orderer::{Pod, descriptor, options};
 use fabric_service::descriptor::need;
 use fabric_service::facts::{Brokers, Ordering};
 use fabric_service::{CHAIN, Network, Release, facts, role};
@@ -99,7 +99,7 @@ impl Plugin for Kafka {
     fn descriptor() -> Descriptor {
         let length = |default: &str, description: &str| {
             json!({
-                "type": "string", "pattern": duration::PATTERN, "default": default,
+                "type": "string", "pattern": options::DURATION_PATTERN, "default": default,
                 "description": description,
             })
         };

@@ -1,8 +1,9 @@
 //! Checks the `resources` of containers: requests and limits.
 
+use plugin_yaml::json_pointer;
 use serde_json::Value;
 
-use super::{ExplicitValues, escaped};
+use super::ExplicitValues;
 use crate::spec::SpecError;
 use crate::spec::names::quantity;
 
@@ -21,7 +22,7 @@ pub(super) fn check(
     };
     for kind in ["requests", "limits"] {
         for (name, amount) in amounts(kind) {
-            let pointer = format!("{pointer}/{kind}/{}", escaped(name));
+            let pointer = format!("{pointer}/{kind}/{}", json_pointer::escape(name));
             explicit.refuse_if(&pointer, || {
                 let known = KNOWN.contains(&name.as_str())
                     || name.contains('/')
@@ -40,7 +41,7 @@ pub(super) fn check(
     let limit = |name: &str| resources.get("limits").and_then(|it| it.get(name));
     for (name, wanted) in amounts("requests") {
         let Some(most) = limit(name) else { continue };
-        let pointer = format!("{pointer}/requests/{}", escaped(name));
+        let pointer = format!("{pointer}/requests/{}", json_pointer::escape(name));
         explicit.refuse_if(&pointer, || {
             (number(wanted)? > number(most)?).then(|| {
                 format!(

@@ -117,7 +117,7 @@ impl ExpectedType {
 }
 
 fn below(key: &str, pointer: &str) -> String {
-    format!("/{}{pointer}", key.replace('~', "~0").replace('/', "~1"))
+    format!("/{}{pointer}", plugin_yaml::json_pointer::escape(key))
 }
 
 /// `a, b or c`.

@@ -245,26 +245,16 @@ fn batch(at: &Place<'_>, bft: bool, notes: &mut Notes) -> Result<Map<String, Val
     Ok(options)
 }
 
-/// Whether a text is a length of time as the stack's option has it.
+/// Whether a text is a Go duration that the schema of the stack's options also accepts. The schema allows no sign, no unit
+/// below `ms`, and a period only between digits.
 fn duration(text: &str) -> bool {
-    let mut rest = text;
-    while !rest.is_empty() {
-        let number = rest.trim_start_matches(|c: char| c.is_ascii_digit() || c == '.');
-        let digits = rest.len().saturating_sub(number.len());
-        let shown = rest.get(..digits).unwrap_or_default();
-        let dots = shown.matches('.').count();
-        if shown.is_empty() || dots > 1 || shown.starts_with('.') || shown.ends_with('.') {
-            return false;
-        }
-        let after = ["ms", "s", "m", "h"]
-            .iter()
-            .find_map(|unit| number.strip_prefix(unit));
-        match after {
-            Some(after) => rest = after,
-            None => return false,
-        }
-    }
-    !text.is_empty()
+    let is_digit = |c: char| c.is_ascii_digit();
+    chain_plugin_sdk::duration::parse_saturating(text).is_some()
+        && text.starts_with(is_digit)
+        && !text.ends_with(is_digit)
+        && text
+            .split(is_digit)
+            .all(|part| ["", ".", "ms", "s", "m", "h"].contains(&part))
 }
 
 /// Bytes, as `98 MB`, `512k` or a number.
@@ -481,7 +471,9 @@ mod tests {
         for good in ["2s", "250ms", "1m30s", "1.5s"] {
             assert!(duration(good), "{good}");
         }
-        for bad in ["", "2", "s", "2 s", "1..5s", ".5s", "5.s", "2x", "-2s"] {
+        for bad in [
+            "", "2", "s", "2 s", "1..5s", ".5s", "5.s", "2x", "-2s", "0", "+2s", "1us", "1s.5s",
+        ] {
             assert!(!duration(bad), "{bad}");
         }
         assert_eq!(

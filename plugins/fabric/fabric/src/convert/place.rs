@@ -57,7 +57,7 @@ impl<'a> Place<'a> {
         let entries = self.node.entries().iter();
         entries
             .map(|entry| {
-                let part = entry.key.replace('~', "~0").replace('/', "~1");
+                let part = plugin_yaml::json_pointer::escape(&entry.key);
                 let place = Self {
                     node: &entry.value,
                     file: self.file,

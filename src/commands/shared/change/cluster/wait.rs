@@ -6,7 +6,7 @@ use std::time::Duration;
 use futures::future::try_join_all;
 
 use super::disruption::workload;
-use crate::cluster::{Clusters, watch};
+use crate::cluster::{Clusters, readiness, watch};
 use crate::commands::shared::hooks::subject_of;
 use crate::pipeline::chain_update::Prepared;
 use crate::pipeline::chain_update::draining::is_draining;
@@ -83,8 +83,7 @@ pub(super) async fn wait(
 
 /// Which images the cluster could not pull, as the reason says, and what names others in their place.
 fn image_notes(services: &[ResolvedService], why: &str) -> BTreeSet<String> {
-    let words = ["ImagePullBackOff", "ErrImagePull", "InvalidImageName"];
-    if !words.iter().any(|word| why.contains(word)) {
+    if !readiness::is_image_pull_error(why) {
         return BTreeSet::new();
     }
     let images = services
