@@ -1,7 +1,8 @@
 //! Proxies for the API server and for plugin registries, with the rules of kubectl.
 //!
 //! kubectl follows Go's `golang.org/x/net/http/httpproxy`. The matchers of `kube` and `hyper-util` differ from it in ports,
-//! wildcards and loopback addresses, so this module selects the proxy itself. `hyper-util` implements the proxy protocols.
+//! wildcards and loopback addresses, so this module selects the proxy itself. `hyper-util` and `reqwest` implement the
+//! proxy protocols.
 
 mod no_proxy;
 
@@ -9,12 +10,13 @@ use std::fmt;
 use std::sync::Arc;
 
 use base64::Engine as _;
+use http::uri::Authority;
 use http::{HeaderValue, Uri};
 use hyper_rustls::{HttpsConnector, MaybeHttpsStream, ResolveServerName};
 use hyper_util::client::legacy::connect::HttpConnector;
 use hyper_util::client::legacy::connect::proxy::{SocksV5, Tunnel};
 use hyper_util::rt::TokioIo;
-use percent_encoding::percent_decode_str;
+use percent_encoding::{NON_ALPHANUMERIC, percent_decode_str, percent_encode};
 use tokio::net::TcpStream;
 use tokio_rustls::rustls::ClientConfig;
 use tower::util::BoxCloneSyncService;
@@ -115,6 +117,31 @@ impl Proxy {
         }
         let found = first_set(variables).map(|(name, value)| Self::parse(&value, name));
         found.transpose()
+    }
+
+    /// Returns the proxy's URL for `reqwest`, including the user and password.
+    pub fn url(&self) -> Result<Url, ProxyError> {
+        let scheme = match self.protocol {
+            Protocol::Http => "http",
+            Protocol::Https => "https",
+            // With `socks5`, `reqwest` would resolve host names locally.
+            Protocol::Socks5 => "socks5h",
+        };
+        let login = self.credentials.as_ref().map(|(user, password)| {
+            let encode = |bytes: &[u8]| percent_encode(bytes, NON_ALPHANUMERIC).to_string();
+            format!("{}:{}@", encode(user), encode(password))
+        });
+        let address = self.address.authority().map_or("", Authority::as_str);
+        let url = format!("{scheme}://{}{address}", login.unwrap_or_default());
+        Url::parse(&url).map_err(|_| ProxyError::Invalid(self.setting))
+    }
+
+    /// For a SOCKS proxy with credentials, returns the URL without them. The proxy may accept only anonymous connections.
+    pub fn anonymous_socks_url(&self) -> Option<Url> {
+        let mut proxy = self.clone();
+        proxy.credentials.take()?;
+        let is_socks = matches!(self.protocol, Protocol::Socks5);
+        proxy.url().ok().filter(|_| is_socks)
     }
 
     async fn connect(

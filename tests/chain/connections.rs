@@ -261,6 +261,44 @@ async fn plugin_downloads_follow_the_same_proxy_rules() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn plugin_downloads_use_each_kind_of_proxy() {
+    let client = Client::new().await;
+    let line = format!("plugin install oci://{REMOTE}/team/tool:1");
+    let socks = |needs_password| Handshake::Socks { needs_password };
+    for (handshake, prefix, expected) in [
+        (Handshake::HttpConnect, "ann:p%40ss@", "Basic YW5uOnBAc3M="),
+        (
+            socks(true),
+            "socks5://ann:p%40ss@",
+            "ann:p@ss@api.example.test:443",
+        ),
+        (
+            socks(false),
+            "socks5://ann:hunter2@",
+            "api.example.test:443",
+        ),
+    ] {
+        let proxy = client.relay(handshake).await;
+        let url = format!("{prefix}127.0.0.1:{}", proxy.port);
+        // The download reaches the control plane, whose certificate is not trusted.
+        let errors = client.errors(&line, &[("ALL_PROXY", &url)]);
+        let seen = proxy.take_handshakes();
+        assert!(
+            seen.iter().any(|request| request.contains(expected)),
+            "{seen:?}"
+        );
+        assert!(errors.contains("invalid TLS certificate: "), "{errors}");
+        let name = format!("127.0.0.1:{} (from ALL_PROXY)", proxy.port);
+        assert!(errors.contains(&name), "{errors}");
+    }
+    let errors = client.errors(&line, &[("HTTPS_PROXY", "ftp://ann:hunter2@127.0.0.1")]);
+    assert!(
+        errors.contains("unsupported proxy scheme in HTTPS_PROXY"),
+        "{errors}"
+    );
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn errors_name_the_exec_plugin_and_hide_its_secrets() {
     let mut client = Client::new().await;
     let expired =

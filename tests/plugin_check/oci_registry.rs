@@ -7,6 +7,7 @@ use std::sync::{Arc, Mutex};
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
+use serde_json::Value;
 use sha2::{Digest as _, Sha256};
 
 /// A registry, and the web server that it is at the same time.
@@ -30,19 +31,26 @@ pub struct State {
     pub is_cut: bool,
     /// `METHOD PATH` of all requests.
     pub requests: Vec<String>,
+    /// The `Authorization` headers of all requests that had one.
+    pub authorizations: Vec<String>,
+    /// Each reply is sent once, to the first request whose `METHOD PATH` starts with the string.
+    pub scripted: Vec<(String, Reply)>,
 }
 
 struct Request {
     method: String,
     path: String,
     authorization: String,
+    accept: String,
+    has_length: bool,
     body: Vec<u8>,
 }
 
-struct Reply {
-    status: u16,
-    headers: String,
-    body: Vec<u8>,
+pub struct Reply {
+    pub status: u16,
+    /// Header lines, each with its line ending. `Transfer-Encoding` replaces the default `Content-Length`.
+    pub headers: String,
+    pub body: Vec<u8>,
 }
 
 pub fn digest(bytes: &[u8]) -> String {
@@ -69,6 +77,15 @@ impl OciRegistry {
         change(&mut self.state.lock().unwrap());
     }
 
+    /// Sends this reply once, to the next request whose `METHOD PATH` starts with `request`.
+    pub fn reply_once(&self, request: &str, status: u16, header: &str, body: &[u8]) {
+        let reply = Reply {
+            headers: format!("{header}\r\n"),
+            ..reply(status, body)
+        };
+        self.set(|state| state.scripted.push((request.to_owned(), reply)));
+    }
+
     /// How many requests began so.
     pub fn count(&self, begin: &str) -> usize {
         let state = self.state.lock().unwrap();
@@ -81,15 +98,29 @@ impl OciRegistry {
 fn serve(stream: &TcpStream, state: &Mutex<State>, host: &str) -> Option<()> {
     let request = read(stream)?;
     let mut state = state.lock().unwrap();
-    state
-        .requests
-        .push(format!("{} {}", request.method, request.path));
-    let reply = state.answer(&request, host);
+    let line = format!("{} {}", request.method, request.path);
+    let scripted = state
+        .scripted
+        .iter()
+        .position(|(start, _)| line.starts_with(start));
+    let reply = match scripted {
+        Some(position) => state.scripted.remove(position).1,
+        None => state.answer(&request, host),
+    };
+    state.requests.push(line);
+    if !request.authorization.is_empty() {
+        state.authorizations.push(request.authorization.clone());
+    }
     let is_cut = state.is_cut && request.method == "GET" && request.path.contains("/blobs/");
     drop(state);
     let length = reply.body.len();
+    let framing = if reply.headers.contains("Transfer-Encoding") {
+        String::new()
+    } else {
+        format!("Content-Length: {length}\r\n")
+    };
     let head = format!(
-        "HTTP/1.1 {} x\r\nConnection: close\r\nContent-Length: {length}\r\n{}\r\n",
+        "HTTP/1.1 {} x\r\nConnection: close\r\n{framing}{}\r\n",
         reply.status, reply.headers
     );
     let mut stream = stream;
@@ -111,6 +142,8 @@ fn read(stream: &TcpStream) -> Option<Request> {
         method: words.next()?,
         path: words.next()?,
         authorization: String::new(),
+        accept: String::new(),
+        has_length: false,
         body: Vec::new(),
     };
     loop {
@@ -121,7 +154,11 @@ fn read(stream: &TcpStream) -> Option<Request> {
         };
         match name.to_ascii_lowercase().as_str() {
             "authorization" => value.clone_into(&mut request.authorization),
-            "content-length" => request.body = vec![0; value.parse().ok()?],
+            "accept" => value.clone_into(&mut request.accept),
+            "content-length" => {
+                request.has_length = true;
+                request.body = vec![0; value.parse().ok()?];
+            }
             _ => {}
         }
     }
@@ -165,6 +202,10 @@ impl State {
             };
         }
         let method = request.method.as_str();
+        // Google's registry requires the header even for an empty body.
+        if ["POST", "PUT"].contains(&method) && !request.has_length {
+            return reply(411, b"");
+        }
         if let Some((repository, version)) = path.split_once("/manifests/") {
             let key = |version: &str| format!("{repository}:{version}");
             if method == "PUT" {
@@ -173,7 +214,13 @@ impl State {
                 self.manifests.insert(key(version), body.clone());
                 return reply(201, b"");
             }
-            return found(self.manifests.get(&key(version)));
+            // Like Distribution, the mock hides an index from a client that does not accept its type.
+            let is_accepted = |manifest: &&Vec<u8>| {
+                let manifest: Value = serde_json::from_slice(manifest).unwrap_or_default();
+                let media_type = manifest["mediaType"].as_str().unwrap_or_default();
+                manifest["manifests"].is_null() || request.accept.contains(media_type)
+            };
+            return found(self.manifests.get(&key(version)).filter(is_accepted));
         }
         let Some((_, blob)) = path.split_once("/blobs/") else {
             // Such as the list of what refers to an artefact, which older registries do not have.

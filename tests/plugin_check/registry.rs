@@ -1,6 +1,9 @@
 //! Plugins come from registries, web servers and indexes, whole and as they were meant, or not at all.
 
 use std::os::unix::fs::PermissionsExt as _;
+use std::time::{Duration, Instant};
+
+use serde_json::json;
 
 use super::installed::User;
 use super::oci_registry::{OciRegistry, digest};
@@ -111,6 +114,180 @@ fn a_login_is_that_of_docker() {
     let said = user.fails(&install, 1);
     let expected = format!("cannot get credentials for {address} from docker-credential-none");
     assert!(said.contains(&expected), "{said}");
+
+    // As in Docker, the credential store takes precedence over an entry in `auths`.
+    let config_with_entry = |password: &str| {
+        let auths = json!({address: {"username": "ann", "password": password}});
+        config(&json!({"credsStore": "mock", "auths": auths}).to_string());
+    };
+    config_with_entry("outdated");
+    user.run(&install);
+    let failing_helper = |message: &str| {
+        let script = format!("#!/bin/sh\nread -r _\necho {message}\nexit 1\n");
+        std::fs::write(&helper, script).unwrap();
+    };
+    config_with_entry("secret");
+    failing_helper("credentials not found in native keychain");
+    user.run(&install);
+    failing_helper("the keychain is locked");
+    let errors = user.fails(&install, 1);
+    assert!(
+        errors.contains("failed: the keychain is locked"),
+        "{errors}"
+    );
+}
+
+#[test]
+fn rate_limited_requests_are_retried_within_bounds() {
+    let (user, registry, artefact) = pushed();
+    let limit = |request: &str, seconds: u32| {
+        let body = br#"{"errors": [{"message": "slow down"}]}"#;
+        registry.reply_once(request, 429, &format!("Retry-After: {seconds}"), body);
+    };
+    limit("PUT /v2/team/hostile/manifests/1", 0);
+    user.run(&format!("plugin push good.wasm {artefact}"));
+    assert_eq!(registry.count("PUT /v2/team/hostile/manifests/1"), 3);
+
+    let install = format!("plugin install {artefact}");
+    let manifest = "GET /v2/team/hostile/manifests/1";
+    limit(manifest, 1);
+    let started = Instant::now();
+    assert_eq!(user.run(&install), "plugin/hostile installed\n");
+    assert!(started.elapsed() >= Duration::from_secs(1));
+    assert_eq!(registry.count(manifest), 2);
+
+    limit(manifest, 3600);
+    let errors = user.fails(&install, 1);
+    assert!(
+        errors.contains("429 Too Many Requests: slow down"),
+        "{errors}"
+    );
+    assert!(errors.contains("again in 3600 seconds"), "{errors}");
+    assert_eq!(registry.count(manifest), 3);
+
+    for _ in 0..6 {
+        limit(manifest, 0);
+    }
+    let errors = user.fails(&install, 1);
+    assert!(errors.contains("again later"), "{errors}");
+    assert_eq!(registry.count(manifest), 3 + 5);
+}
+
+#[test]
+fn a_redirect_target_gets_no_credentials() {
+    let (user, registry, artefact) = pushed();
+    registry.set(|state| state.is_closed = true);
+    let auths = json!({&registry.address: {"username": "ann", "password": "secret"}});
+    std::fs::create_dir(user.path(".docker")).unwrap();
+    user.write(
+        ".docker/config.json",
+        json!({"auths": auths}).to_string().as_bytes(),
+    );
+    let storage = OciRegistry::start();
+    let redirect = || {
+        let location = format!("Location: http://{}/blob?key=hunter2", storage.address);
+        registry.reply_once("GET /v2/team/hostile/blobs/", 307, &location, b"");
+    };
+    let install = format!("plugin install {artefact}");
+
+    redirect();
+    storage.reply_once(
+        "GET /blob",
+        200,
+        "Server: storage",
+        &hostile_component("good"),
+    );
+    assert_eq!(user.run(&install), "plugin/hostile installed\n");
+
+    // The session ignores a challenge from the redirect target.
+    redirect();
+    let challenge = format!(
+        "WWW-Authenticate: Bearer realm=\"http://{}/token\"",
+        storage.address
+    );
+    storage.reply_once("GET /blob", 401, &challenge, b"");
+    let log = user.fails(&format!("{install} -v=6"), 1);
+    assert!(log.contains("denied access"), "{log}");
+    assert_eq!(storage.count("GET /blob"), 2);
+    storage.set(|state| assert_eq!(state.authorizations, [""; 0]));
+
+    let request = format!("GET http://{}/blob 401 Unauthorized in ", storage.address);
+    assert!(log.contains(&request), "{log}");
+    assert!(
+        !log.contains("hunter2") && !log.contains("for-ann"),
+        "{log}"
+    );
+}
+
+#[test]
+fn chunked_responses_and_redirects_are_bounded() {
+    let (user, registry) = (User::new(), OciRegistry::start());
+    let install = format!("plugin install oci://{}/tool:1", registry.address);
+    let manifest = "GET /v2/tool/manifests/1";
+    let body = format!("200000\r\n{}\r\n0\r\n\r\n", " ".repeat(0x20_0000));
+    registry.reply_once(manifest, 200, "Transfer-Encoding: chunked", body.as_bytes());
+    let errors = user.fails(&install, 1);
+    assert!(
+        errors.contains("larger than the limit of 1 MiB"),
+        "{errors}"
+    );
+
+    for _ in 0..6 {
+        registry.reply_once(manifest, 302, "Location: 1", b"");
+    }
+    let errors = user.fails(&install, 1);
+    assert!(errors.contains("too many redirects"), "{errors}");
+}
+
+#[test]
+fn a_tag_can_be_an_image_index() {
+    let (user, registry, _) = pushed();
+    let store = |version: &str, manifest: &[u8]| {
+        let key = format!("team/hostile:{version}");
+        registry.set(|state| drop(state.manifests.insert(key, manifest.to_vec())));
+    };
+    let tag_index = |manifests: Value| {
+        let media_type = "application/vnd.oci.image.index.v1+json";
+        let index = json!({"schemaVersion": 2, "mediaType": media_type, "manifests": manifests});
+        store("all", index.to_string().as_bytes());
+        store(
+            &digest(index.to_string().as_bytes()),
+            index.to_string().as_bytes(),
+        );
+        digest(index.to_string().as_bytes())
+    };
+    let repository = format!("oci://{}/team/hostile", registry.address);
+    let install = format!("plugin install {repository}:all");
+    let fails_with = |manifests: Value, expected: &str| {
+        tag_index(manifests);
+        let errors = user.fails(&install, 1);
+        assert!(errors.contains(expected), "{errors}");
+    };
+    let manifest = registry.state.lock().unwrap().manifests["team/hostile:1"].clone();
+    let second_manifest = [manifest.as_slice(), b"\n"].concat();
+    store(&digest(&second_manifest), &second_manifest);
+    store(&digest(b"changed"), &manifest);
+    let plugin = json!({"digest": digest(&manifest)});
+    let second = json!({"digest": digest(&second_manifest), "platform": {"os": "wasip2", "architecture": "wasm"}});
+    let image =
+        json!({"digest": digest(b"image"), "platform": {"os": "linux", "architecture": "amd64"}});
+
+    fails_with(
+        json!([image]),
+        "application/wasm layer (platforms: linux/amd64)",
+    );
+    fails_with(json!([plugin, second]), "found 2 WebAssembly manifests");
+    fails_with(json!([{"digest": digest(b"changed")}]), "digest mismatch");
+    fails_with(json!([{"digest": digest(b"deleted")}]), "is missing");
+    fails_with(json!([{"digest": "../1"}]), "invalid digest: ../1");
+    fails_with(json!(vec![&plugin; 17]), "more than 16 manifests");
+
+    let pinned = tag_index(json!([image, second]));
+    assert_eq!(user.run(&install), "plugin/hostile installed\n");
+    tag_index(json!([plugin]));
+    let output = user.run(&format!("plugin install {repository}@{pinned}"));
+    assert!(output.starts_with("plugin/hostile "), "{output}");
+    assert_eq!(user.run("plugin update"), "plugin/hostile unchanged\n");
 }
 
 #[test]

@@ -1,5 +1,8 @@
-//! Why a plugin cannot be had from, or given to, a place in the network.
+//! Errors of plugin downloads and uploads.
 
+use std::time::Duration;
+
+use serde::Deserialize;
 use url::Url;
 
 use crate::plugin::PluginError;
@@ -60,7 +63,20 @@ pub enum RegistryError {
         /// `: ` and its own words, if it has some.
         said: String,
     },
-    /// The registry wants another user.
+    /// The server still responds with 429 after the retries, or asks for a long delay.
+    #[error(
+        "{host} returned 429 Too Many Requests{message}\nhint: run the same command again {}",
+        retry_after.map_or("later".to_owned(), |delay| format!("in {} seconds", delay.as_secs()))
+    )]
+    RateLimited {
+        /// Host and port.
+        host: String,
+        /// `: ` and the server's message, or empty.
+        message: String,
+        /// The delay that the server asked for, if it was too long to wait.
+        retry_after: Option<Duration>,
+    },
+    /// The registry denies access.
     #[error("{registry} denied access to `{repository}`{said}\nhint: {hint}")]
     Denied {
         /// The registry.
@@ -169,7 +185,26 @@ pub enum RegistryError {
     Plugin(#[from] PluginError),
 }
 
-/// What a server says for itself, as the end of a sentence: one short line, or nothing.
+/// Extracts the message from the JSON or text of an error response, in the format of [`said`]. Ignores HTML.
+pub(super) fn server_message(body: &[u8]) -> String {
+    #[derive(Deserialize)]
+    struct Errors {
+        errors: Vec<OneError>,
+    }
+    #[derive(Deserialize)]
+    struct OneError {
+        message: String,
+    }
+    let errors = serde_json::from_slice::<Errors>(body);
+    let first = errors.ok().and_then(|it| it.errors.into_iter().next());
+    match first {
+        Some(error) => said(&error.message),
+        None if body.starts_with(b"<") => String::new(),
+        None => said(&String::from_utf8_lossy(body)),
+    }
+}
+
+/// Formats text from a server or program as the end of an error message: `: ` and one short line, or an empty string.
 pub(super) fn said(text: &str) -> String {
     const MOST: usize = 200;
     let words: Vec<&str> = text.split_whitespace().collect();
@@ -178,5 +213,19 @@ pub(super) fn said(text: &str) -> String {
         line
     } else {
         format!(": {line}")
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_refusal_is_told_in_the_server_message_the_registry() {
+        let json = br#"{"errors": [{"code": "DENIED", "message": "no\nsuch user"}]}"#;
+        assert_eq!(server_message(json), ": no such user");
+        assert_eq!(server_message(b"busy"), ": busy");
+        assert_eq!(server_message(b"<html>"), "");
+        assert_eq!(server_message(b""), "");
     }
 }

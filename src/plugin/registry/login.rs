@@ -1,219 +1,195 @@
-//! Logins to registries, as `docker login` keeps them: in docker's `config.json`, or with a credential helper that it names.
+//! Finds the credentials that `docker login` stored for a registry.
+//!
+//! `docker_credential` decodes the entries and runs the credential helpers. This module selects the helper or entry, because the
+//! crate differs from Docker there: it prefers `auths` to `credsStore`, and it treats empty strings as values.
 
 use std::collections::BTreeMap;
-use std::io::Write as _;
-use std::path::PathBuf;
-use std::process::{Command, Stdio};
+use std::path::{Path, PathBuf};
 
-use base64::Engine as _;
-use base64::engine::general_purpose::STANDARD;
+use docker_credential::{CredentialRetrievalError, DockerCredential, get_credential_from_reader};
 use serde::Deserialize;
+use serde_json::{Map, Value, json};
 
+use super::docker_hub;
 use super::error::{RegistryError, said};
 
-/// Who the user is for a registry.
+/// The user's credentials for a registry.
 #[derive(Clone, PartialEq, Eq)]
 pub enum Login {
-    /// A name and a password.
+    /// A user name and a password.
     Password {
-        /// Name.
+        /// The user name.
         user: String,
-        /// Password, or a token in its place.
+        /// The password or access token.
         password: String,
     },
-    /// A token for which the registry's own service gives others.
+    /// An OAuth refresh token for the registry's token service.
     IdentityToken(String),
 }
 
-/// Nothing of it is shown.
+/// Hides the credentials.
 impl std::fmt::Debug for Login {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         f.write_str("Login(***)")
     }
 }
 
-/// docker's `config.json`, as far as it is about logins.
+/// The credential settings in Docker's `config.json`.
 #[derive(Default, Deserialize)]
 #[serde(default, rename_all = "camelCase")]
 struct Config {
-    auths: BTreeMap<String, Entry>,
+    auths: BTreeMap<String, Map<String, Value>>,
     cred_helpers: BTreeMap<String, String>,
     creds_store: Option<String>,
 }
 
-#[derive(Default, Deserialize)]
-#[serde(default)]
-struct Entry {
-    auth: Option<String>,
-    username: Option<String>,
-    password: Option<String>,
-    identitytoken: Option<String>,
-}
-
-/// What a credential helper answers.
-#[derive(Deserialize)]
-#[serde(rename_all = "PascalCase")]
-struct HelperAnswer {
-    username: String,
-    secret: String,
-}
-
-/// The login for a registry; none if the user has not logged in there.
+/// Returns the credentials for a registry, or `None` if the user has not logged in.
 ///
 /// # Errors
-/// docker's file cannot be read, or the credential helper fails.
+/// Docker's `config.json` is unreadable or invalid, or the credential helper fails.
 pub fn find(registry: &str) -> Result<Option<Login>, RegistryError> {
-    let Some(path) = config_file() else {
-        return Ok(None);
+    config_file().map_or(Ok(None), |path| find_in(&path, registry))
+}
+
+/// Returns `$DOCKER_CONFIG/config.json` or `$HOME/.docker/config.json`.
+fn config_file() -> Option<PathBuf> {
+    let variable = |name: &str| {
+        let value = std::env::var_os(name).filter(|value| !value.is_empty());
+        value.map(PathBuf::from)
     };
-    let refuse = |why: String| RegistryError::Login {
+    let folder = variable("DOCKER_CONFIG").or_else(|| Some(variable("HOME")?.join(".docker")))?;
+    Some(folder.join("config.json"))
+}
+
+fn find_in(path: &Path, registry: &str) -> Result<Option<Login>, RegistryError> {
+    let invalid = |why: String| RegistryError::Login {
         what: path.display().to_string(),
         registry: registry.to_owned(),
         why,
     };
-    let bytes = match std::fs::read(&path) {
+    let bytes = match std::fs::read(path) {
         Ok(bytes) => bytes,
-        Err(fault) if fault.kind() == std::io::ErrorKind::NotFound => return Ok(None),
-        Err(fault) => return Err(refuse(fault.to_string())),
+        Err(error) if error.kind() == std::io::ErrorKind::NotFound => return Ok(None),
+        Err(error) => return Err(invalid(error.to_string())),
     };
-    let config: Config = serde_json::from_slice(&bytes).map_err(|it| refuse(it.to_string()))?;
-    let mut helpers = config.cred_helpers.iter();
-    let helper = helpers.find(|(key, _)| is_for(key, registry));
-    let store = config.creds_store.as_ref().filter(|it| !it.is_empty());
-    if let Some(helper) = helper.map(|(_, helper)| helper).or(store)
-        && let Some(login) = ask(helper, registry)?
+    let config: Config =
+        serde_json::from_slice(&bytes).map_err(|error| invalid(error.to_string()))?;
+    let helper = setting_for(config.cred_helpers, registry).or(config.creds_store);
+    if let Some(helper) = helper.filter(|name| !name.is_empty())
+        && let Some(login) = from_helper(&helper, registry)?
     {
         return Ok(Some(login));
     }
-    let mut entries = config.auths.into_iter();
-    let entry = entries.find(|(key, _)| is_for(key, registry));
-    entry.map_or(Ok(None), |(_, entry)| entry.login().map_err(refuse))
+    let entry = setting_for(config.auths, registry).unwrap_or_default();
+    from_entry(entry)
+        .map_err(|_| invalid("invalid `auth`: expected USER:PASSWORD in base64".to_owned()))
 }
 
-/// `$DOCKER_CONFIG/config.json`, else that in `$HOME/.docker`.
-fn config_file() -> Option<PathBuf> {
-    let set = |name: &str| {
-        std::env::var_os(name)
-            .filter(|value| !value.is_empty())
-            .map(PathBuf::from)
-    };
-    let folder = set("DOCKER_CONFIG").or_else(|| set("HOME").map(|home| home.join(".docker")))?;
-    Some(folder.join("config.json"))
+fn setting_for<T>(settings: BTreeMap<String, T>, registry: &str) -> Option<T> {
+    let mut settings = settings.into_iter();
+    settings.find_map(|(key, value)| is_for(&key, registry).then_some(value))
 }
 
-/// Whether a key of docker's file means a registry: it may be written as a URL.
+/// Returns whether a key in `config.json`, which is a host or a URL, refers to `registry`.
 fn is_for(key: &str, registry: &str) -> bool {
     let key = key.split_once("://").map_or(key, |(_, rest)| rest);
-    key.split('/').next() == Some(registry)
+    let host = key.split_once('/').map_or(key, |(host, _)| host);
+    docker_hub::api_host(host) == docker_hub::api_host(registry)
 }
 
-impl Entry {
-    fn login(self) -> Result<Option<Login>, String> {
-        let given = |text: Option<String>| text.filter(|text| !text.is_empty());
-        if let Some(token) = given(self.identitytoken) {
-            return Ok(Some(Login::IdentityToken(token)));
-        }
-        if let (Some(user), Some(password)) = (given(self.username), given(self.password)) {
-            return Ok(Some(Login::Password { user, password }));
-        }
-        // A credential helper leaves an entry without anything in it.
-        let Some(auth) = given(self.auth) else {
-            return Ok(None);
-        };
-        let plain = STANDARD.decode(auth.trim()).ok();
-        let plain = plain.and_then(|bytes| String::from_utf8(bytes).ok());
-        let pair = plain.as_deref().and_then(|text| text.split_once(':'));
-        let (user, password) = pair.ok_or("invalid `auth`: expected USER:PASSWORD in base64")?;
-        Ok(Some(Login::Password {
-            user: user.to_owned(),
-            password: password.trim_end_matches('\0').to_owned(),
-        }))
+/// Decodes an entry of `auths`.
+fn from_entry(mut entry: Map<String, Value>) -> Result<Option<Login>, CredentialRetrievalError> {
+    entry.retain(|_, value| value.as_str().is_some_and(|text| !text.is_empty()));
+    if entry.contains_key("username") && entry.contains_key("password") {
+        entry.remove("auth");
+    } else if let Some(Value::String(auth)) = entry.get_mut("auth") {
+        auth.retain(|character| !character.is_whitespace());
     }
+    retrieve(&json!({"auths": {"registry": entry}}), "registry")
 }
 
-/// Asks `docker-credential-HELPER` for a login. None if it has none.
-fn ask(helper: &str, registry: &str) -> Result<Option<Login>, RegistryError> {
-    let program = format!("docker-credential-{helper}");
-    let refuse = |why: String| RegistryError::Login {
-        what: program.clone(),
+/// Runs `docker-credential-HELPER get`.
+fn from_helper(helper: &str, registry: &str) -> Result<Option<Login>, RegistryError> {
+    let failed = |why: &str| RegistryError::Login {
+        what: format!("docker-credential-{helper}"),
         registry: registry.to_owned(),
-        why,
+        why: why.to_owned(),
     };
     if helper.contains(['/', '\\']) {
-        return Err(refuse("invalid credential helper name".to_owned()));
+        return Err(failed("invalid credential helper name"));
     }
-    let mut child = Command::new(&program)
-        .arg("get")
-        .stdin(Stdio::piped())
-        .stdout(Stdio::piped())
-        .stderr(Stdio::piped())
-        .spawn()
-        .map_err(|fault| refuse(fault.to_string()))?;
-    if let Some(mut stdin) = child.stdin.take() {
-        // A helper that does not read says itself what is wrong.
-        let _ = stdin.write_all(registry.as_bytes());
-    }
-    let output = child
-        .wait_with_output()
-        .map_err(|fault| refuse(fault.to_string()))?;
-    let text = String::from_utf8_lossy(&output.stdout);
-    if !output.status.success() {
-        // That nobody has logged in is told by this sentence alone.
-        if text.contains("credentials not found") {
-            return Ok(None);
+    let server = docker_hub::login_server(registry);
+    retrieve(&json!({"credsStore": helper}), server).or_else(|error| match error {
+        CredentialRetrievalError::HelperFailure { stdout, .. } => {
+            // The protocol has no other signal for a missing login.
+            if stdout.contains("credentials not found") {
+                return Ok(None);
+            }
+            Err(failed(&format!("the helper failed{}", said(&stdout))))
         }
-        let why = format!("{}{}", output.status, said(&text));
-        return Err(refuse(why));
-    }
-    // The error of the parser could quote the secret.
-    let answer: HelperAnswer = serde_json::from_str(&text).map_err(|_| {
-        refuse("invalid response: expected JSON with Username and Secret".to_owned())
-    })?;
-    Ok(Some(if answer.username == "<token>" {
-        Login::IdentityToken(answer.secret)
-    } else {
-        Login::Password {
-            user: answer.username,
-            password: answer.secret,
+        CredentialRetrievalError::MalformedHelperResponse => Err(failed(
+            "invalid response: expected JSON with Username and Secret",
+        )),
+        _ => Err(failed(
+            "cannot run the helper\nhint: install the helper in PATH, or remove it from Docker's config.json",
+        )),
+    })
+}
+
+fn retrieve(config: &Value, server: &str) -> Result<Option<Login>, CredentialRetrievalError> {
+    match get_credential_from_reader(config.to_string().as_bytes(), server) {
+        Ok(DockerCredential::IdentityToken(token)) => Ok(Some(Login::IdentityToken(token))),
+        Ok(DockerCredential::UsernamePassword(user, password)) => {
+            let password = password.trim_end_matches('\0').to_owned();
+            Ok(Some(Login::Password { user, password }))
         }
-    }))
+        Err(CredentialRetrievalError::NoCredentialConfigured) => Ok(None),
+        Err(error) => Err(error),
+    }
 }
 
 #[cfg(test)]
 mod tests {
+    use base64::Engine as _;
+    use base64::engine::general_purpose::STANDARD;
+
     use super::*;
 
-    fn entry(json: &str) -> Result<Option<Login>, String> {
-        serde_json::from_str::<Entry>(json).unwrap().login()
+    fn login(config: &Value, registry: &str) -> Result<Option<Login>, String> {
+        let file = tempfile::NamedTempFile::new().unwrap();
+        std::fs::write(&file, config.to_string()).unwrap();
+        find_in(file.path(), registry).map_err(|error| error.to_string())
     }
 
     #[test]
-    fn an_entry_of_dockers_file_is_a_login() {
+    fn entries_of_auths_are_decoded() {
+        let entry = |entry: Value| login(&json!({"auths": {"a": entry}, "credsStore": ""}), "a");
         let ann = Login::Password {
             user: "ann".to_owned(),
             password: "a:b".to_owned(),
         };
         let encoded = STANDARD.encode("ann:a:b");
+        for valid in [
+            json!({"auth": encoded}),
+            json!({"auth": format!("{encoded}\n"), "identitytoken": ""}),
+            json!({"username": "ann", "password": "a:b"}),
+            json!({"username": "ann", "password": "a:b", "auth": "eDp5"}),
+        ] {
+            assert_eq!(entry(valid), Ok(Some(ann.clone())));
+        }
         assert_eq!(
-            entry(&format!(r#"{{"auth": "{encoded}"}}"#)),
-            Ok(Some(ann.clone()))
+            entry(json!({"auth": "eDp5", "identitytoken": "t"})),
+            Ok(Some(Login::IdentityToken("t".to_owned())))
         );
-        assert_eq!(
-            entry(r#"{"username": "ann", "password": "a:b"}"#),
-            Ok(Some(ann.clone()))
-        );
-        let token = Login::IdentityToken("t".to_owned());
-        assert_eq!(
-            entry(r#"{"auth": "eDp5", "identitytoken": "t"}"#),
-            Ok(Some(token))
-        );
-        assert_eq!(entry("{}"), Ok(None));
-        assert!(entry(r#"{"auth": "?"}"#).is_err());
+        assert_eq!(entry(json!({})), Ok(None));
+        assert_eq!(entry(json!({"auth": ""})), Ok(None));
+        let error = entry(json!({"auth": "?"})).unwrap_err();
+        assert!(error.contains("invalid `auth`"), "{error}");
         assert_eq!(format!("{ann:?}"), "Login(***)");
     }
 
     #[test]
-    fn a_registry_is_found_however_docker_wrote_it() {
+    fn a_key_is_a_host_or_a_url() {
         for key in [
             "registry.example:5000",
             "https://registry.example:5000",
@@ -222,5 +198,20 @@ mod tests {
             assert!(is_for(key, "registry.example:5000"), "{key}");
             assert!(!is_for(key, "registry.example"), "{key}");
         }
+    }
+
+    #[test]
+    fn every_name_of_docker_hub_finds_its_login() {
+        let config = json!({"auths": {"https://index.docker.io/v1/": {"auth": "eDp5"}}});
+        for registry in ["docker.io", "index.docker.io", "registry-1.docker.io"] {
+            assert!(login(&config, registry).unwrap().is_some(), "{registry}");
+        }
+        assert_eq!(login(&config, "docker.io.example"), Ok(None));
+    }
+
+    #[test]
+    fn a_helper_name_is_not_a_path() {
+        let error = login(&json!({"credsStore": "../helper"}), "a").unwrap_err();
+        assert!(error.contains("invalid credential helper name"), "{error}");
     }
 }

@@ -3,11 +3,15 @@
 //! Nothing here is done unless the user asks for it by a command of `kubectl chain plugin`: no chain's record or file makes this
 //! program load anything.
 
+mod challenge;
+mod docker_hub;
 pub mod error;
 pub mod http;
+mod image_index;
 pub mod index;
-pub mod login;
+mod login;
 pub mod oci;
+mod reference;
 mod session;
 pub mod signatures;
 pub mod source;

@@ -12,6 +12,7 @@ use serde::{Deserialize, Serialize};
 
 use super::error::RegistryError;
 use super::http::{HttpClient, read};
+use super::image_index::ImageIndex;
 use super::session::Session;
 use super::source::OciReference;
 use crate::plugin::component::{Interfaces, Plugin, digest_of};
@@ -19,6 +20,11 @@ use crate::plugin::limits::MAX_FILE_BYTES;
 
 /// Type of the manifest.
 const MANIFEST: &str = "application/vnd.oci.image.manifest.v1+json";
+/// The `Accept` header for manifests. A registry responds with 404 if a tag has a type that the header does not list.
+const ACCEPTED_MANIFESTS: &str = "application/vnd.oci.image.manifest.v1+json, \
+    application/vnd.oci.image.index.v1+json, \
+    application/vnd.docker.distribution.manifest.v2+json, \
+    application/vnd.docker.distribution.manifest.list.v2+json";
 /// Type of the configuration.
 const CONFIG: &str = "application/vnd.wasm.config.v0+json";
 /// Type of the layer.
@@ -42,7 +48,7 @@ struct Manifest {
 
 #[derive(Debug, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
-struct Blob {
+pub(super) struct Blob {
     media_type: String,
     digest: String,
     size: u64,
@@ -77,10 +83,11 @@ impl Blob {
     }
 }
 
-/// Reads a component from a registry. Returns it with the reference by its digest, which always means this very artefact.
+/// Downloads a component, and returns it with the reference pinned by digest. For an image index, this is the digest of the
+/// index, which is also what `cosign sign` signs.
 ///
 /// # Errors
-/// The registry does not have it or does not give it, it is no plugin, or not what its digest says.
+/// The artifact is missing, is not a plugin or does not match its digest, or the registry denies access.
 pub async fn pull(
     http: &HttpClient,
     reference: &OciReference,
@@ -91,7 +98,10 @@ pub async fn pull(
     let bytes = bytes.ok_or_else(|| missing(reference))?;
     let digest = digest_of(&bytes);
     check_digest(&what, &digest, reference.digest.as_deref())?;
-    let layer = layer(&bytes).map_err(|why| RegistryError::Content { what, why })?;
+    let layer = match serde_json::from_slice::<ImageIndex>(&bytes) {
+        Ok(index) => index.plugin_layer(&mut session).await?,
+        Err(_) => layer(&bytes).map_err(|why| RegistryError::Content { what, why })?,
+    };
 
     let what = format!("the component of {reference}");
     if layer.size > MAX_FILE_BYTES {
@@ -111,14 +121,24 @@ pub async fn pull(
     Ok((component, pinned))
 }
 
-/// Reads the manifest that a session is about; none if the registry does not have it. `what` names it in messages.
+/// Reads the manifest or index of the session's artifact. Returns `None` if it is missing. `what` names it in messages.
 pub(super) async fn read_manifest(
     session: &mut Session<'_>,
     what: &str,
 ) -> Result<Option<Vec<u8>>, RegistryError> {
+    let reference = session.reference;
+    read_manifest_at(session, what, reference.version()).await
+}
+
+/// Like [`read_manifest`], for another tag or digest in the same repository.
+pub(super) async fn read_manifest_at(
+    session: &mut Session<'_>,
+    what: &str,
+    version: &str,
+) -> Result<Option<Vec<u8>>, RegistryError> {
     let mut headers = HeaderMap::new();
-    headers.insert(ACCEPT, HeaderValue::from_static(MANIFEST));
-    let path = format!("manifests/{}", session.reference.version());
+    headers.insert(ACCEPT, HeaderValue::from_static(ACCEPTED_MANIFESTS));
+    let path = format!("manifests/{version}");
     let response = session.get(&path, &headers).await?;
     match response.status() {
         StatusCode::OK => read(response, what, MAX_MANIFEST).await.map(Some),
@@ -151,7 +171,11 @@ fn missing(reference: &OciReference) -> RegistryError {
 }
 
 /// Refuses what has another digest than it should have.
-pub fn check_digest(what: &str, is: &str, expected: Option<&str>) -> Result<(), RegistryError> {
+pub(super) fn check_digest(
+    what: &str,
+    is: &str,
+    expected: Option<&str>,
+) -> Result<(), RegistryError> {
     match expected {
         Some(expected) if expected != is => Err(RegistryError::Digest {
             what: what.to_owned(),
@@ -163,7 +187,7 @@ pub fn check_digest(what: &str, is: &str, expected: Option<&str>) -> Result<(), 
 }
 
 /// The layer of a manifest that is the component.
-fn layer(manifest: &[u8]) -> Result<Blob, String> {
+pub(super) fn layer(manifest: &[u8]) -> Result<Blob, String> {
     let manifest: Manifest = serde_json::from_slice(manifest)
         .map_err(|fault| format!("not the manifest of a single plugin: {fault}"))?;
     let mut layers = manifest.layers.into_iter();

@@ -6,13 +6,12 @@ use std::path::PathBuf;
 use url::Url;
 
 use super::error::RegistryError;
+use super::reference::OCI;
+pub use super::reference::{OciReference, is_digest};
 use crate::plugin::is_file_name;
 
 /// The kinds of sources, for hints.
 pub const KINDS: &str = "specify a .wasm file, https://…, oci://REGISTRY/REPOSITORY:TAG, or the name of a plugin in an index";
-
-/// The scheme of artefacts in a registry.
-const OCI: &str = "oci://";
 
 /// Where a plugin is to be had.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -25,19 +24,6 @@ pub enum Source {
     Oci(OciReference),
     /// An entry of an index.
     Index(IndexReference),
-}
-
-/// `oci://REGISTRY/REPOSITORY:TAG@DIGEST`; one of the last two may be missing.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub struct OciReference {
-    /// Host, and port if it has one.
-    pub registry: String,
-    /// Path of the repository.
-    pub repository: String,
-    /// Tag.
-    pub tag: Option<String>,
-    /// Digest of the manifest.
-    pub digest: Option<String>,
 }
 
 /// `[INDEX/]NAME[@VERSION]`.
@@ -103,72 +89,15 @@ impl Source {
 }
 
 impl OciReference {
-    /// Reads `oci://REGISTRY/REPOSITORY:TAG@DIGEST`.
+    /// Parses `oci://REGISTRY/REPOSITORY:TAG@DIGEST`.
     ///
     /// # Errors
-    /// A part is missing, or has letters that it cannot have.
+    /// A part is missing or contains invalid characters.
     pub fn parse(text: &str) -> Result<Self, RegistryError> {
-        let refuse = |why: &str| RegistryError::Source {
+        Self::parse_parts(text).map_err(|why| RegistryError::Source {
             given: text.to_owned(),
             why: why.to_owned(),
-        };
-        let rest = text.strip_prefix(OCI).unwrap_or(text);
-        let (registry, rest) = rest
-            .split_once('/')
-            .ok_or_else(|| refuse("the repository is missing"))?;
-        let (rest, digest) = match rest.split_once('@') {
-            Some((rest, digest)) => (rest, Some(digest)),
-            None => (rest, None),
-        };
-        let (repository, tag) = match rest.rsplit_once(':') {
-            Some((repository, tag)) => (repository, Some(tag)),
-            None => (rest, None),
-        };
-        let is_host = |it: char| it.is_ascii_alphanumeric() || "-.:[]".contains(it);
-        if registry.is_empty() || !registry.chars().all(is_host) {
-            return Err(refuse("the registry is not a valid host name"));
-        }
-        if !repository.split('/').all(is_path_component) {
-            return Err(refuse(
-                "the repository may contain only lowercase letters and digits, separated by `.`, `_` or `-`",
-            ));
-        }
-        if tag.is_some_and(|tag| !is_tag(tag)) {
-            return Err(refuse(
-                "the tag must be at most 128 letters, digits, `.`, `_` or `-`",
-            ));
-        }
-        if digest.is_some_and(|digest| !is_digest(digest)) {
-            return Err(refuse("the digest must be `sha256:` and 64 hex digits"));
-        }
-        if tag.is_none() && digest.is_none() {
-            return Err(refuse("the tag is missing"));
-        }
-        Ok(Self {
-            registry: registry.to_owned(),
-            repository: repository.to_owned(),
-            tag: tag.map(ToOwned::to_owned),
-            digest: digest.map(ToOwned::to_owned),
         })
-    }
-
-    /// What the registry is asked for: the digest, else the tag.
-    pub fn version(&self) -> &str {
-        let version = self.digest.as_ref().or(self.tag.as_ref());
-        version.map_or("", String::as_str)
-    }
-}
-
-impl fmt::Display for OciReference {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{OCI}{}/{}", self.registry, self.repository)?;
-        if let Some(tag) = &self.tag {
-            write!(f, ":{tag}")?;
-        }
-        if let Some(digest) = &self.digest {
-            write!(f, "@{digest}")?;
-        }
-        Ok(())
     }
 }
 
@@ -212,27 +141,6 @@ pub fn is_name(text: &str) -> bool {
     text.len() <= 63
         && text.starts_with(is_letter)
         && text.chars().all(|it| is_letter(it) || "_-".contains(it))
-}
-
-/// Whether a text is `sha256:` and 64 hex digits.
-pub fn is_digest(text: &str) -> bool {
-    let digits = text.strip_prefix("sha256:");
-    let is_hex = |it: u8| it.is_ascii_digit() || (b'a'..=b'f').contains(&it);
-    digits.is_some_and(|it| it.len() == 64 && it.bytes().all(is_hex))
-}
-
-fn is_path_component(text: &str) -> bool {
-    let is_letter = |it: char| it.is_ascii_lowercase() || it.is_ascii_digit();
-    text.starts_with(is_letter)
-        && text.ends_with(is_letter)
-        && text.chars().all(|it| is_letter(it) || "._-".contains(it))
-}
-
-fn is_tag(text: &str) -> bool {
-    let is_word = |it: char| it.is_ascii_alphanumeric() || it == '_';
-    text.len() <= 128
-        && text.starts_with(is_word)
-        && text.chars().all(|it| is_word(it) || ".-".contains(it))
 }
 
 #[cfg(test)]
