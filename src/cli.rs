@@ -17,8 +17,8 @@ use crate::commands::shared::spec_flags;
 use crate::commands::{
     apply, backup, completion, convert, cp, create, dashboard, delete, describe, diff, doctor,
     events, exec, explain, export, get, graph, history, join, logs, manual, metrics, options,
-    plugin, port_forward, repair, restart, restore, rollback, run, scale, schema, set, status,
-    stop, take_over, version, wait,
+    plugin, port_forward, repair, report, restart, restore, rollback, run, scale, schema, set,
+    status, stop, take_over, version, wait,
 };
 use crate::plugin::flags::RESERVED;
 use crate::plugin::{Catalog, is_file_name};
@@ -53,6 +53,9 @@ pub struct Cli {
         hide_possible_values = true
     )]
     pub color: ColorChoice,
+    /// Log level: 2 steps, 4 plugin calls, 6 requests, 8 bodies, 9 longer bodies
+    #[arg(short = 'v', long = "v", value_name = "LEVEL", global = true)]
+    pub verbosity: Option<u8>,
     #[command(flatten)]
     #[allow(missing_docs)]
     pub connect: ConnectFlags,
@@ -80,6 +83,7 @@ pub enum Command {
     Graph(graph::Graph),
     Metrics(metrics::Metrics),
     Doctor(doctor::Doctor),
+    Report(report::Report),
     Logs(logs::Logs),
     Events(events::Events),
     History(history::History),
@@ -286,6 +290,34 @@ mod tests {
                 "yes"
             ]
         );
+    }
+
+    #[test]
+    fn the_log_level_is_spelled_as_in_kubectl() {
+        for line in [
+            "-v=6 get",
+            "-v 6 get",
+            "get -v6",
+            "create --v=6",
+            "plugin list --v 6",
+        ] {
+            let words = std::iter::once("kubectl-chain").chain(line.split(' '));
+            let (cli, _) = parse(words, &Catalog::default()).unwrap();
+            assert_eq!(cli.verbosity, Some(6), "{line}");
+        }
+    }
+
+    #[test]
+    fn a_plugin_option_named_v_gets_a_longer_flag() {
+        use crate::plugin::{Plugin, builtin::Code};
+        let descriptor =
+            r#"{"name": "brook", "stack": "brook", "options": {"properties": {"v": {}}}}"#;
+        let mut catalog = Catalog::default();
+        catalog.add(Plugin::built_in(descriptor, "sha256:0", Code::Ready(b"")).unwrap());
+        let words = ["kubectl-chain", "create", "--v=6", "--stack-v=1"];
+        let (cli, matches) = parse(words, &catalog).unwrap();
+        assert_eq!(cli.verbosity, Some(6));
+        assert!(matches.subcommand().unwrap().1.contains_id("spec:stack-v"));
     }
 
     /// All commands below one, with what is typed for each.

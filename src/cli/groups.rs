@@ -24,7 +24,7 @@ const GROUPS: [(&str, &[&str]); 7] = [
     ),
     (
         "Troubleshooting commands",
-        &["doctor", "logs", "exec", "port-forward", "cp"],
+        &["doctor", "report", "logs", "exec", "port-forward", "cp"],
     ),
     ("Recovery commands", &["backup", "restore", "repair"]),
     (

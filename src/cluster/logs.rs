@@ -29,7 +29,7 @@ use tokio::sync::mpsc;
 use tokio::task::JoinSet;
 
 pub use backoff::LogTiming;
-pub use collect::{Collected, collect};
+pub use collect::{Collected, collect, collect_newest};
 pub use error::LogError;
 pub use line::LogLine;
 pub use merge::LogStream;

@@ -21,6 +21,7 @@ use tokio_rustls::rustls::pki_types::ServerName;
 use tower::{BoxError, Service, ServiceExt as _, service_fn};
 use tower_http::decompression::DecompressionLayer;
 
+use super::request_log::RequestLog;
 use super::silence;
 use crate::proxy::{self, Connector, Proxy, TlsServerName};
 
@@ -88,7 +89,15 @@ pub(super) fn clients(
         // Below the authentication layer, so that the time in a credential plugin does not count as silence.
         let (server, route) = (server.to_owned(), route.clone());
         let http = service_fn(move |request: http::Request<Body>| {
-            silence::observe(server.clone(), route.clone(), http.request(request))
+            let log = RequestLog::start(&request);
+            let response = silence::observe(server.clone(), route.clone(), http.request(request));
+            async move {
+                let result = response.await;
+                if let Some(log) = log {
+                    log.finish(&result);
+                }
+                result
+            }
         });
         let http = http.map_err(BoxError::from);
         let builder = ClientBuilder::new(http, &config.default_namespace)

@@ -27,6 +27,7 @@ pub mod options;
 pub mod plugin;
 pub mod port_forward;
 pub mod repair;
+pub mod report;
 pub mod restart;
 pub mod restore;
 pub mod rollback;
@@ -53,6 +54,7 @@ use clap::parser::ValueSource;
 
 use crate::cli::{self, Cli, Command};
 use crate::cluster::{ClusterError, Connection};
+use crate::logging::{self, STEP};
 use crate::pipeline::chain_update::{ChainUpdateError, LOCK_MS};
 use crate::pipeline::options::prepare_validators;
 use crate::plugin::installed::{InstalledError, InstalledPlugins};
@@ -143,6 +145,13 @@ pub fn main(args: Vec<OsString>) -> ExitCode {
         Ok(parsed) => parsed,
         Err(fault) => return usage(&printer, &fault, &args, &catalog),
     };
+    logging::install(cli.verbosity.unwrap_or_default(), &printer);
+    tracing::info!(
+        target: STEP,
+        "running {} with version {}",
+        matches.subcommand_name().unwrap_or_default(),
+        env!("CARGO_PKG_VERSION")
+    );
     cli.connect.scope().install();
     let warnings = printer.clone();
     crate::cluster::silence::report_to(move |text| warnings.warning(text));
@@ -179,6 +188,7 @@ async fn dispatch(cli: Cli, mut context: Context, failure: ExitCode) -> ExitCode
         Command::Describe(command) => Box::pin(command.run(&context)).await,
         Command::Wait(command) => Box::pin(command.run(&mut context)).await,
         Command::Doctor(command) => Box::pin(command.run(&mut context)).await,
+        Command::Report(command) => Box::pin(command.run(&mut context)).await,
         Command::Events(command) => command.run(&context).await,
         Command::History(command) => command.run(&context).await,
         Command::Rollback(command) => Box::pin(command.run(&mut context)).await,
@@ -386,6 +396,7 @@ fn needs_plugins(command: &Command) -> bool {
         | Command::Dashboard(_)
         | Command::Graph(_)
         | Command::Metrics(_)
+        | Command::Report(_)
         | Command::Logs(_)
         | Command::Events(_)
         | Command::History(_)

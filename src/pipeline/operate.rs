@@ -5,6 +5,7 @@
 //! open to clients); what a step may not do comes back as the outcome `forbidden`, and the plugin goes on from there.
 
 mod error;
+mod step_log;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::future::Future;
@@ -16,11 +17,13 @@ use futures::future::FutureExt as _;
 use futures::stream::{FuturesUnordered, StreamExt as _};
 use serde_json::{Value, json};
 
+use self::step_log::StepLog;
 use super::resolve::ResolvedService;
 use super::restore_state::{operation_states, restore_facts, restore_public_data};
 use super::run_state::{RunState, ServiceView};
 use super::secrets::{Consents, Secrets, WHOLE_CHAIN};
 use crate::cluster::forward::{Identity, TlsSettings};
+use crate::logging::STEP;
 use crate::plugin::contract::operate::{
     Act, Failure, Outcome, Report, Request, Response, Step, Turn,
 };
@@ -217,6 +220,7 @@ async fn run_in_sandbox<A: StepExecutor>(
         now_ms: executor.now_ms(),
         seed: start.seed.to_vec(),
     };
+    tracing::info!(target: STEP, "running operation {} of {plugin} for {}", operation.name, start.subject);
     view.about(start.subject);
     let sandbox = Sandbox::new(runtime, &service.plugin, Arc::clone(&view) as _)?;
     let mut run = sandbox.start(scope.topology, &request)?;
@@ -224,12 +228,14 @@ async fn run_in_sandbox<A: StepExecutor>(
     let granted = scope.granted.get(service.plugin.name()).unwrap_or(&none);
     let allowed = AllowedTargets::new(service, start.services, operation, granted);
     let mut under_way = FuturesUnordered::new();
+    let mut log = StepLog::new(operation);
     let mut asked = 0;
     let mut outcomes = Vec::new();
     for _ in 0..MOST_TURNS {
         let end = match run.next(&outcomes)? {
             Turn::Steps(steps) => {
                 for (step, number) in steps.into_iter().zip(asked..) {
+                    log.start(number, &step, &mut run);
                     let work = run_step(step, scope, &allowed, &view, service, executor);
                     under_way.push(work.map(move |outcome| (number, outcome)));
                     asked = number + 1;
@@ -245,6 +251,9 @@ async fn run_in_sandbox<A: StepExecutor>(
                 while let Some(Some(more)) = under_way.next().now_or_never() {
                     outcomes.push(more);
                 }
+                for (number, outcome) in &outcomes {
+                    log.finish(*number, outcome, &mut run);
+                }
                 continue;
             }
             Turn::Done(report) => Ok(report),
@@ -255,7 +264,9 @@ async fn run_in_sandbox<A: StepExecutor>(
             }),
         };
         // Let steps that are under way end before the operation does.
-        while under_way.next().await.is_some() {}
+        while let Some((number, outcome)) = under_way.next().await {
+            log.finish(number, &outcome, &mut run);
+        }
         return end;
     }
     Err(OperateError::Endless {

@@ -23,6 +23,7 @@ use super::resolve::{Resolved, ResolvedService, service_key};
 use super::restore_state::{operation_states, restore};
 use super::run_state::{FactConflict, Item, RunState, SecretReader};
 use super::shape::vault_name;
+use crate::logging::STEP;
 use crate::plugin::contract::{Diagnostic, Rendered, Severity, Subject, Topology};
 use crate::plugin::{PluginError, Runtime, Session};
 use crate::state::revision::ConfiguredResult;
@@ -128,6 +129,7 @@ pub fn run(
         notes: Mutex::new(password_warnings),
         sessions: Mutex::default(),
     };
+    tracing::info!(target: STEP, "provisioning and configuring {} subjects", subjects.len());
     let depths = depths(&subjects);
     let deepest = depths.iter().copied().max().unwrap_or(0);
     for level in levels(&services)? {
@@ -144,6 +146,7 @@ pub fn run(
     }
     let facts = run_state.all_facts();
     facts::check(resolved, &services, &subjects, &facts)?;
+    tracing::info!(target: STEP, "rendering {} services", services.len());
     let all = |_: &usize| true;
     let work = (0..services.len())
         .flat_map(|service| run.jobs(Phase::Render, service, all))

@@ -69,12 +69,13 @@ pub const RESERVED: [&str; 57] = [
 
 /// Flags that commands of the host got when plugins could have them already. No plugin is refused for one: its own flag stays at
 /// commands that have no such flag, and has a [longer name](longer) at all of them.
-pub const TAKEN_LATER: [&str; 5] = [
+pub const TAKEN_LATER: [&str; 6] = [
     "accept-plugin",
     "allow-quorum-loss",
     "locked",
     "revision",
     "rollback-on-failure",
+    "v",
 ];
 
 /// The name under which a plugin's flag from [`TAKEN_LATER`] is there at every command: `stack-revision`.

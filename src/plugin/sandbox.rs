@@ -3,11 +3,12 @@
 //! What a guest may see comes through [`GuestView`], which the pipeline implements: one place where visibility is enforced.
 //! Entropy is a stream per (plugin, subject), so the order of calls never matters.
 
+mod call_log;
 mod entropy;
 mod failure;
 
 use std::sync::Arc;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use chain_plugin_toolchain::guest_panic::panic_text;
 use wasmtime::Store;
@@ -21,6 +22,8 @@ use super::contract::{
 use super::engine::Runtime;
 use super::error::PluginError;
 use super::limits::{Limits, MAX_LOG_LINES, MAX_OUTPUT_BYTES, MemoryUse, ticks};
+use crate::logging::PLUGIN;
+use call_log::CallLog;
 use failure::failed;
 
 pub use entropy::{Entropy, EntropyRefusal};
@@ -61,6 +64,7 @@ pub struct StoreData {
     /// There in `provision` alone.
     entropy: Option<Entropy>,
     lines: usize,
+    call_log: CallLog,
     /// What the guest said when it panicked in the present call.
     panic: Option<String>,
 }
@@ -70,6 +74,7 @@ impl StoreData {
     fn line(&mut self, level: host::Level, message: &str) {
         if self.lines < MAX_LOG_LINES {
             self.lines += 1;
+            self.call_log.add_line(level, message);
             self.view.log(level, message);
         }
     }
@@ -86,7 +91,9 @@ impl host::Host for StoreData {
     }
 
     fn entropy(&mut self, length: u32) -> wasmtime::Result<Vec<u8>> {
-        entropy::draw(self.entropy.as_mut(), length).map_err(wasmtime::Error::new)
+        let bytes = entropy::draw(self.entropy.as_mut(), length).map_err(wasmtime::Error::new)?;
+        self.call_log.add_secret(&bytes);
+        Ok(bytes)
     }
 
     fn facts(&mut self, subject: String, role: String) -> Vec<(String, String)> {
@@ -97,10 +104,12 @@ impl host::Host for StoreData {
     }
 
     fn kept(&mut self, from: Ref) -> Option<Vec<u8>> {
-        self.view.kept(&from).unwrap_or_else(|why| {
+        let bytes = self.view.kept(&from).unwrap_or_else(|why| {
             self.line(host::Level::Warning, &why);
             None
-        })
+        })?;
+        self.call_log.add_secret(&bytes);
+        Some(bytes)
     }
 
     fn state(&mut self, subject: String) -> Option<String> {
@@ -126,7 +135,11 @@ impl Sandbox {
         view: Arc<dyn GuestView>,
     ) -> Result<Self, PluginError> {
         // Load first: the time to compile a plugin does not count for its call.
+        let (start, was_loaded) = (Instant::now(), plugin.loaded().is_some());
         let prepared = plugin.prepared(runtime)?;
+        if !was_loaded {
+            tracing::debug!(target: PLUGIN, "{} ({}) loaded in {:.1?}", plugin.name(), plugin.origin, start.elapsed());
+        }
         let budget = plugin.budget();
         let time = budget.time.min(runtime.max_call_time);
         let limits = Limits {
@@ -141,6 +154,7 @@ impl Sandbox {
                 view,
                 entropy: None,
                 lines: 0,
+                call_log: CallLog::new(),
                 panic: None,
             },
         );
@@ -211,6 +225,7 @@ impl Sandbox {
             .load(&mut self.store, &self.instance)
             .map_err(|source| self.call_failed("read", source))?;
         let format = format.to_owned();
+        self.add_secret_files(files);
         let answer = self.call("read", |store| guest.call_read(store, &format, files))?;
         self.check_answer("read", answer)
     }
@@ -240,6 +255,15 @@ impl Sandbox {
         let guest = indices
             .load(&mut self.store, &self.instance)
             .map_err(|source| self.call_failed("start", source))?;
+        self.add_secret_files(&request.files);
+        // Offline operations derive keys from the seed.
+        let operations = &self.plugin.descriptor.operations;
+        if operations
+            .iter()
+            .any(|operation| operation.offline && operation.name == request.operation)
+        {
+            self.store.data_mut().call_log.add_secret(&request.seed);
+        }
         let started = self.call("start", |store| {
             guest.run().call_start(store, topology, request)
         })?;
@@ -249,6 +273,13 @@ impl Sandbox {
             guest,
             run,
         })
+    }
+
+    /// Keeps the content of the user's files out of the log, because they may contain keys.
+    fn add_secret_files(&mut self, files: &[types::Blob]) {
+        for file in files {
+            self.store.data_mut().call_log.add_secret(&file.bytes);
+        }
     }
 
     fn service(&mut self) -> Result<service::Guest, PluginError> {
@@ -280,7 +311,11 @@ impl Sandbox {
     ) -> Result<T, PluginError> {
         self.store.set_epoch_deadline(ticks(self.time));
         self.store.data_mut().panic = None;
-        run(&mut self.store).map_err(|source| self.call_failed(name, source))
+        let start = Instant::now();
+        let result = run(&mut self.store);
+        let log = &mut self.store.data_mut().call_log;
+        log.finish(self.plugin.name(), name, result.is_ok(), start.elapsed());
+        result.map_err(|source| self.call_failed(name, source))
     }
 
     fn call_failed(&self, call: &str, source: wasmtime::Error) -> PluginError {
@@ -315,10 +350,18 @@ impl Session {
 
     /// Makes secrets and facts for one subject. `entropy` is the stream of this plugin for this subject.
     pub fn provision(&mut self, call: &Call, entropy: Entropy) -> Result<Provisioned, PluginError> {
-        self.sandbox.store.data_mut().entropy = Some(entropy);
+        let data = self.sandbox.store.data_mut();
+        data.entropy = Some(entropy);
+        data.call_log
+            .add_secret_options(&self.sandbox.plugin.descriptor.options, &call.options);
         let (guest, session) = (self.guest.clone(), self.session);
         let answer = self.about(call, "provision", |store| {
-            guest.session().call_provision(store, session, call)
+            let answer = guest.session().call_provision(&mut *store, session, call)?;
+            let items = answer.iter().flat_map(|provisioned| &provisioned.keep);
+            for item in items.filter(|item| item.secret) {
+                store.data_mut().call_log.add_secret(&item.bytes);
+            }
+            Ok(answer)
         });
         self.sandbox.store.data_mut().entropy = None;
         answer
@@ -360,6 +403,16 @@ pub struct Run {
 }
 
 impl Run {
+    /// Keeps a value out of the plugin's log lines and out of [`Run::redact`].
+    pub fn add_secret(&mut self, secret: &[u8]) {
+        self.sandbox.store.data_mut().call_log.add_secret(secret);
+    }
+
+    /// Returns text without the secrets that the plugin has received. Secrets are tracked only at `-v=4` and above.
+    pub fn redact(&self, text: &[u8]) -> String {
+        self.sandbox.store.data().call_log.redact(text)
+    }
+
     /// The next turn, given the outcomes of steps that have ended, each with the number of its step.
     pub fn next(
         &mut self,

@@ -28,7 +28,7 @@ struct Shared {
     out_color: bool,
     err_color: bool,
     /// Live lines on stderr, which are cleared while something else is printed.
-    live: Mutex<Option<MultiProgress>>,
+    live: Arc<Mutex<Option<MultiProgress>>>,
     /// See [`Printer::is_first`].
     shown: Mutex<BTreeSet<String>>,
 }
@@ -86,7 +86,12 @@ impl Printer {
     pub fn redirected_to_stderr(&self) -> Self {
         let stream = || Box::new(ErrorStream(self.clone()));
         let mode = (self.shared.err_terminal, self.shared.err_color);
-        Self::with_streams(stream(), stream(), mode, mode)
+        let mut redirected = Self::with_streams(stream(), stream(), mode, mode);
+        // Both printers write to the same terminal, so each must clear the live lines of the other.
+        if let Some(shared) = Arc::get_mut(&mut redirected.shared) {
+            shared.live = Arc::clone(&self.shared.live);
+        }
+        redirected
     }
 
     /// Returns true for the first call with this text. A command may compute the same notice several times.
@@ -108,7 +113,7 @@ impl Printer {
                 err_terminal,
                 out_color,
                 err_color,
-                live: Mutex::new(None),
+                live: Arc::default(),
                 shown: Mutex::default(),
             }),
         }
@@ -154,6 +159,13 @@ impl Printer {
             let mut err = lock(&self.shared.err);
             let _ = err.write_all(format!("{text}\n").as_bytes());
             let _ = err.flush();
+        });
+    }
+
+    /// Writes a diagnostic log line to stderr. It does not lock stdout, which the caller may hold.
+    pub fn log(&self, line: &str) {
+        self.without_live_lines(|| {
+            let _ = lock(&self.shared.err).write_all(format!("{line}\n").as_bytes());
         });
     }
 

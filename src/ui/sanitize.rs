@@ -44,6 +44,19 @@ pub fn one_line(text: &str) -> Cow<'_, str> {
     filter(text, |_| false)
 }
 
+/// Text for one diagnostic log line: control characters become escapes such as `\n` and `\u{1b}`.
+pub fn escaped(text: &str) -> String {
+    let mut line = String::with_capacity(text.len());
+    for character in text.chars() {
+        if is_control(character) {
+            line.extend(character.escape_default());
+        } else {
+            line.push(character);
+        }
+    }
+    line
+}
+
 fn filter(text: &str, keep: impl Fn(char) -> bool + Copy) -> Cow<'_, str> {
     if text
         .chars()
@@ -173,6 +186,11 @@ mod tests {
             log_line(b"a\xffb\x9b2J").into_owned(),
             "a\u{fffd}b\u{fffd}2J".as_bytes()
         );
+    }
+
+    #[test]
+    fn diagnostic_logs_escape_control_characters() {
+        assert_eq!(escaped("é\n\u{1b}[2J\u{202e}"), r"é\n\u{1b}[2J\u{202e}");
     }
 
     #[test]

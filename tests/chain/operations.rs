@@ -32,7 +32,7 @@ pub fn pebble(verb: &str, chain: &str) -> String {
     )
 }
 
-fn with_plugins(line: &str) -> String {
+pub fn with_plugins(line: &str) -> String {
     ["pebble", "pebble_talker", "pebble_chorus"]
         .iter()
         .fold(line.to_owned(), |line, name| {

@@ -1,4 +1,4 @@
-//! The log of one container as bytes, for plugins (the act `logs` of the contract).
+//! The log of one container as bytes, for reports and for the `logs` step of plugins.
 
 use jiff::Timestamp;
 
@@ -7,7 +7,7 @@ use super::{LogError, LogEvent, LogOptions, LogTarget, Since, stream};
 /// Bytes of a log.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Collected {
-    /// Whole lines, each with its newline, without stamps.
+    /// Whole lines, each with its newline. Timestamps are included only on request.
     pub bytes: Vec<u8>,
     /// Older lines than these were left out to keep to the limit.
     pub truncated: bool,
@@ -30,13 +30,33 @@ pub async fn collect(
         since: since.map(Since::At),
         ..LogOptions::default()
     };
-    let mut events = stream(vec![(client.clone(), target)], &options);
+    collect_newest(client, target, &options, limit).await
+}
+
+/// Reads a log with the given options, and keeps the newest lines that fit in `limit` bytes.
+///
+/// # Errors
+/// As [`collect`].
+pub async fn collect_newest(
+    client: &kube::Client,
+    target: LogTarget,
+    options: &LogOptions,
+    limit: usize,
+) -> Result<Collected, LogError> {
+    let since = match options.since {
+        Some(Since::At(time)) => Some(time),
+        _ => None,
+    };
+    let mut events = stream(vec![(client.clone(), target)], options);
     let mut kept = NewestLines::new(limit);
     while let Some((_, event)) = events.next().await {
         match event {
             // The server cuts to whole seconds.
             LogEvent::Line(line) if line.stamp < since && line.stamp.is_some() => {}
-            LogEvent::Line(line) => kept.push(line.text()),
+            LogEvent::Line(line) => match line.stamp.filter(|_| options.timestamps) {
+                Some(time) => kept.push(&[format!("{time:.3} ").as_bytes(), line.text()].concat()),
+                None => kept.push(line.text()),
+            },
             LogEvent::Gap(_) => kept.truncated = true,
             LogEvent::Note(_) | LogEvent::End(None) => {}
             LogEvent::End(Some(error)) => return Err(error),

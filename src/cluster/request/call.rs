@@ -11,7 +11,8 @@ use super::call_error::CallError;
 use crate::cluster::connect::Connection;
 use crate::cluster::error::{ClientError, ClusterError};
 use crate::cluster::object_api::ApiKind;
-use crate::crash;
+use crate::logging::BODY;
+use crate::{crash, redact};
 
 /// How often one request is tried.
 const ATTEMPTS: u32 = 6;
@@ -44,6 +45,19 @@ impl Call<'_> {
             (Some(kind), "") => format!("{}.{}", kind.plural, kind.group),
             (Some(kind), name) => kind.show(name),
             (None, _) => self.path.split('?').next().unwrap_or_default().to_owned(),
+        }
+    }
+
+    /// Logs a body without its secrets, for `-v=8`. Streams, such as watches and logs, never pass through here.
+    fn log_body(&self, direction: &str, body: &[u8]) {
+        if !body.is_empty() {
+            tracing::trace!(
+                target: BODY,
+                "{} {} {direction}: {}",
+                self.method,
+                self.what(),
+                redact::api_body(self.kind.map_or("", |kind| &kind.kind), body)
+            );
         }
     }
 
@@ -117,6 +131,7 @@ impl Connection {
             .map_err(CallError::Permanent)?;
         // The semaphore is never closed; were it, the request would just not be counted.
         let _permit = self.in_flight.acquire().await.ok();
+        call.log_body("request", &call.body);
         let exchange = async {
             let response = self.requests.send(request).await?;
             let status = response.status();
@@ -157,6 +172,7 @@ impl Connection {
             }
             Ok(Ok(answer)) => answer,
         };
+        call.log_body("response", &bytes);
         if status.is_success() {
             return Ok(bytes);
         }

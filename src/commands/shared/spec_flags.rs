@@ -72,7 +72,8 @@ fn reserved_flags(command: &Command) -> BTreeSet<String> {
     let own = command
         .get_arguments()
         .filter_map(|arg| arg.get_long().map(ToOwned::to_owned));
-    own.chain(RESERVED.into_iter().map(ToOwned::to_owned))
+    // `--v` is global, and clap adds global flags to a subcommand only when it parses.
+    own.chain(RESERVED.into_iter().chain(["v"]).map(ToOwned::to_owned))
         .collect()
 }
 

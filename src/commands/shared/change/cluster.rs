@@ -49,6 +49,7 @@ use crate::commands::shared::hooks::HookRun;
 use crate::commands::shared::other_copies::{CopySearch, is_down};
 use crate::commands::shared::{health, key_check};
 use crate::commands::{Context, DistinctNotes};
+use crate::logging::STEP;
 use crate::pipeline::chain_update::{self, Prepared, Verb};
 use crate::pipeline::options::name_taken;
 use crate::pipeline::run::Renewal;
@@ -82,6 +83,7 @@ impl Change {
         if self.dry_run == DryRun::Client {
             return run.preview().await;
         }
+        tracing::info!(target: STEP, "running preflight checks");
         run.check_other_copies(context).await?;
         run.record_lost_volumes().await?;
         let without_record = run.vaults_without_record();
@@ -106,6 +108,7 @@ impl Change {
         if matches!(self.goal, Goal::Diff) {
             return Box::pin(run.diff()).await;
         }
+        tracing::info!(target: STEP, "checking quorum and changed options");
         run.check_predecessors().await?;
         run.check_quorum().await?;
         run.check_changed_options().await?;
@@ -116,6 +119,7 @@ impl Change {
         run.create_namespaces().await?;
         run.exchange_addresses().await?;
         let applied = run.prepared.head.applied;
+        tracing::info!(target: STEP, "storing the state and keys");
         run.write_state().await?;
         let result = Box::pin(run.roll_out(context)).await;
         Box::pin(run.record_result(result, applied)).await?;
@@ -176,6 +180,7 @@ impl<'a> ClusterRun<'a> {
         let printer = &context.printer;
         let (chain, namespace) = (&request.resolved.chain, &request.resolved.namespace);
         Scope::select_chain(chain, namespace);
+        tracing::info!(target: STEP, "reading the state of chain {chain} in namespace {namespace}");
         let connection = Connection::open(&context.connect)
             .await?
             .in_namespace(namespace);
@@ -255,10 +260,12 @@ impl<'a> ClusterRun<'a> {
     /// The steps after the revision is stored.
     async fn roll_out(&mut self, context: &Context) -> anyhow::Result<()> {
         self.call_hooks_before_apply().await?;
+        tracing::info!(target: STEP, "applying {} objects", self.prepared.objects.len());
         self.apply_and_prune(self.reporter()).await?;
         self.recheck_draining();
         self.wait_until_ready().await?;
         self.remove_drained().await?;
+        tracing::info!(target: STEP, "recording revision {} as applied", self.prepared.revision.number);
         self.finish(context).await
     }
 
@@ -483,6 +490,7 @@ impl<'a> ClusterRun<'a> {
                 .map_err(|error| error.of_cluster(&part.cluster))?;
         }
         for part in self.parts.iter().filter(|_| !self.change.no_prune) {
+            tracing::info!(target: STEP, "pruning objects in context {}", part.connection.context_name);
             prune(&part.connection, &self.prune_plan(part), reporter)
                 .await
                 .map_err(|error| error.of_cluster(&part.cluster))?;
@@ -497,6 +505,7 @@ impl<'a> ClusterRun<'a> {
         if !self.change.wait && !after {
             return Ok(());
         }
+        tracing::info!(target: STEP, "waiting for the nodes to become ready");
         let ready = Box::pin(async {
             let timeout = self.change.timeout;
             wait(

@@ -1,0 +1,10 @@
+//! Removes secrets from diagnostic logs and reports: by their place in an object, and by their value in free text.
+
+mod objects;
+mod values;
+
+pub use objects::{api_body, object};
+pub use values::{Redactor, mask_encoded_values};
+
+/// The replacement for a secret.
+pub const MASK: &str = "<redacted>";
