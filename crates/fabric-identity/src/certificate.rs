@@ -5,18 +5,19 @@
 
 use core::net::IpAddr;
 
+use der::asn1::{BitString, SequenceRef};
+use der::{Decode, ErrorKind, Sequence};
 use sha2::{Digest, Sha256, Sha384, Sha512};
 use thiserror::Error;
 
-use crate::der::time::read_time;
-use crate::der::{DerError, Reader, tag};
+use crate::asn1::{Raw, SerialNumber, SignatureAlgorithm, Signed, Unchecked};
 use crate::key::{KeyError, PublicKey};
 use crate::name::Name;
 use crate::signature::SignatureError;
 use crate::validity::Validity;
 use crate::{oid, pem};
 
-mod extension;
+pub(crate) mod extension;
 mod host;
 
 use extension::Extensions;
@@ -44,18 +45,42 @@ pub enum CertificateError {
     },
 }
 
-/// Names the field of a fault in DER.
-fn in_field(field: &'static str) -> impl Fn(DerError) -> CertificateError {
-    move |fault| CertificateError::Malformed {
+/// Converts a DER error into an error that names the field.
+fn in_field(field: &'static str) -> impl Fn(der::Error) -> CertificateError {
+    move |error| CertificateError::Malformed {
         field,
-        fault: match fault {
-            DerError::Truncated => "truncated",
-            DerError::Length => "invalid length",
-            DerError::Tag => "unexpected element",
-            DerError::Trailing => "trailing bytes",
-            DerError::Content => "invalid content",
+        fault: match error.kind() {
+            ErrorKind::Incomplete { .. } => "truncated",
+            ErrorKind::Length { .. }
+            | ErrorKind::IndefiniteLength
+            | ErrorKind::Overlength
+            | ErrorKind::Overflow => "invalid length",
+            ErrorKind::TagUnexpected { .. }
+            | ErrorKind::TagUnknown { .. }
+            | ErrorKind::TagNumberInvalid => "unexpected element",
+            ErrorKind::TrailingData { .. } => "trailing bytes",
+            _ => "invalid content",
         },
     }
+}
+
+/// `TBSCertificate` of RFC 5280, 4.1. The `asn1` module explains why this is not the type from `x509-cert`.
+#[derive(Sequence)]
+pub(crate) struct TbsCertificate<'a> {
+    #[asn1(context_specific = "0", optional = "true")]
+    pub version: Option<u8>,
+    pub serial: SerialNumber,
+    pub algorithm: SignatureAlgorithm,
+    pub issuer: Raw<'a>,
+    pub validity: Raw<'a>,
+    pub subject: Raw<'a>,
+    pub key_info: Raw<'a>,
+    #[asn1(context_specific = "1", tag_mode = "IMPLICIT", optional = "true")]
+    pub issuer_unique_id: Option<Unchecked<BitString>>,
+    #[asn1(context_specific = "2", tag_mode = "IMPLICIT", optional = "true")]
+    pub subject_unique_id: Option<Unchecked<BitString>>,
+    #[asn1(context_specific = "3", optional = "true")]
+    pub extensions: Option<Vec<Raw<'a>>>,
 }
 
 /// Why a certificate is not signed by another one.
@@ -140,55 +165,28 @@ impl Certificate {
     /// # Errors
     /// When the bytes are no certificate; says which field is wrong.
     pub fn parse_der(bytes: &[u8]) -> Result<Self, CertificateError> {
-        let outer = in_field("certificate");
-        let mut parts = Reader::only(bytes, tag::SEQUENCE).map_err(&outer)?;
-        let signed = parts.element().map_err(&outer)?;
-        let algorithm = read_algorithm(&mut parts).map_err(in_field("signature algorithm"))?;
-        let signature = parts.bits().map_err(in_field("signature"))?;
-        parts.end().map_err(&outer)?;
-
-        let mut fields = Reader::only(signed.whole, tag::SEQUENCE).map_err(&outer)?;
-        fields
-            .optional(tag::explicit(0))
-            .map_err(in_field("version"))?;
-        let serial = fields
-            .expect(tag::INTEGER)
-            .map_err(in_field("serial number"))?;
-        let inner = read_algorithm(&mut fields).map_err(in_field("signature algorithm"))?;
-        if inner != algorithm {
+        let signed = Signed::from_der(bytes).map_err(in_field("certificate"))?;
+        let signature = <&[u8]>::try_from(signed.signature).map_err(in_field("signature"))?;
+        let fields = TbsCertificate::from_der(signed.body.0).map_err(in_field("certificate"))?;
+        if fields.algorithm.oid.content != signed.algorithm.oid.content {
             return Err(CertificateError::Malformed {
                 field: "signature algorithm",
                 fault: "the inner and outer values differ",
             });
         }
-        let issuer = read_name(&mut fields).map_err(in_field("issuer"))?;
-        let validity = read_validity(&mut fields).map_err(in_field("validity"))?;
-        let subject = read_name(&mut fields).map_err(in_field("subject"))?;
-        let key_info = fields.element().map_err(in_field("public key"))?;
-        key_info
-            .expect(tag::SEQUENCE)
-            .map_err(in_field("public key"))?;
-        for number in [1, 2] {
-            fields
-                .optional(tag::implicit(number))
-                .map_err(in_field("unique identifier"))?;
-        }
-        let extensions = fields
-            .optional(tag::explicit(3))
-            .map_err(in_field("extensions"))?
-            .map_or_else(|| Ok(Extensions::default()), Extensions::read)?;
-        fields.end().map_err(&outer)?;
+        let key_info = fields.key_info.0;
+        <&SequenceRef>::from_der(key_info).map_err(in_field("public key"))?;
         Ok(Self {
             der: bytes.to_vec(),
-            signed: signed.whole.to_vec(),
-            serial: serial.to_vec(),
-            algorithm: algorithm.to_vec(),
-            issuer,
-            validity,
-            subject,
-            public_key: PublicKey::from_subject_public_key_info(key_info.whole),
-            key_info: key_info.whole.to_vec(),
-            extensions,
+            signed: signed.body.0.to_vec(),
+            serial: fields.serial.content,
+            algorithm: fields.algorithm.oid.content,
+            issuer: Name::read(fields.issuer.0).map_err(in_field("issuer"))?,
+            validity: Validity::read(fields.validity.0).map_err(in_field("validity"))?,
+            subject: Name::read(fields.subject.0).map_err(in_field("subject"))?,
+            public_key: PublicKey::from_subject_public_key_info(key_info),
+            key_info: key_info.to_vec(),
+            extensions: Extensions::read(&fields.extensions.unwrap_or_default())?,
             signature: signature.to_vec(),
         })
     }
@@ -202,7 +200,7 @@ impl Certificate {
     /// The whole certificate in PEM, with a newline at the end.
     #[must_use]
     pub fn to_pem(&self) -> String {
-        core::mem::take(&mut *pem::encode(LABEL, &self.der))
+        pem::encode(LABEL, &self.der).to_string()
     }
 
     /// Whether the signed parts of both are equal. The signatures may differ, since ECDSA has many valid ones for the same
@@ -382,25 +380,6 @@ impl Certificate {
     }
 }
 
-/// `AlgorithmIdentifier`: the identifier; parameters are not looked at.
-fn read_algorithm<'a>(reader: &mut Reader<'a>) -> Result<&'a [u8], DerError> {
-    reader.sequence()?.expect(tag::OID)
-}
-
-fn read_name(reader: &mut Reader<'_>) -> Result<Name, DerError> {
-    Name::read(reader.element()?.whole)
-}
-
-fn read_validity(reader: &mut Reader<'_>) -> Result<Validity, DerError> {
-    let mut times = reader.sequence()?;
-    let validity = Validity {
-        not_before: read_time(&times.element()?)?,
-        not_after: read_time(&times.element()?)?,
-    };
-    times.end()?;
-    Ok(validity)
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -419,7 +398,6 @@ mod tests {
             "C=US, ST=California, L=San Francisco, O=org1, CN=ca.org1"
         );
         assert_eq!(ca.subject(), ca.issuer());
-        assert_eq!(ca.subject().organizations().collect::<Vec<_>>(), ["org1"]);
         assert_eq!(peer.subject().common_name(), Some("peer0.org1"));
         assert_eq!(
             admin.subject().organizational_units().collect::<Vec<_>>(),

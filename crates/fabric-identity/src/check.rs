@@ -246,15 +246,3 @@ pub fn is_client_and_server(chain: &[&Certificate]) -> bool {
         .iter()
         .all(|one| one.allows(oid::CLIENT_AUTH) && one.allows(oid::SERVER_AUTH))
 }
-
-/// Those of the hosts that a certificate does not cover. A node's TLS certificate must cover every
-/// host under which others dial it: endpoints, anchor peers, consenters.
-pub fn uncovered<'a>(
-    certificate: &Certificate,
-    hosts: impl IntoIterator<Item = &'a str>,
-) -> Vec<&'a str> {
-    hosts
-        .into_iter()
-        .filter(|host| !certificate.covers(host))
-        .collect()
-}

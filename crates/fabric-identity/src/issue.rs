@@ -15,10 +15,16 @@
 
 use core::net::IpAddr;
 
+use der::asn1::{Ia5String, ObjectIdentifier, OctetStringRef, UintRef};
+use der::oid::db::rfc5280::{ID_KP_CLIENT_AUTH, ID_KP_SERVER_AUTH};
+use der::{Decode, Encode};
 use thiserror::Error;
+use x509_cert::ext::pkix::name::GeneralName;
+use x509_cert::ext::pkix::{BasicConstraints, ExtendedKeyUsage, SubjectAltName};
 
-use crate::certificate::{Certificate, CertificateError, KeyUsage};
-use crate::der::{self, tag};
+use crate::asn1::{self, Raw, SerialNumber, SignatureAlgorithm};
+use crate::certificate::extension::write_authority_key_id;
+use crate::certificate::{Certificate, CertificateError, Extension, KeyUsage, TbsCertificate};
 use crate::entropy::{EntropyError, EntropySource, draw};
 use crate::key::{PrivateKey, PublicKey};
 use crate::name::{NameParts, Place};
@@ -68,6 +74,9 @@ pub enum IssueError {
     /// The issuer's certificate has no key identifier, without which no membership provider takes it.
     #[error("CA `{0}` has no subject key identifier")]
     NoKeyId(String),
+    /// The DER encoder failed.
+    #[error("cannot encode the certificate or revocation list: {0}")]
+    Encoding(#[from] der::Error),
     /// What was made cannot be read back; does not happen with what an old certificate holds.
     #[error(transparent)]
     Unreadable(#[from] CertificateError),
@@ -143,14 +152,10 @@ pub fn authority(
         &profile.common_name,
     )?;
     let extensions = [
-        key_usage(usage),
-        purposes(&[oid::CLIENT_AUTH, oid::SERVER_AUTH]),
-        basic_constraints(true),
-        extension(
-            oid::SUBJECT_KEY_IDENTIFIER,
-            false,
-            &der::octets(&key.public().ski()),
-        ),
+        key_usage(usage)?,
+        purposes(&[ID_KP_CLIENT_AUTH, ID_KP_SERVER_AUTH])?,
+        basic_constraints(true)?,
+        subject_key_id(key.public())?,
     ];
     sign(
         key,
@@ -158,36 +163,6 @@ pub fn authority(
             issuer: &subject,
             subject: &subject,
             key_info: &key.public().subject_public_key_info(),
-            validity,
-            serial,
-            extensions: &extensions,
-        },
-    )
-}
-
-/// Renews the certificate of an authority that signed itself: same name, key and extensions.
-///
-/// # Errors
-/// When the key is not the certificate's, or validity or serial number cannot be.
-pub fn renew_authority(
-    old: &Certificate,
-    key: &PrivateKey,
-    validity: Validity,
-    serial: &Serial,
-) -> Result<Certificate, IssueError> {
-    if !old.is_of(key.public()) || !old.is_self_issued() {
-        return Err(IssueError::ForeignKey(old.subject().to_string()));
-    }
-    if !old.is_ca() {
-        return Err(IssueError::NoAuthority(old.subject().to_string()));
-    }
-    let extensions: Vec<_> = old.extensions().iter().map(|one| one.der.clone()).collect();
-    sign(
-        key,
-        &Body {
-            issuer: old.subject().der(),
-            subject: old.subject().der(),
-            key_info: old.subject_public_key_info(),
             validity,
             serial,
             extensions: &extensions,
@@ -245,9 +220,9 @@ impl<'a> Issuer<'a> {
             &profile.common_name,
         )?;
         let extensions = [
-            key_usage(KeyUsage::DIGITAL_SIGNATURE),
-            basic_constraints(false),
-            self.key_id(),
+            key_usage(KeyUsage::DIGITAL_SIGNATURE)?,
+            basic_constraints(false)?,
+            write_authority_key_id(self.key_id)?,
         ];
         self.issue(&subject, key, validity, serial, &extensions)
     }
@@ -271,10 +246,10 @@ impl<'a> Issuer<'a> {
             &profile.common_name,
         )?;
         let mut extensions = vec![
-            key_usage(KeyUsage::DIGITAL_SIGNATURE | KeyUsage::KEY_ENCIPHERMENT),
-            purposes(&[oid::SERVER_AUTH, oid::CLIENT_AUTH]),
-            basic_constraints(false),
-            self.key_id(),
+            key_usage(KeyUsage::DIGITAL_SIGNATURE | KeyUsage::KEY_ENCIPHERMENT)?,
+            purposes(&[ID_KP_SERVER_AUTH, ID_KP_CLIENT_AUTH])?,
+            basic_constraints(false)?,
+            write_authority_key_id(self.key_id)?,
         ];
         if !profile.alternative_names.is_empty() {
             let names = &profile.alternative_names;
@@ -323,7 +298,7 @@ impl<'a> Issuer<'a> {
         let mut extensions: Vec<Vec<u8>> = Vec::new();
         for one in old.extensions() {
             extensions.push(if one.kind == oid::AUTHORITY_KEY_IDENTIFIER {
-                self.key_id()
+                write_authority_key_id(self.key_id)?
             } else if one.kind == oid::SUBJECT_ALT_NAME {
                 names.clone().unwrap_or_else(|| one.der.clone())
             } else {
@@ -331,7 +306,7 @@ impl<'a> Issuer<'a> {
             });
         }
         if old.extension(oid::AUTHORITY_KEY_IDENTIFIER).is_none() {
-            extensions.push(self.key_id());
+            extensions.push(write_authority_key_id(self.key_id)?);
         }
         if old.extension(oid::SUBJECT_ALT_NAME).is_none() {
             extensions.extend(names);
@@ -369,11 +344,6 @@ impl<'a> Issuer<'a> {
             },
         )
     }
-
-    fn key_id(&self) -> Vec<u8> {
-        let id = der::element(tag::implicit(0), &[self.key_id]);
-        extension(oid::AUTHORITY_KEY_IDENTIFIER, false, &der::sequence(&[&id]))
-    }
 }
 
 /// What is signed.
@@ -394,27 +364,23 @@ fn sign(key: &PrivateKey, body: &Body<'_>) -> Result<Certificate, IssueError> {
         not_before: body.validity.not_before,
         not_after: body.validity.not_after,
     })?;
-    let algorithm = der::sequence(&[&der::oid(oid::ECDSA_WITH_SHA256)]);
-    let extensions: Vec<&[u8]> = body.extensions.iter().map(Vec::as_slice).collect();
-    let extensions = if extensions.is_empty() {
-        Vec::new()
-    } else {
-        der::element(tag::explicit(3), &[&der::sequence(&extensions)])
+    let extensions: Vec<_> = body.extensions.iter().map(|bytes| Raw(bytes)).collect();
+    let fields = TbsCertificate {
+        version: Some(x509_cert::Version::V3 as u8),
+        serial: SerialNumber::from_der(&UintRef::new(body.serial)?.to_der()?)?,
+        algorithm: SignatureAlgorithm::ecdsa_with_sha256(),
+        issuer: Raw(body.issuer),
+        validity: Raw(&validity),
+        subject: Raw(body.subject),
+        key_info: Raw(body.key_info),
+        issuer_unique_id: None,
+        subject_unique_id: None,
+        extensions: Some(extensions),
     };
-    let signed = der::sequence(&[
-        // Version 3.
-        &der::element(tag::explicit(0), &[&der::unsigned(&[2])]),
-        &der::unsigned(body.serial),
-        &algorithm,
-        body.issuer,
-        &validity,
-        body.subject,
-        body.key_info,
-        &extensions,
-    ]);
-    let signature = der::bits(&key.sign(&signed));
-    let whole = der::sequence(&[&signed, &algorithm, &signature]);
-    Ok(Certificate::parse_der(&whole)?)
+    Ok(Certificate::parse_der(&asn1::sign(
+        &fields.to_der()?,
+        key,
+    )?)?)
 }
 
 fn name(
@@ -432,54 +398,48 @@ fn name(
         units: units.iter().map(String::as_str).collect(),
         common_name,
     };
-    Ok(parts.write())
+    Ok(parts.write()?)
 }
 
-fn extension(kind: &[u8], critical: bool, value: &[u8]) -> Vec<u8> {
-    let critical = if critical { der::TRUE } else { &[] };
-    der::sequence(&[&der::oid(kind), critical, &der::octets(value)])
+fn key_usage(usage: KeyUsage) -> der::Result<Vec<u8>> {
+    Extension::write(oid::KEY_USAGE, true, &usage.write()?)
 }
 
-fn key_usage(usage: KeyUsage) -> Vec<u8> {
-    extension(oid::KEY_USAGE, true, &usage.write())
+fn purposes(kinds: &[ObjectIdentifier]) -> der::Result<Vec<u8>> {
+    let value = ExtendedKeyUsage(kinds.to_vec());
+    Extension::write(oid::EXTENDED_KEY_USAGE, false, &value.to_der()?)
 }
 
-fn purposes(kinds: &[&[u8]]) -> Vec<u8> {
-    let kinds: Vec<Vec<u8>> = kinds.iter().map(|kind| der::oid(kind)).collect();
-    let parts: Vec<&[u8]> = kinds.iter().map(Vec::as_slice).collect();
-    extension(oid::EXTENDED_KEY_USAGE, false, &der::sequence(&parts))
+fn basic_constraints(ca: bool) -> der::Result<Vec<u8>> {
+    let value = BasicConstraints {
+        ca,
+        path_len_constraint: None,
+    };
+    Extension::write(oid::BASIC_CONSTRAINTS, true, &value.to_der()?)
 }
 
-fn basic_constraints(ca: bool) -> Vec<u8> {
-    let inside = if ca { der::TRUE } else { &[] };
-    extension(oid::BASIC_CONSTRAINTS, true, &der::sequence(&[inside]))
+fn subject_key_id(key: &PublicKey) -> der::Result<Vec<u8>> {
+    let value = OctetStringRef::new(&key.ski())?.to_der()?;
+    Extension::write(oid::SUBJECT_KEY_IDENTIFIER, false, &value)
 }
 
-/// Hosts come first, then addresses, both in the order given.
+/// Encodes DNS names first and IP addresses second, each in the given order.
 fn alternative_names(common_name: &str, names: &[String]) -> Result<Vec<u8>, IssueError> {
     let mut hosts = Vec::new();
     let mut addresses = Vec::new();
     for name in names {
-        match name.parse::<IpAddr>().map(|address| address.to_canonical()) {
-            Ok(IpAddr::V4(four)) => {
-                addresses.push(der::element(tag::implicit(7), &[&four.octets()]));
-            }
-            Ok(IpAddr::V6(six)) => addresses.push(der::element(tag::implicit(7), &[&six.octets()])),
-            Err(_) if !name.is_empty() && name.bytes().all(|byte| byte.is_ascii_graphic()) => {
-                hosts.push(der::element(tag::implicit(2), &[name.as_bytes()]));
-            }
-            Err(_) => {
-                return Err(IssueError::AlternativeName {
-                    common_name: common_name.to_owned(),
-                    name: name.clone(),
-                });
-            }
+        if let Ok(address) = name.parse::<IpAddr>() {
+            addresses.push(GeneralName::from(address.to_canonical()));
+        } else if !name.is_empty() && name.bytes().all(|byte| byte.is_ascii_graphic()) {
+            hosts.push(GeneralName::DnsName(Ia5String::new(name)?));
+        } else {
+            return Err(IssueError::AlternativeName {
+                common_name: common_name.to_owned(),
+                name: name.clone(),
+            });
         }
     }
-    let parts: Vec<&[u8]> = hosts.iter().chain(&addresses).map(Vec::as_slice).collect();
-    Ok(extension(
-        oid::SUBJECT_ALT_NAME,
-        false,
-        &der::sequence(&parts),
-    ))
+    hosts.append(&mut addresses);
+    let value = SubjectAltName(hosts).to_der()?;
+    Ok(Extension::write(oid::SUBJECT_ALT_NAME, false, &value)?)
 }

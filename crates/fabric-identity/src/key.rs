@@ -6,13 +6,18 @@
 
 use core::fmt;
 
+use der::asn1::{BitStringRef, ObjectIdentifier, OctetStringRef};
+use der::oid::db::rfc5912::{ID_EC_PUBLIC_KEY, SECP_256_R_1};
+use der::{Decode, Encode, Sequence};
 use p256::elliptic_curve::sec1::ToSec1Point;
 use p256::{ProjectivePoint, SecretKey};
+use sec1::{EcParameters, EcPrivateKey};
 use sha2::{Digest, Sha256};
 use thiserror::Error;
+use x509_cert::spki::{AlgorithmIdentifierRef, SubjectPublicKeyInfoRef};
 use zeroize::Zeroizing;
 
-use crate::der::{self, DerError, Reader, tag};
+use crate::asn1::{self, Ignored};
 use crate::entropy::{EntropyError, EntropySource, draw};
 use crate::{oid, pem};
 
@@ -50,10 +55,20 @@ pub enum KeyError {
     Point,
 }
 
-impl From<DerError> for KeyError {
-    fn from(_: DerError) -> Self {
+impl From<der::Error> for KeyError {
+    fn from(_: der::Error) -> Self {
         Self::Malformed
     }
+}
+
+/// `OneAsymmetricKey` of RFC 5958, which extends PKCS#8. The `pkcs8` crate rejects a version that does not match the presence of
+/// the public key, and Go does not.
+#[derive(Sequence)]
+struct PrivateKeyInfo<'a> {
+    version: u8,
+    algorithm: AlgorithmIdentifierRef<'a>,
+    private_key: &'a OctetStringRef,
+    attributes_and_public_key: Ignored,
 }
 
 /// The public half of a key: a point of P-256.
@@ -89,7 +104,11 @@ impl PublicKey {
     /// `SubjectPublicKeyInfo`, the form in certificates: 91 bytes of DER.
     #[must_use]
     pub fn subject_public_key_info(&self) -> Vec<u8> {
-        der::sequence(&[&algorithm(), &der::bits(&self.point)])
+        let info = SubjectPublicKeyInfoRef {
+            algorithm: p256_algorithm(),
+            subject_public_key: asn1::encoded(BitStringRef::from_bytes(&self.point)),
+        };
+        asn1::encoded(info.to_der())
     }
 
     /// Reads `SubjectPublicKeyInfo`.
@@ -97,11 +116,9 @@ impl PublicKey {
     /// # Errors
     /// [`KeyError::Unsupported`] for another kind of key, else when the bytes are malformed.
     pub fn from_subject_public_key_info(info: &[u8]) -> Result<Self, KeyError> {
-        let mut info = Reader::only(info, tag::SEQUENCE)?;
-        expect_p256(info.sequence()?)?;
-        let point = info.bits()?;
-        info.end()?;
-        Self::from_point(point)
+        let info = SubjectPublicKeyInfoRef::from_der(info)?;
+        expect_p256(&info.algorithm)?;
+        Self::from_point(info.subject_public_key.try_into()?)
     }
 
     pub(crate) fn projective(&self) -> ProjectivePoint {
@@ -172,13 +189,12 @@ impl PrivateKey {
     /// # Errors
     /// As [`Self::parse_pem`].
     pub fn parse_pkcs8(bytes: &[u8]) -> Result<Self, KeyError> {
-        let mut info = Reader::only(bytes, tag::SEQUENCE)?;
-        if !matches!(info.unsigned()?, [0 | 1]) {
+        let info = PrivateKeyInfo::from_der(bytes)?;
+        if info.version > 1 {
             return Err(KeyError::Malformed);
         }
-        expect_p256(info.sequence()?)?;
-        // Attributes and a second public half may follow.
-        Self::parse_sec1(info.expect(tag::OCTET_STRING)?)
+        expect_p256(&info.algorithm)?;
+        Self::parse_sec1(info.private_key.as_bytes())
     }
 
     /// Reads the DER of SEC1 `ECPrivateKey`, with or without curve and public half.
@@ -186,22 +202,14 @@ impl PrivateKey {
     /// # Errors
     /// As [`Self::parse_pem`].
     pub fn parse_sec1(bytes: &[u8]) -> Result<Self, KeyError> {
-        let mut key = Reader::only(bytes, tag::SEQUENCE)?;
-        if key.unsigned()? != [1] {
-            return Err(KeyError::Malformed);
+        let EcPrivateKey {
+            private_key: digits,
+            parameters,
+            public_key: public,
+        } = EcPrivateKey::from_der(bytes)?;
+        if let Some(EcParameters::NamedCurve(curve)) = parameters {
+            expect_oid(curve, SECP_256_R_1)?;
         }
-        let digits = key.expect(tag::OCTET_STRING)?;
-        if let Some(parameters) = key.optional(tag::explicit(0))? {
-            let curve = Reader::new(parameters).expect(tag::OID)?;
-            if curve != oid::PRIME256V1 {
-                return Err(KeyError::Unsupported(oid::dotted(curve)));
-            }
-        }
-        let public = key
-            .optional(tag::explicit(1))?
-            .map(|inner| Reader::new(inner).bits())
-            .transpose()?;
-        key.end()?;
         // Some tools leave out zeros in front.
         let mut scalar = Zeroizing::new([0; 32]);
         let start = 32_usize
@@ -222,14 +230,20 @@ impl PrivateKey {
     #[must_use]
     pub fn to_pkcs8(&self) -> Zeroizing<Vec<u8>> {
         let scalar = Zeroizing::new(self.secret.to_bytes());
-        let scalar = Zeroizing::new(der::octets(scalar.as_slice()));
-        let inner = Zeroizing::new(der::sequence(&[
-            &der::unsigned(&[1]),
-            &scalar,
-            &der::element(tag::explicit(1), &[&der::bits(&self.public.point)]),
-        ]));
-        let inner = Zeroizing::new(der::octets(&inner));
-        Zeroizing::new(der::sequence(&[&der::unsigned(&[0]), &algorithm(), &inner]))
+        let key = EcPrivateKey {
+            private_key: scalar.as_slice(),
+            parameters: None,
+            public_key: Some(&self.public.point),
+        };
+        // `to_der` allocates once, so it leaves no copy of the secret behind.
+        let key = Zeroizing::new(asn1::encoded(key.to_der()));
+        let info = PrivateKeyInfo {
+            version: 0,
+            algorithm: p256_algorithm(),
+            private_key: asn1::encoded(OctetStringRef::new(&key)),
+            attributes_and_public_key: Ignored,
+        };
+        Zeroizing::new(asn1::encoded(info.to_der()))
     }
 
     /// The key file, 241 bytes, to be kept with mode 0600.
@@ -280,21 +294,25 @@ impl KeyFileName {
     }
 }
 
-/// `AlgorithmIdentifier` of a key on P-256.
-fn algorithm() -> Vec<u8> {
-    der::sequence(&[&der::oid(oid::EC_PUBLIC_KEY), &der::oid(oid::PRIME256V1)])
+fn p256_algorithm() -> AlgorithmIdentifierRef<'static> {
+    AlgorithmIdentifierRef {
+        oid: ID_EC_PUBLIC_KEY,
+        parameters: Some((&SECP_256_R_1).into()),
+    }
 }
 
-fn expect_p256(mut algorithm: Reader<'_>) -> Result<(), KeyError> {
-    let kind = algorithm.expect(tag::OID)?;
-    if kind != oid::EC_PUBLIC_KEY {
-        return Err(KeyError::Unsupported(oid::dotted(kind)));
+fn expect_p256(algorithm: &AlgorithmIdentifierRef<'_>) -> Result<(), KeyError> {
+    expect_oid(algorithm.oid, ID_EC_PUBLIC_KEY)?;
+    let curve = algorithm.parameters.ok_or(KeyError::Malformed)?;
+    expect_oid(curve.try_into()?, SECP_256_R_1)
+}
+
+fn expect_oid(actual: ObjectIdentifier, expected: ObjectIdentifier) -> Result<(), KeyError> {
+    if actual == expected {
+        Ok(())
+    } else {
+        Err(KeyError::Unsupported(oid::dotted(actual.as_bytes())))
     }
-    let curve = algorithm.expect(tag::OID)?;
-    if curve != oid::PRIME256V1 {
-        return Err(KeyError::Unsupported(oid::dotted(curve)));
-    }
-    Ok(())
 }
 
 #[cfg(test)]
@@ -303,6 +321,19 @@ mod tests {
 
     fn key() -> PrivateKey {
         PrivateKey::from_scalar(&[0x42; 32]).unwrap()
+    }
+
+    fn sec1_der(
+        scalar: &[u8],
+        curve: Option<ObjectIdentifier>,
+        public_key: Option<&[u8]>,
+    ) -> Vec<u8> {
+        let key = EcPrivateKey {
+            private_key: scalar,
+            parameters: curve.map(EcParameters::NamedCurve),
+            public_key,
+        };
+        key.to_der().unwrap()
     }
 
     #[test]
@@ -329,24 +360,15 @@ mod tests {
         let again = PrivateKey::parse_pem(&key.to_pem()).unwrap();
         assert_eq!(again.to_pkcs8(), key.to_pkcs8());
 
-        let scalar = der::octets(&[0x42; 32]);
-        let curve = der::element(tag::explicit(0), &[&der::oid(oid::PRIME256V1)]);
-        let public = der::element(tag::explicit(1), &[&der::bits(key.public().point())]);
-        let one = der::unsigned(&[1]);
-        for parts in [
-            vec![&one, &scalar],
-            vec![&one, &scalar, &curve],
-            vec![&one, &scalar, &public],
-            vec![&one, &scalar, &curve, &public],
-        ] {
-            let parts: Vec<&[u8]> = parts.into_iter().map(Vec::as_slice).collect();
+        let (curve, public) = (Some(SECP_256_R_1), Some(&key.public().point()[..]));
+        for (curve, public) in [(None, None), (curve, None), (None, public), (curve, public)] {
             let text = format!(
                 "-----BEGIN EC PARAMETERS-----\nBggqhkjOPQMBBw==\n-----END EC PARAMETERS-----\n{}",
-                pem::encode(SEC1, &der::sequence(&parts)).as_str()
+                pem::encode(SEC1, &sec1_der(&[0x42; 32], curve, public)).as_str()
             );
             assert_eq!(PrivateKey::parse_pem(&text).unwrap().public(), key.public());
         }
-        let short = der::sequence(&[&one, &der::octets(&[7; 31])]);
+        let short = sec1_der(&[7; 31], None, None);
         let mut padded = [7; 32];
         padded[0] = 0;
         assert_eq!(
@@ -358,16 +380,14 @@ mod tests {
     #[test]
     fn what_is_no_key_of_ours_says_why() {
         let key = key();
-        let one = der::unsigned(&[1]);
         let other = PrivateKey::from_scalar(&[0x43; 32]).unwrap();
-        let foreign = der::element(tag::explicit(1), &[&der::bits(other.public().point())]);
-        let wrong = der::sequence(&[&one, &der::octets(&[0x42; 32]), &foreign]);
+        let wrong = sec1_der(&[0x42; 32], None, Some(other.public().point()));
         assert_eq!(
             PrivateKey::parse_sec1(&wrong).err(),
             Some(KeyError::PublicHalf)
         );
-        let p384 = der::element(tag::explicit(0), &[&der::oid(&[0x2b, 0x81, 4, 0, 0x22])]);
-        let wrong = der::sequence(&[&one, &der::octets(&[0x42; 48]), &p384]);
+        let p384 = der::oid::db::rfc5912::SECP_384_R_1;
+        let wrong = sec1_der(&[0x42; 48], Some(p384), None);
         assert_eq!(
             PrivateKey::parse_sec1(&wrong).err(),
             Some(KeyError::Unsupported("1.3.132.0.34".to_owned()))

@@ -20,6 +20,7 @@
 
 pub use plugin_entropy as entropy;
 
+mod asn1;
 pub mod certificate;
 pub mod check;
 pub mod identity;
@@ -36,8 +37,6 @@ pub mod validity;
 
 #[cfg(test)]
 mod vectors;
-
-use plugin_der as der;
 
 pub use certificate::Certificate;
 pub use identity::Identity;

@@ -135,21 +135,11 @@ impl Msp {
         }
     }
 
-    /// The verifying provider (`msp/` of an organisation): no keys.
+    /// Returns the files of a peer or orderer: `msp/` with its identity, and `tls/` with its TLS certificate and key.
     ///
     /// # Errors
-    /// When authorities or administrators are missing, an authority is none, or a name cannot be a
-    /// file's.
-    pub fn verifying(&self) -> Result<Vec<TreeFile>, MspError> {
-        let mut tree = Tree::default();
-        self.write(&mut tree, &self.admins)?;
-        Ok(tree.files)
-    }
-
-    /// A peer or orderer: `msp/` with its identity, `tls/` with its end of connections.
-    ///
-    /// # Errors
-    /// As [`Self::verifying`], and when a key is not its certificate's.
+    /// When CAs or administrators are missing, a CA certificate is invalid, a name is not a valid file name, or a key does not
+    /// match its certificate.
     pub fn node(
         &self,
         name: &str,
@@ -157,69 +147,34 @@ impl Msp {
         tls: CertifiedKey<'_>,
         key_file: KeyFileName,
     ) -> Result<Vec<TreeFile>, MspError> {
-        self.member(name, identity, Some(tls), key_file, "server", &self.admins)
-    }
-
-    /// A user: `msp/` with its identity, `tls/` where it has a certificate for that. Without node
-    /// units the user is the administrator of its own folder, as `cryptogen` does it.
-    ///
-    /// # Errors
-    /// As [`Self::verifying`], and when a key is not its certificate's.
-    pub fn user(
-        &self,
-        name: &str,
-        identity: CertifiedKey<'_>,
-        tls: Option<CertifiedKey<'_>>,
-        key_file: KeyFileName,
-    ) -> Result<Vec<TreeFile>, MspError> {
-        let own = [NamedCertificate::new(name, identity.certificate.clone())];
-        let admins = if self.node_ous == NodeOus::Off {
-            &own
-        } else {
-            self.admins.as_slice()
-        };
-        self.member(name, identity, tls, key_file, "client", admins)
-    }
-
-    fn member(
-        &self,
-        name: &str,
-        identity: CertifiedKey<'_>,
-        tls: Option<CertifiedKey<'_>>,
-        key_file: KeyFileName,
-        tls_name: &str,
-        admins: &[NamedCertificate],
-    ) -> Result<Vec<TreeFile>, MspError> {
         identity.check()?;
         let mut tree = Tree::default();
-        self.write(&mut tree, admins)?;
+        self.write(&mut tree)?;
         let key_name = key_file.of(identity.key.public());
         tree.key(format!("msp/keystore/{key_name}"), identity.key)?;
         let own = NamedCertificate::new(name, identity.certificate.clone());
         tree.certificates("msp/signcerts", &[own])?;
-        if let Some(tls) = tls {
-            tls.check()?;
-            let roots: String = self
-                .tls_roots
-                .iter()
-                .map(|root| root.certificate.to_pem())
-                .collect();
-            tree.public("tls/ca.crt".to_owned(), roots)?;
-            tree.public(format!("tls/{tls_name}.crt"), tls.certificate.to_pem())?;
-            tree.key(format!("tls/{tls_name}.key"), tls.key)?;
-        }
+        tls.check()?;
+        let roots: String = self
+            .tls_roots
+            .iter()
+            .map(|root| root.certificate.to_pem())
+            .collect();
+        tree.public("tls/ca.crt".to_owned(), roots)?;
+        tree.public("tls/server.crt".to_owned(), tls.certificate.to_pem())?;
+        tree.key("tls/server.key".to_owned(), tls.key)?;
         Ok(tree.files)
     }
 
-    /// What all three trees have.
-    fn write(&self, tree: &mut Tree, admins: &[NamedCertificate]) -> Result<(), MspError> {
+    /// Adds the files that all nodes of the organization share.
+    fn write(&self, tree: &mut Tree) -> Result<(), MspError> {
         if self.roots.is_empty() {
             return Err(MspError::NoRoot);
         }
-        if admins.is_empty() && self.node_ous == NodeOus::Off {
+        if self.admins.is_empty() && self.node_ous == NodeOus::Off {
             return Err(MspError::NoAdministrator);
         }
-        tree.certificates("msp/admincerts", admins)?;
+        tree.certificates("msp/admincerts", &self.admins)?;
         for (folder, authorities) in [
             ("msp/cacerts", &self.roots),
             ("msp/intermediatecerts", &self.intermediates),
@@ -236,38 +191,6 @@ impl Msp {
         }
         Ok(())
     }
-}
-
-/// Certificate and key of an authority: `ca/` or `tlsca/` of an organisation.
-///
-/// # Errors
-/// When the key is not the certificate's, or the name cannot be a file's.
-pub fn authority_tree(
-    folder: AuthorityFolder,
-    name: &str,
-    authority: CertifiedKey<'_>,
-    key_file: KeyFileName,
-) -> Result<Vec<TreeFile>, MspError> {
-    authority.check()?;
-    let folder = match folder {
-        AuthorityFolder::Ca => "ca",
-        AuthorityFolder::TlsCa => "tlsca",
-    };
-    let mut tree = Tree::default();
-    let named = NamedCertificate::new(name, authority.certificate.clone());
-    tree.certificates(folder, &[named])?;
-    let key_name = key_file.of(authority.key.public());
-    tree.key(format!("{folder}/{key_name}"), authority.key)?;
-    Ok(tree.files)
-}
-
-/// Which authority of an organisation.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub enum AuthorityFolder {
-    /// That of identities.
-    Ca,
-    /// That of TLS.
-    TlsCa,
 }
 
 /// How the authority of an organisation's identities is called: `ca.<domain>`.
@@ -339,6 +262,11 @@ mod tests {
             .unwrap()
     }
 
+    fn verifying(msp: &Msp) -> Result<Vec<TreeFile>, MspError> {
+        let mut tree = Tree::default();
+        msp.write(&mut tree).map(|()| tree.files)
+    }
+
     fn paths(files: &[TreeFile]) -> Vec<&str> {
         files.iter().map(|file| file.path.as_str()).collect()
     }
@@ -382,7 +310,7 @@ mod tests {
             "msp/tlscacerts/tlsca.org1-cert.pem",
             "msp/config.yaml",
         ];
-        assert_eq!(paths(&msp.verifying().unwrap()), shared);
+        assert_eq!(paths(&verifying(&msp).unwrap()), shared);
 
         let (certificate, tls) = (identity("peer0.org1", 3), tls("peer0.org1", 4));
         let (own_key, tls_key) = (key(3), key(4));
@@ -422,35 +350,15 @@ mod tests {
             named("tls/server.key").bytes.as_slice(),
             tls_key.to_pem().as_bytes()
         );
-
-        let user = msp
-            .user("User1@org1", identity, None, KeyFileName::Ski)
-            .unwrap();
-        let key_path = format!("msp/keystore/{}_sk", hex::encode(own_key.public().ski()));
-        assert_eq!(
-            paths(&user)[3..],
-            [key_path.as_str(), "msp/signcerts/User1@org1-cert.pem"]
-        );
-
-        let (ca, ca_key) = (&msp.roots[0].certificate, key(1));
-        let pair = CertifiedKey {
-            certificate: ca,
-            key: &ca_key,
-        };
-        let files = authority_tree(AuthorityFolder::Ca, "ca.org1", pair, KeyFileName::PrivSk);
-        assert_eq!(
-            paths(&files.unwrap()),
-            ["ca/ca.org1-cert.pem", "ca/priv_sk"]
-        );
     }
 
     #[test]
     fn without_units_administrators_are_listed() {
         let mut msp = msp(NodeOus::Off);
-        assert_eq!(msp.verifying().err(), Some(MspError::NoAdministrator));
+        assert_eq!(verifying(&msp).err(), Some(MspError::NoAdministrator));
         let admin = NamedCertificate::new("Admin@org1", identity("Admin@org1", 5));
         msp.admins.push(admin.clone());
-        let files = msp.verifying().unwrap();
+        let files = verifying(&msp).unwrap();
         assert_eq!(
             paths(&files),
             [
@@ -463,16 +371,6 @@ mod tests {
             files[0].bytes.as_slice(),
             admin.certificate.to_pem().as_bytes()
         );
-
-        let (certificate, own_key) = (identity("User1@org1", 6), key(6));
-        let pair = CertifiedKey {
-            certificate: &certificate,
-            key: &own_key,
-        };
-        let user = msp
-            .user("User1@org1", pair, None, KeyFileName::Ski)
-            .unwrap();
-        assert_eq!(user[0].path, "msp/admincerts/User1@org1-cert.pem");
     }
 
     #[test]
@@ -480,23 +378,23 @@ mod tests {
         let good = msp(NodeOus::AnyAuthority);
         let mut wrong = good.clone();
         wrong.roots.clear();
-        assert_eq!(wrong.verifying().err(), Some(MspError::NoRoot));
+        assert_eq!(verifying(&wrong).err(), Some(MspError::NoRoot));
         let mut wrong = good.clone();
         wrong.tls_roots[0].certificate = vectors::certificate("peer0-tls-server.crt");
         assert!(matches!(
-            wrong.verifying(),
+            verifying(&wrong),
             Err(MspError::Authority(AuthorityError::NotMarked(_)))
         ));
         let mut wrong = good.clone();
         wrong.roots.push(good.roots[0].clone());
-        assert!(matches!(wrong.verifying(), Err(MspError::Duplicate(_))));
+        assert!(matches!(verifying(&wrong), Err(MspError::Duplicate(_))));
         for name in [
             "", ".", "..", "..data", "a/b", "a b", "a\n", "\u{e9}", "a:b",
         ] {
             let mut wrong = good.clone();
             wrong.roots[0].name = name.to_owned();
             assert_eq!(
-                wrong.verifying().err(),
+                verifying(&wrong).err(),
                 Some(MspError::Name(name.to_owned()))
             );
         }
@@ -506,7 +404,7 @@ mod tests {
             key: &other,
         };
         assert!(matches!(
-            good.user("p", pair, None, KeyFileName::PrivSk),
+            good.node("p", pair, pair, KeyFileName::PrivSk),
             Err(MspError::ForeignKey(_))
         ));
     }

@@ -7,7 +7,13 @@
 
 use core::fmt;
 
-use crate::der::{self, DerError, Element, Reader, tag};
+use der::asn1::{Any, AnyRef, PrintableStringRef, SetOfVec};
+use der::oid::db::rfc4519;
+use der::{Decode, Encode, Reader, Sequence, SliceReader, Tag, Tagged};
+use x509_cert::attr::AttributeTypeAndValue;
+use x509_cert::name::RdnSequence;
+
+use crate::asn1::{Oid, Raw, Unchecked};
 use crate::oid;
 
 /// Where an organisation is: the part of a name that all its certificates share. The default is
@@ -47,93 +53,89 @@ pub(crate) struct NameParts<'a> {
 }
 
 impl NameParts<'_> {
-    /// `Name` in DER. Empty texts are left out, as `cryptogen` does.
-    pub(crate) fn write(&self) -> Vec<u8> {
+    /// Encodes the name. Empty values are omitted, as in `cryptogen`.
+    pub(crate) fn write(&self) -> der::Result<Vec<u8>> {
         let place = self.place;
-        let sets: [(&[u8], Vec<&str>); 8] = [
-            (oid::COUNTRY, place.country.as_deref().into_iter().collect()),
+        let mut name = RdnSequence::default();
+        for (oid, texts) in [
+            (rfc4519::C, place.country.as_deref().as_slice()),
+            (rfc4519::ST, place.province.as_deref().as_slice()),
+            (rfc4519::L, place.locality.as_deref().as_slice()),
+            (rfc4519::STREET, place.street_address.as_deref().as_slice()),
             (
-                oid::PROVINCE,
-                place.province.as_deref().into_iter().collect(),
+                rfc4519::POSTAL_CODE,
+                place.postal_code.as_deref().as_slice(),
             ),
-            (
-                oid::LOCALITY,
-                place.locality.as_deref().into_iter().collect(),
-            ),
-            (
-                oid::STREET_ADDRESS,
-                place.street_address.as_deref().into_iter().collect(),
-            ),
-            (
-                oid::POSTAL_CODE,
-                place.postal_code.as_deref().into_iter().collect(),
-            ),
-            (oid::ORGANIZATION, self.organization.into_iter().collect()),
-            (oid::ORGANIZATIONAL_UNIT, self.units.clone()),
-            (oid::COMMON_NAME, vec![self.common_name]),
-        ];
-        let mut written: Vec<Vec<u8>> = Vec::new();
-        for (kind, texts) in &sets {
-            let attributes: Vec<Vec<u8>> = texts
-                .iter()
-                .filter(|text| !text.is_empty())
-                .map(|text| der::sequence(&[&der::oid(kind), &write_text(text)]))
-                .collect();
-            if !attributes.is_empty() {
-                written.push(der::set_of(attributes));
+            (rfc4519::O, self.organization.as_slice()),
+            (rfc4519::OU, self.units.as_slice()),
+            (rfc4519::CN, &[self.common_name]),
+        ] {
+            let mut set = Vec::new();
+            for text in texts.iter().filter(|text| !text.is_empty()) {
+                let value = write_text(text)?;
+                set.push(AttributeTypeAndValue { oid, value });
+            }
+            if !set.is_empty() {
+                name.push(set.try_into()?);
             }
         }
-        let parts: Vec<&[u8]> = written.iter().map(Vec::as_slice).collect();
-        der::sequence(&parts)
+        name.to_der()
     }
 }
 
-/// A text in DER, in the form that Go chooses.
-fn write_text(text: &str) -> Vec<u8> {
-    let printable = text
-        .bytes()
-        .all(|byte| byte.is_ascii_alphanumeric() || b" '()+,-./:=?".contains(&byte));
-    let form = if printable {
-        tag::PRINTABLE_STRING
+/// Encodes a value with the string type that Go selects.
+fn write_text(text: &str) -> der::Result<Any> {
+    let tag = if PrintableStringRef::new(text).is_ok() {
+        Tag::PrintableString
     } else {
-        tag::UTF8_STRING
+        Tag::Utf8String
     };
-    der::element(form, &[text.as_bytes()])
+    Any::new(tag, text.as_bytes())
 }
 
-/// The text of an element; `None` when it is none of the forms of text.
-pub(crate) fn read_text(element: &Element<'_>) -> Result<Option<String>, DerError> {
-    let content = element.content;
-    let text = match element.tag {
-        tag::UTF8_STRING | tag::PRINTABLE_STRING | tag::IA5_STRING | tag::NUMERIC_STRING => {
-            String::from_utf8(content.to_vec()).map_err(|_| DerError::Content)?
+/// Decodes a value, or returns `None` if it is not a known string type.
+///
+/// The string types of `der` are too strict here. For example, Go accepts `*` and `&` in a `PrintableString`, and reads a
+/// `TeletexString` as Latin-1.
+fn read_text(value: Raw<'_>) -> der::Result<Option<String>> {
+    let Ok(element) = AnyRef::from_der(value.0) else {
+        return Ok(None);
+    };
+    let content = element.value();
+    let text = match element.tag() {
+        Tag::Utf8String | Tag::PrintableString | Tag::Ia5String | Tag::NumericString => {
+            core::str::from_utf8(content)?.to_owned()
         }
-        tag::T61_STRING => content.iter().copied().map(char::from).collect(),
-        tag::BMP_STRING => {
-            if !content.len().is_multiple_of(2) {
-                return Err(DerError::Content);
-            }
-            let units: Vec<u16> = content
-                .chunks_exact(2)
-                .map(|pair| {
-                    pair.iter()
-                        .fold(0, |unit, &byte| unit << 8 | u16::from(byte))
-                })
-                .collect();
-            String::from_utf16(&units).map_err(|_| DerError::Content)?
+        Tag::TeletexString => content.iter().copied().map(char::from).collect(),
+        Tag::BmpString => {
+            let (pairs, []) = content.as_chunks::<2>() else {
+                return Err(Tag::BmpString.value_error().into());
+            };
+            let units: Vec<u16> = pairs.iter().copied().map(u16::from_be_bytes).collect();
+            String::from_utf16(&units).map_err(|_| Tag::BmpString.value_error())?
         }
         _ => return Ok(None),
     };
     Ok(Some(text))
 }
 
+/// A `RelativeDistinguishedName` in its original order. `SetOfVec` would sort it.
+type UnsortedSet = Unchecked<SetOfVec<AttributeTypeAndValue>>;
+
+/// `AttributeTypeAndValue` of RFC 5280, 4.1.2.4.
+#[derive(Sequence)]
+struct AttributeFields<'a> {
+    kind: Oid,
+    value: Raw<'a>,
+}
+
 /// One attribute of a name.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Attribute {
-    /// The content of its object identifier, see [`oid`].
-    pub kind: Vec<u8>,
-    /// Its text; bytes that are no text as `#` and hex digits of their DER.
-    pub text: String,
+struct Attribute {
+    /// The content of the object identifier, see [`oid`].
+    kind: Vec<u8>,
+    /// The value. A value that is not a string is `#` and its DER in hex.
+    text: String,
 }
 
 /// A name as read.
@@ -144,20 +146,17 @@ pub struct Name {
 }
 
 impl Name {
-    /// Reads `Name`.
-    pub(crate) fn read(whole: &[u8]) -> Result<Self, DerError> {
-        let mut sets = Reader::only(whole, tag::SEQUENCE)?;
+    /// Decodes a name and keeps its original bytes.
+    pub(crate) fn read(whole: &[u8]) -> der::Result<Self> {
         let mut attributes = Vec::new();
-        while !sets.is_empty() {
-            let mut set = Reader::new(sets.expect(tag::SET)?);
-            while !set.is_empty() {
-                let mut attribute = set.sequence()?;
-                let kind = attribute.expect(tag::OID)?.to_vec();
-                let value = attribute.element()?;
-                attribute.end()?;
-                let text =
-                    read_text(&value)?.unwrap_or_else(|| format!("#{}", hex::encode(value.whole)));
-                attributes.push(Attribute { kind, text });
+        for set in Vec::<UnsortedSet>::from_der(whole)? {
+            let mut reader = SliceReader::new(&set.content)?;
+            while !reader.is_finished() {
+                let AttributeFields { kind, value } = AttributeFields::decode(&mut reader)?;
+                attributes.push(Attribute {
+                    kind: kind.content,
+                    text: read_text(value)?.unwrap_or_else(|| format!("#{}", hex::encode(value.0))),
+                });
             }
         }
         Ok(Self {
@@ -172,12 +171,6 @@ impl Name {
         &self.der
     }
 
-    /// All attributes, in order.
-    #[must_use]
-    pub fn attributes(&self) -> &[Attribute] {
-        &self.attributes
-    }
-
     /// `CN`; the last one when there are several, as Go reads it.
     #[must_use]
     pub fn common_name(&self) -> Option<&str> {
@@ -187,24 +180,6 @@ impl Name {
     /// All `OU`, in order: roles and affiliations.
     pub fn organizational_units(&self) -> impl Iterator<Item = &str> {
         self.texts(oid::ORGANIZATIONAL_UNIT)
-    }
-
-    /// All `O`, in order.
-    pub fn organizations(&self) -> impl Iterator<Item = &str> {
-        self.texts(oid::ORGANIZATION)
-    }
-
-    /// The place in a name, for a certificate of the same organisation: the first text of each kind.
-    #[must_use]
-    pub fn place(&self) -> Place {
-        let first = |kind| self.texts(kind).next().map(str::to_owned);
-        Place {
-            country: first(oid::COUNTRY),
-            province: first(oid::PROVINCE),
-            locality: first(oid::LOCALITY),
-            street_address: first(oid::STREET_ADDRESS),
-            postal_code: first(oid::POSTAL_CODE),
-        }
     }
 
     fn texts<'a>(&'a self, kind: &'a [u8]) -> impl Iterator<Item = &'a str> {
@@ -245,7 +220,11 @@ mod tests {
     use super::*;
 
     fn name(parts: &NameParts<'_>) -> Name {
-        Name::read(&parts.write()).unwrap()
+        Name::read(&parts.write().unwrap()).unwrap()
+    }
+
+    fn read(tag: Tag, content: &[u8]) -> der::Result<Option<String>> {
+        read_text(Raw(&AnyRef::new(tag, content)?.to_der()?))
     }
 
     #[test]
@@ -266,32 +245,25 @@ mod tests {
             name.to_string(),
             "C=US, ST=California, L=San Francisco, STREET=Main Street 1, POSTALCODE=1234, O=org1, OU=peer, OU=Sales, CN=peer0.org1"
         );
-        assert_eq!(name.place(), place);
         // Nine attributes, eight sets.
-        let mut sets = Reader::only(name.der(), tag::SEQUENCE).unwrap();
-        let mut count = 0;
-        while !sets.is_empty() {
-            sets.expect(tag::SET).unwrap();
-            count += 1;
-        }
-        assert_eq!((count, name.attributes().len()), (8, 9));
+        let count = RdnSequence::from_der(name.der()).unwrap().len();
+        assert_eq!((count, name.attributes.len()), (8, 9));
     }
 
     #[test]
     fn text_takes_the_narrow_form_when_it_can() {
         for (text, form) in [
-            ("peer0.org1", tag::PRINTABLE_STRING),
-            ("a '()+,-./:=?", tag::PRINTABLE_STRING),
-            ("Admin@org1", tag::UTF8_STRING),
-            ("a*b", tag::UTF8_STRING),
-            ("a&b", tag::UTF8_STRING),
-            ("a_b", tag::UTF8_STRING),
-            ("\u{4e2d}\u{6587}", tag::UTF8_STRING),
+            ("peer0.org1", Tag::PrintableString),
+            ("a '()+,-./:=?", Tag::PrintableString),
+            ("Admin@org1", Tag::Utf8String),
+            ("a*b", Tag::Utf8String),
+            ("a&b", Tag::Utf8String),
+            ("a_b", Tag::Utf8String),
+            ("\u{4e2d}\u{6587}", Tag::Utf8String),
         ] {
-            let written = write_text(text);
-            assert_eq!(written[0], form, "{text}");
-            let element = Reader::new(&written).element().unwrap();
-            assert_eq!(read_text(&element).unwrap().as_deref(), Some(text));
+            let written = write_text(text).unwrap();
+            assert_eq!(written.tag(), form, "{text}");
+            assert_eq!(read(form, written.value()).unwrap().as_deref(), Some(text));
         }
     }
 
@@ -311,30 +283,20 @@ mod tests {
             common_name: &long,
         });
         assert_eq!(name.common_name(), Some(long.as_str()));
-        assert_eq!(name.attributes().len(), 1);
+        assert_eq!(name.attributes.len(), 1);
     }
 
     #[test]
     fn other_forms_of_text_are_read() {
         for (form, content, expected) in [
-            (tag::T61_STRING, &[0x41, 0xe9][..], Some("A\u{e9}")),
-            (tag::BMP_STRING, &[0x4e, 0x2d, 0, 0x41], Some("\u{4e2d}A")),
-            (tag::OCTET_STRING, &[1], None),
+            (Tag::TeletexString, &[0x41, 0xe9][..], Some("A\u{e9}")),
+            (Tag::BmpString, &[0x4e, 0x2d, 0, 0x41], Some("\u{4e2d}A")),
+            (Tag::OctetString, &[1], None),
         ] {
-            let element = Element {
-                tag: form,
-                content,
-                whole: &[],
-            };
-            assert_eq!(read_text(&element).unwrap().as_deref(), expected);
+            assert_eq!(read(form, content).unwrap().as_deref(), expected);
         }
-        for (form, content) in [(tag::BMP_STRING, &[0x4e][..]), (tag::UTF8_STRING, &[0xff])] {
-            let element = Element {
-                tag: form,
-                content,
-                whole: &[],
-            };
-            assert_eq!(read_text(&element), Err(DerError::Content));
+        for (form, content) in [(Tag::BmpString, &[0x4e][..]), (Tag::Utf8String, &[0xff])] {
+            assert!(read(form, content).is_err());
         }
     }
 }

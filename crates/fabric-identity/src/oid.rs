@@ -1,60 +1,59 @@
 //! Object identifiers, as the content of their DER element.
 
+use der::oid::db::{rfc4519, rfc5280, rfc5912};
+
 /// `CN`.
-pub const COMMON_NAME: &[u8] = &[0x55, 0x04, 0x03];
+pub const COMMON_NAME: &[u8] = rfc4519::CN.as_bytes();
 /// `serialNumber` of a name.
-pub const SERIAL_NUMBER: &[u8] = &[0x55, 0x04, 0x05];
+pub const SERIAL_NUMBER: &[u8] = rfc4519::SERIAL_NUMBER.as_bytes();
 /// `C`.
-pub const COUNTRY: &[u8] = &[0x55, 0x04, 0x06];
+pub const COUNTRY: &[u8] = rfc4519::C.as_bytes();
 /// `L`.
-pub const LOCALITY: &[u8] = &[0x55, 0x04, 0x07];
+pub const LOCALITY: &[u8] = rfc4519::L.as_bytes();
 /// `ST`.
-pub const PROVINCE: &[u8] = &[0x55, 0x04, 0x08];
+pub const PROVINCE: &[u8] = rfc4519::ST.as_bytes();
 /// `STREET`.
-pub const STREET_ADDRESS: &[u8] = &[0x55, 0x04, 0x09];
+pub const STREET_ADDRESS: &[u8] = rfc4519::STREET.as_bytes();
 /// `O`.
-pub const ORGANIZATION: &[u8] = &[0x55, 0x04, 0x0a];
+pub const ORGANIZATION: &[u8] = rfc4519::O.as_bytes();
 /// `OU`.
-pub const ORGANIZATIONAL_UNIT: &[u8] = &[0x55, 0x04, 0x0b];
+pub const ORGANIZATIONAL_UNIT: &[u8] = rfc4519::OU.as_bytes();
 /// `postalCode`.
-pub const POSTAL_CODE: &[u8] = &[0x55, 0x04, 0x11];
+pub const POSTAL_CODE: &[u8] = rfc4519::POSTAL_CODE.as_bytes();
 
 /// Extension: the key identifier of the subject.
-pub const SUBJECT_KEY_IDENTIFIER: &[u8] = &[0x55, 0x1d, 0x0e];
+pub const SUBJECT_KEY_IDENTIFIER: &[u8] = rfc5280::ID_CE_SUBJECT_KEY_IDENTIFIER.as_bytes();
 /// Extension: what the key may do.
-pub const KEY_USAGE: &[u8] = &[0x55, 0x1d, 0x0f];
+pub const KEY_USAGE: &[u8] = rfc5280::ID_CE_KEY_USAGE.as_bytes();
 /// Extension: hosts and addresses.
-pub const SUBJECT_ALT_NAME: &[u8] = &[0x55, 0x1d, 0x11];
+pub const SUBJECT_ALT_NAME: &[u8] = rfc5280::ID_CE_SUBJECT_ALT_NAME.as_bytes();
 /// Extension: whether the certificate is an authority's.
-pub const BASIC_CONSTRAINTS: &[u8] = &[0x55, 0x1d, 0x13];
+pub const BASIC_CONSTRAINTS: &[u8] = rfc5280::ID_CE_BASIC_CONSTRAINTS.as_bytes();
 /// Extension: the key identifier of the issuer.
-pub const AUTHORITY_KEY_IDENTIFIER: &[u8] = &[0x55, 0x1d, 0x23];
+pub const AUTHORITY_KEY_IDENTIFIER: &[u8] = rfc5280::ID_CE_AUTHORITY_KEY_IDENTIFIER.as_bytes();
 /// Extension: purposes beyond the key usage.
-pub const EXTENDED_KEY_USAGE: &[u8] = &[0x55, 0x1d, 0x25];
+pub const EXTENDED_KEY_USAGE: &[u8] = rfc5280::ID_CE_EXT_KEY_USAGE.as_bytes();
 
 /// Purpose: server of TLS.
-pub const SERVER_AUTH: &[u8] = &[0x2b, 0x06, 0x01, 0x05, 0x05, 0x07, 0x03, 0x01];
+pub const SERVER_AUTH: &[u8] = rfc5280::ID_KP_SERVER_AUTH.as_bytes();
 /// Purpose: client of TLS.
-pub const CLIENT_AUTH: &[u8] = &[0x2b, 0x06, 0x01, 0x05, 0x05, 0x07, 0x03, 0x02];
+pub const CLIENT_AUTH: &[u8] = rfc5280::ID_KP_CLIENT_AUTH.as_bytes();
 /// Purpose: any.
-pub const ANY_PURPOSE: &[u8] = &[0x55, 0x1d, 0x25, 0x00];
+pub const ANY_PURPOSE: &[u8] = rfc5280::ANY_EXTENDED_KEY_USAGE.as_bytes();
 
-/// Keys of elliptic curves.
-pub const EC_PUBLIC_KEY: &[u8] = &[0x2a, 0x86, 0x48, 0xce, 0x3d, 0x02, 0x01];
-/// The curve P-256.
-pub const PRIME256V1: &[u8] = &[0x2a, 0x86, 0x48, 0xce, 0x3d, 0x03, 0x01, 0x07];
-/// What all signatures by ECDSA begin with.
+/// The prefix of all ECDSA signature algorithms, 1.2.840.10045.4.
 pub const ECDSA_SIGNATURES: &[u8] = &[0x2a, 0x86, 0x48, 0xce, 0x3d, 0x04];
 /// ECDSA over SHA-256, the only one that is made here.
-pub const ECDSA_WITH_SHA256: &[u8] = &[0x2a, 0x86, 0x48, 0xce, 0x3d, 0x04, 0x03, 0x02];
+pub const ECDSA_WITH_SHA256: &[u8] = rfc5912::ECDSA_WITH_SHA_256.as_bytes();
 /// ECDSA over SHA-384.
-pub const ECDSA_WITH_SHA384: &[u8] = &[0x2a, 0x86, 0x48, 0xce, 0x3d, 0x04, 0x03, 0x03];
+pub const ECDSA_WITH_SHA384: &[u8] = rfc5912::ECDSA_WITH_SHA_384.as_bytes();
 /// ECDSA over SHA-512.
-pub const ECDSA_WITH_SHA512: &[u8] = &[0x2a, 0x86, 0x48, 0xce, 0x3d, 0x04, 0x03, 0x04];
+pub const ECDSA_WITH_SHA512: &[u8] = rfc5912::ECDSA_WITH_SHA_512.as_bytes();
 
-/// The usual text of an identifier: numbers with dots. Bytes that are no identifier are shown as
-/// hex after a `#`.
-pub fn dotted(content: &[u8]) -> String {
+/// Formats an identifier in dotted notation, or as `#` and hex digits if it is malformed.
+///
+/// `ObjectIdentifier` cannot do this for every certificate: it rejects 2.999 and has 32-bit arcs.
+pub(crate) fn dotted(content: &[u8]) -> String {
     let mut arcs: Vec<u64> = Vec::new();
     let mut arc = 0_u64;
     let mut open = false;
@@ -91,7 +90,10 @@ mod tests {
     fn identifiers_have_their_usual_text() {
         assert_eq!(dotted(COMMON_NAME), "2.5.4.3");
         assert_eq!(dotted(ECDSA_WITH_SHA256), "1.2.840.10045.4.3.2");
-        assert_eq!(dotted(PRIME256V1), "1.2.840.10045.3.1.7");
+        assert_eq!(
+            dotted(rfc5912::SECP_256_R_1.as_bytes()),
+            "1.2.840.10045.3.1.7"
+        );
         assert_eq!(dotted(SERVER_AUTH), "1.3.6.1.5.5.7.3.1");
         assert_eq!(dotted(&[0x88, 0x37]), "2.999");
         assert_eq!(dotted(&[]), "#");

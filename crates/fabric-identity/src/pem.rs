@@ -1,15 +1,17 @@
-//! PEM text: written as Fabric's tools do, read as leniently as by Go's decoder.
+//! PEM text.
 //!
-//! Written: lines of 64 digits, LF, a newline at the end. Read: text around the blocks is skipped,
-//! lines may have any length and end, headers inside of a block (`Proc-Type: ..`) are skipped.
+//! `pem-rfc7468` writes it, with 64-character lines as Fabric's tools do. The reader is hand-written, because that crate rejects
+//! files that Go accepts: several blocks, text after a block, lines of any length, and headers such as `Proc-Type`.
 
 use base64ct::{Base64, Encoding};
+use der::Decode;
+use der::asn1::SequenceRef;
+use pem_rfc7468::LineEnding;
 use thiserror::Error;
 use zeroize::Zeroizing;
 
-use crate::der::{Reader, tag};
+use crate::asn1;
 
-const LINE: usize = 64;
 const BEGIN: &str = "-----BEGIN ";
 const END: &str = "-----END ";
 const DASHES: &str = "-----";
@@ -38,34 +40,22 @@ pub struct Block {
     pub der: Zeroizing<Vec<u8>>,
 }
 
-/// Writes one block.
+/// Encodes one block.
+///
+/// # Panics
+/// If the label is not valid under RFC 7468. Pass a constant such as `CERTIFICATE`.
 pub fn encode(label: &str, der: &[u8]) -> Zeroizing<String> {
-    let digits = Zeroizing::new(Base64::encode_string(der));
-    let lines = digits.len().div_ceil(LINE);
-    let mut out = Zeroizing::new(String::with_capacity(
-        digits.len() + lines + 2 * label.len() + 40,
-    ));
-    for part in [BEGIN, label, DASHES, "\n"] {
-        out.push_str(part);
-    }
-    let mut rest = digits.as_str();
-    while !rest.is_empty() {
-        let (line, after) = rest.split_at_checked(LINE).unwrap_or((rest, ""));
-        out.push_str(line);
-        out.push('\n');
-        rest = after;
-    }
-    for part in [END, label, DASHES, "\n"] {
-        out.push_str(part);
-    }
-    out
+    Zeroizing::new(asn1::encoded(pem_rfc7468::encode_string(
+        label,
+        LineEnding::LF,
+        der,
+    )))
 }
 
-/// Whether bytes are one SEQUENCE of DER and nothing more: the outside of everything that PEM wraps
-/// here.
+/// Returns whether the bytes are exactly one DER SEQUENCE, as every certificate, key and revocation list is.
 #[must_use]
 pub fn is_one_sequence(bytes: &[u8]) -> bool {
-    Reader::only(bytes, tag::SEQUENCE).is_ok()
+    <&SequenceRef>::from_der(bytes).is_ok()
 }
 
 /// All blocks of a text, in order.

@@ -1,8 +1,9 @@
 //! Requests for a certificate (PKCS #10), as a Fabric CA server wants one from whoever enrols.
 
+use der::{Decode, Encode, Sequence};
 use thiserror::Error;
 
-use crate::der::{self, DerError, Reader, tag};
+use crate::asn1::{self, Raw, Signed};
 use crate::key::{KeyError, PrivateKey, PublicKey};
 use crate::name::{Name, NameParts, Place};
 use crate::signature::SignatureError;
@@ -28,10 +29,20 @@ pub enum RequestError {
     Signature(#[from] SignatureError),
 }
 
-impl From<DerError> for RequestError {
-    fn from(_: DerError) -> Self {
+impl From<der::Error> for RequestError {
+    fn from(_: der::Error) -> Self {
         Self::Malformed
     }
+}
+
+/// `CertificationRequestInfo` of RFC 2986, 4.1.
+#[derive(Sequence)]
+struct RequestInfo<'a> {
+    version: u8,
+    subject: Raw<'a>,
+    key_info: Raw<'a>,
+    #[asn1(context_specific = "0", tag_mode = "IMPLICIT", optional = "true")]
+    attributes: Option<Vec<Raw<'a>>>,
 }
 
 /// A request: who asks, and for which key.
@@ -47,6 +58,10 @@ impl SigningRequest {
     /// A request in PEM for the key's public half, signed by the key.
     #[must_use]
     pub fn write(common_name: &str, key: &PrivateKey) -> String {
+        pem::encode(LABEL, &asn1::encoded(Self::encode(common_name, key))).to_string()
+    }
+
+    fn encode(common_name: &str, key: &PrivateKey) -> der::Result<Vec<u8>> {
         let place = Place {
             country: None,
             province: None,
@@ -59,19 +74,15 @@ impl SigningRequest {
             units: Vec::new(),
             common_name,
         }
-        .write();
-        let body = der::sequence(&[
-            // Version 1.
-            &der::unsigned(&[0]),
-            &subject,
-            &key.public().subject_public_key_info(),
-            // No attributes.
-            &der::element(tag::explicit(0), &[]),
-        ]);
-        let algorithm = der::sequence(&[&der::oid(oid::ECDSA_WITH_SHA256)]);
-        let signature = der::bits(&key.sign(&body));
-        let whole = der::sequence(&[&body, &algorithm, &signature]);
-        core::mem::take(&mut *pem::encode(LABEL, &whole))
+        .write()?;
+        let key_info = key.public().subject_public_key_info();
+        let info = RequestInfo {
+            version: x509_cert::request::Version::V1 as u8,
+            subject: Raw(&subject),
+            key_info: Raw(&key_info),
+            attributes: Some(Vec::new()),
+        };
+        asn1::sign(&info.to_der()?, key)
     }
 
     /// Reads a request and checks its signature.
@@ -83,20 +94,14 @@ impl SigningRequest {
             .into_iter()
             .find(|block| block.label == LABEL)
             .ok_or(pem::PemError::Missing(LABEL))?;
-        let mut parts = Reader::only(&block.der, tag::SEQUENCE)?;
-        let body = parts.element()?;
-        if parts.sequence()?.expect(tag::OID)? != oid::ECDSA_WITH_SHA256 {
+        let signed = Signed::from_der(&block.der)?;
+        if signed.algorithm.oid.content != oid::ECDSA_WITH_SHA256 {
             return Err(RequestError::Malformed);
         }
-        let signature = parts.bits()?;
-        parts.end()?;
-        let mut fields = Reader::only(body.whole, tag::SEQUENCE)?;
-        fields.unsigned()?;
-        let subject = Name::read(fields.element()?.whole)?;
-        let key = PublicKey::from_subject_public_key_info(fields.element()?.whole)?;
-        fields.optional(tag::explicit(0))?;
-        fields.end()?;
-        key.verify(body.whole, signature)?;
+        let info = RequestInfo::from_der(signed.body.0)?;
+        let subject = Name::read(info.subject.0)?;
+        let key = PublicKey::from_subject_public_key_info(info.key_info.0)?;
+        key.verify(signed.body.0, signed.signature.try_into()?)?;
         Ok(Self { subject, key })
     }
 }

@@ -5,19 +5,19 @@
 
 use std::collections::BTreeMap;
 
+use der::oid::db::rfc5280::ID_CE_CRL_NUMBER;
+use der::{Decode, Encode, Sequence};
 use thiserror::Error;
 
-use crate::certificate::Certificate;
-use crate::der::time::{read_time, write_time};
-use crate::der::{self, DerError, Reader, tag};
+use crate::asn1::{self, Ignored, Raw, SerialNumber, SignatureAlgorithm, Signed, Time};
+use crate::certificate::extension::{read_authority_key_id, write_authority_key_id};
+use crate::certificate::{Certificate, Extension};
 use crate::issue::IssueError;
 use crate::key::PrivateKey;
 use crate::{oid, pem};
 
 /// Label of the PEM block.
 const LABEL: &str = "X509 CRL";
-/// Extension: the number of the list, which grows.
-const CRL_NUMBER: &[u8] = &[0x55, 0x1d, 0x14];
 
 /// Why bytes are no list.
 #[derive(Debug, Clone, PartialEq, Eq, Error)]
@@ -33,10 +33,31 @@ pub enum RevocationError {
     NoKeyId,
 }
 
-impl From<DerError> for RevocationError {
-    fn from(_: DerError) -> Self {
+impl From<der::Error> for RevocationError {
+    fn from(_: der::Error) -> Self {
         Self::Malformed
     }
+}
+
+/// `TBSCertList` of RFC 5280, 5.1. The `asn1` module explains why this is not the type from `x509-cert`.
+#[derive(Sequence)]
+struct TbsCertList<'a> {
+    version: Option<u8>,
+    algorithm: SignatureAlgorithm,
+    issuer: Raw<'a>,
+    this_update: Time,
+    next_update: Option<Time>,
+    revoked: Option<Vec<RevokedCertificate>>,
+    #[asn1(context_specific = "0", optional = "true")]
+    extensions: Option<Vec<Raw<'a>>>,
+    unknown_fields: Ignored,
+}
+
+#[derive(Sequence)]
+struct RevokedCertificate {
+    serial: SerialNumber,
+    date: Time,
+    extensions: Ignored,
 }
 
 /// The certificates that an authority has revoked: serial numbers, each with its second since 1970.
@@ -70,27 +91,13 @@ impl RevocationList {
             .into_iter()
             .find(|block| block.label == LABEL)
             .ok_or(pem::PemError::Missing(LABEL))?;
-        let mut parts = Reader::only(&block.der, tag::SEQUENCE)?;
-        let mut fields = parts.sequence()?;
-        // Version 2; without it a list has no extensions.
-        fields.optional(tag::INTEGER)?;
-        // Algorithm, issuer and the time of the list.
-        for _ in 0..3 {
-            fields.element()?;
-        }
-        fields.optional(tag::UTC_TIME)?;
-        fields.optional(tag::GENERALIZED_TIME)?;
+        let fields = TbsCertList::from_der(Signed::from_der(&block.der)?.body.0)?;
         let mut revoked = BTreeMap::new();
-        if let Some(all) = fields.optional(tag::SEQUENCE)? {
-            let mut all = Reader::new(all);
-            while !all.is_empty() {
-                let mut entry = all.sequence()?;
-                let serial = entry.expect(tag::INTEGER)?.to_vec();
-                revoked.insert(serial, read_time(&entry.element()?)?);
-            }
+        for entry in fields.revoked.unwrap_or_default() {
+            revoked.insert(entry.serial.content, entry.date.to_unix()?);
         }
-        let extensions = fields.optional(tag::explicit(0))?.unwrap_or_default();
-        let key_id = issuer_key_id(extensions)?.ok_or(RevocationError::NoKeyId)?;
+        let extensions = fields.extensions.unwrap_or_default();
+        let key_id = issuer_key_id(&extensions)?.ok_or(RevocationError::NoKeyId)?;
         Ok(Self { key_id, revoked })
     }
 
@@ -158,63 +165,43 @@ impl RevocationList {
         // There is no fixed day for the next list; this one holds as long as its authority.
         let until = authority.validity().not_after.max(now);
         let time = |seconds: i64| {
-            write_time(seconds).ok_or(IssueError::Validity {
+            Time::from_unix(seconds).ok_or(IssueError::Validity {
                 not_before: now,
                 not_after: until,
             })
         };
         let mut entries = Vec::new();
         for (serial, at) in &self.revoked {
-            let number = der::element(tag::INTEGER, &[serial]);
-            entries.push(der::sequence(&[&number, &time(*at)?]));
+            entries.push(RevokedCertificate {
+                serial: SerialNumber::new(serial),
+                date: time(*at)?,
+                extensions: Ignored,
+            });
         }
-        let entries: Vec<&[u8]> = entries.iter().map(Vec::as_slice).collect();
-        let key_id = der::element(tag::implicit(0), &[&self.key_id]);
-        let number = u64::try_from(self.revoked.len()).unwrap_or(u64::MAX);
-        let extensions = der::sequence(&[
-            &extension(oid::AUTHORITY_KEY_IDENTIFIER, &der::sequence(&[&key_id])),
-            &extension(CRL_NUMBER, &der::unsigned(&number.to_be_bytes())),
-        ]);
-        let algorithm = der::sequence(&[&der::oid(oid::ECDSA_WITH_SHA256)]);
-        let revoked = if entries.is_empty() {
-            Vec::new()
-        } else {
-            der::sequence(&entries)
+        let key_id = write_authority_key_id(&self.key_id)?;
+        // Entries are never removed, so their count is a valid CRL number.
+        let count = u64::try_from(entries.len()).unwrap_or(u64::MAX);
+        let number = Extension::write(ID_CE_CRL_NUMBER.as_bytes(), false, &count.to_der()?)?;
+        let fields = TbsCertList {
+            version: Some(x509_cert::Version::V2 as u8),
+            algorithm: SignatureAlgorithm::ecdsa_with_sha256(),
+            issuer: Raw(authority.subject().der()),
+            this_update: time(now)?,
+            next_update: Some(time(until)?),
+            revoked: (!entries.is_empty()).then_some(entries),
+            extensions: Some(vec![Raw(&key_id), Raw(&number)]),
+            unknown_fields: Ignored,
         };
-        let body = der::sequence(&[
-            // Version 2.
-            &der::unsigned(&[1]),
-            &algorithm,
-            authority.subject().der(),
-            &time(now)?,
-            &time(until)?,
-            &revoked,
-            &der::element(tag::explicit(0), &[&extensions]),
-        ]);
-        let signature = der::bits(&key.sign(&body));
-        let whole = der::sequence(&[&body, &algorithm, &signature]);
-        Ok(core::mem::take(&mut *pem::encode(LABEL, &whole)))
+        Ok(pem::encode(LABEL, &asn1::sign(&fields.to_der()?, key)?).to_string())
     }
 }
 
-fn extension(kind: &[u8], content: &[u8]) -> Vec<u8> {
-    der::sequence(&[&der::oid(kind), &der::octets(content)])
-}
-
-/// The authority's key identifier in the extensions of a list.
-fn issuer_key_id(extensions: &[u8]) -> Result<Option<Vec<u8>>, DerError> {
-    if extensions.is_empty() {
-        return Ok(None);
-    }
-    let mut all = Reader::only(extensions, tag::SEQUENCE)?;
-    while !all.is_empty() {
-        let mut one = all.sequence()?;
-        let kind = one.expect(tag::OID)?;
-        one.flag()?;
-        let content = one.expect(tag::OCTET_STRING)?;
-        if kind == oid::AUTHORITY_KEY_IDENTIFIER {
-            let mut parts = Reader::only(content, tag::SEQUENCE)?;
-            return Ok(parts.optional(tag::implicit(0))?.map(<[u8]>::to_vec));
+/// Finds the authority key identifier in the extensions of a list.
+fn issuer_key_id(extensions: &[Raw<'_>]) -> der::Result<Option<Vec<u8>>> {
+    for encoded in extensions {
+        let extension = Extension::read(encoded.0)?;
+        if extension.kind == oid::AUTHORITY_KEY_IDENTIFIER {
+            return read_authority_key_id(&extension.value);
         }
     }
     Ok(None)

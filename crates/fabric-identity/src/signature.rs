@@ -81,8 +81,10 @@ pub fn warm() {
 
 #[cfg(test)]
 mod tests {
+    use der::asn1::UintRef;
+    use der::{Decode, Encode};
+
     use super::*;
-    use crate::der::{Reader, sequence, unsigned};
 
     /// Half the order of the curve, rounded down.
     const HALF: [u8; 32] = [
@@ -92,18 +94,21 @@ mod tests {
     ];
 
     fn numbers(signature: &[u8]) -> ([u8; 32], [u8; 32]) {
-        let mut outer = Reader::new(signature);
-        let mut inner = outer.sequence().unwrap();
-        outer.end().unwrap();
+        let numbers = Vec::<UintRef<'_>>::from_der(signature).unwrap();
+        assert_eq!(numbers.len(), 2);
         let padded = |digits: &[u8]| {
             let mut out = [0; 32];
             out[32 - digits.len()..].copy_from_slice(digits);
             out
         };
-        let r = padded(inner.unsigned().unwrap());
-        let s = padded(inner.unsigned().unwrap());
-        inner.end().unwrap();
-        (r, s)
+        (padded(numbers[0].as_bytes()), padded(numbers[1].as_bytes()))
+    }
+
+    fn encode(r: &[u8], s: &[u8]) -> Vec<u8> {
+        [r, s]
+            .map(|number| UintRef::new(number).unwrap())
+            .to_der()
+            .unwrap()
     }
 
     /// RFC 6979 A.2.5, P-256 with SHA-256: "sample" has the higher `s` there, "test" the lower.
@@ -133,7 +138,7 @@ mod tests {
         let high = hex::decode("f7cb1c942d657c41d436c7a1b6e29f65f3e900dbb9aff4064dc4ab2f843acda8")
             .unwrap();
         assert_ne!(s[..], high[..]);
-        let published = sequence(&[&unsigned(&r), &unsigned(&high)]);
+        let published = encode(&r, &high);
         assert_eq!(
             key.public().verify(b"sample", &published),
             Err(SignatureError::HighS)
@@ -173,7 +178,7 @@ mod tests {
                 Err(SignatureError::Malformed)
             );
         }
-        let zero = sequence(&[&unsigned(&[0]), &unsigned(&[1])]);
+        let zero = encode(&[0], &[1]);
         assert_eq!(
             key.public().verify(b"m", &zero),
             Err(SignatureError::Malformed)

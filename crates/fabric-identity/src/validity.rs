@@ -1,6 +1,8 @@
 //! From when to when a certificate holds, in seconds since 1970, and how that is written.
 
-use crate::der::{self, time::write_time};
+use der::{Decode, Encode, Sequence};
+
+use crate::asn1::Time;
 
 const MINUTE: i64 = 60;
 const DAY: i64 = 86_400;
@@ -72,16 +74,33 @@ impl Validity {
         self.not_after.saturating_sub(now)
     }
 
-    /// `Validity` in DER. `None` when it ends before it begins or is outside of the years 0 to 9999.
+    /// Encodes the period. Returns `None` if it ends before it starts or is outside the years 0 to 9999.
     pub(crate) fn write(&self) -> Option<Vec<u8>> {
         if self.not_after < self.not_before {
             return None;
         }
-        Some(der::sequence(&[
-            &write_time(self.not_before)?,
-            &write_time(self.not_after)?,
-        ]))
+        let fields = ValidityFields {
+            not_before: Time::from_unix(self.not_before)?,
+            not_after: Time::from_unix(self.not_after)?,
+        };
+        fields.to_der().ok()
     }
+
+    /// Decodes a period.
+    pub(crate) fn read(bytes: &[u8]) -> der::Result<Self> {
+        let fields = ValidityFields::from_der(bytes)?;
+        Ok(Self {
+            not_before: fields.not_before.to_unix()?,
+            not_after: fields.not_after.to_unix()?,
+        })
+    }
+}
+
+/// `Validity` of RFC 5280, 4.1.
+#[derive(Sequence)]
+struct ValidityFields {
+    not_before: Time,
+    not_after: Time,
 }
 
 #[cfg(test)]

@@ -3,86 +3,137 @@
 //! Subject, extensions, order and lifetime are those of Syncthing's own certificates; checked byte
 //! for byte against one that another library made (vector `syncthing_device_id`).
 
-use plugin_der::time::write_time;
-use plugin_der::{self as der, element, sequence, tag};
+use core::time::Duration;
+
+use der::asn1::{Any, AnyRef, BitStringRef, Ia5String, ObjectIdentifier, OctetString, UintRef};
+use der::oid::AssociatedOid;
+use der::oid::db::{rfc4519, rfc5280};
+use der::{DateTime, Decode, Encode, Sequence, Tag};
+use x509_cert::Version;
+use x509_cert::attr::AttributeTypeAndValue;
+use x509_cert::ext::Extension;
+use x509_cert::ext::pkix::name::GeneralName;
+use x509_cert::ext::pkix::{
+    BasicConstraints, ExtendedKeyUsage, KeyUsage, KeyUsages, SubjectAltName,
+};
+use x509_cert::name::RdnSequence;
+use x509_cert::spki::{AlgorithmIdentifierRef, SubjectPublicKeyInfoRef};
+use x509_cert::time::{Time, Validity};
 
 const DAY_MS: u64 = 86_400_000;
-const DAY_S: i64 = 86_400;
+const DAY_S: u64 = 86_400;
 /// Syncthing's 20 years have no leap days.
 const LIFETIME_DAYS: u64 = 20 * 365;
 
-const ORGANIZATION: &[u8] = &[0x55, 0x04, 0x0a];
-const ORGANIZATIONAL_UNIT: &[u8] = &[0x55, 0x04, 0x0b];
-const COMMON_NAME: &[u8] = &[0x55, 0x04, 0x03];
-const KEY_USAGE: &[u8] = &[0x55, 0x1d, 0x0f];
-const EXTENDED_KEY_USAGE: &[u8] = &[0x55, 0x1d, 0x25];
-const BASIC_CONSTRAINTS: &[u8] = &[0x55, 0x1d, 0x13];
-const SUBJECT_ALT_NAME: &[u8] = &[0x55, 0x1d, 0x11];
-const SERVER_AUTH: &[u8] = &[0x2b, 0x06, 0x01, 0x05, 0x05, 0x07, 0x03, 0x01];
-const CLIENT_AUTH: &[u8] = &[0x2b, 0x06, 0x01, 0x05, 0x05, 0x07, 0x03, 0x02];
-
-/// `Certificate`: the signed part and its signature. `algorithm` is an `AlgorithmIdentifier`.
-pub fn signed(signed_part: &[u8], algorithm: &[u8], signature: &[u8]) -> Vec<u8> {
-    sequence(&[signed_part, algorithm, &der::bits(signature)])
+/// `TBSCertificate` of RFC 5280, 4.1. The type in `x509-cert` has private fields.
+#[derive(Sequence)]
+struct TbsCertificate<'a> {
+    #[asn1(context_specific = "0")]
+    version: Version,
+    serial: UintRef<'a>,
+    algorithm: AlgorithmIdentifierRef<'a>,
+    issuer: RdnSequence,
+    validity: Validity,
+    subject: RdnSequence,
+    public_key: SubjectPublicKeyInfoRef<'a>,
+    #[asn1(context_specific = "3")]
+    extensions: Vec<Extension>,
 }
 
-/// `TBSCertificate`, what is signed with `algorithm`, for a `SubjectPublicKeyInfo`. It begins at
-/// 00:00 UTC of the day of `born_ms`; none when it would end after the year 9999.
-pub fn signed_part(
-    algorithm: &[u8],
-    public_key: &[u8],
-    serial: [u8; 8],
-    born_ms: u64,
-) -> Option<Vec<u8>> {
-    let first_day = born_ms / DAY_MS;
-    let name = sequence(&[
-        &attribute(ORGANIZATION, "Syncthing"),
-        &attribute(ORGANIZATIONAL_UNIT, "Automatically Generated"),
-        &attribute(COMMON_NAME, "syncthing"),
-    ]);
-    Some(sequence(&[
-        &element(tag::explicit(0), &[&der::unsigned(&[2])]), // version 3
-        &der::unsigned(&serial),
+#[derive(Sequence)]
+struct Certificate<'a> {
+    signed_part: AnyRef<'a>,
+    algorithm: AlgorithmIdentifierRef<'a>,
+    signature: BitStringRef<'a>,
+}
+
+/// Encodes a certificate from its signed part and signature.
+pub fn signed(
+    signed_part: &[u8],
+    algorithm: AlgorithmIdentifierRef<'_>,
+    signature: &[u8],
+) -> der::Result<Vec<u8>> {
+    let certificate = Certificate {
+        signed_part: AnyRef::from_der(signed_part)?,
         algorithm,
-        &name,
-        &sequence(&[&time(first_day)?, &time(first_day + LIFETIME_DAYS)?]),
-        &name,
-        public_key,
-        &element(tag::explicit(3), &[&extensions()]),
-    ]))
+        signature: BitStringRef::from_bytes(signature)?,
+    };
+    certificate.to_der()
 }
 
-fn attribute(kind: &[u8], text: &str) -> Vec<u8> {
-    element(tag::SET, &[&sequence(&[&der::oid(kind), &der::utf8(text)])])
+/// Returns a validity period that starts at 00:00 UTC on the day of `created_ms`, or `None` if it would end after the year 9999.
+pub fn validity(created_ms: u64) -> Option<Validity> {
+    let midnight = |day: u64| {
+        DateTime::from_unix_duration(Duration::from_secs(day * DAY_S))
+            .ok()
+            .map(Time::from)
+    };
+    let first_day = created_ms / DAY_MS;
+    Some(Validity::new(
+        midnight(first_day)?,
+        midnight(first_day + LIFETIME_DAYS)?,
+    ))
+}
+
+/// Encodes the part of the certificate that is signed with `algorithm`.
+pub fn signed_part(
+    algorithm: AlgorithmIdentifierRef<'_>,
+    public_key: SubjectPublicKeyInfoRef<'_>,
+    serial: [u8; 8],
+    validity: Validity,
+) -> der::Result<Vec<u8>> {
+    let mut name = RdnSequence::default();
+    for (oid, text) in [
+        (rfc4519::O, "Syncthing"),
+        (rfc4519::OU, "Automatically Generated"),
+        (rfc4519::CN, "syncthing"),
+    ] {
+        let value = Any::new(Tag::Utf8String, text.as_bytes())?;
+        name.push(vec![AttributeTypeAndValue { oid, value }].try_into()?);
+    }
+    let fields = TbsCertificate {
+        version: Version::V3,
+        serial: UintRef::new(&serial)?,
+        algorithm,
+        issuer: name.clone(),
+        validity,
+        subject: name,
+        public_key,
+        extensions: extensions()?,
+    };
+    fields.to_der()
 }
 
 /// Key usage, extended key usage, no CA, and the name by which devices check each other.
-fn extensions() -> Vec<u8> {
-    let digital_signature_and_key_encipherment = [0x03, 0x02, 0x05, 0xa0];
-    let usages = sequence(&[&der::oid(SERVER_AUTH), &der::oid(CLIENT_AUTH)]);
-    let names = sequence(&[&element(tag::implicit(2), &[b"syncthing"])]);
-    let extension = |kind, critical, value: &[u8]| {
-        let critical = if critical { der::TRUE } else { &[] };
-        sequence(&[&der::oid(kind), critical, &der::octets(value)])
+fn extensions() -> der::Result<Vec<Extension>> {
+    let usage = KeyUsage(KeyUsages::DigitalSignature | KeyUsages::KeyEncipherment);
+    let purposes = ExtendedKeyUsage(vec![rfc5280::ID_KP_SERVER_AUTH, rfc5280::ID_KP_CLIENT_AUTH]);
+    let constraints = BasicConstraints {
+        ca: false,
+        path_len_constraint: None,
     };
-    sequence(&[
-        &extension(KEY_USAGE, true, &digital_signature_and_key_encipherment),
-        &extension(EXTENDED_KEY_USAGE, false, &usages),
-        &extension(BASIC_CONSTRAINTS, true, &sequence(&[])),
-        &extension(SUBJECT_ALT_NAME, false, &names),
+    let names = SubjectAltName(vec![GeneralName::DnsName(Ia5String::new("syncthing")?)]);
+    Ok(vec![
+        extension(KeyUsage::OID, true, usage.to_der()?)?,
+        extension(ExtendedKeyUsage::OID, false, purposes.to_der()?)?,
+        extension(BasicConstraints::OID, true, constraints.to_der()?)?,
+        extension(SubjectAltName::OID, false, names.to_der()?)?,
     ])
 }
 
-/// 00:00 UTC of a day after 1970; none after the year 9999.
-fn time(days: u64) -> Option<Vec<u8>> {
-    write_time(i64::try_from(days).ok()?.checked_mul(DAY_S)?)
+fn extension(extn_id: ObjectIdentifier, critical: bool, value: Vec<u8>) -> der::Result<Extension> {
+    Ok(Extension {
+        extn_id,
+        critical,
+        extn_value: OctetString::new(value)?,
+    })
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
     use crate::vectors::{text, vector};
-    use x509_parser::prelude::*;
+    use x509_parser::prelude::{FromDer, X509Certificate};
 
     /// 2026-01-01 13:00:00 UTC.
     const BORN_MS: u64 = 1_767_272_400_000;
@@ -95,12 +146,15 @@ mod tests {
         let pem = text(&certs[0], "cert_pem");
         let (_, bytes) = pem_rfc7468::decode_vec(pem.as_bytes()).unwrap();
         let (_, certificate) = X509Certificate::from_der(&bytes).unwrap();
-        let ecdsa_with_sha256 = certificate.signature_algorithm.algorithm.as_bytes();
+        let ecdsa_with_sha256 = AlgorithmIdentifierRef {
+            oid: der::oid::db::rfc5912::ECDSA_WITH_SHA_256,
+            parameters: None,
+        };
         let signed = signed_part(
-            &sequence(&[&der::oid(ecdsa_with_sha256)]),
-            certificate.public_key().raw,
+            ecdsa_with_sha256,
+            SubjectPublicKeyInfoRef::from_der(certificate.public_key().raw).unwrap(),
             certificate.raw_serial().try_into().unwrap(),
-            BORN_MS,
+            validity(BORN_MS).unwrap(),
         )
         .unwrap();
         assert_eq!(

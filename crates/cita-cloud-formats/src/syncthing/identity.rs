@@ -7,10 +7,12 @@
 
 use core::fmt;
 
+use der::asn1::BitStringRef;
+use der::oid::db::rfc8410::ID_ED_25519;
 use ed25519_dalek::{Signer as _, SigningKey};
 use pem_rfc7468::LineEnding;
-use plugin_der::{self as der, sequence};
 use thiserror::Error;
+use x509_cert::spki::{AlgorithmIdentifierRef, SubjectPublicKeyInfoRef};
 use zeroize::Zeroizing;
 
 use super::certificate;
@@ -18,7 +20,10 @@ use super::device_id::DeviceId;
 use crate::entropy::{EntropyError, EntropySource, draw};
 
 /// The `AlgorithmIdentifier` of Ed25519, for keys and signatures: RFC 8410.
-const ED25519: &[u8] = &[0x30, 0x05, 0x06, 0x03, 0x2b, 0x65, 0x70];
+const ED25519: AlgorithmIdentifierRef<'static> = AlgorithmIdentifierRef {
+    oid: ID_ED_25519,
+    parameters: None,
+};
 
 /// What stands before the 32 bytes of an Ed25519 key in PKCS #8: version 0, the algorithm, two octet strings.
 pub(super) const PKCS8_PREFIX: &[u8] = &[
@@ -34,6 +39,9 @@ pub enum IdentityError {
     /// A certificate ends in the year 9999 at the latest.
     #[error("invalid certificate start time: {0} ms since the Unix epoch")]
     Date(u64),
+    /// The DER encoder failed.
+    #[error("cannot encode the certificate: {0}")]
+    Der(#[from] der::Error),
     /// The encoder refused; does not happen with documents of this size.
     #[error("cannot encode the PEM document")]
     Pem,
@@ -62,10 +70,14 @@ impl Identity {
         let serial = draw(entropy, |serial: &[u8; 8]| {
             (*serial != [0; 8]).then_some(*serial)
         })?;
-        let public = sequence(&[ED25519, &der::bits(key.verifying_key().as_bytes())]);
-        let signed = certificate::signed_part(ED25519, &public, serial, born_ms)
-            .ok_or(IdentityError::Date(born_ms))?;
-        let certificate = certificate::signed(&signed, ED25519, &key.sign(&signed).to_bytes());
+        let validity = certificate::validity(born_ms).ok_or(IdentityError::Date(born_ms))?;
+        let verifying_key = key.verifying_key();
+        let public = SubjectPublicKeyInfoRef {
+            algorithm: ED25519,
+            subject_public_key: BitStringRef::from_bytes(verifying_key.as_bytes())?,
+        };
+        let signed = certificate::signed_part(ED25519, public, serial, validity)?;
+        let certificate = certificate::signed(&signed, ED25519, &key.sign(&signed).to_bytes())?;
         let private = Zeroizing::new([PKCS8_PREFIX, key.as_bytes()].concat());
         let pem = |label, der: &[u8]| {
             pem_rfc7468::encode_string(label, LineEnding::LF, der).map_err(|_| IdentityError::Pem)
@@ -165,6 +177,25 @@ mod tests {
         let (_, certificate) = X509Certificate::from_der(&der).unwrap();
         let info = format!("302a300506032b6570032100{public}");
         assert_eq!(hex::encode(certificate.public_key().raw), info);
+    }
+
+    /// The device ID is the hash of the certificate, so its bytes must never change. Python's `cryptography` gives these hashes.
+    #[test]
+    fn certificate_has_the_recorded_bytes() {
+        use sha2::{Digest, Sha256};
+        for (created_ms, hash) in [
+            (
+                BORN_MS,
+                "e164e8a2f43b079a99c42722c1154c9fa7206215fe8c1da3a5ff752f0b5591f4",
+            ),
+            (
+                2_208_988_800_000,
+                "cf74b6df33101d785998c59fb910a88d36be388127229ea622b7a2081354a59c",
+            ),
+        ] {
+            let der = decoded(&identity(created_ms, 0xab).certificate_pem);
+            assert_eq!(hex::encode(Sha256::digest(der)), hash);
+        }
     }
 
     #[test]

@@ -1,10 +1,11 @@
 //! An identity that Syncthing itself has made: `cert.pem` and `key.pem`, as `create_syncthing_config.py` leaves them in a folder
 //! named after the device id.
 
+use der::Decode;
 use ed25519_dalek::SigningKey;
 use p384::SecretKey;
 use p384::elliptic_curve::sec1::ToSec1Point;
-use plugin_der::{Reader, tag};
+use sec1::EcPrivateKey;
 use thiserror::Error;
 use zeroize::Zeroizing;
 
@@ -62,9 +63,7 @@ fn public_key(pem: &str) -> Option<Vec<u8>> {
 
 /// Of a key of Syncthing 1, as an uncompressed point.
 fn public_of_p384(der: &[u8]) -> Option<Vec<u8>> {
-    let mut fields = Reader::only(der, tag::SEQUENCE).ok()?;
-    fields.unsigned().ok()?;
-    let scalar = fields.expect(tag::OCTET_STRING).ok()?;
+    let scalar = EcPrivateKey::from_der(der).ok()?.private_key;
     let key = SecretKey::from_slice(scalar).ok()?;
     Some(key.public_key().to_sec1_point(false).as_bytes().to_vec())
 }

@@ -1,10 +1,15 @@
 //! The extensions of a certificate.
 
-use core::net::{IpAddr, Ipv4Addr, Ipv6Addr};
+use core::net::IpAddr;
 use core::ops::BitOr;
 
+use der::asn1::{Ia5StringRef, OctetString, OctetStringRef, UintRef};
+use der::flagset::FlagSet;
+use der::{Decode, Encode, Sequence, Tag};
+use x509_cert::ext::pkix;
+
 use super::{CertificateError, in_field};
-use crate::der::{DerError, Reader, tag};
+use crate::asn1::{Oid, Raw};
 use crate::oid;
 
 /// An extension as it stands in a certificate.
@@ -18,6 +23,55 @@ pub struct Extension {
     pub value: Vec<u8>,
     /// The whole extension in DER.
     pub der: Vec<u8>,
+}
+
+/// `Extension` of RFC 5280, 4.1.
+#[derive(Sequence)]
+struct ExtensionFields<'a> {
+    kind: Oid,
+    #[asn1(default = "Default::default")]
+    critical: bool,
+    value: &'a OctetStringRef,
+}
+
+impl Extension {
+    /// Decodes an extension and keeps its original bytes.
+    pub(crate) fn read(bytes: &[u8]) -> der::Result<Self> {
+        let fields = ExtensionFields::from_der(bytes)?;
+        Ok(Self {
+            kind: fields.kind.content,
+            critical: fields.critical,
+            value: fields.value.as_bytes().to_vec(),
+            der: bytes.to_vec(),
+        })
+    }
+
+    /// Encodes an extension from its encoded value.
+    pub(crate) fn write(kind: &[u8], critical: bool, value: &[u8]) -> der::Result<Vec<u8>> {
+        let fields = ExtensionFields {
+            kind: Oid::new(kind),
+            critical,
+            value: OctetStringRef::new(value)?,
+        };
+        fields.to_der()
+    }
+}
+
+/// Encodes an authority key identifier extension.
+pub(crate) fn write_authority_key_id(key_id: &[u8]) -> der::Result<Vec<u8>> {
+    let value = pkix::AuthorityKeyIdentifier {
+        key_identifier: Some(OctetString::new(key_id)?),
+        ..Default::default()
+    };
+    Extension::write(oid::AUTHORITY_KEY_IDENTIFIER, false, &value.to_der()?)
+}
+
+/// Returns the key identifier from the value of an authority key identifier extension. The issuer name and serial number that
+/// may follow it are not decoded.
+pub(crate) fn read_authority_key_id(value: &[u8]) -> der::Result<Option<Vec<u8>>> {
+    let fields = Vec::<Raw<'_>>::from_der(value)?;
+    let key_id = fields.first().and_then(|field| field.implicit(0));
+    Ok(key_id.map(<[u8]>::to_vec))
 }
 
 /// What a key may do: a set of the nine bits of RFC 5280 4.2.1.3.
@@ -40,36 +94,13 @@ impl KeyUsage {
         self.0 & other.0 == other.0
     }
 
-    /// The bits, number 0 the lowest.
-    #[must_use]
-    pub const fn bits(self) -> u16 {
-        self.0
+    /// Encodes the value of the extension.
+    pub(crate) fn write(self) -> der::Result<Vec<u8>> {
+        pkix::KeyUsage(FlagSet::new_truncated(self.0)).to_der()
     }
 
-    /// The BIT STRING of the extension: trailing zeros are left out.
-    pub(crate) fn write(self) -> Vec<u8> {
-        let reversed = self.0.reverse_bits();
-        let [high, low] = reversed.to_be_bytes();
-        let unused = u8::try_from(reversed.trailing_zeros() % 8).unwrap_or(0);
-        let content: &[u8] = match (high, low) {
-            (0, 0) => &[0],
-            (high, 0) => &[unused, high],
-            (high, low) => &[unused, high, low],
-        };
-        crate::der::element(tag::BIT_STRING, &[content])
-    }
-
-    fn read(value: &[u8]) -> Result<Self, DerError> {
-        let mut reader = Reader::new(value);
-        let content = reader.expect(tag::BIT_STRING)?;
-        reader.end()?;
-        let (high, low) = match content {
-            [0] => (0, 0),
-            [0..=7, high] => (*high, 0),
-            [0..=7, high, low] => (*high, *low),
-            _ => return Err(DerError::Content),
-        };
-        Ok(Self(u16::from_be_bytes([high, low]).reverse_bits()))
+    fn read(value: &[u8]) -> der::Result<Self> {
+        Ok(Self(pkix::KeyUsage::from_der(value)?.0.bits()))
     }
 }
 
@@ -90,20 +121,23 @@ pub struct BasicConstraints {
     pub path_length: Option<u32>,
 }
 
+/// `BasicConstraints` of RFC 5280, 4.2.1.9, with a path length of any size.
+#[derive(Sequence)]
+struct BasicConstraintsFields<'a> {
+    #[asn1(default = "Default::default")]
+    ca: bool,
+    path_length: Option<UintRef<'a>>,
+}
+
 impl BasicConstraints {
-    fn read(value: &[u8]) -> Result<Self, DerError> {
-        let mut fields = Reader::only(value, tag::SEQUENCE)?;
-        let ca = fields.flag()?;
-        let path_length = if fields.is_empty() {
-            None
-        } else {
-            // Larger than any chain is as good as the largest number.
-            let digits = fields.unsigned()?;
-            Some(digits.iter().fold(0_u32, |length, &digit| {
+    fn read(value: &[u8]) -> der::Result<Self> {
+        let BasicConstraintsFields { ca, path_length } = BasicConstraintsFields::from_der(value)?;
+        // No chain reaches u32::MAX, so larger limits saturate.
+        let path_length = path_length.map(|number| {
+            number.as_bytes().iter().fold(0_u32, |length, &digit| {
                 length.saturating_mul(256).saturating_add(u32::from(digit))
-            }))
-        };
-        fields.end()?;
+            })
+        });
         Ok(Self { ca, path_length })
     }
 }
@@ -122,31 +156,19 @@ pub(super) struct Extensions {
 }
 
 impl Extensions {
-    /// Reads the inside of `[3]`.
-    pub fn read(inside: &[u8]) -> Result<Self, CertificateError> {
-        let outer = in_field("extensions");
-        let mut list = Reader::only(inside, tag::SEQUENCE).map_err(&outer)?;
+    /// Decodes the extensions of a certificate. Unknown extensions are kept, and duplicates are an error.
+    pub fn read(list: &[Raw<'_>]) -> Result<Self, CertificateError> {
         let mut out = Self::default();
-        while !list.is_empty() {
-            let whole = list.element().map_err(&outer)?;
-            let mut fields = Reader::only(whole.whole, tag::SEQUENCE).map_err(&outer)?;
-            let kind = fields.expect(tag::OID).map_err(&outer)?;
-            let critical = fields.flag().map_err(&outer)?;
-            let value = fields.expect(tag::OCTET_STRING).map_err(&outer)?;
-            fields.end().map_err(&outer)?;
-            if out.all.iter().any(|known| known.kind == kind) {
+        for encoded in list {
+            let extension = Extension::read(encoded.0).map_err(in_field("extensions"))?;
+            if out.all.iter().any(|known| known.kind == extension.kind) {
                 return Err(CertificateError::Malformed {
                     field: "extensions",
                     fault: "duplicate extension",
                 });
             }
-            out.parse_known(kind, value)?;
-            out.all.push(Extension {
-                kind: kind.to_vec(),
-                critical,
-                value: value.to_vec(),
-                der: whole.whole.to_vec(),
-            });
+            out.parse_known(&extension.kind, &extension.value)?;
+            out.all.push(extension);
         }
         Ok(out)
     }
@@ -164,20 +186,13 @@ impl Extensions {
                     Some(BasicConstraints::read(value).map_err(in_field("basic constraints"))?);
             }
             oid::SUBJECT_KEY_IDENTIFIER => {
-                let fault = in_field("subject key identifier");
-                let mut reader = Reader::new(value);
-                let id = reader.expect(tag::OCTET_STRING).map_err(&fault)?;
-                reader.end().map_err(&fault)?;
-                self.subject_key_id = Some(id.to_vec());
+                let id = <&OctetStringRef>::from_der(value)
+                    .map_err(in_field("subject key identifier"))?;
+                self.subject_key_id = Some(id.as_bytes().to_vec());
             }
             oid::AUTHORITY_KEY_IDENTIFIER => {
-                let fault = in_field("authority key identifier");
-                let mut fields = Reader::only(value, tag::SEQUENCE).map_err(&fault)?;
-                // Name and serial number of the issuer may follow.
-                self.authority_key_id = fields
-                    .optional(tag::implicit(0))
-                    .map_err(&fault)?
-                    .map(<[u8]>::to_vec);
+                self.authority_key_id =
+                    read_authority_key_id(value).map_err(in_field("authority key identifier"))?;
             }
             oid::SUBJECT_ALT_NAME => self
                 .read_names(value)
@@ -187,44 +202,32 @@ impl Extensions {
         Ok(())
     }
 
-    fn read_names(&mut self, value: &[u8]) -> Result<(), DerError> {
-        const DNS: u8 = tag::implicit(2);
-        const IP: u8 = tag::implicit(7);
-        let mut names = Reader::only(value, tag::SEQUENCE)?;
-        while !names.is_empty() {
-            let name = names.element()?;
-            match name.tag {
-                DNS => {
-                    let text = core::str::from_utf8(name.content)
-                        .ok()
-                        .filter(|text| text.is_ascii())
-                        .ok_or(DerError::Content)?;
-                    self.dns_names.push(text.to_owned());
-                }
-                IP => self.ip_addresses.push(read_address(name.content)?),
-                // Mail addresses and URIs say nothing about a host.
-                _ => {}
+    /// Collects DNS names and IP addresses. Other names are not decoded, because `GeneralName` rejects some that Go accepts.
+    fn read_names(&mut self, value: &[u8]) -> der::Result<()> {
+        const DNS_NAME: u32 = 2;
+        const IP_ADDRESS: u32 = 7;
+        for name in Vec::<Raw<'_>>::from_der(value)? {
+            if let Some(host) = name.implicit(DNS_NAME) {
+                self.dns_names
+                    .push(Ia5StringRef::new(host)?.as_str().to_owned());
+            } else if let Some(address) = name.implicit(IP_ADDRESS) {
+                self.ip_addresses.push(read_address(address)?);
             }
         }
         Ok(())
     }
 }
 
-fn read_address(bytes: &[u8]) -> Result<IpAddr, DerError> {
-    if let Ok(four) = <[u8; 4]>::try_from(bytes) {
-        return Ok(Ipv4Addr::from(four).into());
-    }
-    let sixteen = <[u8; 16]>::try_from(bytes).map_err(|_| DerError::Content)?;
-    Ok(Ipv6Addr::from(sixteen).into())
+fn read_address(bytes: &[u8]) -> der::Result<IpAddr> {
+    <[u8; 4]>::try_from(bytes)
+        .map(IpAddr::from)
+        .or_else(|_| <[u8; 16]>::try_from(bytes).map(IpAddr::from))
+        .map_err(|_| Tag::OctetString.value_error().into())
 }
 
-fn read_purposes(value: &[u8]) -> Result<Vec<Vec<u8>>, DerError> {
-    let mut list = Reader::only(value, tag::SEQUENCE)?;
-    let mut purposes = Vec::new();
-    while !list.is_empty() {
-        purposes.push(list.expect(tag::OID)?.to_vec());
-    }
-    Ok(purposes)
+fn read_purposes(value: &[u8]) -> der::Result<Vec<Vec<u8>>> {
+    let purposes = Vec::<Oid>::from_der(value)?;
+    Ok(purposes.into_iter().map(|oid| oid.content).collect())
 }
 
 #[cfg(test)]
@@ -241,7 +244,7 @@ mod tests {
             (KeyUsage(1 << 8), &[3, 3, 7, 0, 0x80]),
             (KeyUsage(0), &[3, 1, 0]),
         ] {
-            assert_eq!(usage.write(), bytes);
+            assert_eq!(usage.write().unwrap(), bytes);
             assert_eq!(KeyUsage::read(bytes), Ok(usage));
         }
         for wrong in [&[3, 0][..], &[3, 2, 8, 0], &[3, 4, 0, 1, 1, 1], &[4, 1, 0]] {
@@ -267,9 +270,9 @@ mod tests {
     #[test]
     fn an_extension_stands_once() {
         let one = [0x30, 9, 6, 3, 0x55, 0x1d, 0x0e, 4, 2, 4, 0];
-        let list = crate::der::sequence(&[&one]);
+        let list = [Raw(&one)];
         assert_eq!(Extensions::read(&list).unwrap().all.len(), 1);
-        let list = crate::der::sequence(&[&one, &one]);
+        let list = [Raw(&one), Raw(&one)];
         assert!(Extensions::read(&list).is_err());
     }
 }

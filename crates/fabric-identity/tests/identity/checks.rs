@@ -1,12 +1,5 @@
 //! Checks against chains of several levels and what foreign organisations bring.
 
-#![allow(
-    clippy::unwrap_used,
-    clippy::expect_used,
-    clippy::panic,
-    clippy::indexing_slicing
-)]
-
 use fabric_identity::PrivateKey;
 use fabric_identity::certificate::{Certificate, IssuerError};
 use fabric_identity::check::{self, AuthorityError, ChainError, Role, RoleError};
@@ -14,17 +7,17 @@ use fabric_identity::issue::{self, CaProfile, IdentityProfile, IssueError, Issue
 use fabric_identity::key::KeyError;
 use fabric_identity::validity::{Validity, ValidityState};
 
-const CA: &str = include_str!("fixtures/certs25/ca.org1-cert.pem");
-const TLS_CA: &str = include_str!("fixtures/certs25/tlsca.org1-cert.pem");
-const PEER: &str = include_str!("fixtures/certs25/peer0.org1-cert.pem");
-const ADMIN: &str = include_str!("fixtures/certs25/Admin@org1-cert.pem");
-const TLS: &str = include_str!("fixtures/certs25/peer0-tls-server.crt");
+const CA: &str = include_str!("../fixtures/certs25/ca.org1-cert.pem");
+const TLS_CA: &str = include_str!("../fixtures/certs25/tlsca.org1-cert.pem");
+const PEER: &str = include_str!("../fixtures/certs25/peer0.org1-cert.pem");
+const ADMIN: &str = include_str!("../fixtures/certs25/Admin@org1-cert.pem");
+const TLS: &str = include_str!("../fixtures/certs25/peer0-tls-server.crt");
 /// Made with openssl; the keys are gone.
-const RSA_ROOT: &str = include_str!("fixtures/foreign/rsa-root.pem");
-const RSA_LEAF: &str = include_str!("fixtures/foreign/rsa-leaf.pem");
-const P384_ROOT: &str = include_str!("fixtures/foreign/p384-root.pem");
-const SHA384_ROOT: &str = include_str!("fixtures/foreign/p256-sha384-root.pem");
-const ED25519_ROOT: &str = include_str!("fixtures/foreign/ed25519-root.pem");
+const RSA_ROOT: &str = include_str!("../fixtures/foreign/rsa-root.pem");
+const RSA_LEAF: &str = include_str!("../fixtures/foreign/rsa-leaf.pem");
+const P384_ROOT: &str = include_str!("../fixtures/foreign/p384-root.pem");
+const SHA384_ROOT: &str = include_str!("../fixtures/foreign/p256-sha384-root.pem");
+const ED25519_ROOT: &str = include_str!("../fixtures/foreign/ed25519-root.pem");
 
 fn read(text: &str) -> Certificate {
     Certificate::parse_pem(text).unwrap()
@@ -200,10 +193,7 @@ fn foreign_keys_are_read_and_answer_with_errors() {
     );
     assert_eq!(leaf.dns_names(), ["*.foreign"]);
     assert!(leaf.covers("a.foreign") && leaf.covers("10.1.2.3") && !leaf.covers("foreign"));
-    assert_eq!(
-        check::uncovered(&leaf, ["a.foreign", "b", "10.1.2.4"]),
-        ["b", "10.1.2.4"]
-    );
+    assert!(!leaf.covers("b") && !leaf.covers("10.1.2.4"));
     assert_eq!(leaf.serial(), [77]);
 
     for (text, kind) in [(P384_ROOT, "1.3.132.0.34"), (ED25519_ROOT, "1.3.101.112")] {

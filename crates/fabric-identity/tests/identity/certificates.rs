@@ -1,12 +1,5 @@
 //! The certificates that are made here, against those of `cryptogen` and by an independent reader.
 
-#![allow(
-    clippy::unwrap_used,
-    clippy::expect_used,
-    clippy::panic,
-    clippy::indexing_slicing
-)]
-
 use fabric_identity::certificate::Certificate;
 use fabric_identity::issue::{
     self, CaProfile, IdentityProfile, IssueError, Issuer, Serial, TlsProfile,
@@ -17,11 +10,11 @@ use fabric_identity::validity::Validity;
 use fabric_identity::{PrivateKey, PublicKey};
 use x509_parser::prelude::{FromDer, GeneralName, X509Certificate};
 
-const CA: &str = include_str!("fixtures/certs25/ca.org1-cert.pem");
-const TLS_CA: &str = include_str!("fixtures/certs25/tlsca.org1-cert.pem");
-const PEER: &str = include_str!("fixtures/certs25/peer0.org1-cert.pem");
-const ADMIN: &str = include_str!("fixtures/certs25/Admin@org1-cert.pem");
-const TLS: &str = include_str!("fixtures/certs25/peer0-tls-server.crt");
+const CA: &str = include_str!("../fixtures/certs25/ca.org1-cert.pem");
+const TLS_CA: &str = include_str!("../fixtures/certs25/tlsca.org1-cert.pem");
+const PEER: &str = include_str!("../fixtures/certs25/peer0.org1-cert.pem");
+const ADMIN: &str = include_str!("../fixtures/certs25/Admin@org1-cert.pem");
+const TLS: &str = include_str!("../fixtures/certs25/peer0-tls-server.crt");
 
 /// 2026-11-20 17:26:00: five minutes later than the certificates begin.
 const NOW: i64 = 1_795_195_560;
@@ -250,16 +243,6 @@ fn a_renewed_certificate_keeps_name_key_and_extensions() {
         )
         .unwrap();
     assert_eq!(again, direct);
-
-    let renewed = issue::renew_authority(&ca, &ca_key, later, &[7; 16]).unwrap();
-    assert_eq!(renewed.extensions(), ca.extensions());
-    assert_eq!(renewed.validity(), later);
-    // What the old one signed, the new one covers.
-    assert_eq!(new.verify_issued_by(&renewed), Ok(()));
-    assert!(matches!(
-        issue::renew_authority(&ca, &key(2), later, &[7; 16]),
-        Err(IssueError::ForeignKey(_))
-    ));
 }
 
 #[test]
@@ -323,7 +306,7 @@ fn the_place_and_the_unit_of_an_authority_are_repeated() {
         common_name: "p".to_owned(),
     };
     let ca_profile = CaProfile {
-        place: place.clone(),
+        place,
         organization: "o".to_owned(),
         organizational_unit: Some("Sales".to_owned()),
         common_name: "ca".to_owned(),
@@ -340,7 +323,10 @@ fn the_place_and_the_unit_of_an_authority_are_repeated() {
         .unwrap();
     let units: Vec<&str> = made.subject().organizational_units().collect();
     assert_eq!(units, ["peer", "Sales"]);
-    assert_eq!(made.subject().place(), place);
+    assert_eq!(
+        made.subject().to_string(),
+        "C=CH, ST=California, L=San Francisco, STREET=Gasse 1, OU=peer, OU=Sales, CN=p"
+    );
 }
 
 #[test]
