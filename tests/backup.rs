@@ -14,6 +14,8 @@
 
 #[path = "backup/consistency.rs"]
 mod consistency;
+#[path = "backup/encryption.rs"]
+mod encryption;
 #[path = "backup/nodes.rs"]
 mod nodes;
 #[path = "support/operator.rs"]
@@ -22,6 +24,8 @@ mod operator;
 mod pages;
 #[path = "support/plane.rs"]
 mod plane;
+#[path = "backup/sparse.rs"]
+mod sparse;
 
 use std::collections::BTreeMap;
 use std::path::PathBuf;

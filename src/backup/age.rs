@@ -1,148 +1,226 @@
-//! Encrypted files in the format `age-encryption.org/v1`, which <https://c2sp.org/age> specifies: for keys of X25519, or for a
-//! passphrase. The program `age` opens what this writes, and this opens what `age` wrote so.
+//! Encrypts and decrypts backups in the [age format](https://c2sp.org/age), with the `age` crate.
 //!
-//! It is written here because all that the format is made of is in the tree: `ring`, the scrypt of the plugins, and the
-//! curve. The crate `age` would bring the same ciphers a second time, and translations of its messages.
+//! This module adds the input limits and the error messages. The program `age` reads and writes the same files.
 
-mod header;
+mod input;
 mod keys;
-mod stream;
-mod wrap;
 
-use std::io::{self, BufReader, Read, Write};
+use std::cell::OnceCell;
+use std::io::{self, BufRead, Read, Write};
 
-use self::header::Header;
-use self::wrap::{FileKey, header_key, payload_key};
+use age::armor::{ArmoredWriter, Format};
+use age::secrecy::{ExposeSecret as _, SecretString};
+use age::stream::{StreamReader, StreamWriter};
+use age::{DecryptError, EncryptError};
+use age_core::format::{FileKey, Stanza};
 
-pub use keys::{Identity, KeyError, Recipient};
-pub use stream::{Decryptor, Encryptor};
+pub use keys::{
+    Identity, KeyError, Recipient, parse_identities, parse_recipient, parse_recipients,
+};
 
-/// Length of the random bytes before the payload.
-const NONCE: usize = 16;
+/// The scrypt work factor of new backups, as a power of two. It needs 256 MiB of memory, and the program `age` uses it too.
+/// The crate's default depends on the speed of the computer, and could exceed [`MAX_WORK_FACTOR`].
+const WORK_FACTOR: u8 = 18;
+/// The highest accepted scrypt work factor. It needs 4 GiB of memory.
+const MAX_WORK_FACTOR: u8 = 22;
 
-/// For whom a file is encrypted.
-#[derive(Debug, Clone)]
+/// How a backup is encrypted.
 pub enum Lock {
-    /// Whoever has the private half of one of these keys.
+    /// The private key of any of these recipients decrypts the backup.
     Keys(Vec<Recipient>),
-    /// Whoever knows the passphrase.
-    Passphrase(Passphrase),
+    /// The passphrase decrypts the backup.
+    Passphrase(SecretString),
 }
 
-/// With what a file is opened.
-#[derive(Debug, Clone)]
-pub enum Unlock {
-    /// The first of these keys that fits.
-    Keys(Vec<Identity>),
-    /// A passphrase.
-    Passphrase(Passphrase),
+/// The private keys or the passphrase that decrypt one backup.
+///
+/// `restore` reads a backup several times. The file key is cached, so that prompts, plugins and scrypt run only once.
+pub struct Unlock {
+    identities: Vec<Identity>,
+    is_passphrase: bool,
+    file_key: OnceCell<FileKey>,
 }
 
-/// A passphrase: `Debug` never shows it.
-#[derive(Clone)]
-pub struct Passphrase(pub String);
+impl Unlock {
+    /// Uses the first identity that matches the backup.
+    pub fn keys(identities: Vec<Identity>) -> Self {
+        Self {
+            identities,
+            is_passphrase: false,
+            file_key: OnceCell::new(),
+        }
+    }
 
-impl std::fmt::Debug for Passphrase {
-    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        f.write_str("Passphrase(***)")
+    /// Uses a passphrase.
+    pub fn passphrase(passphrase: SecretString) -> Self {
+        let mut identity = age::scrypt::Identity::new(passphrase);
+        identity.set_max_work_factor(MAX_WORK_FACTOR);
+        Self {
+            is_passphrase: true,
+            ..Self::keys(vec![Box::new(identity)])
+        }
     }
 }
 
-/// Why a file cannot be opened, as the end of a sentence that begins with its name.
+impl age::Identity for Unlock {
+    fn unwrap_stanza(&self, stanza: &Stanza) -> Option<Result<FileKey, DecryptError>> {
+        self.unwrap_stanzas(std::slice::from_ref(stanza))
+    }
+
+    fn unwrap_stanzas(&self, stanzas: &[Stanza]) -> Option<Result<FileKey, DecryptError>> {
+        let file_key = if let Some(cached) = self.file_key.get() {
+            cached
+        } else {
+            let mut identities = self.identities.iter();
+            match identities.find_map(|identity| identity.unwrap_stanzas(stanzas))? {
+                Ok(file_key) => self.file_key.get_or_init(|| file_key),
+                Err(error) => return Some(Err(error)),
+            }
+        };
+        Some(Ok(FileKey::new(Box::new(*file_key.expose_secret()))))
+    }
+}
+
+/// Why a backup cannot be encrypted or decrypted. Each message continues a sentence that starts with the file name.
 #[derive(Debug, thiserror::Error)]
 pub enum AgeError {
-    /// Another program's, or an empty one.
+    /// The file is empty or has another format.
     #[error("is not a backup: it has no age header")]
     NotAge,
-    /// The form of text, which this does not read.
-    #[error("is ASCII-armored, which is not supported")]
-    Armored,
-    /// A later version of the format.
+    /// The file uses a later version of the format.
     #[error("uses an unsupported age version: {0}")]
     Version(String),
-    /// Its beginning is not what it was.
+    /// The header is malformed, too large, or was modified.
     #[error("is damaged: its header is invalid")]
     Header,
-    /// It has a passphrase, and a key was given.
+    /// The file needs a passphrase, but a key was given.
     #[error("is encrypted with a passphrase, not with a key")]
     NeedsPassphrase,
-    /// It is for keys, and a passphrase was given.
+    /// The file needs a key, but a passphrase was given.
     #[error("is encrypted with a key, not with a passphrase")]
     NeedsKey,
-    /// The passphrase is not the one.
+    /// The passphrase does not decrypt the file.
     #[error("cannot be decrypted: the passphrase is wrong")]
     WrongPassphrase,
-    /// None of the keys fits.
+    /// No identity matches the file.
     #[error("cannot be decrypted: it was not encrypted for this key")]
     WrongKey,
-    /// Its content is not what it was.
+    /// An encrypted identity could not be decrypted.
+    #[error("cannot be decrypted: the passphrase of the private key is wrong or was not entered")]
+    WrongKeyPassphrase,
+    /// The passphrase would need too much memory and time.
+    #[error(
+        "cannot be decrypted: the scrypt work factor is too high (2^{0}; the limit is 2^{MAX_WORK_FACTOR})"
+    )]
+    WorkFactor(u8),
+    /// The content is incomplete or was modified.
     #[error("is damaged or truncated")]
     Damaged,
-    /// It holds something else than an archive.
+    /// The content is not a backup archive.
     #[error("is an age file, but does not contain a chain backup")]
     NoArchive,
-    /// The machine has no random bytes, or not enough memory for the passphrase.
-    #[error("cannot be encrypted or decrypted on this computer: {0}")]
-    Machine(String),
-    /// It cannot be read or written.
+    /// Encryption failed, usually in an age plugin.
+    #[error("cannot be encrypted: {0}")]
+    Encrypt(EncryptError),
+    /// An age plugin failed.
+    #[error("cannot be decrypted: {0}")]
+    Plugin(DecryptError),
+    /// The file cannot be read or written.
     #[error("cannot be read or written")]
     File(#[source] io::Error),
 }
 
-/// What a [`Decryptor`] finds out comes as an error of reading.
+/// Classifies a read error. The decoders report invalid content as I/O errors.
 impl From<io::Error> for AgeError {
-    fn from(fault: io::Error) -> Self {
-        fault.downcast::<Self>().unwrap_or_else(Self::File)
-    }
-}
-
-/// Begins an encrypted file in `out`. What is written to the result is its content; [`Encryptor::finish`] ends it.
-///
-/// # Errors
-/// The machine has no random bytes, or `out` cannot be written.
-pub fn encrypt<W: Write>(mut out: W, lock: &Lock) -> Result<Encryptor<W>, AgeError> {
-    let file_key: FileKey = random()?;
-    let stanzas = match lock {
-        Lock::Keys(recipients) => {
-            let each = recipients.iter();
-            each.map(|it| wrap::for_recipient(&file_key, it))
-                .collect::<Result<Vec<_>, _>>()?
+    fn from(error: io::Error) -> Self {
+        use io::ErrorKind::{InvalidData, InvalidInput, UnexpectedEof};
+        match error.kind() {
+            InvalidData | InvalidInput | UnexpectedEof => Self::Damaged,
+            _ => Self::File(error),
         }
-        Lock::Passphrase(Passphrase(text)) => vec![wrap::for_passphrase(&file_key, text)?],
-    };
-    let nonce: [u8; NONCE] = random()?;
-    out.write_all(&header::write(&stanzas, &header_key(&file_key)?))?;
-    out.write_all(&nonce)?;
-    Encryptor::new(out, &payload_key(&file_key, &nonce)?)
-}
-
-/// Opens an encrypted file. What is read from the result is its content; a part that was changed is an error, and so is
-/// a missing end, when it is reached.
-///
-/// # Errors
-/// It is no such file, or what was given does not open it.
-pub fn decrypt<R: Read>(from: R, unlock: &Unlock) -> Result<Decryptor<BufReader<R>>, AgeError> {
-    let mut from = BufReader::with_capacity(128 * 1024, from);
-    let header = Header::read(&mut from)?;
-    let file_key = wrap::unwrap(&header.stanzas, unlock)?;
-    header.verify(&header_key(&file_key)?)?;
-    let mut nonce = [0; NONCE];
-    from.read_exact(&mut nonce).map_err(cut_off)?;
-    Decryptor::new(from, &payload_key(&file_key, &nonce)?)
-}
-
-fn cut_off(fault: io::Error) -> AgeError {
-    match fault.kind() {
-        io::ErrorKind::UnexpectedEof => AgeError::Damaged,
-        _ => AgeError::File(fault),
     }
 }
 
-fn random<const LENGTH: usize>() -> Result<[u8; LENGTH], AgeError> {
-    let mut bytes = [0; LENGTH];
-    getrandom::fill(&mut bytes).map_err(|fault| AgeError::Machine(fault.to_string()))?;
-    Ok(bytes)
+/// Encrypts what is written to it. The file is invalid until [`finish`](Self::finish) is called.
+pub struct Encryptor<W>(StreamWriter<ArmoredWriter<W>>);
+
+impl<W: Write> Encryptor<W> {
+    /// Writes the last chunk and returns the output.
+    pub fn finish(self) -> io::Result<W> {
+        self.0.finish()?.finish()
+    }
 }
 
+impl<W: Write> Write for Encryptor<W> {
+    fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
+        self.0.write(bytes)
+    }
+
+    fn flush(&mut self) -> io::Result<()> {
+        self.0.flush()
+    }
+}
+
+/// Returns the decrypted content. A read fails when it reaches a modified chunk or a premature end.
+pub type Decryptor<'a> = StreamReader<Box<dyn BufRead + 'a>>;
+
+/// Starts an encrypted file in `output`, as ASCII text if `armor` is true.
+///
+/// # Errors
+/// A plugin fails, the recipients cannot be combined, or `output` cannot be written.
+pub fn encrypt<W: Write>(output: W, lock: &Lock, armor: bool) -> Result<Encryptor<W>, AgeError> {
+    let encryptor = match lock {
+        Lock::Keys(recipients) => {
+            age::Encryptor::with_recipients(recipients.iter().map(AsRef::as_ref))
+        }
+        Lock::Passphrase(passphrase) => {
+            let mut recipient = age::scrypt::Recipient::new(passphrase.clone());
+            recipient.set_work_factor(WORK_FACTOR);
+            age::Encryptor::with_recipients(std::iter::once(&recipient as &dyn age::Recipient))
+        }
+    };
+    let encryptor = encryptor.map_err(AgeError::Encrypt)?;
+    let format = if armor {
+        Format::AsciiArmor
+    } else {
+        Format::Binary
+    };
+    ArmoredWriter::wrap_output(output, format)
+        .and_then(|output| encryptor.wrap_output(output))
+        .map(Encryptor)
+        .map_err(AgeError::File)
+}
+
+/// Opens a binary or ASCII-armored file.
+///
+/// # Errors
+/// The header is invalid, or `unlock` does not decrypt the file.
+pub fn decrypt<'a>(file: impl Read + 'a, unlock: &Unlock) -> Result<Decryptor<'a>, AgeError> {
+    let decryptor = match age::Decryptor::new_buffered(input::open(file)?) {
+        Ok(decryptor) => decryptor,
+        Err(DecryptError::Io(error)) => return Err(error.into()),
+        Err(_) => return Err(AgeError::Header),
+    };
+    match (decryptor.is_scrypt(), unlock.is_passphrase) {
+        (true, false) => return Err(AgeError::NeedsPassphrase),
+        (false, true) => return Err(AgeError::NeedsKey),
+        _ => {}
+    }
+    let content = decryptor.decrypt(std::iter::once(unlock as &dyn age::Identity));
+    content.map_err(|error| match error {
+        DecryptError::DecryptionFailed if unlock.is_passphrase => AgeError::WrongPassphrase,
+        DecryptError::NoMatchingKeys => AgeError::WrongKey,
+        DecryptError::KeyDecryptionFailed => AgeError::WrongKeyPassphrase,
+        DecryptError::ExcessiveWork { required, .. } => AgeError::WorkFactor(required),
+        DecryptError::Plugin(_) | DecryptError::PluginResolve(_) | DecryptError::Io(_) => {
+            AgeError::Plugin(error)
+        }
+        _ => AgeError::Header,
+    })
+}
+
+#[cfg(test)]
+#[cfg(unix)]
+mod interop;
 #[cfg(test)]
 mod tests;

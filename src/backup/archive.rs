@@ -1,7 +1,7 @@
 //! The archive in a backup. It is written and read in one pass, with a few megabytes in memory, however large a volume is.
 
 use std::fs::File;
-use std::io::{self, BufReader, Read as _, Write};
+use std::io::{self, Read as _, Write};
 use std::path::Path;
 
 use flate2::Compression;
@@ -9,22 +9,27 @@ use flate2::read::GzDecoder;
 use flate2::write::GzEncoder;
 
 use super::age::{AgeError, Decryptor, Encryptor, Unlock, decrypt};
-use crate::cluster::tar::{END, Entry, EntryKind, header, next_entry, padding};
 
-/// Bytes of a volume in one part, before they are compressed: an archive says how long an entry is before its content.
+/// The uncompressed size of one part of a volume. Volumes are split because a tar header must state the entry's size.
 const PART: usize = 4 << 20;
-/// Most bytes of one record.
-const MOST_RECORD: u64 = 256 << 20;
+/// The maximum size of one entry.
+const MAX_ENTRY: u64 = 256 << 20;
+/// The maximum size of one entry's headers, including a long name.
+const MAX_HEADERS: u64 = 66 * 1024;
+/// tar pads each entry to a multiple of this size.
+const BLOCK: u64 = 512;
 
 /// Writes an archive.
-pub struct ArchiveWriter<W> {
-    out: Encryptor<W>,
+pub struct ArchiveWriter<W: Write> {
+    builder: tar::Builder<Encryptor<W>>,
 }
 
 impl<W: Write> ArchiveWriter<W> {
     /// An empty archive.
     pub fn new(out: Encryptor<W>) -> Self {
-        Self { out }
+        Self {
+            builder: tar::Builder::new(out),
+        }
     }
 
     /// Adds a file.
@@ -32,16 +37,13 @@ impl<W: Write> ArchiveWriter<W> {
     /// # Errors
     /// It cannot be written.
     pub fn add(&mut self, path: &str, content: &[u8]) -> io::Result<()> {
-        let entry = Entry {
-            path: path.to_owned(),
-            kind: EntryKind::File,
-            size: content.len() as u64,
-            mode: 0o600,
-        };
-        self.out.write_all(&header(&entry))?;
-        self.out.write_all(content)?;
-        let fill = usize::try_from(padding(entry.size)).unwrap_or_default();
-        self.out.write_all(&vec![0; fill])
+        let mut header = tar::Header::new_gnu();
+        header.set_entry_type(tar::EntryType::Regular);
+        header.set_size(content.len() as u64);
+        header.set_mode(0o600);
+        header.set_uid(0);
+        header.set_gid(0);
+        self.builder.append_data(&mut header, path, content)
     }
 
     /// Begins a volume, whose parts are in `folder`.
@@ -55,18 +57,17 @@ impl<W: Write> ArchiveWriter<W> {
         }
     }
 
-    /// Writes the end, and gives back what it wrote to.
+    /// Writes the end of the archive and returns the output.
     ///
     /// # Errors
     /// It cannot be written.
-    pub fn finish(mut self) -> io::Result<W> {
-        self.out.write_all(&END)?;
-        self.out.finish()
+    pub fn finish(self) -> io::Result<W> {
+        self.builder.into_inner()?.finish()
     }
 }
 
 /// Adds a volume part by part, as it comes.
-pub struct VolumeWriter<'a, W> {
+pub struct VolumeWriter<'a, W: Write> {
     archive: &'a mut ArchiveWriter<W>,
     folder: String,
     parts: u32,
@@ -112,8 +113,8 @@ impl<W: Write> VolumeWriter<'_, W> {
 
 /// Reads an archive from its beginning to its end.
 pub struct ArchiveReader {
-    from: Decryptor<BufReader<File>>,
-    /// What was not read of the current entry.
+    from: Decryptor<'static>,
+    /// The unread bytes of the current entry, including its padding.
     left: u64,
 }
 
@@ -132,19 +133,23 @@ impl ArchiveReader {
     ///
     /// # Errors
     /// The archive is damaged.
-    pub async fn next_file(&mut self) -> Result<Option<(String, u64)>, AgeError> {
+    pub fn next_file(&mut self) -> Result<Option<(String, u64)>, AgeError> {
         self.skip(self.left)?;
         self.left = 0;
-        let entry = next_entry(&mut self.from).await;
-        let entry = entry.map_err(|fault| match fault.kind() {
+        // The crate's iterator borrows its archive, so it cannot be stored here. It reads nothing beyond the headers.
+        let mut archive = tar::Archive::new(self.from.by_ref().take(MAX_HEADERS));
+        let entry = archive.entries()?.next().transpose();
+        let entry = entry.map_err(|error| match error.kind() {
             io::ErrorKind::Other => AgeError::NoArchive,
-            _ => AgeError::from(fault),
+            _ => AgeError::from(error),
         });
         let Some(entry) = entry? else {
             return Ok(None);
         };
-        self.left = entry.size + padding(entry.size);
-        Ok(Some((entry.path, entry.size)))
+        let padded = entry.size().checked_next_multiple_of(BLOCK);
+        self.left = padded.ok_or(AgeError::Damaged)?;
+        let path = String::from_utf8_lossy(&entry.path_bytes()).into_owned();
+        Ok(Some((path, entry.size())))
     }
 
     /// The content of the current file, which is a record.
@@ -152,7 +157,7 @@ impl ArchiveReader {
     /// # Errors
     /// The archive is damaged.
     pub fn content(&mut self, length: u64) -> Result<Vec<u8>, AgeError> {
-        if length > MOST_RECORD || length > self.left {
+        if length > MAX_ENTRY || length > self.left {
             return Err(AgeError::Damaged);
         }
         let mut content = Vec::new();
@@ -200,17 +205,20 @@ impl ArchiveReader {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::backup::{Lock, Passphrase, TargetFile};
+    use crate::backup::age::{encrypt, parse_identities, parse_recipients};
+    use crate::backup::{Lock, TargetFile};
 
-    #[tokio::test]
-    async fn records_and_volumes_come_back() {
+    #[test]
+    fn records_and_volumes_come_back() {
         let folder = tempfile::tempdir().unwrap();
         let path = folder.path().join("x.age");
         let key = "age1zvkyg2lqzraa2lnjvqej32nkuu0ues2s82hzrye869xeexvn73equnujwj";
-        let lock = Lock::Keys(vec![key.parse().unwrap()]);
+        let lock = Lock::Keys(parse_recipients(key, &age::NoCallbacks).unwrap());
         let target = TargetFile::create(&path).unwrap();
-        let mut archive = ArchiveWriter::new(crate::backup::age::encrypt(target, &lock).unwrap());
+        let mut archive = ArchiveWriter::new(encrypt(target, &lock, false).unwrap());
         archive.add("backup.json", b"{}").unwrap();
+        let long = format!("vaults/{}.json", "n".repeat(250));
+        archive.add(&long, b"").unwrap();
         let data: Vec<u8> = (0..3_000_000_u32).flat_map(u32::to_le_bytes).collect();
         let mut volume = archive.volume("volumes/n/c");
         for bytes in data.chunks(100_000) {
@@ -221,20 +229,22 @@ mod tests {
         archive.finish().unwrap().commit().unwrap();
 
         let private = "AGE-SECRET-KEY-1GFPYYSJZGFPYYSJZGFPYYSJZGFPYYSJZGFPYYSJZGFPYYSJZGFPQ4EGAEX";
-        let unlock = Unlock::Keys(crate::backup::age::Identity::list(private).unwrap());
+        let identities = parse_identities(private.as_bytes(), "key", &age::NoCallbacks);
+        let unlock = Unlock::keys(identities.unwrap());
         let mut archive = ArchiveReader::open(&path, &unlock).unwrap();
-        let (name, length) = archive.next_file().await.unwrap().unwrap();
+        let (name, length) = archive.next_file().unwrap().unwrap();
         assert_eq!((name.as_str(), length), ("backup.json", 2));
+        assert_eq!(archive.next_file().unwrap(), Some((long, 0)));
         let mut back = Vec::new();
         let mut parts = 0;
-        while let Some((name, length)) = archive.next_file().await.unwrap() {
+        while let Some((name, length)) = archive.next_file().unwrap() {
             assert!(name.starts_with("volumes/n/c/000000"), "{name}");
             back.extend(archive.part(length).unwrap());
             parts += 1;
         }
         assert!(parts == 3 && back == data, "{parts}");
         archive.finish().unwrap();
-        let wrong = Unlock::Passphrase(Passphrase("x".to_owned()));
+        let wrong = Unlock::passphrase("x".into());
         assert!(ArchiveReader::open(&path, &wrong).is_err());
     }
 }

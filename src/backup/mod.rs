@@ -1,5 +1,4 @@
-//! The file of a backup, without a cluster: an archive of `tar` that is encrypted in the format of `age`, so that both programs
-//! open it without this one.
+//! The backup file: a tar archive that is encrypted with age. The programs `age` and `tar` can extract it.
 //!
 //! ```text
 //! backup.json                     what it is of, and which volumes follow
@@ -15,7 +14,7 @@ pub mod places;
 pub mod records;
 pub mod target_file;
 
-pub use age::{AgeError, Lock, Passphrase, Unlock};
+pub use self::age::{AgeError, Lock, Unlock};
 pub use archive::{ArchiveReader, ArchiveWriter, VolumeWriter};
 pub use contents::{Contents, Origin, SavedVolume};
 pub use records::Records;

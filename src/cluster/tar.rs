@@ -1,279 +1,238 @@
-//! Archives of `tar` as they are streamed into containers and out of them: headers of POSIX, and long names as GNU and pax write
-//! them. Everything else that an archive can hold is passed over.
+//! Packs local files into a tar archive and unpacks them from one, for `cp`. The `tar` crate handles the format.
+//!
+//! An archive from a container is not trusted: nothing is written outside the destination, and links are skipped.
 
-use std::io;
+use std::cell::Cell;
+use std::fs::{File, Metadata};
+use std::io::{self, Read, Seek as _, SeekFrom, Write};
+use std::path::Path;
 
-use tokio::io::{AsyncRead, AsyncReadExt as _};
+use cap_std::ambient_authority;
+use cap_std::fs::{Dir, OpenOptions};
+use tar::{Archive, Builder, EntryType, Header};
 
-/// The unit of an archive.
-pub const BLOCK: usize = 512;
+/// The maximum length of a path in an archive, in bytes.
+const MAX_PATH: usize = 64 * 1024;
+/// The maximum size of one entry's headers, which the crate holds in memory. It allows a sparse file with 680,000 holes.
+const MAX_HEADERS: u64 = 16 << 20;
+/// A block of zeros of this size becomes a hole.
+const ZEROS: [u8; 4096] = [0; 4096];
 
-/// Longest name or set of attributes that is read, in bytes.
-const MAX_NAME: u64 = 64 * 1024;
-
-/// What an entry is.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum EntryKind {
-    /// A file.
-    File,
-    /// A folder.
-    Folder,
-    /// A link, a device or the like: nothing that is copied.
-    Other,
+/// Writes the entries at or below the path `from` to `to`. Returns the paths of the skipped entries.
+pub(super) fn unpack(archive: impl Read, from: &str, to: &Path) -> io::Result<Vec<String>> {
+    let prefix = normalize(from);
+    let base = prefix.rsplit('/').next().unwrap_or_default();
+    let mut skipped = Vec::new();
+    let mut destination = None;
+    for_each_entry(archive, |name, header, size, content| {
+        let kind = header.entry_type();
+        let is_file = kind.is_file() || kind.is_contiguous() || kind.is_gnu_sparse();
+        let path = normalize(name);
+        let relative = path.strip_prefix(&prefix);
+        let relative = relative
+            .filter(|rest| rest.is_empty() || rest.starts_with('/') || prefix.is_empty())
+            .filter(|_| is_file || kind.is_dir());
+        let Some(relative) = relative else {
+            skipped.push(name.to_owned());
+            return Ok(());
+        };
+        // The first entry is the requested file or folder.
+        let (folder, root) = match &mut destination {
+            Some(opened) => opened,
+            empty => empty.insert(open_destination(to, is_file.then_some(base))?),
+        };
+        let path = normalize(&format!("{root}/{relative}"));
+        if !is_file {
+            if !path.is_empty() {
+                folder.create_dir_all(&path)?;
+            }
+            return Ok(());
+        }
+        if let Some((parent, _)) = path.rsplit_once('/') {
+            folder.create_dir_all(parent)?;
+        }
+        let mut file = create_private(folder, &path)?;
+        write_content(content, size, &mut file)?;
+        set_mode(&file, header.mode()?)
+    })?;
+    Ok(skipped)
 }
 
-/// An entry; its content follows in the stream.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Entry {
-    /// Its path, as the archive has it.
-    pub path: String,
-    /// What it is.
-    pub kind: EntryKind,
-    /// Length of its content, without what fills the last block.
-    pub size: u64,
-    /// Permissions.
-    pub mode: u32,
+/// Calls `visit` with the path, header, size and content of each entry. Enforces [`MAX_HEADERS`] and [`MAX_PATH`].
+fn for_each_entry(
+    input: impl Read,
+    mut visit: impl FnMut(&str, &Header, u64, &mut dyn Read) -> io::Result<()>,
+) -> io::Result<()> {
+    let remaining = &Cell::new(MAX_HEADERS);
+    let mut archive = Archive::new(Limited { input, remaining });
+    for entry in archive.entries()? {
+        let mut entry = entry?;
+        remaining.set(u64::MAX);
+        if entry.path_bytes().len() > MAX_PATH {
+            return Err(io::Error::other("a file name in the archive is too long"));
+        }
+        let path = String::from_utf8_lossy(&entry.path_bytes()).into_owned();
+        let header = entry.header().clone();
+        if !header.entry_type().is_pax_global_extensions() {
+            visit(&path, &header, entry.size(), &mut entry)?;
+        }
+        io::copy(&mut entry, &mut io::sink())?;
+        remaining.set(MAX_HEADERS);
+    }
+    Ok(())
 }
 
-/// How many bytes fill the last block of a content.
-pub fn padding(size: u64) -> u64 {
-    size.next_multiple_of(BLOCK as u64) - size
+/// A reader whose limit can change while the archive borrows it.
+struct Limited<'a, R> {
+    input: R,
+    remaining: &'a Cell<u64>,
 }
 
-/// Reads the next header; none at the end of the archive. The caller has read the content before, and its [`padding`].
-///
-/// # Errors
-/// This is no archive, or it is cut off.
-pub async fn next_entry(from: &mut (impl AsyncRead + Unpin)) -> io::Result<Option<Entry>> {
-    let mut long_path = None;
-    loop {
-        let mut header = [0; BLOCK];
-        match from.read_exact(&mut header).await {
-            // A command that fails writes nothing at all.
-            Err(end) if end.kind() == io::ErrorKind::UnexpectedEof => return Ok(None),
-            read => {
-                read?;
-            }
-        }
-        if header == [0; BLOCK] {
-            return Ok(None);
-        }
-        let size = number(field(&header, 124, 12))?;
-        let kind = header.get(156).copied().unwrap_or_default();
-        match kind {
-            // The name of the next entry, by GNU and by pax.
-            b'L' => long_path = Some(text(&content(from, size).await?)),
-            b'x' => long_path = pax_path(&content(from, size).await?).or(long_path),
-            b'g' | b'K' => {
-                content(from, size).await?;
-            }
-            _ => {
-                let (name, prefix) = (text(field(&header, 0, 100)), text(field(&header, 345, 155)));
-                // GNU has other things where POSIX has the beginning of a long name.
-                let is_posix = field(&header, 257, 6) == b"ustar\0";
-                let path = if is_posix && !prefix.is_empty() {
-                    format!("{prefix}/{name}")
-                } else {
-                    name
-                };
-                return Ok(Some(Entry {
-                    path: long_path.unwrap_or(path),
-                    kind: match kind {
-                        b'0' | 0 | b'7' => EntryKind::File,
-                        b'5' => EntryKind::Folder,
-                        _ => EntryKind::Other,
-                    },
-                    size,
-                    mode: u32::try_from(number(field(&header, 100, 8))?).unwrap_or(0o644),
-                }));
-            }
-        }
+impl<R: Read> Read for Limited<'_, R> {
+    fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
+        let length = self.input.read(buffer)?;
+        let remaining = self.remaining.get().checked_sub(length as u64);
+        let too_large = || io::Error::other("a header in the archive is too large");
+        self.remaining.set(remaining.ok_or_else(too_large)?);
+        Ok(length)
     }
 }
 
-/// The header of an entry; behind it belongs its content, filled up to whole blocks.
-pub fn header(entry: &Entry) -> Vec<u8> {
-    let Entry {
-        path,
-        kind,
-        size,
-        mode,
-    } = entry;
-    let kind = if *kind == EntryKind::Folder {
-        b'5'
-    } else {
-        b'0'
+/// Returns the folder that confines all writes, and the name of the copy in it ("" for the folder itself). `file` is the name
+/// of the source if it is a single file. A folder merges with an existing folder, and a file goes into it.
+fn open_destination(to: &Path, file: Option<&str>) -> io::Result<(Dir, String)> {
+    let open = |path: &Path| {
+        std::fs::create_dir_all(path)?;
+        Dir::open_ambient_dir(path, ambient_authority())
     };
-    if path.len() <= 100 {
-        return block(path.as_bytes(), kind, *size, *mode);
+    if to.is_dir() || file.is_none() {
+        return Ok((open(to)?, file.unwrap_or_default().to_owned()));
     }
-    let mut name = path.as_bytes().to_vec();
-    name.push(0);
-    let length = name.len();
-    let mut all = block(b"././@LongLink", b'L', length as u64, 0o644);
-    name.resize(length.next_multiple_of(BLOCK), 0);
-    all.extend(name);
-    let short: Vec<u8> = path.bytes().take(100).collect();
-    all.extend(block(&short, kind, *size, *mode));
-    all
+    let parent = to.parent().filter(|path| !path.as_os_str().is_empty());
+    let name = to.file_name().unwrap_or_default().to_string_lossy();
+    Ok((open(parent.unwrap_or(Path::new(".")))?, name.into_owned()))
 }
 
-/// Two empty blocks end an archive.
-pub const END: [u8; 2 * BLOCK] = [0; 2 * BLOCK];
+/// Removes empty and `.` components. tar strips a leading slash, but keeps a leading `./`.
+fn normalize(path: &str) -> String {
+    let parts = path
+        .split('/')
+        .filter(|part| !part.is_empty() && *part != ".");
+    parts.collect::<Vec<_>>().join("/")
+}
 
-fn block(name: &[u8], kind: u8, size: u64, mode: u32) -> Vec<u8> {
-    let mut header = name.to_vec();
-    header.resize(100, 0);
-    let octal = |value: u64, width: usize| format!("{value:0width$o}\0").into_bytes();
-    header.extend(octal(u64::from(mode & 0o7777), 7));
-    // Owner and group.
-    header.extend(octal(0, 7));
-    header.extend(octal(0, 7));
-    if size < 1 << 33 {
-        header.extend(octal(size, 11));
-    } else {
-        // What is larger than octal digits can say is written in bytes.
-        header.extend([0x80, 0, 0, 0]);
-        header.extend(size.to_be_bytes());
+/// Creates a file that only the user can read until it gets its own mode, because it may hold a key.
+fn create_private(folder: &Dir, path: &str) -> io::Result<File> {
+    let mut options = OpenOptions::new();
+    options.write(true).create(true).truncate(true);
+    #[cfg(unix)]
+    cap_std::fs::OpenOptionsExt::mode(&mut options, 0o600);
+    Ok(folder.open_with(path, &options)?.into_std())
+}
+
+/// Writes `size` bytes to an empty file, and leaves holes for blocks of zeros. The file is therefore sparse even if the
+/// container's tar cannot describe holes.
+fn write_content(content: &mut dyn Read, mut size: u64, file: &mut File) -> io::Result<()> {
+    // The destination may be a device or a pipe, which cannot have holes.
+    let is_regular = file.metadata()?.is_file();
+    let mut buffer = ZEROS;
+    let mut hole = 0;
+    while size > 0 {
+        let length = usize::try_from(size).map_or(ZEROS.len(), |rest| rest.min(ZEROS.len()));
+        let block = buffer.get_mut(..length).unwrap_or_default();
+        content.read_exact(block)?;
+        size -= length as u64;
+        // The last block is always written, because it sets the length of the file.
+        if is_regular && size > 0 && *block == ZEROS {
+            hole += 4096;
+            continue;
+        }
+        if hole > 0 {
+            file.seek(SeekFrom::Current(std::mem::take(&mut hole)))?;
+        }
+        file.write_all(block)?;
     }
-    // The time is set where it is unpacked.
-    header.extend(octal(0, 11));
-    // The sum counts itself as spaces.
-    let before: u32 = header.iter().copied().map(u32::from).sum();
-    let mut rest = vec![kind];
-    rest.resize(101, 0);
-    rest.extend(b"ustar\x0000");
-    let after: u32 = rest.iter().copied().map(u32::from).sum();
-    let sum = before + after + 8 * u32::from(b' ');
-    header.extend(format!("{sum:06o}\0 ").into_bytes());
-    header.extend(rest);
-    header.resize(BLOCK, 0);
-    header
+    Ok(())
 }
 
-fn field(header: &[u8], at: usize, length: usize) -> &[u8] {
-    header.get(at..at + length).unwrap_or_default()
+/// Sets the permissions, without the setuid, setgid and sticky bits.
+#[cfg(unix)]
+fn set_mode(file: &File, mode: u32) -> io::Result<()> {
+    file.set_permissions(std::os::unix::fs::PermissionsExt::from_mode(mode & 0o777))
 }
 
-/// Text up to its first zero.
-fn text(bytes: &[u8]) -> String {
-    let bytes = bytes.split(|byte| *byte == 0).next().unwrap_or_default();
-    String::from_utf8_lossy(bytes).into_owned()
+#[cfg(not(unix))]
+fn set_mode(_: &File, _: u32) -> io::Result<()> {
+    Ok(())
 }
 
-/// A number in octal digits, or in bytes where the first bit is set.
-fn number(field: &[u8]) -> io::Result<u64> {
-    if let Some((first, rest)) = field.split_first()
-        && first & 0x80 != 0
-    {
-        return Ok(rest.iter().fold(u64::from(first & 0x7f), |sum, byte| {
-            (sum << 8) | u64::from(*byte)
-        }));
+/// Writes an archive that holds a file or folder under `name`. A link is followed only if it is `from` itself.
+///
+/// With `sparse`, files with holes become GNU sparse entries. These entries name the local owner, so extract the archive with
+/// `--no-same-owner`.
+pub(super) fn pack(from: &Path, name: &str, sparse: bool, output: impl Write) -> io::Result<()> {
+    let mut archive = Builder::new(output);
+    let mut pending = vec![(from.to_owned(), name.to_owned())];
+    while let Some((path, name)) = pending.pop() {
+        let metadata = std::fs::metadata(&path)?;
+        let mut header = Header::new_gnu();
+        header.set_mode(mode_of(&metadata));
+        header.set_uid(0);
+        header.set_gid(0);
+        if metadata.is_dir() {
+            header.set_entry_type(EntryType::Directory);
+            header.set_size(0);
+            archive.append_data(&mut header, &name, io::empty())?;
+            for child in std::fs::read_dir(&path)? {
+                let child = child?;
+                // A link could lead back to its own folder.
+                if !child.file_type()?.is_symlink() {
+                    let name = format!("{name}/{}", child.file_name().to_string_lossy());
+                    pending.push((child.path(), name));
+                }
+            }
+            continue;
+        }
+        let mut file = File::open(&path)?;
+        let problem = if sparse && has_holes(&metadata) {
+            archive.append_file(&name, &mut file)?;
+            (file.metadata()?.len() != metadata.len()).then_some("changed its size")
+        } else {
+            // A file that grows is cut at its original size.
+            let mut content = file.take(metadata.len());
+            header.set_entry_type(EntryType::Regular);
+            header.set_size(metadata.len());
+            archive.append_data(&mut header, &name, &mut content)?;
+            (content.limit() > 0).then_some("was truncated")
+        };
+        if let Some(problem) = problem {
+            let message = format!("{} {problem} during the copy", path.display());
+            return Err(io::Error::other(message));
+        }
     }
-    let digits = text(field);
-    let digits = digits.trim();
-    if digits.is_empty() {
-        return Ok(0);
-    }
-    u64::from_str_radix(digits, 8)
-        .map_err(|_| io::Error::other("the container sent an invalid tar archive"))
+    archive.into_inner()?.flush()
 }
 
-/// The content of an entry that is about the next one.
-async fn content(from: &mut (impl AsyncRead + Unpin), size: u64) -> io::Result<Vec<u8>> {
-    if size > MAX_NAME {
-        return Err(io::Error::other("a file name in the archive is too long"));
-    }
-    let mut bytes = Vec::new();
-    let whole = size + padding(size);
-    from.take(whole).read_to_end(&mut bytes).await?;
-    bytes.truncate(usize::try_from(size).unwrap_or_default());
-    Ok(bytes)
+#[cfg(unix)]
+fn mode_of(metadata: &Metadata) -> u32 {
+    std::os::unix::fs::MetadataExt::mode(metadata) & 0o7777
 }
 
-/// The path among attributes of pax, which are lines `LENGTH NAME=VALUE`.
-fn pax_path(bytes: &[u8]) -> Option<String> {
-    let attributes = String::from_utf8_lossy(bytes);
-    let mut lines = attributes.lines();
-    lines.find_map(|line| {
-        let (_, attribute) = line.split_once(' ')?;
-        attribute.strip_prefix("path=").map(ToOwned::to_owned)
-    })
+#[cfg(not(unix))]
+fn mode_of(metadata: &Metadata) -> u32 {
+    if metadata.is_dir() { 0o755 } else { 0o644 }
+}
+
+#[cfg(unix)]
+fn has_holes(metadata: &Metadata) -> bool {
+    std::os::unix::fs::MetadataExt::blocks(metadata) < metadata.len() / 512
+}
+
+#[cfg(not(unix))]
+fn has_holes(_: &Metadata) -> bool {
+    false
 }
 
 #[cfg(test)]
-mod tests {
-    use super::*;
-
-    fn entry(path: &str, kind: EntryKind, size: u64) -> Entry {
-        Entry {
-            path: path.to_owned(),
-            kind,
-            size,
-            mode: 0o640,
-        }
-    }
-
-    #[tokio::test]
-    async fn what_is_written_is_read_again() {
-        let long = "folder/".repeat(30) + "file";
-        let entries = [
-            entry("a", EntryKind::File, 3),
-            entry("b/", EntryKind::Folder, 0),
-            entry(&long, EntryKind::File, 512),
-        ];
-        let mut archive = Vec::new();
-        for entry in &entries {
-            archive.extend(header(entry));
-            let whole = entry.size + padding(entry.size);
-            archive.extend(vec![7; usize::try_from(whole).unwrap()]);
-        }
-        archive.extend(END);
-        assert_eq!(archive.len() % BLOCK, 0);
-        let mut from = archive.as_slice();
-        for expected in &entries {
-            let found = next_entry(&mut from).await.unwrap().unwrap();
-            assert_eq!(found, *expected);
-            let whole = usize::try_from(found.size + padding(found.size)).unwrap();
-            from = &from[whole..];
-        }
-        assert_eq!(next_entry(&mut from).await.unwrap(), None);
-    }
-
-    #[tokio::test]
-    async fn the_tar_of_this_machine_reads_it_and_is_read() {
-        let folder = tempfile::tempdir().unwrap();
-        let file = folder.path().join("archive.tar");
-        let long = "n".repeat(150);
-        let mut archive = header(&entry(&long, EntryKind::File, 2));
-        archive.extend(b"ok");
-        archive.resize(archive.len().next_multiple_of(BLOCK), 0);
-        archive.extend(END);
-        std::fs::write(&file, archive).unwrap();
-        let tar = |arguments: &[&str]| {
-            let mut command = std::process::Command::new("tar");
-            command.current_dir(folder.path()).args(arguments);
-            command.output().unwrap()
-        };
-        let output = tar(&["xf", "archive.tar"]);
-        assert!(output.status.success(), "{output:?}");
-        assert_eq!(std::fs::read(folder.path().join(&long)).unwrap(), b"ok");
-        for format in ["gnu", "posix", "ustar"] {
-            let name = if format == "ustar" {
-                "archive.tar"
-            } else {
-                long.as_str()
-            };
-            let output = tar(&["cf", "-", &format!("--format={format}"), name]);
-            let found = next_entry(&mut output.stdout.as_slice()).await;
-            assert_eq!(found.unwrap().unwrap().path, name, "{format}");
-        }
-    }
-
-    #[tokio::test]
-    async fn what_is_no_archive_is_refused() {
-        let text = [b'x'; 2 * BLOCK];
-        assert!(next_entry(&mut text.as_slice()).await.is_err());
-        assert_eq!(next_entry(&mut b"".as_slice()).await.unwrap(), None);
-    }
-}
+#[cfg(unix)]
+mod tests;

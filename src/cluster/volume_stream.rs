@@ -7,14 +7,16 @@ use super::copy::{CHUNK, CopyError};
 use super::exec::ExecRequest;
 use super::tar_process::{ON_FAILURE, TarProcess};
 
-/// Writes an archive of what is in a folder; nothing for an empty one. The folder itself is not in it, since only the cluster
-/// may change its owner and mode, and neither is what file systems keep for themselves.
+/// Writes an archive of a folder's content, or nothing if the folder is empty. It omits `lost+found` and the folder itself,
+/// whose owner and mode only the cluster may change. GNU tar also records the holes of sparse files.
 const SAVE: &str = r#"cd "$1" || exit
 shift
 for it in * .[!.]* ..?*; do
 	if [ "$it" != lost+found ] && { [ -e "$it" ] || [ -L "$it" ]; }; then set -- "$@" "./$it"; fi
 done
-[ $# -eq 0 ] || exec tar cf - "$@""#;
+[ $# -eq 0 ] && exit 0
+case $(tar --version 2>/dev/null) in *"GNU tar"*) set -- --sparse --format=gnu "$@" ;; esac
+exec tar cf - "$@""#;
 
 /// Fills a folder with what an archive has, in place of what is there.
 const FILL: &str = r#"cd "$1" || exit

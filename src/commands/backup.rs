@@ -8,7 +8,7 @@ mod pauses;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use anyhow::{Context as _, bail};
+use anyhow::{Context as _, anyhow, bail};
 use clap::{Args, ValueEnum};
 
 use self::copying::Copier;
@@ -19,15 +19,16 @@ use super::Context;
 use super::shared::chain_context::ChainContext;
 use super::shared::interrupt::Interrupt;
 use super::shared::other_copies::place_of;
-use super::shared::passphrase;
+use super::shared::passphrase::{self, KeyPrompts};
 use super::shared::run_inputs::{RunEntropy, draw};
 use super::shared::volume_copy::size;
-use crate::backup::age::{Recipient, encrypt};
+use crate::backup::age::{Recipient, encrypt, parse_recipient, parse_recipients};
 use crate::backup::contents::{FORMAT, HEIGHTS};
-use crate::backup::{ArchiveWriter, Contents, Lock, Records, TargetFile};
+use crate::backup::{AgeError, ArchiveWriter, Contents, Lock, Records, TargetFile};
 use crate::cluster::Connection;
 use crate::state::Phase;
 use crate::suggestion::suggest;
+use crate::ui::{Printer, sanitize};
 
 /// Back up a chain with its keys and data to an encrypted file
 ///
@@ -38,8 +39,8 @@ use crate::suggestion::suggest;
 /// If the storage supports snapshots, the nodes keep running. Otherwise, they are
 /// stopped in turn while their data is copied, without breaking quorum.
 ///
-/// The file uses the age format. It is encrypted with public keys from
-/// age-keygen, or with a passphrase.
+/// The file uses the age format. It is encrypted with a passphrase, or with
+/// public keys from age-keygen, ssh-keygen or an age plugin.
 #[derive(Debug, Clone, Args)]
 #[command(after_help = "Examples:
   # Encrypt with a passphrase that you type at a prompt
@@ -54,7 +55,7 @@ pub struct Backup {
     /// File to write; an existing file is replaced once the backup is complete
     #[arg(short, long, value_name = "FILE")]
     pub output: PathBuf,
-    /// Encrypt with this age public key; may be repeated
+    /// Encrypt with this age or SSH public key; may be repeated
     #[arg(short, long, value_name = "KEY")]
     pub recipient: Vec<String>,
     /// Encrypt with the public keys in this file, one per line; may be repeated
@@ -63,6 +64,9 @@ pub struct Backup {
     /// Read the passphrase from the first line of this file
     #[arg(long, value_name = "FILE", conflicts_with_all = ["recipient", "recipients_file"])]
     pub passphrase_file: Option<PathBuf>,
+    /// Write the file as ASCII text (PEM) instead of binary
+    #[arg(short, long)]
+    pub armor: bool,
     /// How to copy volumes
     #[arg(long, value_enum, value_name = "HOW", default_value = "auto")]
     pub volumes: Volumes,
@@ -100,11 +104,11 @@ impl Backup {
         for path in &self.plugins {
             context.catalog.add_file(path)?;
         }
-        let recipients = self.recipients()?;
+        let recipients = self.recipients(&context.printer)?;
         let connection = Connection::open(&context.connect).await?;
         let mut chain = ChainContext::read(context, &connection, Some(&self.name)).await?;
         self.check(&chain)?;
-        let lock = self.lock(recipients, context)?;
+        let lock = self.lock(recipients)?;
         // What cannot be written shows before a node is stopped.
         let target = TargetFile::create(&self.output)?;
         let interrupt = Interrupt::listen(
@@ -118,11 +122,17 @@ impl Backup {
         let nodes = nodes::find(&chain, &self, &context.printer).await?;
         let mut order = CopyOrder::new(&chain, &nodes, self.timeout).await?;
         let groups = order.groups(&nodes);
+        tracing::info!(target: crate::logging::STEP, "reading the state and keys");
         let records = Records::read(&chain.store, chain.head.clone()).await?;
         let contents = self.contents(&chain, &nodes, &draw()?).await?;
         let name = self.output.display();
         let named = || format!("{name}: the backup was not written");
-        let mut archive = ArchiveWriter::new(encrypt(target, &lock).with_context(named)?);
+        // The error may quote an age plugin.
+        let encryptor = encrypt(target, &lock, self.armor).map_err(|error| match error {
+            AgeError::File(source) => anyhow::Error::new(source).context(named()),
+            other => anyhow!("{name} {}", sanitize::text(&other.to_string())),
+        })?;
+        let mut archive = ArchiveWriter::new(encryptor);
         archive
             .add("backup.json", &serde_json::to_vec(&contents)?)
             .with_context(named)?;
@@ -163,13 +173,15 @@ impl Backup {
         Ok(true)
     }
 
-    fn recipients(&self) -> anyhow::Result<Vec<Recipient>> {
+    fn recipients(&self, printer: &Printer) -> anyhow::Result<Vec<Recipient>> {
+        let prompts = KeyPrompts(printer.clone());
         let mut all = Vec::new();
         for key in &self.recipient {
-            all.push(key.parse()?);
+            all.push(parse_recipient(key, &prompts)?);
         }
         for path in &self.recipients_file {
-            all.extend(Recipient::list(&read(path)?).with_context(|| path.display().to_string())?);
+            let recipients = parse_recipients(&read(path)?, &prompts);
+            all.extend(recipients.with_context(|| path.display().to_string())?);
         }
         if all.is_empty() && !self.recipients_file.is_empty() {
             bail!("the files passed with -R contain no public key");
@@ -177,13 +189,13 @@ impl Backup {
         Ok(all)
     }
 
-    fn lock(&self, recipients: Vec<Recipient>, context: &Context) -> anyhow::Result<Lock> {
+    fn lock(&self, recipients: Vec<Recipient>) -> anyhow::Result<Lock> {
         if !recipients.is_empty() {
             return Ok(Lock::Keys(recipients));
         }
         let file = self.passphrase_file.as_deref();
         let hint = "pass a public key with -r or -R, or a passphrase with --passphrase-file";
-        let passphrase = passphrase::read(file, true, hint, &context.printer)?;
+        let passphrase = passphrase::read(file, true, hint)?;
         Ok(Lock::Passphrase(passphrase))
     }
 

@@ -56,7 +56,7 @@ pub struct Restore {
     /// Fail unless the file is a backup of this chain
     #[arg(long, value_name = "NAME")]
     pub chain: Option<String>,
-    /// An age identity file that decrypts the backup; may be repeated
+    /// An age identity file or SSH private key that decrypts the backup; may be repeated
     #[arg(short, long, value_name = "FILE")]
     pub identity: Vec<PathBuf>,
     /// Read the passphrase from the first line of this file
@@ -92,12 +92,13 @@ impl Restore {
             context.catalog.add_file(path)?;
         }
         let unlock = opening::unlock(&self, &context.printer)?;
+        tracing::info!(target: crate::logging::STEP, "verifying the backup");
         let Saved {
             contents,
             records,
             copied,
             heights,
-        } = opening::read(&self.file, &unlock).await?;
+        } = opening::read(&self.file, &unlock)?;
         if let Some(name) = self.chain.as_ref().filter(|name| **name != contents.chain) {
             bail!(
                 "{} is a backup of chain `{}`, not of `{name}`",
@@ -149,6 +150,7 @@ impl Restore {
         interrupt.check()?;
         original::link(&others, &connection, &store, &context.printer).await?;
         if progress != Progress::Starting {
+            tracing::info!(target: crate::logging::STEP, "writing the state and keys");
             self.make(context, &store, &records, &head, &file).await?;
             let made = ChainContext::read(context, &connection, Some(chain.as_str())).await?;
             filling::fill(
@@ -177,6 +179,7 @@ impl Restore {
             recorded: heights.as_ref().unwrap_or(&no_heights),
             interrupt: &interrupt,
         };
+        tracing::info!(target: crate::logging::STEP, "starting the nodes");
         Box::pin(self.start(&starter, &saved, &copied, heights.is_some())).await?;
         context
             .printer

@@ -1,144 +1,220 @@
-//! Keys as `age-keygen` writes them: `age1…` is public, `AGE-SECRET-KEY-1…` is private. Both are in Bech32 (BIP 173).
+//! Parses recipients (public keys) and identities (private keys) of age, SSH and age plugins.
 
-use std::str::FromStr;
+#![allow(
+    deprecated,
+    reason = "the crate deprecates X25519 and SSH recipients because they are not post-quantum, but users have them"
+)]
 
-use curve25519_dalek::constants::X25519_BASEPOINT;
-use curve25519_dalek::montgomery::MontgomeryPoint;
+use std::io::Cursor;
 
-/// A public key: files are encrypted for it.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Recipient(pub(super) MontgomeryPoint);
+use age::armor::ArmoredReader;
+use age::plugin::{self, IdentityPluginV1, RecipientPluginV1};
+use age::ssh::{self, ParseRecipientKeyError, UnsupportedKey};
+use age::{Callbacks, DecryptError, encrypted, pq, x25519};
+use age_core::format::{FileKey, Stanza};
+use base64::Engine as _;
+use base64::engine::general_purpose::STANDARD_NO_PAD;
+use ring::agreement::{EphemeralPrivateKey, UnparsedPublicKey, X25519, agree_ephemeral};
+use sha2::{Digest as _, Sha256};
 
-/// A private key: `Debug` never shows it.
-#[derive(Clone)]
-pub struct Identity(pub(super) [u8; 32]);
+use super::MAX_WORK_FACTOR;
+use super::input::{ARMOR, MAGIC};
 
-impl std::fmt::Debug for Identity {
-    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        f.write_str("Identity(***)")
-    }
-}
+/// A public key that a backup is encrypted for.
+pub type Recipient = Box<dyn age::Recipient>;
 
-/// Why a text is no key.
+/// A private key that decrypts a backup.
+pub type Identity = Box<dyn age::Identity>;
+
+const PUBLIC_KEY_HINT: &str =
+    "hint: a public key starts with age1 (from age-keygen or a plugin), ssh-ed25519 or ssh-rsa";
+
+/// Why a key cannot be used. No message quotes a private key or the content of a file.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum KeyError {
-    /// Not a public key of the kind that is known here.
-    #[error(
-        "`{0}` is not an age public key\nhint: age-keygen prints a public key, which starts with age1"
-    )]
+    /// An argument is not a public key.
+    #[error("`{0}` is not an age public key\n{PUBLIC_KEY_HINT}")]
     Recipient(String),
-    /// The private half was given where the public one is wanted. It is not repeated.
+    /// A line of a file is not a public key.
+    #[error("line {0} is not an age public key\n{PUBLIC_KEY_HINT}")]
+    RecipientLine(usize),
+    /// A private key was given instead of a public key.
     #[error(
-        "expected a public key, but got a private key\nhint: to print the public key, run: age-keygen -y FILE"
+        "expected a public key, but got a private key\nhint: use the .pub file of an SSH key; to print the public key of an age key, run: age-keygen -y FILE"
     )]
     Private,
-    /// Not a private key of the kind that is known here. It is not repeated, since it may be one that was mistyped.
-    #[error("line {0} is not an age private key: expected the prefix AGE-SECRET-KEY-1")]
+    /// A line of a file is not a private key.
+    #[error(
+        "line {0} is not an age private key: expected the prefix AGE-SECRET-KEY- or AGE-PLUGIN-, or an SSH private key"
+    )]
     Identity(usize),
+    /// An identity file is an age file, but is damaged or has no passphrase.
+    #[error("the file is encrypted, but is not an identity file with a passphrase")]
+    EncryptedIdentity,
+    /// An SSH key has a type or size that age does not support.
+    #[error("unsupported SSH key: use an Ed25519 key, or an RSA key with 2048 to 8192 bits")]
+    SshType,
+    /// An SSH private key is damaged, or has a format or cipher that age does not support.
+    #[error(
+        "invalid or unsupported SSH private key\nhint: to convert a key to the OpenSSH format, run: ssh-keygen -p -f FILE"
+    )]
+    SshFormat,
+    /// The program for a plugin key is not installed.
+    #[error("this key needs the program age-plugin-{0}, which is not in PATH")]
+    MissingPlugin(String),
 }
 
-impl FromStr for Recipient {
-    type Err = KeyError;
-
-    fn from_str(text: &str) -> Result<Self, Self::Err> {
-        if text.to_ascii_uppercase().starts_with("AGE-SECRET-KEY-") {
-            return Err(KeyError::Private);
-        }
-        let key = decode("age", text);
-        key.map(|key| Self(MontgomeryPoint(key)))
-            .ok_or_else(|| KeyError::Recipient(text.to_owned()))
+/// Parses a public key. A plugin uses `prompts` to interact with the user during encryption.
+pub fn parse_recipient(text: &str, prompts: &impl Callbacks) -> Result<Recipient, KeyError> {
+    let uppercase = text.to_ascii_uppercase();
+    let private_markers = ["AGE-SECRET-KEY-", "AGE-PLUGIN-", "PRIVATE KEY-----"];
+    if private_markers.iter().any(|mark| uppercase.contains(mark)) {
+        return Err(KeyError::Private);
     }
-}
-
-impl Recipient {
-    /// The keys in a file: one a line, without empty lines and comments.
-    ///
-    /// # Errors
-    /// A line is no key.
-    pub fn list(text: &str) -> Result<Vec<Self>, KeyError> {
-        lines(text).map(|(_, line)| line.parse()).collect()
-    }
-}
-
-impl Identity {
-    /// The keys in a file that `age-keygen` wrote: one a line, without empty lines and comments.
-    ///
-    /// # Errors
-    /// A line is no key.
-    pub fn list(text: &str) -> Result<Vec<Self>, KeyError> {
-        let key = |(number, line): (usize, &str)| {
-            let key = decode("age-secret-key-", line);
-            key.map(Self).ok_or(KeyError::Identity(number))
+    let invalid = || KeyError::Recipient(text.to_owned());
+    if !uppercase.starts_with("AGE1") {
+        return match text.parse::<ssh::Recipient>() {
+            Ok(recipient) => Ok(Box::new(recipient)),
+            Err(ParseRecipientKeyError::Invalid(_)) => Err(invalid()),
+            Err(_) => Err(KeyError::SshType),
         };
-        lines(text).map(key).collect()
     }
-
-    /// The public half.
-    pub fn recipient(&self) -> Recipient {
-        Recipient(X25519_BASEPOINT.mul_clamped(self.0))
+    let key = text.to_ascii_lowercase();
+    if let Ok(recipient) = key.parse::<x25519::Recipient>() {
+        if is_low_order(&key) {
+            return Err(invalid());
+        }
+        return Ok(Box::new(recipient));
+    }
+    if let Ok(recipient) = key.parse::<pq::Recipient>() {
+        return Ok(Box::new(recipient));
+    }
+    let recipient: plugin::Recipient = key.parse().map_err(|_| invalid())?;
+    let name = recipient.plugin().to_owned();
+    match RecipientPluginV1::new(&name, &[recipient], &[], prompts.clone()) {
+        Ok(plugin) => Ok(Box::new(plugin)),
+        Err(_) => Err(KeyError::MissingPlugin(name)),
     }
 }
 
-/// The lines that say something, with their numbers.
-fn lines(text: &str) -> impl Iterator<Item = (usize, &str)> {
-    let lines = text
-        .lines()
-        .enumerate()
-        .map(|(at, line)| (at + 1, line.trim()));
+/// Whether an X25519 public key yields an all-zero shared secret. The crate panics when it encrypts for such a key.
+fn is_low_order(recipient: &str) -> bool {
+    let point = age_core::primitives::bech32_decode(
+        recipient,
+        |_| (),
+        |_| Ok(()),
+        |_, bytes| Ok(bytes.collect::<Vec<u8>>()),
+    );
+    let point = UnparsedPublicKey::new(&X25519, point.unwrap_or_default());
+    EphemeralPrivateKey::generate(&X25519, &ring::rand::SystemRandom::new())
+        .is_ok_and(|secret| agree_ephemeral(secret, &point, |_| ()).is_err())
+}
+
+/// Parses a recipients file, which has one public key per line.
+pub fn parse_recipients(text: &str, prompts: &impl Callbacks) -> Result<Vec<Recipient>, KeyError> {
+    let parse = |(number, line)| {
+        parse_recipient(line, prompts).map_err(|error| match error {
+            KeyError::Recipient(_) => KeyError::RecipientLine(number),
+            other => other,
+        })
+    };
+    key_lines(text).map(parse).collect()
+}
+
+/// Parses an identity file: an SSH private key, or one age or plugin identity per line. If the file is encrypted, `prompts`
+/// asks for its passphrase during decryption, and shows `name`.
+pub fn parse_identities(
+    content: &[u8],
+    name: &str,
+    prompts: &impl Callbacks,
+) -> Result<Vec<Identity>, KeyError> {
+    let content_start = content.trim_ascii_start();
+    if content_start.starts_with(MAGIC) || content_start.starts_with(ARMOR) {
+        let file = ArmoredReader::new(Cursor::new(content_start.to_vec()));
+        let (name, limit) = (Some(name.to_owned()), Some(MAX_WORK_FACTOR));
+        return match encrypted::Identity::from_buffer(file, name, prompts.clone(), limit) {
+            Ok(Some(identity)) => Ok(vec![Box::new(identity)]),
+            _ => Err(KeyError::EncryptedIdentity),
+        };
+    }
+    if content_start.starts_with(b"-----BEGIN") {
+        return Ok(vec![parse_ssh_identity(content_start, name, prompts)?]);
+    }
+    let parse = |(number, line): (usize, &str)| -> Result<Identity, KeyError> {
+        let key = line.to_ascii_uppercase();
+        if let Ok(identity) = key.parse::<x25519::Identity>() {
+            return Ok(Box::new(identity));
+        }
+        if let Ok(identity) = key.parse::<pq::Identity>() {
+            return Ok(Box::new(identity));
+        }
+        let identity: plugin::Identity = key.parse().map_err(|_| KeyError::Identity(number))?;
+        let plugin_name = identity.plugin().to_owned();
+        match IdentityPluginV1::new(&plugin_name, &[identity], prompts.clone()) {
+            Ok(plugin) => Ok(Box::new(plugin)),
+            Err(_) => Err(KeyError::MissingPlugin(plugin_name)),
+        }
+    };
+    let text = String::from_utf8_lossy(content);
+    key_lines(&text).map(parse).collect()
+}
+
+/// The lines that are neither empty nor comments, with their numbers.
+fn key_lines(text: &str) -> impl Iterator<Item = (usize, &str)> {
+    let lines = (1..).zip(text.lines().map(str::trim));
     lines.filter(|(_, line)| !line.is_empty() && !line.starts_with('#'))
 }
 
-const ALPHABET: &str = "qpzry9x8gf2tvdw0s3jn54khce6mua7l";
-
-/// The 32 bytes behind a prefix, if the checksum is right.
-fn decode(prefix: &str, text: &str) -> Option<[u8; 32]> {
-    let is_mixed = text.chars().any(|it| it.is_ascii_lowercase())
-        && text.chars().any(|it| it.is_ascii_uppercase());
-    let text = text.to_ascii_lowercase();
-    let (found, data) = text.rsplit_once('1')?;
-    if is_mixed || found != prefix {
-        return None;
-    }
-    let fives: Vec<u8> = data
-        .chars()
-        .map(|it| u8::try_from(ALPHABET.find(it)?).ok())
-        .collect::<Option<_>>()?;
-    let high = prefix.bytes().map(|it| it >> 5);
-    let low = prefix.bytes().map(|it| it & 31);
-    let all = high.chain([0]).chain(low).chain(fives.iter().copied());
-    if checksum(all) != 1 {
-        return None;
-    }
-    let key = fives.get(..fives.len().checked_sub(6)?)?;
-    let (mut bytes, mut bits, mut count) = (Vec::with_capacity(32), 0_u32, 0_u32);
-    for five in key {
-        bits = (bits << 5) | u32::from(*five);
-        count += 5;
-        if count >= 8 {
-            count -= 8;
-            bytes.push(u8::try_from((bits >> count) & 0xff).ok()?);
+fn parse_ssh_identity(
+    pem: &[u8],
+    name: &str,
+    prompts: &impl Callbacks,
+) -> Result<Identity, KeyError> {
+    let identity = ssh::Identity::from_buffer(pem, None).map_err(|_| KeyError::SshFormat)?;
+    match &identity {
+        ssh::Identity::Unencrypted(_) => Ok(Box::new(identity)),
+        ssh::Identity::Encrypted(key) => {
+            let recipient = ssh::Recipient::try_from(identity.clone());
+            let (ssh::Recipient::SshRsa(public, _) | ssh::Recipient::SshEd25519(public, _)) =
+                recipient.map_err(|_| KeyError::SshType)?;
+            let digest = Sha256::digest(public);
+            let key = key.clone();
+            let question = format!("Passphrase for the SSH key {name}");
+            let prompts = prompts.clone();
+            Ok(Box::new(EncryptedSshKey {
+                fingerprint: STANDARD_NO_PAD.encode(digest.get(..4).unwrap_or_default()),
+                decrypt: move || {
+                    let passphrase = prompts.request_passphrase(&question);
+                    let passphrase = passphrase.ok_or(DecryptError::KeyDecryptionFailed)?;
+                    let key = key.decrypt(passphrase);
+                    key.map(ssh::Identity::from)
+                        .map_err(|_| DecryptError::KeyDecryptionFailed)
+                },
+            }))
         }
+        ssh::Identity::Unsupported(UnsupportedKey::Hardware(_) | UnsupportedKey::Type(_)) => {
+            Err(KeyError::SshType)
+        }
+        ssh::Identity::Unsupported(_) => Err(KeyError::SshFormat),
     }
-    // What is left over is shorter than a character, and zero.
-    let rest = bits & ((1 << count) - 1);
-    (count < 5 && rest == 0).then_some(())?;
-    bytes.try_into().ok()
 }
 
-/// The checksum of Bech32: 1 for a text that has its own.
-fn checksum(values: impl Iterator<Item = u8>) -> u32 {
-    const GENERATOR: [u32; 5] = [
-        0x3b6a_57b2,
-        0x2650_8e6d,
-        0x1ea1_19fa,
-        0x3d42_33dd,
-        0x2a14_62b3,
-    ];
-    values.fold(1, |sum, value| {
-        let top = sum >> 25;
-        let next = ((sum & 0x01ff_ffff) << 5) ^ u32::from(value);
-        let chosen = GENERATOR.iter().enumerate();
-        let chosen = chosen.filter(|(bit, _)| (top >> bit) & 1 == 1);
-        chosen.fold(next, |sum, (_, part)| sum ^ part)
-    })
+/// An SSH key that asks for its passphrase only if the file was encrypted for it, as the program `age` does. The crate's
+/// adapter asks once for every recipient of the file.
+struct EncryptedSshKey<F> {
+    /// The first argument of the stanzas for this key.
+    fingerprint: String,
+    decrypt: F,
+}
+
+impl<F: Fn() -> Result<ssh::Identity, DecryptError>> age::Identity for EncryptedSshKey<F> {
+    fn unwrap_stanza(&self, stanza: &Stanza) -> Option<Result<FileKey, DecryptError>> {
+        if stanza.args.first() != Some(&self.fingerprint) {
+            return None;
+        }
+        match (self.decrypt)() {
+            Ok(identity) => identity.unwrap_stanza(stanza),
+            Err(error) => Some(Err(error)),
+        }
+    }
 }

@@ -17,7 +17,7 @@ use crate::commands::shared::volume_copy::{explain, size};
 use crate::ui::Printer;
 
 /// Copies nodes into an archive.
-pub(super) struct Copier<'a, 'c, W> {
+pub(super) struct Copier<'a, 'c, W: Write> {
     pub backup: &'a Backup,
     pub uid: &'a str,
     pub printer: &'a Printer,
@@ -110,6 +110,7 @@ impl<W: Write> Copier<'_, '_, W> {
     }
 
     async fn save(&mut self, node: &NodeVolumes, pod: &ExecRequest) -> anyhow::Result<()> {
+        tracing::info!(target: crate::logging::STEP, "copying the volumes of {}", node.name);
         let (client, output) = (&node.connection.client, &self.backup.output);
         for volume in &node.volumes {
             let mut writer = self.archive.volume(&volume.folder);

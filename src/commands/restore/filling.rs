@@ -102,7 +102,7 @@ struct Filler<'a> {
 
 impl Filler<'_> {
     async fn fill_all(&mut self, nodes: &[NodeVolumes], uid: &str) -> anyhow::Result<()> {
-        while let Some((volume, first)) = self.next_volume().await? {
+        while let Some((volume, first)) = self.next_volume()? {
             if let Some(node) = node_of(nodes, &volume) {
                 self.fill_node(node, volume, first, uid).await?;
             }
@@ -111,12 +111,12 @@ impl Filler<'_> {
     }
 
     /// The next volume with the length of its first part, which is read next.
-    async fn next_volume(&mut self) -> anyhow::Result<Option<(SavedVolume, u64)>> {
+    fn next_volume(&mut self) -> anyhow::Result<Option<(SavedVolume, u64)>> {
         if let Some(ahead) = self.ahead.take() {
             return Ok(Some(ahead));
         }
         let named = |fault| told(&self.restore.file, fault);
-        while let Some((path, length)) = self.archive.next_file().await.map_err(named)? {
+        while let Some((path, length)) = self.archive.next_file().map_err(named)? {
             let folder = path.rsplit_once('/').map_or("", |(folder, _)| folder);
             let volumes = self.contents.volumes.iter();
             if let Some(volume) = volumes.clone().find(|it| it.folder == folder) {
@@ -135,6 +135,7 @@ impl Filler<'_> {
         first: u64,
         uid: &str,
     ) -> anyhow::Result<()> {
+        tracing::info!(target: crate::logging::STEP, "filling the volumes of {}", node.name);
         let timeout = self.restore.timeout;
         wait_stopped(&node.connection, &node.workload, timeout).await?;
         let claims = node.volumes.iter();
@@ -187,7 +188,7 @@ impl Filler<'_> {
                     self.finish(open, node, volume).await?;
                 }
             }
-            match self.next_volume().await? {
+            match self.next_volume()? {
                 Some((next, following)) if next == *volume => length = following,
                 other => {
                     self.ahead = other;

@@ -6,12 +6,12 @@ use std::path::Path;
 use anyhow::{Context as _, anyhow, bail};
 
 use super::Restore;
-use crate::backup::age::Identity;
+use crate::backup::age::parse_identities;
 use crate::backup::contents::{FORMAT, HEIGHTS};
 use crate::backup::{AgeError, ArchiveReader, Contents, Records, Unlock};
 use crate::commands::shared::network_hooks::Heights;
-use crate::commands::shared::passphrase;
-use crate::ui::Printer;
+use crate::commands::shared::passphrase::{self, KeyPrompts};
+use crate::ui::{Printer, sanitize};
 
 /// What a backup has besides volumes.
 pub(super) struct Saved {
@@ -23,16 +23,17 @@ pub(super) struct Saved {
     pub heights: Option<BTreeMap<String, Heights>>,
 }
 
-/// With what the file is opened: the keys that are named, or a passphrase. Nobody is asked for one that the file has not.
+/// Returns the identities from `-i`, or else a passphrase. Asks for a passphrase only if the backup has one.
 pub(super) fn unlock(restore: &Restore, printer: &Printer) -> anyhow::Result<Unlock> {
+    let prompts = KeyPrompts(printer.clone());
     let mut keys = Vec::new();
     for path in &restore.identity {
-        let text = std::fs::read_to_string(path);
-        let text = text.with_context(|| format!("cannot read {}", path.display()))?;
-        keys.extend(Identity::list(&text).with_context(|| path.display().to_string())?);
+        let name = path.display().to_string();
+        let content = std::fs::read(path).with_context(|| format!("cannot read {name}"))?;
+        keys.extend(parse_identities(&content, &name, &prompts).context(name)?);
     }
     let is_named = !keys.is_empty();
-    let with_keys = Unlock::Keys(keys);
+    let with_keys = Unlock::keys(keys);
     match ArchiveReader::open(&restore.file, &with_keys) {
         Ok(_) => return Ok(with_keys),
         Err(AgeError::NeedsPassphrase) if !is_named => {}
@@ -43,18 +44,18 @@ pub(super) fn unlock(restore: &Restore, printer: &Printer) -> anyhow::Result<Unl
     }
     let file = restore.passphrase_file.as_deref();
     let hint = "read the passphrase from a file with --passphrase-file FILE";
-    let passphrase = passphrase::read(file, false, hint, printer)?;
-    Ok(Unlock::Passphrase(passphrase))
+    let passphrase = passphrase::read(file, false, hint)?;
+    Ok(Unlock::passphrase(passphrase))
 }
 
 /// Reads all of a backup.
-pub(super) async fn read(path: &Path, unlock: &Unlock) -> anyhow::Result<Saved> {
+pub(super) fn read(path: &Path, unlock: &Unlock) -> anyhow::Result<Saved> {
     let named = |fault| told(path, fault);
     let mut archive = ArchiveReader::open(path, unlock).map_err(named)?;
     let mut contents: Option<Contents> = None;
     let mut records = Records::default();
     let (mut folders, mut heights) = (Vec::new(), None);
-    while let Some((name, length)) = archive.next_file().await.map_err(named)? {
+    while let Some((name, length)) = archive.next_file().map_err(named)? {
         if name.starts_with("volumes/") {
             let folder = name.rsplit_once('/').map_or("", |(folder, _)| folder);
             if folders.last().map(String::as_str) != Some(folder) {
@@ -112,11 +113,11 @@ pub(super) fn told(path: &Path, fault: AgeError) -> anyhow::Error {
         AgeError::NeedsKey => "pass the private key with -i FILE",
         AgeError::NeedsPassphrase => "omit -i and enter the passphrase",
         AgeError::WrongKey => "pass another private key with -i FILE",
-        AgeError::Armored => "decrypt the file with age, then encrypt it again without --armor",
         AgeError::Damaged | AgeError::Header => {
             "nothing was changed; use another copy of the backup"
         }
-        _ => return anyhow!("{path} {fault}"),
+        // The error may quote an age plugin.
+        _ => return anyhow!("{path} {}", sanitize::text(&fault.to_string())),
     };
     anyhow!("{path} {fault}\nhint: {hint}")
 }

@@ -1,89 +1,84 @@
-//! The passphrase of a backup: from a file, or typed at the terminal without being shown.
+//! Reads the passphrase of a backup, and answers the prompts of encrypted keys and age plugins.
 
-use std::io::{BufRead as _, IsTerminal as _};
+use std::io::IsTerminal as _;
 use std::path::Path;
 
+use age::secrecy::{ExposeSecret as _, SecretString};
 use anyhow::{Context as _, bail};
 
-use crate::backup::Passphrase;
-use crate::ui::Printer;
+use super::question;
+use crate::ui::{Printer, sanitize};
 
-/// Reads a passphrase: the first line of a file, or what the user types. With `twice` it is to be typed twice, since
-/// nobody sees it. `hint` tells what to do without a terminal.
+const NO_TERMINAL: &str = "standard input is not a terminal";
+
+/// Reads a passphrase from the first line of `file`, or else from the terminal. With `confirm`, the user types it twice.
+/// `hint` says what to do without a terminal.
 ///
 /// # Errors
-/// The file cannot be read, the two differ, or there is no terminal.
-pub fn read(
-    file: Option<&Path>,
-    twice: bool,
-    hint: &str,
-    printer: &Printer,
-) -> anyhow::Result<Passphrase> {
-    let text = if let Some(path) = file {
+/// The file cannot be read, there is no terminal, or the passphrase is empty or was not confirmed.
+pub fn read(file: Option<&Path>, confirm: bool, hint: &str) -> anyhow::Result<SecretString> {
+    let passphrase: SecretString = if let Some(path) = file {
         let text = std::fs::read_to_string(path);
         let text = text.with_context(|| format!("cannot read {}", path.display()))?;
-        text.lines().next().unwrap_or_default().to_owned()
+        text.lines().next().unwrap_or_default().into()
     } else {
         if !std::io::stdin().is_terminal() {
-            bail!("cannot ask for the passphrase: standard input is not a terminal\nhint: {hint}");
+            bail!("cannot ask for the passphrase: {NO_TERMINAL}\nhint: {hint}");
         }
-        let text = typed("Backup passphrase:", printer)?;
-        if twice && typed("Confirm passphrase:", printer)? != text {
+        let typed = prompt("Backup passphrase")?;
+        if confirm && prompt("Confirm passphrase")?.expose_secret() != typed.expose_secret() {
             bail!("the passphrases do not match");
         }
-        text
+        typed
     };
-    if text.is_empty() {
+    if passphrase.expose_secret().is_empty() {
         bail!("the passphrase is empty");
     }
-    Ok(Passphrase(text))
+    Ok(passphrase)
 }
 
-fn typed(question: &str, printer: &Printer) -> anyhow::Result<String> {
-    printer.note(question);
-    let hidden = hidden::Hidden::begin();
-    let mut text = String::new();
-    let read = std::io::stdin().lock().read_line(&mut text);
-    drop(hidden);
-    read.context("cannot read the passphrase")?;
-    Ok(text.trim_end_matches(['\r', '\n']).to_owned())
+/// Reads a line without echo. `rpassword` restores the terminal before Ctrl-C ends the process.
+fn prompt(label: &str) -> anyhow::Result<SecretString> {
+    let typed = rpassword::prompt_password(format!("{}: ", label.trim_end_matches([':', ' '])));
+    Ok(typed.context("cannot read the passphrase")?.into())
 }
 
-#[cfg(unix)]
-mod hidden {
-    use rustix::termios::{LocalModes, OptionalActions, Termios, tcgetattr, tcsetattr};
+/// Shows the messages and questions of encrypted keys and age plugins on the terminal.
+#[derive(Clone)]
+pub struct KeyPrompts(pub Printer);
 
-    /// The terminal without an echo of what is typed. Dropping it restores the mode before.
-    pub(super) struct Hidden(Option<Termios>);
-
-    impl Hidden {
-        pub(super) fn begin() -> Self {
-            let before = tcgetattr(std::io::stdin()).ok();
-            if let Some(mut silent) = before.clone() {
-                silent.local_modes.remove(LocalModes::ECHO);
-                let _ = tcsetattr(std::io::stdin(), OptionalActions::Now, &silent);
-            }
-            Self(before)
-        }
-    }
-
-    impl Drop for Hidden {
-        fn drop(&mut self) {
-            if let Some(before) = &self.0 {
-                let _ = tcsetattr(std::io::stdin(), OptionalActions::Now, before);
-            }
-        }
+impl KeyPrompts {
+    /// The `age` crate accepts no error from a prompt, so the reason is printed as a warning.
+    fn or_warn<T>(&self, answer: anyhow::Result<T>) -> Option<T> {
+        answer
+            .inspect_err(|error| self.0.warning(&format!("{error:#}")))
+            .ok()
     }
 }
 
-#[cfg(not(unix))]
-mod hidden {
-    /// Other systems show what is typed.
-    pub(super) struct Hidden;
+impl age::Callbacks for KeyPrompts {
+    fn display_message(&self, message: &str) {
+        self.0.note(&sanitize::text(message));
+    }
 
-    impl Hidden {
-        pub(super) fn begin() -> Self {
-            Self
+    fn confirm(&self, message: &str, yes: &str, no: Option<&str>) -> Option<bool> {
+        let choices = format!("{message} [y: {yes}, N: {}]", no.unwrap_or("cancel"));
+        let answer = self.request_public_string(&choices)?.to_lowercase();
+        Some(answer == "y" || answer == "yes")
+    }
+
+    fn request_public_string(&self, description: &str) -> Option<String> {
+        let error = format!("cannot answer the age plugin: {NO_TERMINAL}");
+        self.or_warn(question::ask(&self.0, &sanitize::text(description), &error))
+    }
+
+    fn request_passphrase(&self, description: &str) -> Option<SecretString> {
+        let label = sanitize::one_line(description);
+        if !std::io::stdin().is_terminal() {
+            let warning = format!("cannot show the prompt \"{label}\": {NO_TERMINAL}");
+            self.0.warning(&warning);
+            return None;
         }
+        self.or_warn(prompt(&label))
     }
 }

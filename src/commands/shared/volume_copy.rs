@@ -12,7 +12,10 @@ use crate::state::{ClusterNamespace, SubjectRecord};
 /// Exit code of a shell for a program that is not there.
 const NO_PROGRAM: i32 = 127;
 
-/// Says what to do where the image of a node has no programs to copy with.
+/// How the tar of `BusyBox` reports a GNU sparse entry.
+const SPARSE_UNSUPPORTED: &str = "unknown typeflag: 0x53";
+
+/// Adds a hint if the image lacks a program that can copy the node's volume.
 pub fn explain(fault: anyhow::Error, node: &str) -> anyhow::Error {
     match fault.downcast_ref::<CopyError>() {
         Some(CopyError::Failed {
@@ -20,6 +23,10 @@ pub fn explain(fault: anyhow::Error, node: &str) -> anyhow::Error {
         }) => anyhow!(
             "the image of {node} lacks the programs to copy its volume: {fault}\nhint: pass an image that has sh and tar, \
              such as --image busybox"
+        ),
+        Some(CopyError::Failed { said, .. }) if said.contains(SPARSE_UNSUPPORTED) => anyhow!(
+            "the backup of {node} has sparse files, which the image's tar cannot extract\nhint: run the command again with an \
+             image that has GNU tar, such as --image debian"
         ),
         _ => fault,
     }

@@ -17,8 +17,6 @@ use crate::plugin::limits::MAX_FILE_BYTES;
 
 /// The entry that says where the plugins came from.
 const ORIGINS: &str = "origins.json";
-/// The unit of a tar archive.
-const BLOCK: usize = 512;
 /// Most bytes of an archive, unpacked.
 const MAX_BYTES: u64 = 1 << 30;
 
@@ -37,7 +35,7 @@ pub struct PluginOrigin {
 /// # Errors
 /// The file cannot be written.
 pub fn write(to: impl Write, plugins: &[(InstalledPlugin, Vec<u8>)]) -> io::Result<()> {
-    let mut to = GzEncoder::new(to, Compression::default());
+    let mut to = tar::Builder::new(GzEncoder::new(to, Compression::default()));
     let origins: BTreeMap<&str, PluginOrigin> = plugins
         .iter()
         .map(|(plugin, _)| {
@@ -52,23 +50,17 @@ pub fn write(to: impl Write, plugins: &[(InstalledPlugin, Vec<u8>)]) -> io::Resu
     for (plugin, component) in plugins {
         append(&mut to, &format!("{}.wasm", plugin.name()), component)?;
     }
-    to.write_all(&[0; 2 * BLOCK])?;
-    to.finish()?.flush()
+    to.into_inner()?.finish()?.flush()
 }
 
-fn append(to: &mut impl Write, name: &str, bytes: &[u8]) -> io::Result<()> {
-    let size = bytes.len();
-    // Name, mode, owner, group, size and time; behind the checksum the type, no link, and what POSIX calls magic.
-    let before =
-        format!("{name:\0<100}0000644\x000000000\x000000000\0{size:011o}\x0000000000000\0");
-    let after = format!("0{:\0<100}ustar\x0000", "");
-    let sum: u32 = before.bytes().chain(after.bytes()).map(u32::from).sum();
-    let sum = sum + 8 * u32::from(b' ');
-    let mut header = format!("{before}{sum:06o}\0 {after}").into_bytes();
-    header.resize(BLOCK, 0);
-    to.write_all(&header)?;
-    to.write_all(bytes)?;
-    to.write_all(&vec![0; size.next_multiple_of(BLOCK) - size])
+fn append(archive: &mut tar::Builder<impl Write>, name: &str, content: &[u8]) -> io::Result<()> {
+    let mut header = tar::Header::new_ustar();
+    header.set_entry_type(tar::EntryType::Regular);
+    header.set_size(content.len() as u64);
+    header.set_mode(0o644);
+    header.set_uid(0);
+    header.set_gid(0);
+    archive.append_data(&mut header, name, content)
 }
 
 /// Reads the components of an archive, and where each came from.
@@ -76,18 +68,22 @@ fn append(to: &mut impl Write, name: &str, bytes: &[u8]) -> io::Result<()> {
 /// # Errors
 /// It is no such archive, is cut, or is larger than plugins are.
 pub fn read(from: impl Read) -> io::Result<Vec<(Vec<u8>, PluginOrigin)>> {
-    let mut from = GzDecoder::new(from).take(MAX_BYTES);
+    let mut archive = tar::Archive::new(GzDecoder::new(from).take(MAX_BYTES));
     let mut origins: BTreeMap<String, PluginOrigin> = BTreeMap::new();
     let mut components = Vec::new();
-    while let Some((name, bytes)) = next(&mut from)? {
+    // In raw mode, the size limit also applies to long names and pax headers.
+    for entry in archive.entries()?.raw(true) {
+        let (name, bytes) = read_entry(entry?)?;
         if name == ORIGINS {
             origins = serde_json::from_slice(&bytes)?;
         } else if is_file_name(&name) {
             components.push(bytes);
         }
     }
-    // The checksum stands at the end.
-    io::copy(&mut from, &mut io::sink())?;
+    // The gzip checksum is at the end. A complete archive has an empty block left before it.
+    if io::copy(&mut archive.into_inner(), &mut io::sink())? == 0 {
+        return Err(io::ErrorKind::UnexpectedEof.into());
+    }
     let with_origin = |component: Vec<u8>| {
         let origin = origins.remove(&digest_of(&component)).unwrap_or_default();
         (component, origin)
@@ -95,20 +91,9 @@ pub fn read(from: impl Read) -> io::Result<Vec<(Vec<u8>, PluginOrigin)>> {
     Ok(components.into_iter().map(with_origin).collect())
 }
 
-/// The next entry: the last part of its name, and its content.
-fn next(from: &mut impl Read) -> io::Result<Option<(String, Vec<u8>)>> {
-    let mut header = [0; BLOCK];
-    from.read_exact(&mut header)?;
-    if header == [0; BLOCK] {
-        return Ok(None);
-    }
-    let field = |at: usize, length: usize| {
-        let bytes = header.iter().skip(at).take(length);
-        let bytes = bytes.copied().take_while(|it| *it != 0);
-        String::from_utf8_lossy(&bytes.collect::<Vec<u8>>()).into_owned()
-    };
-    let size = u64::from_str_radix(field(124, 12).trim(), 8)
-        .map_err(|_| io::Error::other("an archive entry has an invalid size"))?;
+/// Returns the last component of an entry's path ("" unless it is a regular file), and its content.
+fn read_entry(mut entry: tar::Entry<'_, impl Read>) -> io::Result<(String, Vec<u8>)> {
+    let size = entry.size();
     if size > MAX_FILE_BYTES {
         return Err(io::Error::other(format!(
             "an archive entry is larger than {} MiB",
@@ -116,18 +101,13 @@ fn next(from: &mut impl Read) -> io::Result<Option<(String, Vec<u8>)>> {
         )));
     }
     let mut bytes = Vec::new();
-    let whole = size.next_multiple_of(BLOCK as u64);
-    from.by_ref().take(whole).read_to_end(&mut bytes)?;
-    if bytes.len() as u64 != whole {
+    if entry.read_to_end(&mut bytes)? as u64 != size {
         return Err(io::ErrorKind::UnexpectedEof.into());
     }
-    bytes.truncate(usize::try_from(size).unwrap_or_default());
-    // Folders and links have other types, and no content.
-    let is_file = ["", "0"].contains(&field(156, 1).as_str());
-    let name = field(0, 100);
-    let name = name.rsplit('/').next().unwrap_or_default();
-    let name = if is_file { name } else { "" };
-    Ok(Some((name.to_owned(), bytes)))
+    let path = String::from_utf8_lossy(&entry.path_bytes()).into_owned();
+    let is_file = entry.header().entry_type().is_file();
+    let name = path.rsplit('/').next().filter(|_| is_file);
+    Ok((name.unwrap_or_default().to_owned(), bytes))
 }
 
 #[cfg(test)]
@@ -154,7 +134,7 @@ mod tests {
 
     #[test]
     fn what_is_written_is_read_by_tar_and_by_us() {
-        let large = vec![7; 3 * BLOCK];
+        let large = vec![7; 3 * 512];
         let plugins = [packed("stone", b"stone"), packed("gravel", &large)];
         let mut bytes = Vec::new();
         write(&mut bytes, &plugins).unwrap();
