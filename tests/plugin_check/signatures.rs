@@ -2,6 +2,8 @@
 
 #[path = "signatures_keyless.rs"]
 mod keyless;
+#[path = "signatures_referrers.rs"]
+mod referrers;
 #[path = "signatures_sigstore.rs"]
 mod sigstore;
 
@@ -219,4 +221,21 @@ fn an_artefact_is_signed_as_cosign_does_and_so_is_all_of_its_publisher() {
     user.write("good.wasm.sig", maker.sign(&component).as_bytes());
     let said = user.run("plugin install good.wasm --key cosign.pub");
     assert_eq!(said, "plugin/hostile updated\n");
+}
+
+#[test]
+fn a_key_also_verifies_a_bundle_beside_the_file() {
+    let (user, signer) = (User::new(), Cosign::new());
+    let component = hostile_component("good");
+    user.write("good.wasm", &component);
+    user.write("cosign.pub", signer.key().as_bytes());
+    let install = "plugin install good.wasm --key cosign.pub";
+    let error = user.fails(install, 1);
+    assert!(
+        error.contains("found no good.wasm.sig or good.wasm.sigstore.json"),
+        "{error}"
+    );
+    let bundle = json!({"messageSignature": {"signature": signer.sign(&component)}});
+    user.write("good.wasm.sigstore.json", bundle.to_string().as_bytes());
+    assert_eq!(user.run(install), "plugin/hostile installed\n");
 }

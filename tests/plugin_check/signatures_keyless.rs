@@ -224,7 +224,7 @@ fn a_trusted_root_is_asked_for_with_the_command_that_writes_it() {
 }
 
 /// A plugin in a registry. Returns its reference, and the digest of its manifest.
-fn push(user: &User, registry: &OciRegistry) -> (String, String) {
+pub(super) fn push(user: &User, registry: &OciRegistry) -> (String, String) {
     user.write("good.wasm", &hostile_component("good"));
     let artefact = format!("oci://{}/team/hostile:1", registry.address);
     let pushed = user.run(&format!("plugin push good.wasm {artefact}"));

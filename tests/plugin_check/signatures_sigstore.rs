@@ -166,6 +166,7 @@ impl Sigstore {
         let (certificate, signature) = self.signature(signed.as_bytes(), signing);
         let payload = hex::encode(hash(&[statement.as_bytes()]));
         let body = json!({"apiVersion": "0.0.1", "kind": "dsse", "spec": {
+            "envelopeHash": {"algorithm": "sha256", "value": hex::encode(hash(&[signed.as_bytes()]))},
             "payloadHash": {"algorithm": "sha256", "value": payload},
             "signatures": [{
                 "signature": base64(&signature),
@@ -239,7 +240,7 @@ impl Sigstore {
 
     /// The second of three entries in the log.
     fn entry(&self, body: &Value, signing: Signing) -> Value {
-        let body = body.to_string();
+        let (kind, body) = (&body["kind"], body.to_string());
         let (log, time) = (self.log_id(), begin() + signing.after);
         let promised = format!(
             r#"{{"body":"{}","integratedTime":{time},"logID":"{}","logIndex":1001}}"#,
@@ -253,7 +254,7 @@ impl Sigstore {
         json!({
             "logIndex": "1001",
             "logId": {"keyId": base64(log)},
-            "kindVersion": {"kind": "any", "version": "0.0.1"},
+            "kindVersion": {"kind": kind, "version": "0.0.1"},
             "integratedTime": time.to_string(),
             "inclusionPromise": {
                 "signedEntryTimestamp": base64(self.log.sign(promised.as_bytes()).unwrap()),

@@ -5,12 +5,15 @@ use std::collections::BTreeMap;
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use jiff::{SignedDuration, Timestamp};
+use tokio_rustls::rustls::pki_types::CertificateDer;
+use tokio_rustls::rustls::pki_types::pem::PemObject as _;
+use x509_cert::Certificate;
+use x509_cert::der::Decode as _;
 
 use crate::cluster::preflight::{Finding, Severity};
 use crate::cluster::reasons::list;
 use crate::commands::shared::chain_context::ChainContext;
 use crate::pipeline::operate::about;
-use crate::plugin::signature::sigstore::certificate_end;
 use crate::state::PublicData;
 use crate::suggestion::suggest;
 
@@ -47,9 +50,8 @@ fn findings(
     let mut ending: BTreeMap<(bool, String, &str), Vec<&str>> = BTreeMap::new();
     for (subject, roles) in public.items.iter().filter(|(id, _)| is_own(id)) {
         for (name, content) in roles.values().flatten() {
-            let text = STANDARD.decode(content).ok();
-            let text = text.and_then(|bytes| String::from_utf8(bytes).ok());
-            let Some(end) = text.as_deref().and_then(certificate_end) else {
+            let pem = STANDARD.decode(content).ok();
+            let Some(end) = pem.as_deref().and_then(expiry) else {
                 continue;
             };
             if end.duration_since(now) < SOON {
@@ -76,6 +78,14 @@ fn findings(
             claim: None,
         });
     findings.collect()
+}
+
+/// Returns when the first certificate in a PEM file expires, or `None` if the file has no certificate.
+fn expiry(pem: &[u8]) -> Option<Timestamp> {
+    let der = CertificateDer::from_pem_slice(pem).ok()?;
+    let certificate = Certificate::from_der(&der).ok()?;
+    let not_after = certificate.tbs_certificate().validity().not_after;
+    Timestamp::from_second(not_after.to_unix_duration().as_secs().try_into().ok()?).ok()
 }
 
 #[cfg(test)]

@@ -3,6 +3,8 @@
 //! Nothing is read unless a signer is asked for, and then only the kind of signature that belongs to him.
 
 mod artefact;
+mod link;
+mod referrers;
 
 use std::fmt;
 use std::io::Read as _;
@@ -40,12 +42,15 @@ pub enum SignaturePlace {
 impl SignaturePlace {
     /// Where exactly it is for a signer, for messages.
     fn named(&self, signer: &Signer) -> String {
-        let ending = signer.ending();
-        let file = |name: &dyn fmt::Display| format!("{name}{ending}");
+        let names = |name: &dyn Fn(&str) -> String| {
+            let names: Vec<String> = signer.suffixes().iter().copied().map(name).collect();
+            names.join(" or ")
+        };
+        let file = |name: &dyn fmt::Display| names(&|suffix| format!("{name}{suffix}"));
         match self {
             Self::Nowhere => "signature in the archive".to_owned(),
             Self::File(path) => file(&path.display()),
-            Self::BesideUrl(url) => beside(url, ending).to_string(),
+            Self::BesideUrl(url) => names(&|suffix| beside(url, suffix).to_string()),
             Self::Url(url) => url.to_string(),
             Self::Registry(artefact) => format!("cosign signature for {artefact}"),
             Self::Index(index, digest) => {
@@ -96,26 +101,31 @@ pub async fn verify(
     }
 }
 
-/// The text of a signature that is a file. None if there is no such file.
+/// Reads the first signature file that exists for this kind of signer.
 async fn text(
     place: &SignaturePlace,
     signer: &Signer,
     http: &HttpClient,
 ) -> Result<Option<String>, RegistryError> {
-    let ending = signer.ending();
-    let bytes = match place {
-        SignaturePlace::Nowhere | SignaturePlace::Registry(_) => None,
-        SignaturePlace::File(path) => {
-            let mut name = path.clone().into_os_string();
-            name.push(ending);
-            from_file(PathBuf::from(name))?
+    // Invalid UTF-8 is reported later, as a malformed signature.
+    let to_text = |bytes: Vec<u8>| String::from_utf8_lossy(&bytes).into_owned();
+    for suffix in signer.suffixes() {
+        let bytes = match place {
+            SignaturePlace::Nowhere | SignaturePlace::Registry(_) => None,
+            SignaturePlace::File(path) => {
+                let mut name = path.clone().into_os_string();
+                name.push(suffix);
+                from_file(PathBuf::from(name))?
+            }
+            SignaturePlace::BesideUrl(url) => from_web(&beside(url, suffix), http).await?,
+            SignaturePlace::Url(url) => return Ok(from_web(url, http).await?.map(to_text)),
+            SignaturePlace::Index(index, digest) => index.signature(digest, suffix)?,
+        };
+        if let Some(bytes) = bytes {
+            return Ok(Some(to_text(bytes)));
         }
-        SignaturePlace::BesideUrl(url) => from_web(&beside(url, ending), http).await?,
-        SignaturePlace::Url(url) => from_web(url, http).await?,
-        SignaturePlace::Index(index, digest) => index.signature(digest, ending)?,
-    };
-    // What is no text is no signature, and is told as such.
-    Ok(bytes.map(|bytes| String::from_utf8_lossy(&bytes).into_owned()))
+    }
+    Ok(None)
 }
 
 fn from_file(path: PathBuf) -> Result<Option<Vec<u8>>, RegistryError> {

@@ -1,14 +1,19 @@
-//! Signatures that cosign makes with a key of one's own: ECDSA with SHA-256 on the curve P-256, in base64.
+//! Signatures that cosign makes with a key: ECDSA P-256 with SHA-256.
 //!
-//! Of a file it signs the bytes. Of an artefact in a registry it signs a small JSON text with the digest of the manifest, and
-//! stores both under a tag that follows from this digest; see
+//! For a file, cosign signs the bytes. For an artifact in a registry, cosign 3 signs a DSSE envelope with the manifest digest and
+//! stores a Sigstore bundle as a referrer. cosign 2 signs a JSON payload with that digest and stores it under a `.sig` tag, see
 //! <https://github.com/sigstore/cosign/blob/main/specs/SIGNATURE_SPEC.md>.
+//!
+//! The key alone decides, and log entries are ignored. `sigstore-verify` cannot do that: its policy for keys rejects a bundle without
+//! a log entry or timestamp.
 
 use std::collections::BTreeMap;
 
 use ring::signature::{ECDSA_P256_SHA256_ASN1, UnparsedPublicKey};
 use serde::Deserialize;
+use sigstore_verify::types::DsseEnvelope;
 
+use super::sigstore::statement;
 use super::{SignatureError, decode};
 
 /// What stands before the point in the DER of a public key: its algorithm and curve.
@@ -61,28 +66,39 @@ impl CosignKey {
         [&DER_BEGIN[..], &self.point[..]].concat()
     }
 
-    /// Checks a signature of some bytes: base64, or the bundle into which newer versions of cosign put it.
+    /// Verifies a signature of `bytes`: plain base64, a Sigstore bundle, or a legacy bundle of cosign 2.
     ///
     /// # Errors
-    /// It is no signature of these bytes by this key.
+    /// The signature is malformed, is for other bytes, or was made with another key.
     pub fn verify(&self, bytes: &[u8], signature: &str) -> Result<(), SignatureError> {
-        let bundle = serde_json::from_str::<Bundle>(signature);
-        let signature = match &bundle {
-            Ok(bundle) => bundle.message_signature.signature.as_str(),
-            Err(_) => signature,
+        let malformed = SignatureError::Malformed { tool: "cosign" };
+        let encoded = match serde_json::from_str::<Bundle>(signature) {
+            Ok(Bundle::Message { message_signature }) => message_signature.signature,
+            Ok(Bundle::Legacy { base64_signature }) => base64_signature,
+            Ok(Bundle::Envelope { dsse_envelope }) => {
+                self.verify_raw(&dsse_envelope.pae(), dsse_envelope.signature.sig.as_bytes())?;
+                return Ok(statement::check(&dsse_envelope, bytes)?);
+            }
+            Err(_) => signature.to_owned(),
         };
-        let signature = decode(signature).filter(|it| !it.is_empty());
-        let signature = signature.ok_or(SignatureError::Malformed { tool: "cosign" })?;
+        let signature = decode(&encoded).filter(|signature| !signature.is_empty());
+        self.verify_raw(bytes, &signature.ok_or(malformed)?)
+    }
+
+    fn verify_raw(&self, message: &[u8], signature: &[u8]) -> Result<(), SignatureError> {
         UnparsedPublicKey::new(&ECDSA_P256_SHA256_ASN1, &self.point)
-            .verify(bytes, &signature)
+            .verify(message, signature)
             .map_err(|_| SignatureError::Unfit)
     }
 }
 
+/// The signature in a bundle of any format.
 #[derive(Deserialize)]
-#[serde(rename_all = "camelCase")]
-struct Bundle {
-    message_signature: MessageSignature,
+#[serde(untagged, rename_all_fields = "camelCase")]
+enum Bundle {
+    Message { message_signature: MessageSignature },
+    Envelope { dsse_envelope: DsseEnvelope },
+    Legacy { base64_signature: String },
 }
 
 #[derive(Deserialize)]

@@ -1,96 +1,56 @@
-//! Signatures of minisign, <https://jedisct1.github.io/minisign/>: Ed25519 over the BLAKE2b-512 of a file, in the older form over
-//! the file itself.
-//!
-//! A second signature is over the first and a comment that can be trusted. Both must be right.
+//! [minisign](https://jedisct1.github.io/minisign/) signatures, prehashed and legacy, verified by the `minisign-verify` crate.
 
-use blake2::{Blake2b512, Digest as _};
-use ring::signature::{ED25519, UnparsedPublicKey};
+use base64::Engine as _;
+use base64::engine::general_purpose::STANDARD;
+use minisign_verify::{Error, PublicKey, Signature};
 
 use super::{SignatureError, decode};
 
-/// Begin of a line that anybody may have changed.
+/// The prefix of the first line of key files and signature files.
 pub(super) const COMMENT: &str = "untrusted comment:";
-/// Begin of the line that the second signature is about.
-const TRUSTED_COMMENT: &str = "trusted comment: ";
-/// Marks a key, and a signature over the file itself.
-const PLAIN: [u8; 2] = *b"Ed";
-/// Marks a signature over the hash of the file.
-const HASHED: [u8; 2] = *b"ED";
 
-/// A public key of minisign.
+/// A minisign public key.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct MinisignKey {
-    /// Tells keys apart; it is random, and proves nothing.
-    id: [u8; 8],
-    key: [u8; 32],
-}
-
-/// A file `NAME.minisig`.
-struct Signature<'t> {
-    is_hashed: bool,
-    key_id: [u8; 8],
-    signature: [u8; 64],
-    comment: &'t str,
-    /// Over `signature` and `comment`.
-    global: [u8; 64],
+    key: PublicKey,
+    /// The key in base64. The crate cannot encode a key.
+    encoded: String,
 }
 
 impl MinisignKey {
-    /// Reads the bytes of a key. None if it is none.
+    /// Parses a decoded key. Returns `None` if it is not a minisign key.
     pub(super) fn from_bytes(bytes: &[u8]) -> Option<Self> {
-        let (kind, id, key) = parts(bytes)?;
-        (kind == PLAIN).then_some(Self { id, key })
+        let encoded = STANDARD.encode(bytes);
+        let key = PublicKey::from_base64(&encoded).ok()?;
+        bytes.starts_with(b"Ed").then_some(Self { key, encoded })
     }
 
-    /// The bytes that [`from_bytes`](Self::from_bytes) reads.
-    pub(super) fn to_bytes(&self) -> Vec<u8> {
-        [&PLAIN[..], &self.id[..], &self.key[..]].concat()
+    /// The key as it appears in `minisign.pub`.
+    pub(super) fn as_base64(&self) -> &str {
+        &self.encoded
     }
 
-    /// Checks the text of a `.minisig` file for some bytes.
+    /// Verifies `bytes` against the content of a `.minisig` file.
     pub(super) fn verify(&self, bytes: &[u8], text: &str) -> Result<(), SignatureError> {
-        let signed =
-            Signature::parse(text).ok_or(SignatureError::Malformed { tool: "minisign" })?;
-        if signed.key_id != self.id {
-            // As minisign writes it.
-            let is = format!("{:016X}", u64::from_le_bytes(signed.key_id));
-            return Err(SignatureError::OtherKey { is });
+        let signature = Signature::decode(text).ok();
+        let signature = signature.filter(|_| text.starts_with(COMMENT));
+        let signature = signature.ok_or(SignatureError::Malformed { tool: "minisign" })?;
+        let allow_legacy = true;
+        match self.key.verify(bytes, &signature, allow_legacy) {
+            Ok(()) => Ok(()),
+            Err(Error::UnexpectedKeyId) => Err(SignatureError::OtherKey {
+                is: key_id(text).unwrap_or_default(),
+            }),
+            Err(_) => Err(SignatureError::Changed),
         }
-        let hash = signed.is_hashed.then(|| Blake2b512::digest(bytes));
-        let message: &[u8] = hash.as_deref().unwrap_or(bytes);
-        let commented = [&signed.signature[..], signed.comment.as_bytes()].concat();
-        let key = UnparsedPublicKey::new(&ED25519, &self.key);
-        key.verify(message, &signed.signature)
-            .and_then(|()| key.verify(&commented, &signed.global))
-            .map_err(|_| SignatureError::Changed)
     }
 }
 
-impl<'t> Signature<'t> {
-    fn parse(text: &'t str) -> Option<Self> {
-        let mut lines = text.lines();
-        lines.next().filter(|it| it.starts_with(COMMENT))?;
-        let (kind, key_id, signature) = parts(&decode(lines.next()?)?)?;
-        if ![PLAIN, HASHED].contains(&kind) {
-            return None;
-        }
-        let comment = lines.next()?.strip_prefix(TRUSTED_COMMENT)?;
-        let global = decode(lines.next()?)?;
-        Some(Self {
-            is_hashed: kind == HASHED,
-            key_id,
-            signature,
-            comment,
-            global: global.try_into().ok()?,
-        })
-    }
-}
-
-/// What keys and signatures have in common: a mark of two bytes, the id of the key, and `N` bytes.
-fn parts<const N: usize>(bytes: &[u8]) -> Option<([u8; 2], [u8; 8], [u8; N])> {
-    let (kind, rest) = bytes.split_first_chunk::<2>()?;
-    let (id, rest) = rest.split_first_chunk::<8>()?;
-    Some((*kind, *id, rest.try_into().ok()?))
+/// Returns the key ID of a signature as minisign prints it. The crate does not expose the ID.
+fn key_id(signature: &str) -> Option<String> {
+    let bytes = decode(signature.lines().nth(1)?)?;
+    let id = bytes.get(2..10)?.try_into().ok()?;
+    Some(format!("{:016X}", u64::from_le_bytes(id)))
 }
 
 #[cfg(test)]
@@ -154,10 +114,7 @@ QtKMXWyYcwdpZAlPF7tE2ENJkRd1ujvKjlj1m9RtHTBnZPa5WKU5uWRs5GoP5M/VqE81QFuMKI5k/SfN
 
     #[test]
     fn a_signature_by_another_key_names_it() {
-        let other = MinisignKey {
-            id: [0; 8],
-            key: [0; 32],
-        };
+        let other = MinisignKey::from_bytes(&[&b"Ed"[..], &[0; 40]].concat()).unwrap();
         let fault = other.verify(b"test", HASHED_TEST).unwrap_err().to_string();
         assert!(fault.ends_with("the minisign key E7620F1842B4E81F"));
     }

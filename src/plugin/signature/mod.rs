@@ -1,14 +1,15 @@
-//! Signatures of components: who made a plugin, told by a key that the user has from its maker, or by the maker's name in a
-//! certificate of [`sigstore`].
+//! Plugin signatures, verified with the publisher's public key or with a [`sigstore`] certificate identity.
 //!
-//! A key is one line of text, the same in a file, in `--key` and in what is stored: that of minisign as `minisign.pub` has it, or
-//! the content of a PEM file such as `cosign.pub`. Which kind of signature a component needs follows from the [`Signer`] alone, so
-//! nobody who changes a component can choose a weaker one.
+//! A key is stored as one line of base64: the line in `minisign.pub`, or the content of a PEM file such as `cosign.pub`. The
+//! [`Signer`] alone determines the required kind of signature, so an attacker cannot select a weaker kind.
 
 pub mod cosign;
 pub mod minisign;
 pub mod sigstore;
 pub mod trusted_keys;
+
+#[cfg(test)]
+mod bundle_tests;
 
 use std::fmt;
 use std::io::Read as _;
@@ -186,12 +187,12 @@ impl Signer {
         }
     }
 
-    /// What follows the name of a file in the name of its signature.
-    pub fn ending(&self) -> &'static str {
+    /// The suffixes that are appended to the name of a file to find its signature, in the order of preference.
+    pub fn suffixes(&self) -> &'static [&'static str] {
         match self {
-            Self::Minisign(_) => ".minisig",
-            Self::Cosign(_) => ".sig",
-            Self::Certificate(_) => ".sigstore.json",
+            Self::Minisign(_) => &[".minisig"],
+            Self::Cosign(_) => &[".sig", ".sigstore.json"],
+            Self::Certificate(_) => &[".sigstore.json"],
         }
     }
 }
@@ -199,7 +200,7 @@ impl Signer {
 impl fmt::Display for Signer {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Self::Minisign(key) => f.write_str(&STANDARD.encode(key.to_bytes())),
+            Self::Minisign(key) => f.write_str(key.as_base64()),
             Self::Cosign(key) => f.write_str(&STANDARD.encode(key.to_der())),
             Self::Certificate(identity) => write!(f, "{identity}"),
         }

@@ -1,12 +1,12 @@
-//! Signatures of artefacts, from where cosign puts them in the registry.
+//! Finds and verifies the cosign signatures of an artifact in a registry.
 //!
-//! Since version 3 it writes bundles that refer to the artefact, as <https://github.com/opencontainers/distribution-spec> describes
-//! it; older versions use a tag that follows from the digest. Signatures by key are only looked for under the tag.
+//! cosign 3 stores a Sigstore bundle as a referrer of the artifact. cosign 2 uses a tag that is derived from the digest.
 
 use http::header::ACCEPT;
 use http::{HeaderMap, HeaderValue, StatusCode};
 use serde::Deserialize;
 
+use super::referrers::{self, BUNDLE};
 use crate::plugin::component::digest_of;
 use crate::plugin::registry::error::RegistryError;
 use crate::plugin::registry::http::{HttpClient, read};
@@ -14,31 +14,17 @@ use crate::plugin::registry::oci::{check_digest, read_blob, read_manifest};
 use crate::plugin::registry::session::Session;
 use crate::plugin::registry::source::OciReference;
 use crate::plugin::signature::cosign::{signature_tag, signatures, signed_digest};
-use crate::plugin::signature::sigstore::{Bundle, CertificateIdentity, TrustedRoot};
+use crate::plugin::signature::sigstore::{Bundle, TrustedRoot};
 use crate::plugin::signature::{MAX_SIGNATURE_BYTES, SignatureError, Signer};
 
-/// Most signatures of one artefact that are looked at.
+/// The maximum number of signatures that are checked under the tag, and among the referrers.
 const MAX_SIGNATURES: usize = 16;
-/// Type of a list of manifests.
-const INDEX: &str = "application/vnd.oci.image.index.v1+json";
-/// Type of a manifest.
-const MANIFEST: &str = "application/vnd.oci.image.manifest.v1+json";
-/// Begin of the type of a bundle, in all its versions.
-const BUNDLE: &str = "application/vnd.dev.sigstore.bundle";
-/// What a registry may say of a bundle when it does not know better.
-const UNKNOWN: [&str; 2] = ["", "application/vnd.oci.empty.v1+json"];
+/// The media types that a signed artifact or a referrer can have.
+const MANIFEST_TYPES: &str = "application/vnd.oci.image.manifest.v1+json, application/vnd.oci.image.index.v1+json, \
+    application/vnd.docker.distribution.manifest.v2+json, application/vnd.docker.distribution.manifest.list.v2+json";
 
-/// What became of the signatures of an artefact. None if there are none.
+/// The result of verification, or `None` if the artifact has no signatures.
 type Checked = Option<Result<(), SignatureError>>;
-
-/// Something that refers to an artefact.
-#[derive(Deserialize)]
-#[serde(rename_all = "camelCase")]
-struct Referrer {
-    digest: String,
-    #[serde(default)]
-    artifact_type: String,
-}
 
 /// Looks for a signature of an artefact by `signer`.
 pub(super) async fn verify(
@@ -48,13 +34,10 @@ pub(super) async fn verify(
     http: &HttpClient,
 ) -> Result<Checked, RegistryError> {
     let tagged = under_tag(artefact, signer, root, http).await?;
-    match signer {
-        Signer::Certificate(identity) if !matches!(tagged, Some(Ok(()))) => {
-            let referring = referring(artefact, identity, root, http).await?;
-            Ok(referring.or(tagged))
-        }
-        _ => Ok(tagged),
+    if matches!(tagged, Some(Ok(()))) {
+        return Ok(tagged);
     }
+    Ok(referring(artefact, signer, root, http).await?.or(tagged))
 }
 
 /// Looks through the signatures under the tag for one that is right.
@@ -104,63 +87,33 @@ async fn under_tag(
 /// Looks through the bundles that refer to the artefact for one that is right.
 async fn referring(
     artefact: &OciReference,
-    identity: &CertificateIdentity,
+    signer: &Signer,
     root: &TrustedRoot,
     http: &HttpClient,
 ) -> Result<Checked, RegistryError> {
     let what = format!("the signature of {artefact}");
     let mut session = Session::open(http, artefact, "pull").await?;
     let digest = artefact.digest.clone().unwrap_or_default();
-    let referrers = referrers(&mut session, &what, &digest).await?;
-    let mut referrers = referrers.into_iter().filter(|it| {
-        it.artifact_type.starts_with(BUNDLE) || UNKNOWN.contains(&it.artifact_type.as_str())
-    });
-    let Some(first) = referrers.next() else {
+    let referrers = referrers::bundles(&mut session, &what, &digest, MAX_SIGNATURES).await?;
+    if referrers.is_empty() {
         return Ok(None);
-    };
-    // What is signed is the manifest of the artefact.
-    let signed = manifest(&mut session, &what, &digest).await?;
+    }
+    // The bundles sign the manifest of the artifact.
+    let subject = manifest(&mut session, &what, &digest).await?;
     let mut checked = None;
-    for referrer in std::iter::once(first).chain(referrers).take(MAX_SIGNATURES) {
-        let manifest = manifest(&mut session, &what, &referrer.digest).await?;
+    for referrer in referrers {
+        let manifest = manifest(&mut session, &what, &referrer).await?;
         let Some(bundle) = bundle_of(&manifest) else {
             continue;
         };
         let bundle = blob(&mut session, &what, &bundle).await?;
-        let bundle = Bundle::parse(&String::from_utf8_lossy(&bundle));
-        let is_signed = bundle.and_then(|bundle| bundle.verify(&signed, identity, root));
-        if is_signed.is_ok() {
+        let result = signer.verify(&subject, &String::from_utf8_lossy(&bundle), root);
+        if result.is_ok() {
             return Ok(Some(Ok(())));
         }
-        checked = Some(is_signed.map_err(SignatureError::from));
+        checked = Some(result);
     }
     Ok(checked)
-}
-
-/// What refers to an artefact. A registry that cannot say so has a list under a tag, which whoever adds to it keeps.
-async fn referrers(
-    session: &mut Session<'_>,
-    what: &str,
-    digest: &str,
-) -> Result<Vec<Referrer>, RegistryError> {
-    #[derive(Deserialize)]
-    struct Index {
-        manifests: Vec<Referrer>,
-    }
-    let mut headers = HeaderMap::new();
-    headers.insert(ACCEPT, HeaderValue::from_static(INDEX));
-    let tag = digest.replace(':', "-");
-    for path in [format!("referrers/{digest}"), format!("manifests/{tag}")] {
-        let response = session.get(&path, &headers).await?;
-        if response.status() != StatusCode::OK {
-            continue;
-        }
-        let index = read(response, what, MAX_SIGNATURE_BYTES).await?;
-        if let Ok(index) = serde_json::from_slice::<Index>(&index) {
-            return Ok(index.manifests);
-        }
-    }
-    Ok(Vec::new())
 }
 
 /// A manifest with this digest.
@@ -170,7 +123,7 @@ async fn manifest(
     digest: &str,
 ) -> Result<Vec<u8>, RegistryError> {
     let mut headers = HeaderMap::new();
-    headers.insert(ACCEPT, HeaderValue::from_static(MANIFEST));
+    headers.insert(ACCEPT, HeaderValue::from_static(MANIFEST_TYPES));
     let path = format!("manifests/{digest}");
     let response = session.get(&path, &headers).await?;
     if response.status() != StatusCode::OK {

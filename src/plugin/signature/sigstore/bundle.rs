@@ -1,338 +1,188 @@
-//! Sigstore bundles, <https://github.com/sigstore/protobuf-specs>: a signature with all that is needed to check it later.
+//! Keyless signatures in the formats that cosign writes.
 //!
-//! Versions 0.1 to 0.3 are read. The same is made of the annotations by which older versions of cosign sign in a registry.
+//! Sigstore bundles have versions 0.1 to 0.3, see <https://github.com/sigstore/protobuf-specs>. The legacy bundle and the registry
+//! annotations of cosign 2 have the same content as version 0.1, and are converted to it.
 
 use serde::Deserialize;
+use serde_json::{Value, json};
+use sigstore_verify::VerificationPolicy;
+use sigstore_verify::crypto::parse_certificate_info;
+use sigstore_verify::types::{
+    self, CertificateContent, DerCertificate, LogKeyId, MediaType, SignatureContent,
+    TransparencyLogEntry, VerificationMaterial, VerificationMaterialContent,
+};
 
-use super::certificate::from_pem;
-use super::checkpoint::InclusionProof;
-use super::envelope::Envelope;
-use super::error::SigstoreError;
-use super::json::{Bytes, Number};
-use super::log_entry::LogEntry;
+use super::{CertificateIdentity, SigstoreError, TrustedRoot, statement};
 use crate::plugin::signature::cosign::ArtefactSignature;
 use crate::plugin::signature::decode;
 
-/// Most log entries of a bundle that are looked at.
+/// The maximum number of log entries that are checked in one bundle.
 const MAX_ENTRIES: usize = 8;
 
-/// A signature with its certificate and log entries.
-#[derive(Debug, Clone, PartialEq, Eq)]
+/// A keyless signature with its certificate and transparency log entries.
+#[derive(Debug, Clone, PartialEq)]
 pub struct Bundle {
-    /// The certificate, in DER.
-    pub(super) certificate: Vec<u8>,
-    pub(super) signature: Vec<u8>,
-    /// What is signed in the place of the component; none if the component itself is.
-    pub(super) envelope: Option<Envelope>,
-    pub(super) entries: Vec<LogEntry>,
+    version: MediaType,
+    certificate: DerCertificate,
+    content: SignatureContent,
+    entries: Vec<TransparencyLogEntry>,
 }
 
+/// The output of `cosign sign-blob --bundle` without `--new-bundle-format`.
 #[derive(Deserialize)]
 #[serde(rename_all = "camelCase")]
-struct Document {
-    media_type: String,
-    verification_material: Material,
-    message_signature: Option<MessageSignature>,
-    dsse_envelope: Option<RawEnvelope>,
-}
-
-#[derive(Deserialize)]
-#[serde(rename_all = "camelCase")]
-struct Material {
-    certificate: Option<RawCertificate>,
-    x509_certificate_chain: Option<CertificateChain>,
+struct LegacyBundle {
+    base64_signature: String,
+    /// A certificate or a public key in PEM, encoded in base64.
     #[serde(default)]
-    tlog_entries: Vec<RawEntry>,
+    cert: String,
+    rekor_bundle: Option<LegacyEntry>,
 }
 
-#[derive(Deserialize)]
-struct CertificateChain {
-    certificates: Vec<RawCertificate>,
-}
-
-#[derive(Deserialize)]
-#[serde(rename_all = "camelCase")]
-struct RawCertificate {
-    raw_bytes: Bytes,
-}
-
-#[derive(Deserialize)]
-struct MessageSignature {
-    signature: Bytes,
-}
-
-#[derive(Deserialize)]
-#[serde(rename_all = "camelCase")]
-struct RawEnvelope {
-    payload: Bytes,
-    payload_type: String,
-    signatures: Vec<EnvelopeSignature>,
-}
-
-#[derive(Deserialize)]
-struct EnvelopeSignature {
-    sig: Bytes,
-}
-
-#[derive(Deserialize)]
-#[serde(rename_all = "camelCase")]
-struct RawEntry {
-    #[serde(default)]
-    log_index: Number,
-    log_id: LogId,
-    #[serde(default)]
-    integrated_time: Number,
-    inclusion_promise: Option<Promise>,
-    inclusion_proof: Option<RawProof>,
-    #[serde(default)]
-    canonicalized_body: Bytes,
-}
-
-#[derive(Deserialize)]
-#[serde(rename_all = "camelCase")]
-struct LogId {
-    key_id: Bytes,
-}
-
-#[derive(Deserialize)]
-#[serde(rename_all = "camelCase")]
-struct Promise {
-    signed_entry_timestamp: Bytes,
-}
-
-#[derive(Deserialize)]
-#[serde(rename_all = "camelCase")]
-struct RawProof {
-    #[serde(default)]
-    log_index: Number,
-    #[serde(default)]
-    hashes: Vec<Bytes>,
-    checkpoint: Option<Checkpoint>,
-}
-
-#[derive(Deserialize)]
-struct Checkpoint {
-    envelope: String,
-}
-
-/// What cosign writes into the annotation `dev.sigstore.cosign/bundle`.
+/// A log entry in a legacy bundle or in the annotation `dev.sigstore.cosign/bundle`.
 #[derive(Deserialize)]
 #[serde(rename_all = "PascalCase")]
-struct Annotation {
-    signed_entry_timestamp: Bytes,
-    payload: Payload,
+struct LegacyEntry {
+    signed_entry_timestamp: String,
+    payload: LegacyPayload,
 }
 
 #[derive(Deserialize)]
 #[serde(rename_all = "camelCase")]
-struct Payload {
-    body: Bytes,
-    integrated_time: Number,
-    log_index: Number,
+struct LegacyPayload {
+    body: String,
+    integrated_time: i64,
+    log_index: i64,
     #[serde(rename = "logID")]
     log_id: String,
 }
 
 impl Bundle {
-    /// Reads a file that `cosign sign-blob --bundle` has written.
+    /// Parses the output of `cosign sign-blob --bundle`, or a bundle from a registry.
     ///
     /// # Errors
-    /// It is none, or by a key.
+    /// The bundle is malformed, or was signed with a key.
     pub fn parse(json: &str) -> Result<Self, SigstoreError> {
-        let document: Document =
-            serde_json::from_str(json).map_err(|fault| refusal(&fault.to_string()))?;
-        let version = version(&document.media_type).ok_or_else(|| {
-            let kind = &document.media_type;
-            refusal(&format!(
-                "unsupported media type `{kind}`: expected bundle version 0.1 to 0.3"
-            ))
-        })?;
-        let material = document.verification_material;
-        let chain = material.x509_certificate_chain.into_iter();
-        // The one that has signed comes first; who has issued it must be in the trusted root.
-        let mut certificates = chain.flat_map(|chain| chain.certificates);
-        let certificate = material.certificate.or_else(|| certificates.next());
-        let certificate = certificate.ok_or(SigstoreError::ByKey)?.raw_bytes.0;
-        let (signature, envelope) = match (document.message_signature, document.dsse_envelope) {
-            (Some(message), None) => (message.signature.0, None),
-            (None, Some(raw)) => {
-                let mut signatures = raw.signatures.into_iter();
-                let (Some(signature), None) = (signatures.next(), signatures.next()) else {
-                    return Err(refusal("the envelope must have exactly one signature"));
-                };
-                let envelope = Envelope {
-                    kind: raw.payload_type,
-                    payload: raw.payload.0,
-                };
-                (signature.sig.0, Some(envelope))
-            }
-            _ => return Err(refusal("expected either one signature or one envelope")),
+        let document: Value = serde_json::from_str(json).map_err(SigstoreError::bundle)?;
+        let has = |field: &str| document.get(field).is_some_and(|value| !value.is_null());
+        if has("base64Signature") {
+            let legacy = LegacyBundle::deserialize(&document).map_err(SigstoreError::bundle)?;
+            let pem = decode(&legacy.cert).and_then(|pem| String::from_utf8(pem).ok());
+            let pem = pem.ok_or_else(|| SigstoreError::bundle("the certificate is corrupt"))?;
+            return Self::from_legacy(&legacy.base64_signature, &pem, legacy.rekor_bundle);
+        }
+        let Some(media_type) = document.get("mediaType").and_then(Value::as_str) else {
+            return Err(SigstoreError::bundle("missing field `mediaType`"));
         };
-        let entries = material.tlog_entries.into_iter().take(MAX_ENTRIES);
-        let entries = entries.map(|entry| entry.read(version));
-        Ok(Self {
-            certificate,
-            signature,
-            envelope,
-            entries: entries.collect::<Result<_, _>>()?,
-        })
+        if media_type.parse::<MediaType>().is_err() {
+            return Err(SigstoreError::bundle(format!(
+                "unsupported media type `{media_type}`: expected bundle version 0.1 to 0.3"
+            )));
+        }
+        if has("messageSignature") == has("dsseEnvelope") {
+            return Err(SigstoreError::bundle(
+                "expected either one signature or one envelope",
+            ));
+        }
+        Self::from_document(&document)
     }
 
-    /// Puts together what an older cosign has written beside an artefact.
+    /// Converts the annotations of a signature under cosign's `.sig` tag.
     ///
     /// # Errors
-    /// It is damaged, or by a key.
+    /// The annotations are malformed, or the signature was made with a key.
     pub fn of_artefact(signature: &ArtefactSignature) -> Result<Self, SigstoreError> {
-        let Some(certificate) = &signature.certificate else {
+        let entry = signature.log_entry.as_deref().map(serde_json::from_str);
+        let entry = entry.transpose().map_err(SigstoreError::bundle)?;
+        let pem = signature.certificate.as_deref().unwrap_or_default();
+        Self::from_legacy(&signature.signature, pem, entry)
+    }
+
+    fn from_legacy(
+        signature: &str,
+        pem: &str,
+        entry: Option<LegacyEntry>,
+    ) -> Result<Self, SigstoreError> {
+        if pem.is_empty() || pem.starts_with("-----BEGIN PUBLIC KEY-----") {
             return Err(SigstoreError::ByKey);
-        };
-        let damaged = |what: &str| refusal(&format!("the {what} is corrupt"));
-        let certificate = from_pem(certificate).ok_or_else(|| damaged("certificate"))?;
-        let text = decode(&signature.signature);
-        let entry = signature.log_entry.as_deref().map(|json| {
-            let entry: Annotation = serde_json::from_str(json).ok()?;
-            Some(LogEntry {
-                log: hex::decode(&entry.payload.log_id).ok()?,
-                index: u64::try_from(entry.payload.log_index.0).ok()?,
-                time: entry.payload.integrated_time.0,
-                body: entry.payload.body.0,
-                promise: Some(entry.signed_entry_timestamp.0),
-                proof: None,
-            })
-        });
-        let entry = entry.map(|entry| entry.ok_or_else(|| damaged("log entry")));
+        }
+        let certificate = DerCertificate::from_pem(pem).map_err(SigstoreError::bundle)?;
+        let mut entries = Vec::new();
+        if let Some(entry) = entry {
+            let log_id = hex::decode(&entry.payload.log_id).map_err(SigstoreError::bundle)?;
+            entries.push(json!({
+                "kindVersion": {"kind": "hashedrekord", "version": "0.0.1"},
+                "logId": {"keyId": LogKeyId::new(log_id)},
+                "logIndex": entry.payload.log_index.to_string(),
+                "integratedTime": entry.payload.integrated_time.to_string(),
+                "inclusionPromise": {"signedEntryTimestamp": entry.signed_entry_timestamp},
+                "canonicalizedBody": entry.payload.body,
+            }));
+        }
+        Self::from_document(&json!({
+            "mediaType": MediaType::Bundle0_1,
+            "verificationMaterial": {"certificate": {"rawBytes": certificate}, "tlogEntries": entries},
+            "messageSignature": {"signature": signature},
+        }))
+    }
+
+    /// Keeps only the parts that count. Intermediate certificates must come from the trusted root, and the signing time must come
+    /// from the log, so the certificate chain and the RFC 3161 timestamps of the bundle are dropped.
+    fn from_document(document: &Value) -> Result<Self, SigstoreError> {
+        let bundle = types::Bundle::deserialize(document).map_err(SigstoreError::bundle)?;
+        let certificate = bundle.signing_certificate().cloned();
+        let certificate = certificate.ok_or(SigstoreError::ByKey)?;
+        let mut entries = bundle.verification_material.tlog_entries;
+        entries.truncate(MAX_ENTRIES);
+        for entry in &mut entries {
+            // Version 0.1 allows a proof without a checkpoint, which proves nothing.
+            let proof = &mut entry.inclusion_proof;
+            proof.take_if(|proof| proof.checkpoint.is_empty());
+            if proof.is_none() && bundle.media_type != MediaType::Bundle0_1 {
+                return Err(SigstoreError::NoProof);
+            }
+        }
         Ok(Self {
+            version: bundle.media_type,
             certificate,
-            signature: text.ok_or_else(|| damaged("signature"))?,
-            envelope: None,
-            entries: entry.transpose()?.into_iter().collect(),
-        })
-    }
-}
-
-impl RawEntry {
-    /// The entry, as a bundle of version 0.`version` must have it.
-    fn read(self, version: u8) -> Result<LogEntry, SigstoreError> {
-        let index = |number: Number| {
-            u64::try_from(number.0).map_err(|_| refusal("the log entry has a negative index"))
-        };
-        let proof = match self.inclusion_proof {
-            Some(RawProof {
-                log_index,
-                hashes,
-                checkpoint: Some(checkpoint),
-            }) => Some(InclusionProof {
-                index: index(log_index)?,
-                hashes: hashes.into_iter().map(|it| it.0).collect(),
-                checkpoint: checkpoint.envelope,
-            }),
-            // The first version had no checkpoints, and a proof without one proves nothing.
-            _ if version == 1 => None,
-            _ => return Err(SigstoreError::NoProof),
-        };
-        Ok(LogEntry {
-            log: self.log_id.key_id.0,
-            index: index(self.log_index)?,
-            time: self.integrated_time.0,
-            body: self.canonicalized_body.0,
-            promise: self.inclusion_promise.map(|it| it.signed_entry_timestamp.0),
-            proof,
-        })
-    }
-}
-
-fn refusal(why: &str) -> SigstoreError {
-    SigstoreError::Bundle {
-        why: why.to_owned(),
-    }
-}
-
-/// The digit behind `0.` in the version of a bundle, which its type has in one of two forms.
-fn version(media_type: &str) -> Option<u8> {
-    let rest = media_type.strip_prefix("application/vnd.dev.sigstore.bundle")?;
-    let old = || rest.strip_prefix("+json;version=0.");
-    let new = || rest.strip_prefix(".v0.")?.strip_suffix("+json");
-    let version: u8 = old().or_else(new)?.parse().ok()?;
-    (1..=3).contains(&version).then_some(version)
-}
-
-#[cfg(test)]
-mod tests {
-    use serde_json::{Value, json};
-
-    use super::*;
-
-    fn bundle() -> Value {
-        json!({
-            "mediaType": "application/vnd.dev.sigstore.bundle.v0.3+json",
-            "verificationMaterial": {
-                "certificate": {"rawBytes": "AQ=="},
-                "tlogEntries": [{
-                    "logIndex": "7",
-                    "logId": {"keyId": "Ag=="},
-                    "integratedTime": "9",
-                    "inclusionPromise": {"signedEntryTimestamp": "Aw=="},
-                    "inclusionProof": {"logIndex": "5", "checkpoint": {"envelope": "log\n"}},
-                    "canonicalizedBody": "BA==",
-                }],
-            },
-            "messageSignature": {"signature": "BQ=="},
+            content: bundle.content,
+            entries,
         })
     }
 
-    fn changed(pointer: &str, value: Value) -> Result<Bundle, SigstoreError> {
-        let mut bundle = bundle();
-        *bundle.pointer_mut(pointer).unwrap() = value;
-        Bundle::parse(&bundle.to_string())
-    }
-
-    #[test]
-    fn all_versions_say_the_same() {
-        let newest = Bundle::parse(&bundle().to_string()).unwrap();
-        assert_eq!(newest.certificate, [1]);
-        assert_eq!(newest.entries[0].index, 7);
-        assert_eq!(newest.entries[0].proof.as_ref().unwrap().index, 5);
-        let material = json!({
-            "x509CertificateChain": {"certificates": [{"rawBytes": "AQ=="}, {"rawBytes": "BQ=="}]},
-            "tlogEntries": bundle()["verificationMaterial"]["tlogEntries"],
+    /// Verifies that `identity` signed `bytes`. One valid log entry is enough.
+    ///
+    /// # Errors
+    /// The bundle is invalid, is for other bytes, or has another signer.
+    pub fn verify(
+        &self,
+        bytes: &[u8],
+        identity: &CertificateIdentity,
+        root: &TrustedRoot,
+    ) -> Result<(), SigstoreError> {
+        let certificate =
+            parse_certificate_info(&self.certificate).map_err(SigstoreError::bundle)?;
+        if let SignatureContent::DsseEnvelope(envelope) = &self.content {
+            statement::check(envelope, bytes)?;
+        }
+        let verifier = root.verifier()?;
+        // The crate cannot match patterns, so the identity is checked below.
+        let policy = VerificationPolicy::any_identity();
+        let results = self.entries.iter().map(|entry| {
+            let result = verifier.verify(bytes, &self.with_only(entry), &policy);
+            result.map_err(|error| SigstoreError::explain(error, &certificate, entry, root.path()))
         });
-        let mut older = bundle();
-        older["verificationMaterial"] = material;
-        for version in ["0.1", "0.2", "0.3"] {
-            let kind = format!("application/vnd.dev.sigstore.bundle+json;version={version}");
-            older["mediaType"] = json!(kind);
-            assert_eq!(Bundle::parse(&older.to_string()).unwrap(), newest);
-        }
-        older["mediaType"] = json!("application/vnd.dev.sigstore.bundle+json;version=0.1");
-        older["verificationMaterial"]["tlogEntries"][0]["inclusionProof"] = Value::Null;
-        let oldest = Bundle::parse(&older.to_string()).unwrap();
-        assert_eq!(oldest.entries[0].proof, None);
+        let result = results.reduce(Result::or);
+        result.unwrap_or(Err(SigstoreError::Unlogged))?;
+        identity.check(&certificate)
     }
 
-    #[test]
-    fn what_is_no_bundle_is_told_with_what_is_one() {
-        let kind = "application/vnd.dev.sigstore.bundle.v0.4+json";
-        for (fault, why) in [
-            (Bundle::parse("{"), "EOF"),
-            // The format of cosign 2.
-            (Bundle::parse(r#"{"base64Signature": "BQ=="}"#), "mediaType"),
-            (changed("/mediaType", json!(kind)), "0.1 to 0.3"),
-            (changed("/messageSignature", Value::Null), "one signature"),
-            (
-                changed("/messageSignature/signature", json!("?")),
-                "invalid base64",
-            ),
-        ] {
-            let fault = fault.unwrap_err().to_string();
-            assert!(fault.contains(why), "{fault}");
-            assert!(fault.contains("\nhint: get the bundle from"), "{fault}");
-        }
-        let by_key = changed("/verificationMaterial/certificate", Value::Null);
-        assert!(matches!(by_key, Err(SigstoreError::ByKey)));
-        let proof = "/verificationMaterial/tlogEntries/0/inclusionProof";
-        assert!(matches!(
-            changed(proof, Value::Null),
-            Err(SigstoreError::NoProof)
-        ));
+    /// Returns the bundle with a single log entry.
+    fn with_only(&self, entry: &TransparencyLogEntry) -> types::Bundle {
+        let certificate = CertificateContent::new(self.certificate.clone());
+        let material =
+            VerificationMaterial::new(VerificationMaterialContent::Certificate(certificate));
+        let material = material.with_tlog_entries(vec![entry.clone()]);
+        types::Bundle::new(self.version, material, self.content.clone())
     }
 }

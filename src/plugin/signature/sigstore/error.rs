@@ -1,8 +1,13 @@
-//! Why a signature by certificate does not count: each reason with what was expected and what to do.
+//! Reasons to reject a Sigstore signature, each with a hint.
 
 use std::path::{Path, PathBuf};
 
 use jiff::Timestamp;
+use sigstore_verify::crypto::CertificateInfo;
+use sigstore_verify::types::TransparencyLogEntry;
+use sigstore_verify::{CertificateError, Error, TimestampError, TransparencyLogError, bundle};
+
+use super::timestamp;
 
 /// Why a component is not signed by whom the user names.
 #[derive(Debug, thiserror::Error)]
@@ -47,7 +52,7 @@ pub enum SigstoreError {
     /// The text is no bundle.
     #[error(
         "invalid Sigstore bundle: {why}\nhint: get the bundle from the publisher again; it must be created with \
-         `cosign sign-blob --bundle` (cosign 2 also needs --new-bundle-format)"
+         `cosign sign-blob --bundle`"
     )]
     Bundle {
         /// What is wrong with it.
@@ -102,6 +107,12 @@ pub enum SigstoreError {
         "the signed entry timestamp of the log entry is invalid\nhint: the bundle was modified; get it from the publisher again"
     )]
     EntryTime,
+    /// The log entry is newer than the local clock.
+    #[error("the signing time {time} is in the future\nhint: check the clock of this computer")]
+    Future {
+        /// When the log accepted the signature.
+        time: Timestamp,
+    },
     /// The log did not sign the checkpoint.
     #[error(
         "the checkpoint in the bundle is not signed by the transparency log\nhint: the bundle was modified; get it from the publisher again"
@@ -177,6 +188,63 @@ pub enum SigstoreError {
         /// Who, and who says so.
         is: String,
     },
+}
+
+impl SigstoreError {
+    /// Returns the error for a malformed bundle.
+    pub(super) fn bundle(why: impl std::fmt::Display) -> Self {
+        Self::Bundle {
+            why: why.to_string(),
+        }
+    }
+
+    /// Converts an error of `sigstore-verify` for a bundle with this certificate and log entry.
+    pub(super) fn explain(
+        error: Error,
+        certificate: &CertificateInfo,
+        entry: &TransparencyLogEntry,
+        root: &Path,
+    ) -> Self {
+        use {CertificateError as Certificate, TransparencyLogError as Log};
+
+        let root = root.to_path_buf();
+        let used = timestamp(entry.integrated_time.unwrap_or_default().as_second());
+        match error {
+            Error::SignatureInvalid { .. } | Error::ArtifactMismatch { .. } => Self::Changed,
+            Error::Timestamp(TimestampError::NoVerifiedTimestamp(_))
+            | Error::Bundle(bundle::Error::MissingInclusionPromise(_)) => Self::NoTime,
+            Error::Certificate(Certificate::Expired { .. } | Certificate::NotYetValid { .. }) => {
+                Self::Expired {
+                    from: timestamp(certificate.not_before.as_second()),
+                    to: timestamp(certificate.not_after.as_second()),
+                    used,
+                }
+            }
+            Error::Certificate(
+                Certificate::ChainInvalid(_) | Certificate::NoValidAuthority { .. },
+            ) => Self::UnknownAuthority { used, root },
+            Error::Certificate(Certificate::SctMissing | Certificate::Sct(_)) => {
+                Self::HiddenCertificate { root }
+            }
+            Error::TransparencyLog(
+                Log::UnknownLog { log_id } | Log::LogKeyNotValidAt { log_id, .. },
+            ) => {
+                let log = hex::encode(log_id.as_bytes());
+                Self::UnknownLog { log, root }
+            }
+            Error::TransparencyLog(Log::InclusionProof(_))
+            | Error::Bundle(
+                bundle::Error::CheckpointRootMismatch | bundle::Error::LogIndexOutOfRange { .. },
+            ) => Self::Proof,
+            Error::TransparencyLog(Log::InclusionPromise(_)) => Self::EntryTime,
+            Error::TransparencyLog(Log::Checkpoint(_)) => Self::Checkpoint,
+            Error::TransparencyLog(Log::EntryMismatch(_)) => Self::OtherEntry,
+            Error::TransparencyLog(Log::IntegratedTimeInFuture { .. }) => {
+                Self::Future { time: used }
+            }
+            other => Self::bundle(other),
+        }
+    }
 }
 
 /// The command that writes a trusted root of the public Sigstore.

@@ -1,12 +1,13 @@
-//! Who must have signed, where there is no key: a name in a certificate, and the server that vouches for the name.
+//! The required signer of a keyless signature: a name in the certificate, and the OIDC issuer that authenticated that name.
 //!
-//! Both belong together. Anybody can run a server that says of him that he is somebody else.
+//! Both are required, because anyone can run an issuer that confirms any name.
 
 use std::fmt;
 
 use regex::Regex;
+use sigstore_verify::SubjectAltName;
+use sigstore_verify::crypto::CertificateInfo;
 
-use super::certificate::Certificate;
 use super::error::SigstoreError;
 
 /// Marks a pattern where an identity is stored.
@@ -75,12 +76,12 @@ impl CertificateIdentity {
         ]
     }
 
-    /// Checks that a certificate is for this identity. Whether the certificate is to be believed must be known before.
-    pub(super) fn check(&self, certificate: &Certificate) -> Result<(), SigstoreError> {
-        let (names, issuer) = (certificate.names(), certificate.issuer());
-        let issuer = issuer.unwrap_or_default();
-        let is = || format!("{} ({issuer})", names.join(", "));
-        if !names.iter().any(|name| self.fits(name)) {
+    /// Checks that a certificate is for this identity. The caller must verify the certificate first.
+    pub(super) fn check(&self, certificate: &CertificateInfo) -> Result<(), SigstoreError> {
+        let name = certificate.identity.as_ref().map(SubjectAltName::as_str);
+        let issuer = certificate.issuer.as_deref().unwrap_or_default();
+        let is = || format!("{} ({issuer})", name.unwrap_or_default());
+        if !name.is_some_and(|name| self.fits(name)) {
             return Err(SigstoreError::OtherIdentity { is: is() });
         }
         if issuer != self.issuer {

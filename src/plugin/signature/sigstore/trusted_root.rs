@@ -1,72 +1,33 @@
-//! Whom signatures without a key rely on: authorities that issue certificates, and logs, each with the time in which it is trusted.
+//! The certificate authorities and transparency logs that keyless signatures rely on, from a file `trusted_root.json`.
 //!
-//! They are in a file `trusted_root.json`, of the format of <https://github.com/sigstore/protobuf-specs>. That of the public Sigstore
-//! changes over the years. This program has none built in and fetches none: cosign does that, and checks it on the way.
+//! This program never uses a built-in root and never downloads one. `cosign trusted-root create` downloads and verifies it.
+//!
+//! The file is converted before `sigstore-verify` reads it, because the crate requires fields that cosign 2.6 omits (`baseUrl` and
+//! `uri`), and rejects the whole file if one log has an unsupported or repeated key.
 
+use std::collections::BTreeSet;
 use std::io::Read as _;
 use std::path::{Path, PathBuf};
-use std::time::Duration;
 
 use jiff::Timestamp;
 use serde::Deserialize;
-use sha2::{Digest as _, Sha256};
-use tokio_rustls::rustls::pki_types::{CertificateDer, UnixTime};
-use webpki::{ALL_VERIFICATION_ALGS, EndEntityCert, KeyUsage, anchor_from_trusted_cert};
+use serde_json::{Value, json};
+use sigstore_verify::crypto::{VerificationKey, parse_certificate_info, sha256};
+use sigstore_verify::types::{DerCertificate, DerPublicKey};
+use sigstore_verify::{Verifier, trust_root};
 
-use super::certificate::Certificate;
-use super::certificate_log::is_logged;
-use super::error::SigstoreError;
-use super::json::{Bytes, Time};
+use super::{SigstoreError, timestamp};
 use crate::plugin::own_folder;
 use crate::plugin::signature::MAX_SIGNATURE_BYTES;
 
-/// The file in this program's folder for configuration.
+/// The name of the file in the configuration directory.
 const NAME: &str = "trusted_root.json";
-/// What certificates must be for: signing code, 1.3.6.1.5.5.7.3.3.
-const CODE_SIGNING: &[u8] = &[0x2b, 0x06, 0x01, 0x05, 0x05, 0x07, 0x03, 0x03];
 
-/// Authorities and logs that are trusted. The default trusts nobody.
+/// Trusted authorities and logs. The default trusts nothing.
 #[derive(Debug, Clone, Default)]
 pub struct TrustedRoot {
     path: PathBuf,
-    authorities: Vec<Authority>,
-    /// Logs of signatures.
-    logs: Vec<LogKey>,
-    certificate_logs: Vec<LogKey>,
-}
-
-/// The key of a log.
-#[derive(Debug, Clone)]
-pub(super) struct LogKey {
-    /// SHA-256 of the key.
-    pub id: [u8; 32],
-    /// The key, as `SubjectPublicKeyInfo`.
-    pub key: Vec<u8>,
-    /// When it signs.
-    pub valid: Period,
-}
-
-/// Somebody who issues certificates.
-#[derive(Debug, Clone)]
-struct Authority {
-    /// From the one that issues to the root.
-    certificates: Vec<Vec<u8>>,
-    valid: Period,
-}
-
-/// A time with its first and its last moment. It may have no end.
-#[derive(Debug, Clone, Copy, Default, Deserialize)]
-pub(super) struct Period {
-    start: Option<Time>,
-    end: Option<Time>,
-}
-
-impl Period {
-    /// Whether a moment is in it.
-    pub(super) fn contains(&self, moment: Timestamp) -> bool {
-        self.start.is_none_or(|start| start.0 <= moment)
-            && self.end.is_none_or(|end| moment <= end.0)
-    }
+    content: Option<trust_root::TrustedRoot>,
 }
 
 #[derive(Deserialize)]
@@ -74,7 +35,7 @@ impl Period {
 struct Document {
     #[serde(default)]
     tlogs: Vec<Log>,
-    certificate_authorities: Vec<CertificateAuthority>,
+    certificate_authorities: Vec<Authority>,
     #[serde(default)]
     ctlogs: Vec<Log>,
 }
@@ -88,156 +49,142 @@ struct Log {
 #[derive(Deserialize)]
 #[serde(rename_all = "camelCase")]
 struct PublicKey {
-    raw_bytes: Bytes,
+    raw_bytes: DerPublicKey,
     #[serde(default)]
-    valid_for: Period,
+    valid_for: Validity,
 }
 
 #[derive(Deserialize)]
 #[serde(rename_all = "camelCase")]
-struct CertificateAuthority {
-    cert_chain: CertificateChain,
+struct Authority {
+    cert_chain: trust_root::trusted_root::CertChain,
     #[serde(default)]
-    valid_for: Period,
+    valid_for: Validity,
 }
 
-#[derive(Deserialize)]
-struct CertificateChain {
-    certificates: Vec<RawCertificate>,
-}
-
-#[derive(Deserialize)]
-#[serde(rename_all = "camelCase")]
-struct RawCertificate {
-    raw_bytes: Bytes,
+#[derive(Clone, Copy, Default, Deserialize)]
+struct Validity {
+    start: Option<Timestamp>,
+    end: Option<Timestamp>,
 }
 
 impl TrustedRoot {
-    /// Reads the file that the user names, else the one in the folder for configuration.
+    /// Reads the given file, or the file in the configuration directory.
     ///
     /// # Errors
-    /// It is not there, or none.
+    /// The file is missing or invalid.
     pub fn read(given: Option<&Path>) -> Result<Self, SigstoreError> {
-        let usual = || {
+        let default_path = || {
             let variable = |name: &str| std::env::var_os(name);
             own_folder::of_user(variable, "XDG_CONFIG_HOME", ".config").map(|it| it.join(NAME))
         };
-        let path = given.map(Path::to_path_buf).or_else(usual);
+        let path = given.map(Path::to_path_buf).or_else(default_path);
         let path = path.ok_or(SigstoreError::NoFolder)?;
         let mut bytes = Vec::new();
         let file = std::fs::File::open(&path);
-        let most = MAX_SIGNATURE_BYTES + 1;
-        match file.and_then(|file| file.take(most).read_to_end(&mut bytes)) {
+        let limit = MAX_SIGNATURE_BYTES + 1;
+        match file.and_then(|file| file.take(limit).read_to_end(&mut bytes)) {
             Ok(_) => {}
-            Err(fault) if fault.kind() == std::io::ErrorKind::NotFound => {
+            Err(error) if error.kind() == std::io::ErrorKind::NotFound => {
                 return Err(SigstoreError::NoTrustedRoot { path });
             }
-            Err(fault) => {
-                let why = fault.to_string();
+            Err(error) => {
+                let why = error.to_string();
                 return Err(SigstoreError::TrustedRoot { path, why });
             }
         }
-        if bytes.len() as u64 == most {
+        if bytes.len() as u64 == limit {
             let why = format!("the file is larger than {} MiB", MAX_SIGNATURE_BYTES >> 20);
             return Err(SigstoreError::TrustedRoot { path, why });
         }
-        match Self::parse(&bytes) {
-            Ok(root) => Ok(Self { path, ..root }),
-            Err(why) => Err(SigstoreError::TrustedRoot { path, why }),
-        }
+        let root = match convert(&bytes) {
+            Ok(content) => Self {
+                path,
+                content: Some(content),
+            },
+            Err(why) => return Err(SigstoreError::TrustedRoot { path, why }),
+        };
+        root.verifier()?;
+        Ok(root)
     }
 
-    fn parse(json: &[u8]) -> Result<Self, String> {
-        let document: Document = serde_json::from_slice(json).map_err(|fault| fault.to_string())?;
-        let authority = |it: CertificateAuthority| {
-            let certificates = it.cert_chain.certificates.into_iter();
-            let certificates: Vec<Vec<u8>> = certificates.map(|it| it.raw_bytes.0).collect();
-            let is_read = certificates
-                .iter()
-                .all(|it| Certificate::parse(it).is_some());
-            (is_read && !certificates.is_empty()).then_some(Authority {
-                certificates,
-                valid: it.valid_for,
-            })
+    /// The file, for error messages.
+    pub(super) fn path(&self) -> &Path {
+        &self.path
+    }
+
+    /// Returns a verifier that trusts this root.
+    pub(super) fn verifier(&self) -> Result<Verifier, SigstoreError> {
+        let path = self.path.clone();
+        let Some(content) = &self.content else {
+            return Err(SigstoreError::NoTrustedRoot { path });
         };
-        let authorities = document.certificate_authorities.into_iter().map(authority);
-        let authorities: Option<Vec<Authority>> = authorities.collect();
-        let logs = |logs: Vec<Log>| {
-            let keys = logs.into_iter().map(|log| LogKey {
-                id: Sha256::digest(&log.public_key.raw_bytes.0).into(),
-                key: log.public_key.raw_bytes.0,
-                valid: log.public_key.valid_for,
-            });
-            keys.collect::<Vec<LogKey>>()
-        };
-        Ok(Self {
-            path: PathBuf::new(),
-            authorities: authorities.ok_or("a certificate is corrupt")?,
-            logs: logs(document.tlogs),
-            certificate_logs: logs(document.ctlogs),
+        Verifier::new(content).map_err(|error| SigstoreError::TrustedRoot {
+            path,
+            why: error.to_string(),
         })
-    }
-
-    /// The log of signatures with this id that is trusted at this time.
-    pub(super) fn log(&self, id: &[u8], time: Timestamp) -> Result<&LogKey, SigstoreError> {
-        let mut logs = self.logs.iter();
-        logs.find(|log| log.id == id && log.valid.contains(time))
-            .ok_or_else(|| SigstoreError::UnknownLog {
-                log: hex::encode(id),
-                root: self.path.clone(),
-            })
-    }
-
-    /// Checks that a certificate could be used at a time, and that it comes from an authority that has shown it to a log.
-    pub(super) fn check(
-        &self,
-        certificate: &Certificate,
-        used: Timestamp,
-    ) -> Result<(), SigstoreError> {
-        if !certificate.is_valid_at(used) {
-            return Err(SigstoreError::Expired {
-                from: certificate.from,
-                to: certificate.to,
-                used,
-            });
-        }
-        let mut authorities = self.authorities.iter();
-        let issuers = authorities.find_map(|it| it.issuers(certificate, used));
-        let issuers = issuers.ok_or_else(|| SigstoreError::UnknownAuthority {
-            used,
-            root: self.path.clone(),
-        })?;
-        if !is_logged(certificate, &issuers, &self.certificate_logs) {
-            let root = self.path.clone();
-            return Err(SigstoreError::HiddenCertificate { root });
-        }
-        Ok(())
     }
 }
 
-impl Authority {
-    /// The certificates of this authority, if it has issued another one and all of them were valid at that time.
-    fn issuers(&self, certificate: &Certificate, time: Timestamp) -> Option<Vec<Certificate<'_>>> {
-        let own = self.certificates.iter().map(|it| Certificate::parse(it));
-        let own = own.collect::<Option<Vec<Certificate>>>()?;
-        let is_valid = self.valid.contains(time) && own.iter().all(|it| it.is_valid_at(time));
-        let (root, between) = own.split_last().filter(|_| is_valid)?;
-        let root = CertificateDer::from(root.der);
-        let anchors = [anchor_from_trusted_cert(&root).ok()?];
-        let between = between.iter().map(|it| CertificateDer::from(it.der));
-        let between: Vec<CertificateDer> = between.collect();
-        let issued = CertificateDer::from(certificate.der);
-        let issued = EndEntityCert::try_from(&issued).ok()?;
-        let seconds = u64::try_from(time.as_second()).ok()?;
-        let path = issued.verify_for_usage(
-            ALL_VERIFICATION_ALGS,
-            &anchors,
-            &between,
-            UnixTime::since_unix_epoch(Duration::from_secs(seconds)),
-            KeyUsage::required(CODE_SIGNING),
-            None,
-            None,
-        );
-        path.is_ok().then_some(own)
+fn convert(json: &[u8]) -> Result<trust_root::TrustedRoot, String> {
+    let document: Document = serde_json::from_slice(json).map_err(|error| error.to_string())?;
+    let mut authorities = Vec::new();
+    for authority in &document.certificate_authorities {
+        let chain = &authority.cert_chain;
+        // The crate treats every certificate of the chain as a trust anchor, and does not check when an anchor expires.
+        let mut certificates = chain.certificates.iter();
+        let validity = certificates.try_fold(authority.valid_for, |validity, certificate| {
+            validity.limited_to(&certificate.raw_bytes)
+        })?;
+        if let Some(range) = validity.range() {
+            authorities.push(json!({"uri": "", "certChain": chain, "validFor": range}));
+        }
+    }
+    let root = json!({
+        "mediaType": "application/vnd.dev.sigstore.trustedroot+json;version=0.1",
+        "certificateAuthorities": authorities,
+        "tlogs": convert_logs(&document.tlogs),
+        "ctlogs": convert_logs(&document.ctlogs),
+    });
+    serde_json::from_value(root).map_err(|error| error.to_string())
+}
+
+/// Converts the logs that have a usable key. If a key is repeated, its first entry counts.
+fn convert_logs(logs: &[Log]) -> Vec<Value> {
+    let mut seen = BTreeSet::new();
+    let logs = logs.iter().filter_map(|log| {
+        let (key, range) = (&log.public_key.raw_bytes, log.public_key.valid_for.range()?);
+        let id = sha256(key.as_bytes()).to_base64();
+        let is_usable = VerificationKey::from_spki(key).is_ok() && seen.insert(id.clone());
+        is_usable.then(|| {
+            json!({
+                "baseUrl": "",
+                "hashAlgorithm": "SHA2_256",
+                "logId": {"keyId": id},
+                "publicKey": {"rawBytes": key, "keyDetails": "", "validFor": range},
+            })
+        })
+    });
+    logs.collect()
+}
+
+impl Validity {
+    /// Returns the part of this period in which `certificate` is valid.
+    fn limited_to(self, certificate: &DerCertificate) -> Result<Self, String> {
+        let info = parse_certificate_info(certificate)
+            .map_err(|error| format!("a certificate is corrupt: {error}"))?;
+        let not_before = timestamp(info.not_before.as_second());
+        let not_after = timestamp(info.not_after.as_second());
+        Ok(Self {
+            start: self.start.max(Some(not_before)),
+            end: Some(self.end.map_or(not_after, |end| end.min(not_after))),
+        })
+    }
+
+    /// Returns the period in the form that the crate reads, or `None` if the period is empty.
+    fn range(self) -> Option<Value> {
+        let start = self.start.unwrap_or(Timestamp::UNIX_EPOCH);
+        let is_empty = self.end.is_some_and(|end| end < start);
+        (!is_empty).then(|| json!({"start": start, "end": self.end}))
     }
 }
