@@ -221,7 +221,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_refusal_is_told_in_the_server_message_the_registry() {
+    fn the_message_is_extracted_from_an_error_response() {
         let json = br#"{"errors": [{"code": "DENIED", "message": "no\nsuch user"}]}"#;
         assert_eq!(server_message(json), ": no such user");
         assert_eq!(server_message(b"busy"), ": busy");
