@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """A mock of Fulcio and Rekor v1 on loopback, so that the real cosign can sign without a network.
 
-Usage: packaging/mock-sigstore DIRECTORY
+Usage: packaging/mock_sigstore.py DIRECTORY
 
 Writes ca.pem, ct.pub, rekor.pub and an OIDC token to DIRECTORY, and then the server's URL to DIRECTORY/url.
 The mock authenticates nobody: every certificate is for the same identity. It needs the `cryptography` package.
