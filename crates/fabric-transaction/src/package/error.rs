@@ -67,7 +67,7 @@ pub enum PackageError {
         /// The package or its `code.tar.gz`.
         part: &'static str,
         /// What is wrong with it.
-        reason: &'static str,
+        reason: std::io::Error,
     },
     /// It unpacks to more than the caller allows.
     #[error("{part} unpacks to more than {limit} bytes")]
@@ -83,7 +83,7 @@ pub enum PackageError {
         /// The package or its `code.tar.gz`.
         part: &'static str,
         /// What is wrong with it.
-        reason: &'static str,
+        reason: std::io::Error,
     },
     /// More entries than the caller allows.
     #[error("{part} has more than {limit} entries")]

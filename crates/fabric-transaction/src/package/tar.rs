@@ -1,4 +1,11 @@
-//! The tar format (POSIX ustar, read with the pax and GNU extensions for long names).
+//! Reads and writes tar archives.
+//!
+//! The writer (POSIX ustar) is hand-written because the ID of a package is a hash of these bytes. They must not change with
+//! the version of a library.
+
+use std::io;
+
+use tar::{Archive, EntryType};
 
 use super::PackageError;
 
@@ -82,175 +89,49 @@ fn split(name: &str) -> Option<(&str, &str)> {
         })
 }
 
-/// Reads all entries, at most `limit` of them.
+/// Reads all entries. Fails if there are more than `limit`.
 pub(super) fn read<'a>(
     part: &'static str,
     bytes: &'a [u8],
     limit: usize,
 ) -> Result<Vec<Entry<'a>>, PackageError> {
-    let broken = |reason| PackageError::Tar { part, reason };
-    let mut entries = Vec::new();
-    let mut rest = bytes;
-    let mut long_name: Option<String> = None;
-    let mut long_size: Option<usize> = None;
+    let invalid = |reason| PackageError::Tar { part, reason };
     if bytes.is_empty() {
-        return Err(broken("it is empty"));
+        return Err(invalid(io::Error::other("it is empty")));
     }
-    // Extensions count too: an archive of nothing but extensions must not run on.
-    let mut headers = 0_usize;
-    while let Some((block, behind)) = rest.split_first_chunk::<BLOCK>() {
-        if block.iter().all(|byte| *byte == 0) {
-            return Ok(entries);
-        }
-        headers += 1;
-        if headers > limit.saturating_mul(3) {
-            return Err(PackageError::TooMany { part, limit });
-        }
-        check_sum(block).map_err(broken)?;
-        let size = match long_size.take() {
-            Some(size) => size,
-            None => number(field(block, 124, 12))
-                .ok_or_else(|| broken("an entry size is not a number"))?,
-        };
-        let data = behind
-            .get(..size)
-            .ok_or_else(|| broken("a file is truncated"))?;
-        rest = behind
-            .get(size.next_multiple_of(BLOCK)..)
-            .unwrap_or_default();
-        let kind = match block.get(156) {
-            Some(b'x') => {
-                for (key, value) in records(data).map_err(broken)? {
-                    match key {
-                        "path" => long_name = Some(value.to_owned()),
-                        "size" => {
-                            let size = value
-                                .parse()
-                                .map_err(|_| broken("an entry size is not a number"))?;
-                            long_size = Some(size);
-                        }
-                        _ => {}
-                    }
-                }
-                continue;
-            }
-            Some(b'L') => {
-                long_name = Some(text(data).ok_or_else(|| broken("an entry name is not UTF-8"))?);
-                continue;
-            }
-            Some(b'K') => continue,
-            Some(b'0') => Kind::Regular,
-            Some(0) => {
-                if text(field(block, 0, 100)).is_some_and(|name| name.ends_with('/')) {
-                    Kind::Folder
-                } else {
-                    Kind::Regular
-                }
-            }
-            Some(b'5') => Kind::Folder,
-            Some(b'1' | b'2') => Kind::Link,
-            Some(b'g') => Kind::Global,
-            _ => Kind::Other,
-        };
-        let name = match long_name.take() {
-            Some(name) => name,
-            None => short_name(block).ok_or_else(|| broken("an entry name is not UTF-8"))?,
-        };
+    let mut archive = Archive::new(bytes);
+    let mut entries = Vec::new();
+    for entry in archive.entries().map_err(invalid)? {
         if entries.len() == limit {
             return Err(PackageError::TooMany { part, limit });
         }
-        entries.push(Entry { name, kind, data });
+        let entry = entry.and_then(|entry| borrow_entry(bytes, &entry));
+        entries.push(entry.map_err(invalid)?);
     }
-    if rest.is_empty() {
-        // The two empty blocks at the end are custom; Go does without.
-        Ok(entries)
-    } else {
-        Err(broken("a header is truncated"))
-    }
+    Ok(entries)
 }
 
-fn field(block: &[u8; BLOCK], at: usize, length: usize) -> &[u8] {
-    block.get(at..at + length).unwrap_or_default()
-}
-
-fn text(bytes: &[u8]) -> Option<String> {
-    let end = bytes.iter().position(|byte| *byte == 0);
-    let bytes = bytes.get(..end.unwrap_or(bytes.len()))?;
-    core::str::from_utf8(bytes).ok().map(str::to_owned)
-}
-
-fn short_name(block: &[u8; BLOCK]) -> Option<String> {
-    let name = text(field(block, 0, 100))?;
-    // GNU's magic has spaces, and other fields where the prefix would be.
-    if field(block, 257, 6) != b"ustar\0" {
-        return Some(name);
-    }
-    let prefix = text(field(block, 345, 155))?;
-    Some(if prefix.is_empty() {
-        name
-    } else {
-        format!("{prefix}/{name}")
-    })
-}
-
-/// Octal with spaces or zero bytes around it, or GNU's base 256.
-fn number(bytes: &[u8]) -> Option<usize> {
-    let (first, low) = bytes.split_first()?;
-    if first & 0x80 != 0 {
-        if *first != 0x80 {
-            return None;
+/// Describes an entry of `archive` without copying its data.
+fn borrow_entry<'a>(archive: &'a [u8], entry: &tar::Entry<'_, &[u8]>) -> io::Result<Entry<'a>> {
+    let name = String::from_utf8(entry.path_bytes().into_owned())
+        .map_err(|_| io::Error::other("an entry name is not UTF-8"))?;
+    let header = entry.header();
+    let kind = match header.entry_type() {
+        // Archives from before ustar mark a directory only by a trailing slash.
+        EntryType::Regular if header.as_old().linkflag == [0] && name.ends_with('/') => {
+            Kind::Folder
         }
-        return low.iter().try_fold(0_usize, |value, byte| {
-            value.checked_mul(256)?.checked_add(usize::from(*byte))
-        });
-    }
-    let text = core::str::from_utf8(bytes).ok()?;
-    let text = text.trim_matches(|c| c == ' ' || c == '\0');
-    if text.is_empty() {
-        return Some(0);
-    }
-    if !text.bytes().all(|byte| (b'0'..=b'7').contains(&byte)) {
-        return None;
-    }
-    usize::from_str_radix(text, 8).ok()
-}
-
-fn check_sum(block: &[u8; BLOCK]) -> Result<(), &'static str> {
-    let wanted = number(field(block, 148, 8)).ok_or("a checksum is not a number")?;
-    let sum: usize = block
-        .iter()
-        .enumerate()
-        .map(|(at, byte)| {
-            usize::from(if (148..156).contains(&at) {
-                b' '
-            } else {
-                *byte
-            })
-        })
-        .sum();
-    if sum == wanted {
-        Ok(())
-    } else {
-        Err("header checksum mismatch")
-    }
-}
-
-/// The records of a pax header: `<length> <key>=<value>\n`.
-fn records(mut data: &[u8]) -> Result<Vec<(&str, &str)>, &'static str> {
-    const BROKEN: &str = "a pax header is malformed";
-    let mut records = Vec::new();
-    while !data.is_empty() {
-        let space = data.iter().position(|byte| *byte == b' ').ok_or(BROKEN)?;
-        let length: usize = data
-            .get(..space)
-            .and_then(|digits| core::str::from_utf8(digits).ok())
-            .and_then(|digits| digits.parse().ok())
-            .ok_or(BROKEN)?;
-        let record = data.get(space + 1..length).ok_or(BROKEN)?;
-        let record = core::str::from_utf8(record).map_err(|_| BROKEN)?;
-        let record = record.strip_suffix('\n').ok_or(BROKEN)?;
-        records.push(record.split_once('=').ok_or(BROKEN)?);
-        data = data.get(length..).ok_or(BROKEN)?;
-    }
-    Ok(records)
+        EntryType::Regular => Kind::Regular,
+        EntryType::Directory => Kind::Folder,
+        EntryType::Link | EntryType::Symlink => Kind::Link,
+        EntryType::XGlobalHeader => Kind::Global,
+        _ => Kind::Other,
+    };
+    let start = usize::try_from(entry.raw_file_position()).ok();
+    let size = usize::try_from(entry.size()).ok();
+    let data = start
+        .zip(size)
+        .and_then(|(start, size)| archive.get(start..)?.get(..size))
+        .ok_or_else(|| io::Error::other("a file is truncated"))?;
+    Ok(Entry { name, kind, data })
 }

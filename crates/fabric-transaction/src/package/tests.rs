@@ -1,3 +1,5 @@
+use std::io::Read as _;
+
 use super::tar::{Entry, Kind};
 use super::*;
 
@@ -33,6 +35,13 @@ fn fix_sum(tar: &mut [u8]) {
     tar[148..156].fill(b' ');
     let sum: u32 = tar[..512].iter().map(|byte| u32::from(*byte)).sum();
     tar[148..156].copy_from_slice(format!("{sum:06o}\0 ").as_bytes());
+}
+
+fn deflate(data: &[u8]) -> Vec<u8> {
+    let mut compressed = Vec::new();
+    let mut encoder = flate2::read::DeflateEncoder::new(data, flate2::Compression::default());
+    encoder.read_to_end(&mut compressed).unwrap();
+    compressed
 }
 
 fn error(bytes: &[u8]) -> String {
@@ -300,7 +309,7 @@ fn bombs_and_crowds_are_bounded() {
         Err(PackageError::TooMany { limit: 1, .. })
     ));
     // 64 MiB of zeros in 64 KiB.
-    let zeros = miniz_oxide::deflate::compress_to_vec(&vec![0; 64 << 20], 9);
+    let zeros = deflate(&vec![0; 64 << 20]);
     let mut bomb = vec![0x1f, 0x8b, 8, 0, 0, 0, 0, 0, 0, 255];
     bomb.extend(&zeros);
     assert!(zeros.len() < 1 << 17);
@@ -313,7 +322,7 @@ fn bombs_and_crowds_are_bounded() {
     let endless = gzip::unpack("x", &pack(&endless), 1 << 20).unwrap();
     assert!(matches!(
         tar::read("x", &endless, 10),
-        Err(PackageError::TooMany { .. })
+        Err(PackageError::Tar { .. })
     ));
 }
 
@@ -334,8 +343,10 @@ fn gzip_is_read_in_all_its_forms() {
     assert!(unpack(&[gzip::store(b"a"), vec![7; 9]].concat()).is_err());
     // All optional fields of the header, and compressed data.
     let mut all = vec![0x1f, 0x8b, 8, 0x1e, 1, 2, 3, 4, 2, 3, 2, 0, 9, 9];
-    all.extend(b"name\0comment\0\x12\x34");
-    all.extend(miniz_oxide::deflate::compress_to_vec(&data, 6));
+    all.extend(b"name\0comment\0");
+    let header_checksum = crc32fast::hash(&all).to_le_bytes();
+    all.extend(&header_checksum[..2]);
+    all.extend(deflate(&data));
     all.extend(crc32fast::hash(&data).to_le_bytes());
     all.extend(200_000_u32.to_le_bytes());
     assert_eq!(unpack(&all).unwrap(), data);
