@@ -4,6 +4,8 @@
 //! is a complete database that `SQLite` opens, checks and goes on writing to. Same tables, same
 //! bytes.
 //! Format: <https://www.sqlite.org/fileformat2.html>.
+//!
+//! This is hand-written because `rusqlite` needs a C compiler for WebAssembly, which the plugin build does not use.
 
 use thiserror::Error;
 

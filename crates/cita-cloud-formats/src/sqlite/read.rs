@@ -1,5 +1,7 @@
 //! Reads the rows of a table, of a small database that another program wrote.
 
+use std::collections::BTreeSet;
+
 use super::Value;
 
 /// Page types of a table b-tree.
@@ -22,10 +24,11 @@ pub fn rows(file: &[u8], table: &str) -> Option<Vec<(i64, Vec<Value>)>> {
     };
     let reserved = usize::from(*file.get(20)?);
     let usable = page_size.checked_sub(reserved)?;
-    let database = Database {
+    let mut database = Database {
         file,
         page_size,
         usable,
+        visited: BTreeSet::new(),
     };
     let mut schema = Vec::new();
     database.collect(1, 0, &mut schema)?;
@@ -50,12 +53,14 @@ struct Database<'a> {
     file: &'a [u8],
     page_size: usize,
     usable: usize,
+    /// The pages that were read. A valid file refers to each page once.
+    visited: BTreeSet<usize>,
 }
 
 impl Database<'_> {
     /// Adds the rows below a page, which are numbered from 1.
-    fn collect(&self, page: usize, depth: u8, rows: &mut Vec<(i64, Vec<Value>)>) -> Option<()> {
-        if depth > MAX_DEPTH {
+    fn collect(&mut self, page: usize, depth: u8, rows: &mut Vec<(i64, Vec<Value>)>) -> Option<()> {
+        if depth > MAX_DEPTH || !self.visited.insert(page) {
             return None;
         }
         let start = page.checked_sub(1)?.checked_mul(self.page_size)?;
@@ -65,6 +70,8 @@ impl Database<'_> {
         let kind = *bytes.get(head)?;
         let count = usize::from(u16_at(bytes, head + 3)?);
         let cells = head + if kind == INTERIOR { 12 } else { 8 };
+        // Cells must not overlap, so their records are no larger than the page in total.
+        let mut free = self.page_size;
         for cell in 0..count {
             let at = usize::from(u16_at(bytes, cells + 2 * cell)?);
             let mut cell = bytes.get(at..)?;
@@ -76,6 +83,7 @@ impl Database<'_> {
                     if length > self.usable.checked_sub(35)? {
                         return None;
                     }
+                    free = free.checked_sub(length)?;
                     rows.push((id, record(cell.get(..length)?)?));
                 }
                 _ => return None,
@@ -205,5 +213,20 @@ mod tests {
         assert_eq!(rows(b"SQLite format 3\0", "t"), None);
         assert_eq!(rows(b"no", "t"), None);
         assert_eq!(rows(&file[..5000], "t"), None);
+    }
+
+    /// Repeated references let a file of a few pages expand to billions of rows.
+    #[test]
+    fn repeated_pages_and_overlapping_cells_are_rejected() {
+        // The root of the table is the second page. Its header has the number of cells at offset 3.
+        const ROOT: usize = 4096;
+        for (count, kind, header) in [(500, INTERIOR, 12), (1, LEAF, 8)] {
+            let mut file = database(count);
+            assert_eq!(file[ROOT], kind);
+            let first_cell = file[ROOT + header..][..2].to_vec();
+            file[ROOT + 3..][..2].copy_from_slice(&100_u16.to_be_bytes());
+            file[ROOT + header..][..200].copy_from_slice(&first_cell.repeat(100));
+            assert_eq!(rows(&file, "t"), None);
+        }
     }
 }
