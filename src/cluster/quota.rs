@@ -250,38 +250,12 @@ fn as_amount(count: usize) -> f64 {
     count as f64
 }
 
-/// What a quantity may end in; the longer first.
-const SUFFIXES: &[(&str, f64)] = &[
-    ("Ki", 1024.0),
-    ("Mi", 1_048_576.0),
-    ("Gi", 1_073_741_824.0),
-    ("Ti", 1_099_511_627_776.0),
-    ("Pi", 1_125_899_906_842_624.0),
-    ("Ei", 1_152_921_504_606_846_976.0),
-    ("n", 1e-9),
-    ("u", 1e-6),
-    ("m", 1e-3),
-    ("k", 1e3),
-    ("M", 1e6),
-    ("G", 1e9),
-    ("T", 1e12),
-    ("P", 1e15),
-    ("E", 1e18),
-];
-
 /// A Kubernetes quantity as a number: `500m`, `2Gi`, `1e3`, or a plain JSON number.
 pub(super) fn quantity(value: &Value) -> Option<f64> {
-    let text = match value {
-        Value::Number(number) => return number.as_f64(),
-        Value::String(text) => text.trim(),
-        _ => return None,
-    };
-    for (suffix, factor) in SUFFIXES {
-        if let Some(number) = text.strip_suffix(suffix) {
-            return number.parse::<f64>().ok().map(|n| n * factor);
-        }
+    match value {
+        Value::String(text) => crate::spec::names::quantity(text.trim()),
+        _ => value.as_f64(),
     }
-    text.parse().ok()
 }
 
 #[cfg(test)]

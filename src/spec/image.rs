@@ -1,4 +1,6 @@
 //! Checks references of images, as registries and container runtimes accept them.
+//!
+//! This is hand-written so that an error names the invalid part. A regular expression only accepts or rejects the whole.
 
 /// What is wrong with `text`, if it is no reference of an image: `registry.example:5000/team/name:tag@sha256:…`.
 pub fn invalid_image_reference(text: &str) -> Option<String> {
@@ -99,7 +101,7 @@ fn is_host(text: &str) -> bool {
         Some(address) => address.parse::<std::net::Ipv6Addr>().is_ok(),
         None => host.split('.').all(fine),
     };
-    named && port.is_none_or(|port| port.parse::<u16>().is_ok())
+    named && port.is_none_or(|port| !port.starts_with('+') && port.parse::<u16>().is_ok())
 }
 
 /// Words of lower-case letters and digits, with one of `.`, `_`, `__` or any number of `-` between.
@@ -161,6 +163,7 @@ mod tests {
             ("a:", "invalid tag ``"),
             ("a:-1", "invalid tag `-1`"),
             ("a@sha256:00", "invalid digest `sha256:00`"),
+            ("r.example:+80/a", "invalid registry `r.example:+80`"),
             ("r.example:http/a", "invalid registry `r.example:http`"),
         ] {
             let said = invalid_image_reference(wrong).unwrap_or_default();

@@ -1,4 +1,6 @@
 //! Checks names and quantities, as Kubernetes accepts them. Each check returns what is wrong, or nothing.
+//!
+//! The quantity parser is hand-written because `k8s-openapi` keeps a quantity as text.
 
 /// Longest name of a chain: leaves room for node and object suffixes in 52 characters.
 pub const MAX_CHAIN_NAME: usize = 40;
@@ -101,17 +103,12 @@ pub fn quantity(text: &str) -> Option<f64> {
     if !digits.contains(|c: char| c.is_ascii_digit()) || digits.matches('.').count() > 1 {
         return None;
     }
-    let value: f64 = digits.parse().ok()?;
-    let value = if number.len() < text.len() && text.starts_with('-') {
-        -value
-    } else {
-        value
-    };
     if let Some(exponent) = suffix.strip_prefix(['e', 'E'])
-        && let Ok(exponent) = exponent.parse::<i16>()
+        && exponent.parse::<i16>().is_ok()
     {
-        return Some(value * 10_f64.powi(exponent.into()));
+        return text.parse().ok();
     }
+    let value: f64 = text.strip_suffix(suffix)?.parse().ok()?;
     let (_, unit) = SUFFIXES.iter().find(|(known, _)| *known == suffix)?;
     Some(value * unit)
 }
@@ -144,6 +141,8 @@ mod tests {
         }
         assert_eq!(quantity("1.5Ki"), Some(1536.0));
         assert_eq!(quantity("-2e3"), Some(-2000.0));
+        assert_eq!(quantity("0e400"), Some(0.0));
+        assert_eq!(quantity("3e-1"), quantity("0.3"));
         assert!(quantity("999m") < quantity("1"));
     }
 
