@@ -1,4 +1,7 @@
 //! Matches a server against `NO_PROXY`.
+//!
+//! This is hand-written to follow Go, and therefore kubectl. The matcher of `hyper-util` follows curl: it has no ports, and
+//! `.example.com` also matches `example.com`.
 
 use std::net::IpAddr;
 

@@ -3,6 +3,8 @@
 //! Two kinds have a text. A signature policy is `AND(..)`, `OR(..)` or `OutOf(n, ..)` over
 //! principals such as `'Org1MSP.admin'`; an implicit one is `ANY`, `ALL` or `MAJORITY` and the name
 //! of a policy of the groups below. The grammar is that of Fabric's own policy texts.
+//!
+//! The parser is hand-written because the grammar is specific to Fabric, whose implementation is in Go.
 
 mod evaluate;
 mod parse;

@@ -3,6 +3,9 @@
 //! A Fabric node is "healthy" when its process serves; whether it takes part in the consensus, who
 //! leads and how high the ledger is stand only in `/metrics`. Reads the text format 0.0.4 as far as
 //! plain samples go: comments, histograms and metrics of others are passed over.
+//!
+//! The parser is hand-written because `prometheus-parse` skips invalid lines, so an error page would look like a node
+//! without channels.
 
 use std::collections::BTreeMap;
 

@@ -3,6 +3,8 @@
 //! `enode://<128 hex>@<host>:<port>?discport=<p>&raftport=<p>`, or the key alone. The client compares
 //! nodes by their key only. It looks a host name up while it reads the URL: without `raftport` a
 //! name that does not resolve is fatal, with it the name is kept.
+//!
+//! The parser is hand-written because the host names and `raftport` of these URLs are extensions of GoQuorum.
 
 use core::fmt;
 use core::net::IpAddr;
@@ -120,12 +122,6 @@ impl Endpoint {
         endpoint.checked()
     }
 
-    /// Whether the client must resolve the host while it reads the URL, and stops when it cannot.
-    #[must_use]
-    pub fn must_resolve(&self) -> bool {
-        self.raft_port.is_none() && self.host.parse::<IpAddr>().is_err()
-    }
-
     fn checked(self) -> Result<Self, EnodeError> {
         if self.host.parse::<IpAddr>().is_ok() || is_host_name(&self.host) {
             Ok(self)
@@ -194,27 +190,6 @@ impl Enode {
             id,
             endpoint: Some(endpoint),
         }
-    }
-
-    /// Whether both are the same node to the client: only the keys are compared.
-    #[must_use]
-    pub fn same_node(&self, other: &Self) -> bool {
-        self.id == other.id
-    }
-
-    /// The same node as others reach it, for instance from another cluster: its Raft and discovery
-    /// ports are kept.
-    ///
-    /// # Errors
-    /// When the host is neither an IP address nor a host name.
-    pub fn reached_at(&self, host: &str, port: u16) -> Result<Self, EnodeError> {
-        let endpoint = Endpoint {
-            host: host.to_owned(),
-            port,
-            discovery_port: self.endpoint.as_ref().and_then(|e| e.discovery_port),
-            raft_port: self.endpoint.as_ref().and_then(|e| e.raft_port),
-        };
-        Ok(Self::new(self.id, endpoint.checked()?))
     }
 }
 
@@ -341,28 +316,5 @@ mod tests {
         ] {
             assert!(wrong.parse::<Enode>().is_err(), "{wrong}");
         }
-    }
-
-    #[test]
-    fn nodes_are_compared_by_key() {
-        let here: Enode = format!("enode://{}@node:1?discport=0&raftport=2", id())
-            .parse()
-            .unwrap();
-        let there = here.reached_at("198.51.100.7", 31000).unwrap();
-        assert!(here.same_node(&there) && here != there);
-        assert!(
-            there
-                .to_string()
-                .ends_with("@198.51.100.7:31000?discport=0&raftport=2")
-        );
-        assert!(here.reached_at("not a host", 1).is_err());
-    }
-
-    #[test]
-    fn a_name_without_raft_port_must_resolve() {
-        let fatal = |place: &str| Endpoint::parse(place).unwrap().must_resolve();
-        assert!(fatal("node:1"));
-        assert!(!fatal("node:1?raftport=2"));
-        assert!(!fatal("10.0.0.1:1"));
     }
 }

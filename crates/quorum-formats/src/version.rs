@@ -2,6 +2,8 @@
 //!
 //! The original compares them as text, so that 10.0 would be earlier than 2.6 and 20.10 is later
 //! only by luck. Image tags have a `v` or not, two numbers or three, and sometimes a suffix.
+//!
+//! The parser is hand-written because the `semver` crate rejects `v2.7.0` and `0.11`, and reads `-alpine` as a pre-release.
 
 use core::cmp::Ordering;
 use core::fmt;

@@ -1,6 +1,7 @@
 //! `-f`: files, folders, patterns and standard input, as kubectl takes them. Together they describe one chain.
 
 mod paths;
+mod pattern;
 
 use std::collections::BTreeSet;
 use std::path::PathBuf;

@@ -1,6 +1,7 @@
 //! `-l`: selects chains by the `metadata.labels` of their chain file.
 //!
-//! The API server cannot do this, because the labels are stored inside the chain's current revision.
+//! The API server cannot do this, because the labels are stored inside the chain's current revision. The parser
+//! is hand-written because `kube` evaluates and prints selectors, but does not parse them.
 
 use std::collections::{BTreeMap, BTreeSet};
 

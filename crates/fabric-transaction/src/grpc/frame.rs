@@ -1,4 +1,6 @@
 //! Framing of messages in a body.
+//!
+//! This is hand-written because gRPC libraries own the connection, and a plugin only receives the bytes of a body.
 
 use thiserror::Error;
 

@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 
+use super::pattern::matches_pattern;
 use super::refused;
 use crate::pipeline::file_kind::endings;
 use crate::plugin::Catalog;
@@ -129,51 +130,9 @@ fn files_in(folder: &Path, wanted: impl Fn(&str) -> bool) -> Result<Vec<PathBuf>
     Ok(files)
 }
 
-/// Whether a name matches a pattern with `*` for any characters and `?` for one.
-fn matches_pattern(pattern: &str, name: &str) -> bool {
-    let (pattern, name): (Vec<char>, Vec<char>) =
-        (pattern.chars().collect(), name.chars().collect());
-    // Which prefixes of the name match the pattern so far.
-    let mut fitting = vec![true];
-    fitting.resize(name.len() + 1, false);
-    for wanted in pattern {
-        let mut next = vec![false; name.len() + 1];
-        let mut any = false;
-        for (at, fits) in fitting.iter().enumerate() {
-            any |= fits;
-            let letter = at.checked_sub(1).and_then(|at| name.get(at));
-            let before = at.checked_sub(1).and_then(|at| fitting.get(at)) == Some(&true);
-            if let Some(next) = next.get_mut(at) {
-                *next = match wanted {
-                    '*' => any,
-                    '?' => before,
-                    _ => before && letter == Some(&wanted),
-                };
-            }
-        }
-        fitting = next;
-    }
-    fitting.last() == Some(&true)
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
-
-    #[test]
-    fn patterns_are_those_of_a_shell() {
-        for (pattern, name, is) in [
-            ("*.yaml", "a.yaml", true),
-            ("*.yaml", "a.yml", false),
-            ("?.yaml", "a.yaml", true),
-            ("?.yaml", ".yaml", false),
-            ("a*b*c", "a-b-b-c", true),
-            ("a*b*c", "a-b-b", false),
-            ("*", "x", true),
-        ] {
-            assert_eq!(matches_pattern(pattern, name), is, "{pattern} {name}");
-        }
-    }
 
     #[test]
     fn files_are_found_as_kubectl_finds_them() {
