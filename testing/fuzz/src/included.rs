@@ -1,0 +1,25 @@
+//! Source files that are included by path, because their packages are too large to instrument.
+//!
+//! These files must not import other modules of their package.
+
+#![allow(dead_code, missing_docs)]
+
+#[path = "../../../src/plugin/registry/challenge.rs"]
+pub(crate) mod challenge;
+#[path = "../../../build/descriptor.rs"]
+pub mod descriptor;
+#[path = "../../../src/spec/image.rs"]
+pub(crate) mod image;
+#[path = "../../../src/plugin/registry/signatures/link.rs"]
+pub(crate) mod link;
+#[path = "../../../src/spec/names.rs"]
+pub(crate) mod names;
+#[path = "../../../src/commands/shared/files/pattern.rs"]
+pub(crate) mod pattern;
+#[path = "../../../src/plugin/registry/reference.rs"]
+pub(crate) mod reference;
+
+#[path = "../../../crates/cita-cloud-formats/src"]
+pub(crate) mod cita_cloud {
+    pub mod sqlite;
+}

@@ -1,0 +1,179 @@
+//! Parsers without a fuzz target, because they depend on packages that are too large to instrument.
+
+use chain_plugin_toolchain::section;
+use cita_cloud_formats::syncthing::device_id::DeviceId;
+use kubectl_chain::commands::shared::selector;
+use kubectl_chain::plugin::signature::Signer;
+use kubectl_chain::spec::text;
+use kubectl_chain::ui::jsonpath::Template;
+use parser_properties::included::descriptor;
+use parser_properties::{Parser, WASM_DESCRIPTOR, check_text, text_seeds};
+use proptest::prelude::*;
+use serde_json::json;
+
+use crate::mutation::{config, run};
+use crate::no_proxy::is_direct;
+
+#[test]
+fn a_label_selector_survives_a_round_trip() {
+    run(Parser {
+        seeds: || {
+            text_seeds(&[
+                "env=prod,tier in (a, b),!test",
+                "example.com/team!=x,zone notin (c),a==1",
+            ])
+        },
+        check: |input| {
+            check_text(input, |text| {
+                let round_trip = selector::parse(text).inspect(|parsed| {
+                    assert_eq!(selector::parse(&parsed.to_string()).as_ref(), Ok(parsed));
+                });
+                round_trip.is_ok()
+            })
+        },
+    });
+}
+
+#[test]
+fn a_jsonpath_template_prints_any_literal_and_keeps_surrounding_text() {
+    run(Parser {
+        seeds: || {
+            text_seeds(&[
+                r#"{range .items[*]}{.name}{"\n"}{end}"#,
+                r"names: {..name} {.items[?(@.size>1.5)].a\.b}{'}'}",
+            ])
+        },
+        check: |input| {
+            check_text(input, |text| {
+                let document =
+                    json!({"items": [{"name": "a", "size": 2, "a.b": true}, {"name": "b"}]});
+                let render = |text: &str| Some(text.parse::<Template>().ok()?.render(&document));
+                assert_eq!(render(&format!("{{{}}}", json!(text))).unwrap(), text);
+                let Some(output) = render(text) else {
+                    return false;
+                };
+                assert_eq!(render(&format!("<{text}>")), Some(format!("<{output}>")));
+                true
+            })
+        },
+    });
+}
+
+#[test]
+fn a_file_decodes_to_the_same_text_in_utf8_and_utf16() {
+    fn utf16(text: &str) -> Vec<u8> {
+        format!("\u{feff}{text}")
+            .encode_utf16()
+            .flat_map(u16::to_be_bytes)
+            .collect()
+    }
+    run(Parser {
+        seeds: || {
+            let gbk = b"# coding: gbk\nname: \xc1\xb4\n".to_vec();
+            vec![
+                "name: Zürich\r\n".into(),
+                utf16("name: 链😀\n"),
+                gbk,
+                b"a: 1 # caf\xe9\n".to_vec(),
+            ]
+        },
+        check: |input| {
+            let decoded = match text::decode(input.to_vec()) {
+                Ok(decoded) => decoded,
+                Err(error) => {
+                    assert!((1..=input.len() + 1).contains(&error.line));
+                    return false;
+                }
+            };
+            // The decoder rejects NUL, and removes a byte order mark and a final end-of-file byte.
+            let file = format!("#{}\n", decoded.replace('\0', ""));
+            assert_eq!(text::decode(file.clone().into_bytes()).as_ref(), Ok(&file));
+            assert_eq!(text::decode(utf16(&file)), Ok(file));
+            true
+        },
+    });
+}
+
+#[test]
+fn each_no_proxy_entry_matches_on_its_own() {
+    run(Parser {
+        seeds: || {
+            text_seeds(&[
+                "other.test, .example.com",
+                "192.0.2.0/24,[2001:db8::1]:443",
+                "EXAMPLE.com:443",
+            ])
+        },
+        check: |input| {
+            check_text(input, |list| {
+                let matches = ["api.example.com", "192.0.2.7", "[2001:db8::1]"].map(|host| {
+                    let is_match = is_direct(list, host, 443);
+                    assert_eq!(
+                        list.split(',').any(|entry| is_direct(entry, host, 443)),
+                        is_match
+                    );
+                    assert!(is_direct(&format!("{list},{host}"), host, 443));
+                    is_match
+                });
+                matches.contains(&true)
+            })
+        },
+    });
+}
+
+proptest! {
+    #![proptest_config(config())]
+
+    // Mutation cannot reach valid IDs, because they have check characters.
+    #[test]
+    fn a_syncthing_device_id_detects_any_changed_character(
+        hash: [u8; 32],
+        position in 0..63_usize,
+        replacement in "[A-Z2-7]|.",
+    ) {
+        let id = DeviceId::from_hash(&hash).to_string();
+        let parsed: DeviceId = id.parse().unwrap();
+        prop_assert_eq!(parsed.as_str(), &id);
+        let mut changed = id.clone();
+        changed.replace_range(position..=position, &replacement);
+        prop_assert_eq!(changed.parse::<DeviceId>().is_ok(), changed == id);
+    }
+}
+
+#[test]
+fn the_build_script_reads_the_same_descriptor_as_wasmparser() {
+    run(Parser {
+        seeds: WASM_DESCRIPTOR.seeds,
+        check: |component| {
+            let Ok(mut stamped) = section::without(component, &[section::DESCRIPTOR]) else {
+                return false;
+            };
+            let expected = section::read(component, section::DESCRIPTOR).unwrap();
+            let expected = expected.and_then(|bytes| str::from_utf8(bytes).ok());
+            assert_eq!(descriptor::read(component).as_deref(), expected);
+            section::append(&mut stamped, section::DESCRIPTOR, b"{}");
+            assert_eq!(descriptor::read(&stamped).as_deref(), Some("{}"));
+            true
+        },
+    });
+}
+
+#[test]
+fn a_public_key_survives_a_round_trip() {
+    run(Parser {
+        seeds: || {
+            text_seeds(&[
+                include_str!("../../../../tests/fixtures/signatures/cosign-3.0.4/cosign.pub"),
+                "untrusted comment: minisign public key\nRWQf6LRCGA9i53mlYecO4IzT51TGPpvWucNSCh1CBM0QTaLn73Y7GFO3\n",
+            ])
+        },
+        check: |input| {
+            check_text(input, |text| {
+                let round_trip = Signer::parse(text).inspect(|signer| {
+                    assert_eq!(&Signer::parse(&signer.to_string()).unwrap(), signer);
+                });
+                round_trip.is_ok()
+            })
+        },
+    });
+}
