@@ -7,8 +7,8 @@ use sha2::{Digest, Sha256};
 
 use crate::descriptor;
 
-/// Writes `builtin.rs` into `out`, with every `<name>.wasm` of `folder` and its `<name>.cwasm`. Without any, the binary works
-/// with `.wasm` files alone, and says so.
+/// Writes `builtin.rs` into `out`, with every `<name>.wasm` of `folder` and its code: `<name>.zst` if that file exists,
+/// otherwise `<name>.cwasm`. Without any plugin, the binary works with `.wasm` files alone, and says so.
 ///
 /// `is_watched`: whether somebody else writes the folder. What this build script wrote itself is always younger than its start,
 /// so cargo would run it again each time.
@@ -48,14 +48,7 @@ struct Page<const N: usize>([u8; N]);
 /// Descriptor, digest and precompiled code of each built-in plugin.
 pub static BUILT_IN: &[(&str, &str, Code)] = &[\n",
     );
-    let (archive, index) = (folder.join("packed.zst"), folder.join("packed.json"));
-    let index: serde_json::Value = std::fs::read(&index)
-        .ok()
-        .and_then(|json| serde_json::from_slice(&json).ok())
-        .unwrap_or_default();
-    let place = |name: &str| names.iter().position(|wasm| stem(wasm) == name);
-    for (own, wasm) in names.iter().enumerate() {
-        let code = wasm.with_extension("cwasm");
+    for wasm in &names {
         watch(wasm);
         let bytes = std::fs::read(wasm).expect("the component is readable");
         let descriptor = descriptor::read(&bytes).expect("the component has a descriptor");
@@ -65,33 +58,20 @@ pub static BUILT_IN: &[(&str, &str, Code)] = &[\n",
                 let _ = write!(text, "{byte:02x}");
                 text
             });
-        let name = stem(wasm);
-        let value = if let Some(frame) = index.pointer(&format!("/plugins/{name}")) {
-            let (at, packed, unpacked) = (&frame[0], &frame[1], &frame[2]);
-            let base = frame[3].as_str().and_then(place);
+        let code = wasm.with_extension("cwasm");
+        let code = code.canonicalize().expect("the component is precompiled");
+        watch(&code);
+        let compressed = code.with_extension("zst");
+        let value = if compressed.exists() {
+            let length = code.metadata().expect("the code is readable").len();
             format!(
-                "Code::Packed(Frame {{ own: {own}, at: {at}, packed: {packed}, unpacked: {unpacked}, base: {base:?} }})"
+                "Code::Compressed({{ static CODE: Compressed = Compressed::new(include_bytes!({compressed:?}), {length}); &CODE }})"
             )
         } else {
-            let code = code.canonicalize().expect("the component is precompiled");
-            watch(&code);
             format!("Code::Ready(&Page(*include_bytes!({code:?})).0)")
         };
         let _ = writeln!(table, "    ({descriptor:?}, \"sha256:{digest}\", {value}),");
     }
-    let packed = archive.canonicalize().map_or_else(
-        |_| "b\"\"".to_owned(),
-        |archive| format!("include_bytes!({archive:?})"),
-    );
-    let _ = writeln!(
-        table,
-        "];\n/// The number of built-in plugins.\nconst PLUGINS: usize = {};\n/// The archive with the compressed code of all plugins.\nstatic PACKED: &[u8] = {packed};",
-        names.len()
-    );
+    table.push_str("];\n");
     std::fs::write(out.join("builtin.rs"), table).expect("OUT_DIR is writable");
-}
-
-fn stem(path: &Path) -> String {
-    let stem = path.file_stem().unwrap_or_default();
-    stem.to_string_lossy().into_owned()
 }

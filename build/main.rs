@@ -1,4 +1,4 @@
-//! Embeds the built-in plugins, and makes the release binary small.
+//! Embeds the built-in plugins, and records the commit in a release binary.
 //!
 //! The plugins come from `$CHAIN_BUILTINS` if it is set: `make build` names the folder that it has just filled. Otherwise a
 //! release build compiles them itself, so that `cargo install` and `cargo build --release` give a whole program. A debug
@@ -18,7 +18,6 @@
 mod commit;
 mod descriptor;
 mod embed;
-mod link;
 mod plugins;
 
 use std::path::PathBuf;
@@ -39,7 +38,6 @@ fn main() {
     embed::write_table(&folder, is_watched, &out);
     if is_release {
         commit::set(&root);
-        link::shrink_binary(&out);
     }
 }
 

@@ -76,6 +76,11 @@ fn one_that_does_as_it_should_is_not_refused() {
 }
 
 #[test]
+fn a_component_with_wide_arithmetic_still_runs() {
+    render(&hostile("wide_arithmetic"), Arc::new(EmptyView)).unwrap();
+}
+
+#[test]
 fn an_endless_loop_is_ended_wherever_it_is() {
     assert_eq!(
         fails("start_loop"),

@@ -21,7 +21,10 @@ impl From<Object> for Finished {
         let is_workload = matches!(rest.kind(), "StatefulSet" | "Deployment");
         let spec = rest.value.get_mut("spec").filter(|_| is_workload);
         let template = spec.and_then(|spec| spec.as_object_mut()?.remove("template"));
-        let text = template.as_ref().map(chain_writer::json);
+        // Serializing a `Value` cannot fail, and is faster than its `Display`.
+        let text = template
+            .as_ref()
+            .map(|template| serde_json::to_string(template).unwrap_or_default());
         Self {
             // A copy has no room to spare.
             template: text.as_deref().map(Box::from),

@@ -2,6 +2,8 @@
 //!
 //! kubectl reads YAML 1.1: `yes`, `1_000`, `1:30` and `=` must be quoted to stay strings. Long lines are never folded.
 
+mod writer;
+
 use std::io::Write;
 
 use serde::Serialize as _;
@@ -12,7 +14,7 @@ use super::finished::Finished;
 use super::object::Object;
 use crate::parallel;
 
-pub use chain_writer::yaml as value;
+pub use writer::yaml as value;
 
 /// So many objects become text before the first of them is written: all of a thousand nodes are a hundred megabytes.
 const BATCH: usize = 256;

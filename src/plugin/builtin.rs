@@ -1,16 +1,13 @@
 //! The plugins in this binary: descriptor, digest and precompiled code of each, put here by the build script.
 //!
-//! The code that a default chain calls is embedded ready to run. All other code is compressed, each plugin by itself, so that only
-//! plugins that are called are unpacked. zstd compresses each with another plugin as its prefix, its base: one that is similar,
-//! see `crates/toolchain/src/pack.rs`.
+//! The code that a default chain calls is embedded ready to run. Each other plugin is compressed with zstd, and is decompressed
+//! only if a command calls it.
 
-// The build script generates the offsets.
+// The build script generates the lengths.
 #![allow(clippy::unreadable_literal)]
 
 use std::io;
 use std::sync::OnceLock;
-
-use zstd::zstd_safe::{DCtx, get_error_name};
 
 /// Precompiled code of a component.
 #[derive(Debug, Clone, Copy)]
@@ -18,48 +15,59 @@ use zstd::zstd_safe::{DCtx, get_error_name};
 pub enum Code {
     /// Ready to run, aligned to a page.
     Ready(&'static [u8]),
-    /// Compressed in the archive.
-    Packed(Frame),
+    /// Compressed with zstd.
+    Compressed(&'static Compressed),
 }
 
-/// Where the code of a plugin is in the archive.
-#[derive(Debug, Clone, Copy)]
-#[allow(dead_code, reason = "this build has no built-in plugins")]
-pub struct Frame {
-    /// The plugin's index among the built-in ones.
-    own: usize,
-    /// Its offset in the archive.
-    at: usize,
-    /// Its compressed length.
-    packed: usize,
-    /// Its unpacked length.
-    unpacked: usize,
-    /// The index of its base.
-    base: Option<usize>,
+/// Compressed code, and the result of decompressing it.
+#[derive(Debug)]
+pub struct Compressed {
+    bytes: &'static [u8],
+    /// The length of the decompressed code.
+    length: usize,
+    decompressed: OnceLock<Result<&'static [u8], String>>,
+}
+
+impl Compressed {
+    #[allow(dead_code, reason = "this build has no compressed plugins")]
+    const fn new(bytes: &'static [u8], length: usize) -> Self {
+        Self {
+            bytes,
+            length,
+            decompressed: OnceLock::new(),
+        }
+    }
+
+    /// Decompresses the code to the start of a page, in memory that is never freed.
+    fn decompress(&self) -> io::Result<&'static [u8]> {
+        let page = rustix::param::page_size();
+        let memory = vec![0_u8; self.length + page].leak();
+        let start = memory.as_ptr().align_offset(page);
+        let code = memory
+            .get_mut(start..)
+            .and_then(|rest| rest.get_mut(..self.length))
+            .ok_or_else(|| io::Error::other("cannot align memory"))?;
+        if zstd::bulk::decompress_to_buffer(self.bytes, code)? != self.length {
+            return Err(io::Error::other("the code is shorter than expected"));
+        }
+        Ok(code)
+    }
 }
 
 include!(concat!(env!("OUT_DIR"), "/builtin.rs"));
 
-/// The code of a plugin, ready to run and aligned to a page. It is unpacked at its first use, and then kept until the process
-/// ends.
+/// The code of a plugin, ready to run and aligned to a page. Compressed code is decompressed on first use, and kept until the
+/// process ends.
 pub fn ready(code: Code) -> io::Result<&'static [u8]> {
-    static UNPACKED: [OnceLock<Result<&'static [u8], String>>; PLUGINS] =
-        [const { OnceLock::new() }; PLUGINS];
-    let frame = match code {
+    let compressed = match code {
         Code::Ready(code) => return Ok(code),
-        Code::Packed(frame) => frame,
+        Code::Compressed(compressed) => compressed,
     };
-    let damaged = || io::Error::other("the archive of built-in plugins is corrupt");
-    let base: &'static [u8] = match frame.base.map(|base| BUILT_IN.get(base)) {
-        None => &[],
-        Some(Some((_, _, code))) => ready(*code)?,
-        Some(None) => return Err(damaged()),
-    };
-    let slot = UNPACKED.get(frame.own).ok_or_else(damaged)?;
-    slot.get_or_init(|| unpack(frame, base).map_err(|fault| fault.to_string()))
-        .as_ref()
-        .copied()
-        .map_err(|fault| io::Error::other(format!("cannot unpack the built-in plugins: {fault}")))
+    compressed
+        .decompressed
+        .get_or_init(|| compressed.decompress().map_err(|error| error.to_string()))
+        .clone()
+        .map_err(|error| io::Error::other(format!("cannot decompress a built-in plugin: {error}")))
 }
 
 /// Whether a plugin was compiled for another processor than this program. wasmtime refuses it then.
@@ -71,32 +79,6 @@ pub fn is_for_another_processor(code: Code) -> bool {
         62
     };
     ready(code).is_ok_and(|code| code.get(18..20) != Some(own.to_le_bytes().as_slice()))
-}
-
-fn unpack(frame: Frame, base: &'static [u8]) -> io::Result<&'static [u8]> {
-    let fault = |code| io::Error::other(get_error_name(code));
-    let packed = frame
-        .at
-        .checked_add(frame.packed)
-        .and_then(|end| PACKED.get(frame.at..end))
-        .ok_or_else(|| io::Error::other("the archive is truncated"))?;
-    let page = rustix::param::page_size();
-    let memory = vec![0_u8; frame.unpacked + page].leak();
-    let start = memory.as_ptr().align_offset(page);
-    let place = memory
-        .get_mut(start..)
-        .and_then(|rest| rest.get_mut(..frame.unpacked))
-        .ok_or_else(|| io::Error::other("cannot align memory"))?;
-    let mut context = DCtx::create();
-    context.ref_prefix(base).map_err(fault)?;
-    let length = context.decompress(place, packed).map_err(fault)?;
-    if length == frame.unpacked {
-        Ok(place)
-    } else {
-        Err(io::Error::other(
-            "the unpacked data is shorter than expected",
-        ))
-    }
 }
 
 #[cfg(test)]
@@ -113,5 +95,29 @@ mod tests {
             assert_eq!(bytes.as_ptr(), ready(*code).unwrap().as_ptr());
             assert!(!is_for_another_processor(*code));
         }
+    }
+
+    #[test]
+    fn only_the_plugins_of_one_stack_are_uncompressed() {
+        let mut stacks: Vec<serde_json::Value> = BUILT_IN
+            .iter()
+            .filter(|(_, _, code)| matches!(code, Code::Ready(_)))
+            .map(|(descriptor, ..)| serde_json::from_str::<serde_json::Value>(descriptor).unwrap())
+            .map(|descriptor| descriptor.get("stack").unwrap().clone())
+            .collect();
+        assert!(stacks.len() > 1, "the stack and its default plugins");
+        stacks.dedup();
+        assert_eq!(stacks.len(), 1, "{stacks:?}");
+    }
+
+    #[test]
+    fn truncated_code_and_a_wrong_length_are_errors() {
+        let bytes: &'static [u8] = zstd::bulk::compress(b"code", 1).unwrap().leak();
+        assert_eq!(Compressed::new(bytes, 4).decompress().unwrap(), b"code");
+        for length in [3, 5] {
+            assert!(Compressed::new(bytes, length).decompress().is_err());
+        }
+        let (_, truncated) = bytes.split_last().unwrap();
+        assert!(Compressed::new(truncated, 4).decompress().is_err());
     }
 }

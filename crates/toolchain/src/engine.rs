@@ -1,9 +1,7 @@
 //! The wasmtime configuration that the build and the host share.
 //!
 //! Components are compiled for the baseline CPU of the target, so a precompiled component runs on every machine of its
-//! architecture and a cache may be shared. Epochs interrupt a guest that does not end; no WASI, no threads. Products of 64 by
-//! 64 bits are one instruction (wide arithmetic) and there are vectors of 128 bits, since cryptography is what guests spend
-//! their time on.
+//! architecture and a cache may be shared. Epochs interrupt a guest that does not end; no WASI, no threads.
 
 use wasmtime::{Config, Engine};
 
@@ -41,6 +39,7 @@ pub fn config_for(target: &str) -> wasmtime::Result<Config> {
     config.wasm_simd(true);
     // The results of relaxed instructions depend on the machine.
     config.wasm_relaxed_simd(false);
+    // Earlier versions of `plugin build` enabled this feature, and their components must still load.
     config.wasm_wide_arithmetic(true);
     config.cranelift_nan_canonicalization(true);
     // Only debuggers and native unwinders need these, and they make up a sixteenth of the code; traps are found by frame pointers.

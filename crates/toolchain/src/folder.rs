@@ -1,8 +1,8 @@
 //! Fills a folder with the components of plugin crates.
 //!
-//! Each crate becomes `<package>.wasm`, and precompiled `<package>.cwasm`. `made.json` tells from which modules, and by which build
-//! of this tool: what is still true is not made again. Files that would not change are not written, so that cargo does not build
-//! the host again.
+//! Each crate becomes the component `<package>.wasm`, its precompiled code `<package>.cwasm`, and, unless a default chain uses
+//! it, the compressed code `<package>.zst`. `made.json` records the inputs, so that only changed plugins are built again.
+//! Unchanged files are not written, so that cargo does not rebuild the host.
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
@@ -12,7 +12,8 @@ use rayon::prelude::*;
 use serde_json::{Value, json};
 use sha2::{Digest as _, Sha256};
 
-use crate::{Arguments, pack};
+use crate::Arguments;
+use crate::compress::{compress, default_plugins};
 
 /// A plugin that was built.
 pub struct Built {
@@ -21,23 +22,31 @@ pub struct Built {
     /// The component.
     pub component: Vec<u8>,
     /// Its code for the target.
-    pub code: Vec<u8>,
+    code: Vec<u8>,
+    /// Whether this run compiled it.
+    is_new: bool,
 }
 
 /// Builds the plugins that the arguments name.
 pub fn fill(arguments: &Arguments) -> Result<(), BuildError> {
     let out = &arguments.out;
-    let guests = arguments
+    let mut guests = arguments
         .manifests
         .iter()
         .map(|manifest| guest::find(manifest))
         .collect::<Result<Vec<_>, _>>()?;
+    // The crates of built-in plugins mostly assemble JSON. The cryptography is in their dependencies.
+    for guest in &mut guests {
+        guest.optimize_for_size = true;
+    }
     let modules = guest::build(&guests, None)?;
     std::fs::create_dir_all(out).map_err(fault_at(out))?;
     let stamp = out.join("made.json");
     let old = Made::read(&stamp);
     let tool = digest_of_this_program()?;
-    let is_same_tool = old.tool == tool && old.target == arguments.target;
+    let is_same_tool = old.tool == tool
+        && old.target == arguments.target
+        && old.is_release == arguments.is_release;
     let made: Vec<(Built, String)> = guests
         .par_iter()
         .zip(&modules)
@@ -59,10 +68,11 @@ pub fn fill(arguments: &Arguments) -> Result<(), BuildError> {
         .collect();
     let built: Vec<Built> = made.into_iter().map(|(built, _)| built).collect();
     remove_others(out, &built)?;
-    pack::pack(out, arguments.is_release, &built)?;
+    write_compressed(out, arguments.is_release, &built)?;
     let made = Made {
         tool,
         target: arguments.target.clone(),
+        is_release: arguments.is_release,
         plugins,
     };
     // Written last: after an interrupted build all is made again.
@@ -76,6 +86,7 @@ fn stored(out: &Path, name: &str) -> Option<Built> {
         name: name.to_owned(),
         component: std::fs::read(out.join(format!("{name}.wasm"))).ok()?,
         code: std::fs::read(out.join(format!("{name}.cwasm"))).ok()?,
+        is_new: false,
     })
 }
 
@@ -87,6 +98,24 @@ fn make(out: &Path, name: &str, module: &[u8], target: &str) -> Result<Built, Bu
         name: name.to_owned(),
         component,
         code,
+        is_new: true,
+    })
+}
+
+/// Writes `<package>.zst` for each plugin that a default chain does not use, and removes it for the others.
+fn write_compressed(out: &Path, is_release: bool, built: &[Built]) -> Result<(), BuildError> {
+    let defaults = default_plugins(built);
+    built.par_iter().try_for_each(|plugin| {
+        let path = out.join(format!("{}.zst", plugin.name));
+        if defaults.contains(&plugin.name) {
+            if path.exists() {
+                std::fs::remove_file(&path).map_err(fault_at(&path))?;
+            }
+        } else if plugin.is_new || !path.exists() {
+            let compressed = compress(&plugin.code, is_release).map_err(fault_at(&path))?;
+            write_if_changed(&path, &compressed)?;
+        }
+        Ok(())
     })
 }
 
@@ -96,7 +125,7 @@ fn remove_others(out: &Path, built: &[Built]) -> Result<(), BuildError> {
         let path = entry.map_err(fault_at(out))?.path();
         let is_code = path
             .extension()
-            .is_some_and(|it| it == "wasm" || it == "cwasm");
+            .is_some_and(|it| it == "wasm" || it == "cwasm" || it == "zst");
         let name = path.file_stem().unwrap_or_default();
         if is_code && !built.iter().any(|plugin| name == plugin.name.as_str()) {
             std::fs::remove_file(&path).map_err(fault_at(&path))?;
@@ -111,6 +140,7 @@ struct Made {
     /// Digest of the program that made them.
     tool: String,
     target: String,
+    is_release: bool,
     /// Digest of the module of each plugin.
     plugins: BTreeMap<String, String>,
 }
@@ -126,6 +156,7 @@ impl Made {
         Self {
             tool: tree.get("tool").map(text).unwrap_or_default(),
             target: tree.get("target").map(text).unwrap_or_default(),
+            is_release: tree.get("release") == Some(&Value::Bool(true)),
             plugins: plugins
                 .into_iter()
                 .flatten()
@@ -135,7 +166,13 @@ impl Made {
     }
 
     fn to_json(&self) -> String {
-        json!({"tool": self.tool, "target": self.target, "plugins": self.plugins}).to_string()
+        json!({
+            "tool": self.tool,
+            "target": self.target,
+            "release": self.is_release,
+            "plugins": self.plugins,
+        })
+        .to_string()
     }
 }
 
@@ -155,7 +192,7 @@ fn read(path: &PathBuf) -> Result<Vec<u8>, BuildError> {
 }
 
 /// Writes a file if its content changed.
-pub fn write_if_changed(path: &Path, bytes: &[u8]) -> Result<(), BuildError> {
+fn write_if_changed(path: &Path, bytes: &[u8]) -> Result<(), BuildError> {
     if std::fs::read(path).is_ok_and(|old| old == bytes) {
         return Ok(());
     }

@@ -2,23 +2,19 @@
 //!
 //! The target comes from rustup, or from Debian's `rustc-web` with the standard library built from source.
 
-use std::io::{self, BufRead, BufReader, IsTerminal as _, Write};
 use std::path::{Path, PathBuf};
-use std::process::{Command, ExitStatus, Stdio};
+use std::process::Command;
 
 use cargo_metadata::{CrateType, MetadataCommand};
 
 use crate::BuildError;
-use crate::misplaced;
 
 /// The target triple of guests.
 pub const TRIPLE: &str = "wasm32-unknown-unknown";
 
-/// A feature of WebAssembly that multiplies 64 by 64 bits in one instruction: cryptography takes half the time with it.
-/// LLVM and wasmtime support it; rustc accepts it with a warning that it is unstable.
-const WIDE_ARITHMETIC: &str = "wide-arithmetic";
-/// The beginning of that warning.
-const UNSTABLE_FEATURE_WARNING: &str = "warning: unstable feature specified for `-Ctarget-feature`";
+/// Selects 32-bit limbs in the `RustCrypto` curves. Their default for WebAssembly is 64 bits, but stable WebAssembly has no
+/// 128-bit product, so each multiplication of two such limbs would be a function call.
+const LIMB_SIZE: &str = r#"--cfg=cpubits="32""#;
 
 /// A plugin crate that was found.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -37,6 +33,8 @@ pub struct Guest {
     pub sdk: Option<PathBuf>,
     /// Whether the library is also one for Rust, such as for its tests.
     pub is_rust_library: bool,
+    /// Whether to optimize this crate for size, which also compiles faster. Its dependencies are always optimized for speed.
+    pub optimize_for_size: bool,
 }
 
 /// Finds the package of `manifest` (a Cargo.toml, or the folder of one) and its library.
@@ -79,6 +77,7 @@ pub fn find(manifest: &Path) -> Result<Guest, BuildError> {
         target: metadata.target_directory.into_std_path_buf(),
         root: metadata.workspace_root.into_std_path_buf(),
         is_rust_library: library.crate_types.len() > 1,
+        optimize_for_size: false,
         sdk: package
             .dependencies
             .iter()
@@ -88,38 +87,14 @@ pub fn find(manifest: &Path) -> Result<Guest, BuildError> {
     })
 }
 
-/// Builds guests that share a workspace, in one run of cargo, and returns the path of each module. A module with the compiler
-/// bug that [`misplaced`] describes is built again without wide arithmetic, which avoids the bug.
+/// Builds guests that share a workspace, in one run of cargo, and returns the path of each module.
 pub fn build(guests: &[Guest], target: Option<&Path>) -> Result<Vec<PathBuf>, BuildError> {
     let Some(first) = guests.first() else {
         return Ok(Vec::new());
     };
     let target = target.map_or_else(|| first.target.join("guests"), Path::to_path_buf);
-    compile(guests, first, &target, true)?;
-    let mut again = Vec::new();
-    for guest in guests {
-        let module = module(guest, &target);
-        let bytes = std::fs::read(&module).map_err(|source| BuildError::File {
-            path: module,
-            source,
-        })?;
-        if misplaced::find(&guest.package, &bytes)?.is_some() {
-            again.push(guest.clone());
-        }
-    }
-    let plain = target.with_extension("plain");
-    compile(&again, first, &plain, false)?;
-    let place = |guest: &Guest| {
-        if again.contains(guest) {
-            &plain
-        } else {
-            &target
-        }
-    };
-    Ok(guests
-        .iter()
-        .map(|guest| module(guest, place(guest)))
-        .collect())
+    compile(guests, first, &target)?;
+    Ok(guests.iter().map(|guest| module(guest, &target)).collect())
 }
 
 /// Where cargo puts the module of a guest.
@@ -128,11 +103,8 @@ fn module(guest: &Guest, target: &Path) -> PathBuf {
     target.join(TRIPLE).join("release").join(file)
 }
 
-/// Has cargo compile guests, with wide arithmetic or without.
-fn compile(guests: &[Guest], first: &Guest, target: &Path, wide: bool) -> Result<(), BuildError> {
-    if guests.is_empty() {
-        return Ok(());
-    }
+/// Runs cargo in the workspace of `first`. Its messages go to stderr.
+fn compile(guests: &[Guest], first: &Guest, target: &Path) -> Result<(), BuildError> {
     let mut cargo = cargo_for_wasm()?;
     cargo
         .arg("build")
@@ -147,13 +119,16 @@ fn compile(guests: &[Guest], first: &Guest, target: &Path, wide: bool) -> Result
         .arg(target);
     for guest in guests {
         cargo.arg("--package").arg(&guest.package);
+        if guest.optimize_for_size {
+            let setting = format!("profile.release.package.{}.opt-level='s'", guest.package);
+            cargo.arg("--config").arg(setting);
+        }
     }
-    // Of a library that is also one for Rust cargo makes no link-time optimization, and the dependencies would be compiled for
-    // it in vain.
-    let is_in_vain = guests.iter().any(|guest| guest.is_rust_library);
+    // Cargo skips link-time optimization for a library that is also an rlib, but would still prepare the dependencies for it.
+    let skips_lto = guests.iter().any(|guest| guest.is_rust_library);
     for (name, value) in [
         ("OPT_LEVEL", "3"),
-        ("LTO", if is_in_vain { "false" } else { "fat" }),
+        ("LTO", if skips_lto { "false" } else { "fat" }),
         ("CODEGEN_UNITS", "1"),
         ("PANIC", "abort"),
         ("STRIP", "symbols"),
@@ -169,13 +144,13 @@ fn compile(guests: &[Guest], first: &Guest, target: &Path, wide: bool) -> Result
     ] {
         cargo.env_remove(name);
     }
-    cargo.env("CARGO_ENCODED_RUSTFLAGS", rustflags(first, wide));
+    cargo.env("CARGO_ENCODED_RUSTFLAGS", rustflags(first));
     let what = guests
         .iter()
         .map(|guest| guest.package.as_str())
         .collect::<Vec<_>>()
         .join(", ");
-    let status = run(&mut cargo).map_err(|source| BuildError::File {
+    let status = cargo.status().map_err(|source| BuildError::File {
         path: PathBuf::from("cargo"),
         source,
     })?;
@@ -188,54 +163,10 @@ fn compile(guests: &[Guest], first: &Guest, target: &Path, wide: bool) -> Result
     Ok(())
 }
 
-/// Runs cargo and copies its messages to stderr, without rustc's warning about [`WIDE_ARITHMETIC`] for each crate.
-fn run(cargo: &mut Command) -> io::Result<ExitStatus> {
-    if io::stderr().is_terminal() {
-        cargo.arg("--color=always");
-    }
-    let mut running = cargo.stderr(Stdio::piped()).spawn()?;
-    if let Some(said) = running.stderr.take() {
-        copy_without_warning(BufReader::new(said), &mut io::stderr().lock())?;
-    }
-    running.wait()
-}
-
-/// Copies lines, without the warning about the unstable feature (up to the empty line after it) and the line that counts it.
-fn copy_without_warning(said: impl BufRead, to: &mut impl Write) -> io::Result<()> {
-    let mut skipping = false;
-    for line in said.split(b'\n') {
-        let line = line?;
-        let text = without_colours(&line);
-        let counted = text.starts_with("warning: `") && text.contains("(lib) generated 1 warning");
-        if skipping || counted || text.starts_with(UNSTABLE_FEATURE_WARNING) {
-            skipping = !counted && !text.trim().is_empty();
-            continue;
-        }
-        to.write_all(&line)?;
-        to.write_all(b"\n")?;
-    }
-    Ok(())
-}
-
-/// A line without its colours.
-fn without_colours(line: &[u8]) -> String {
-    let text = String::from_utf8_lossy(line);
-    let mut out = String::new();
-    let mut rest = &*text;
-    while let Some((before, after)) = rest.split_once('\u{1b}') {
-        out.push_str(before);
-        rest = after.split_once('m').map_or("", |(_, after)| after);
-    }
-    out + rest
-}
-
 /// Flags of rustc for guests, in the format of `CARGO_ENCODED_RUSTFLAGS`. They remove the paths of this machine from the module,
 /// so that the digest of a plugin does not depend on where it was checked out.
-fn rustflags(guest: &Guest, wide: bool) -> String {
-    let mut rustflags: Vec<String> = wide
-        .then(|| format!("-Ctarget-feature=+{WIDE_ARITHMETIC}"))
-        .into_iter()
-        .collect();
+fn rustflags(guest: &Guest) -> String {
+    let mut rustflags = vec![LIMB_SIZE.to_owned()];
     let mut remap = |folder: &Path, name: &str| {
         rustflags.push(format!("--remap-path-prefix={}={name}", folder.display()));
     };
@@ -298,21 +229,4 @@ fn output(program: &str, args: &[&str]) -> Option<String> {
         .status
         .success()
         .then(|| String::from_utf8_lossy(&output.stdout).trim().to_owned())
-}
-
-#[cfg(test)]
-#[allow(clippy::unwrap_used)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn only_the_remark_on_the_feature_is_kept_back() {
-        let said = "   Compiling one v1.0.0\n\u{1b}[33mwarning\u{1b}[0m: unstable feature specified for `-Ctarget-feature`: `wide-arithmetic`\n  |\n  = note: its behavior can change\n\nwarning: `one` (lib) generated 1 warning (1 duplicate)\nwarning: unused variable: `x`\n --> src/lib.rs:1:1\n\nwarning: `two` (lib) generated 2 warnings\n";
-        let mut out = Vec::new();
-        copy_without_warning(said.as_bytes(), &mut out).unwrap();
-        assert_eq!(
-            String::from_utf8(out).unwrap(),
-            "   Compiling one v1.0.0\nwarning: unused variable: `x`\n --> src/lib.rs:1:1\n\nwarning: `two` (lib) generated 2 warnings\n"
-        );
-    }
 }

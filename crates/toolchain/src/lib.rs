@@ -9,7 +9,6 @@ pub mod component;
 pub mod engine;
 pub mod guest;
 pub mod guest_panic;
-pub mod misplaced;
 pub mod section;
 pub mod warm;
 
@@ -61,14 +60,6 @@ pub enum BuildError {
         what: String,
         /// How cargo ended.
         status: String,
-    },
-    /// The compiler's output is not a valid WebAssembly module.
-    #[error("cannot read the WebAssembly module of {package}: {why}")]
-    Module {
-        /// The plugin.
-        package: String,
-        /// What is wrong with it.
-        why: String,
     },
     /// The module has nothing of the contract: in Rust, nothing exports the plugin.
     #[error(

@@ -1,7 +1,7 @@
 //! `chain-plugin [--release] [--target TRIPLE] OUT MANIFEST...`: builds plugin crates into a folder, for the host to embed.
 
+mod compress;
 mod folder;
-mod pack;
 
 use std::ffi::OsString;
 use std::path::PathBuf;

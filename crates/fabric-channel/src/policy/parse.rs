@@ -128,7 +128,6 @@ impl<'a> Parser<'a> {
             Threshold::Given(_) => {
                 let quote = self.quote();
                 let digits = self.run(|c| c.is_ascii_digit() || c == '-');
-                // Not parsed as an i64, which would trigger the compiler bug described in `misplaced` of the crate `toolchain`.
                 let n: i32 = digits.parse().map_err(|_| self.fault("a number"))?;
                 if quote.is_some_and(|quote| !self.take(quote)) {
                     return Err(self.fault("a closing quote"));

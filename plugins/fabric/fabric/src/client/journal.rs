@@ -71,11 +71,8 @@ impl StartedCall {
     }
 
     pub(super) fn age_ms(&self, now_ms: u64) -> i64 {
-        // Bounded first: a multiplication that looks for overflow would have the whole plugin compiled a second time, see
-        // `misplaced` of the builder of plugins.
-        const MOST: i64 = i64::MAX / 1000;
         let now = i64::try_from(now_ms).unwrap_or(i64::MAX);
-        now.saturating_sub(self.seconds.clamp(-MOST, MOST) * 1000)
+        now.saturating_sub(self.seconds.saturating_mul(1000))
     }
 }
 

@@ -1,23 +1,14 @@
 //! The contract grows, and never breaks what was built for 1.0.0; `docs/reference/contract.md` has its functions.
 
-#![allow(
-    missing_docs,
-    clippy::unwrap_used,
-    clippy::expect_used,
-    clippy::indexing_slicing,
-    clippy::panic
-)]
-
-#[path = "../../../tests/support/generated.rs"]
-mod generated;
-
 use std::collections::BTreeMap;
 
 use chain_plugin_toolchain::CONTRACT;
 use wit_parser::{Function, Handle, Interface, Resolve, Type, TypeDefKind, TypeId, TypeOwner};
 
+use crate::generated;
+
 /// The contract as plugins of version 1.0.0 know it.
-const FIRST: &str = include_str!("../../../tests/fixtures/contract-1.0.0.wit");
+const FIRST: &str = include_str!("../../../../tests/fixtures/contract-1.0.0.wit");
 
 /// The only interface that the host gives to plugins. Old plugins do not miss what it gets later.
 const IMPORTED: &str = "host";

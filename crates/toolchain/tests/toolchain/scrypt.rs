@@ -1,11 +1,9 @@
 //! scrypt as guests run it, in vectors under the engine of the host, derives what the RFC and the library say.
 
-#![allow(clippy::unwrap_used, clippy::indexing_slicing)]
-
 use std::path::Path;
 
-use chain_plugin_toolchain::{engine, guest, misplaced};
-use wasmparser::{Operator, Parser, Payload};
+use chain_plugin_toolchain::{engine, guest};
+use wasmparser::{Operator, Parser, Payload, Validator, WasmFeatures};
 use wasmtime::{Instance, Memory, Module, Store, TypedFunc};
 
 struct Guest {
@@ -22,8 +20,10 @@ impl Guest {
         let found = guest::find(&manifest).unwrap();
         let built = guest::build(&[found], None).unwrap();
         let code = std::fs::read(&built[0]).unwrap();
-        assert_eq!(misplaced::find("scrypt-guest", &code).unwrap(), None);
         assert_eq!(shuffles(&code), 0, "each is a call on the baseline CPU");
+        Validator::new_with_features(WasmFeatures::WASM2)
+            .validate_all(&code)
+            .expect("guests use only stable WebAssembly features");
         let engine = engine::engine().unwrap();
         let module = Module::new(&engine, &code).unwrap();
         let mut store = Store::new(&engine, ());

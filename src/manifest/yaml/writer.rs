@@ -1,7 +1,8 @@
-//! One value as a YAML document.
+//! Writes a JSON value as a YAML document.
 //!
-//! Maps, lists, blocks and the words that surely need no quotes are written here: they are nearly all of a manifest, and a
-//! general writer looks at each of their letters many times. How any other scalar is written is for `serde_saphyr` to say.
+//! Maps, lists, literal blocks and strings that never need quotes are written here, because they make up nearly all of a manifest
+//! and a general serializer scans each string many times. `serde_saphyr` writes every other scalar. The tests are in the parent
+//! module.
 
 use serde::Serialize;
 use serde_json::Value;

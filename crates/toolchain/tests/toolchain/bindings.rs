@@ -1,8 +1,6 @@
 //! The SDK's bindings are what wit-bindgen makes of the contract. They are kept as source, since the generator takes longer to
 //! compile than most plugins, and every author would compile it. `BLESS=1` writes them anew.
 
-#![allow(clippy::unwrap_used)]
-
 use std::path::Path;
 
 use wit_bindgen_core::{Files, WorldGenerator as _};

@@ -1,13 +1,11 @@
 //! A component that another tool built becomes a plugin, if it fits the contract.
 
-#![allow(clippy::unwrap_used)]
-
 use chain_plugin_toolchain::{component, section};
 
 /// A small guest, as the compiler of some language could have made it.
 fn module() -> Vec<u8> {
-    let common = include_str!("../../../tests/fixtures/hostile/common.wat");
-    let guest = include_str!("../../../tests/fixtures/hostile/good.wat");
+    let common = include_str!("../../../../tests/fixtures/hostile/common.wat");
+    let guest = include_str!("../../../../tests/fixtures/hostile/good.wat");
     wat::parse_str(guest.replace("(;common;)", common)).unwrap()
 }
 

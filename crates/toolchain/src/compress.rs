@@ -1,0 +1,47 @@
+//! Compresses the precompiled code of plugins with zstd, one file per plugin.
+//!
+//! The plugins of a default chain stay uncompressed, so the host runs them directly from its executable.
+
+use std::io;
+
+use chain_plugin_toolchain::section;
+use serde_json::Value;
+
+use crate::folder::Built;
+
+/// The zstd level for release builds. It takes about half a minute for all plugins.
+const RELEASE_LEVEL: i32 = 19;
+/// The zstd level for debug builds. It takes less than a second, which is less than linking uncompressed code would take.
+const DEBUG_LEVEL: i32 = 1;
+
+/// Compresses `code` into one zstd frame with a checksum.
+pub fn compress(code: &[u8], is_release: bool) -> io::Result<Vec<u8>> {
+    let level = if is_release {
+        RELEASE_LEVEL
+    } else {
+        DEBUG_LEVEL
+    };
+    let mut compressor = zstd::bulk::Compressor::new(level)?;
+    compressor.include_checksum(true)?;
+    compressor.compress(code)
+}
+
+/// The names of the plugins of a default chain: the first stack by name, and the default plugin of each role in its default
+/// release.
+pub fn default_plugins(plugins: &[Built]) -> Vec<String> {
+    let stacks = plugins.iter().filter_map(|plugin| {
+        let json = section::read(&plugin.component, section::DESCRIPTOR).ok()??;
+        let descriptor: Value = serde_json::from_slice(json).ok()?;
+        let release = descriptor.get("defaultRelease")?.as_str()?;
+        let roles = descriptor.get("releases")?.get(release)?.get("roles")?;
+        Some((&plugin.name, roles.as_array()?.clone()))
+    });
+    let Some((stack, roles)) = stacks.min_by_key(|(name, _)| *name) else {
+        return Vec::new();
+    };
+    roles
+        .iter()
+        .filter_map(|role| Some(role.get("default")?.as_str()?.to_owned()))
+        .chain([stack.clone()])
+        .collect()
+}
