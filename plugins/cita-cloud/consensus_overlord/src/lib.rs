@@ -13,7 +13,9 @@
     )
 )]
 
-use bls12_381::{G1Affine, Scalar};
+mod base_point;
+
+use bls12_381::Scalar;
 use chain_plugin_sdk::async_operation::AsyncOperation;
 use chain_plugin_sdk::descriptor::{Descriptor, KeptSpec, Phase, Port, SecretRequest};
 use chain_plugin_sdk::serde_json::json;
@@ -82,6 +84,10 @@ impl Plugin for Consensus {
                 "consensus_overlord",
             )
         }
+    }
+
+    fn warm() {
+        base_point::warm();
     }
 
     fn open(_topology: Topology) -> Result<Self, Diagnostics> {
@@ -153,7 +159,7 @@ fn validator_address(scalar: &[u8; 32]) -> Option<String> {
     let mut little_endian = *scalar;
     little_endian.reverse();
     let scalar = Option::<Scalar>::from(Scalar::from_bytes(&little_endian))?;
-    let point = G1Affine::from(G1Affine::generator() * scalar);
+    let point = base_point::multiply(&scalar);
     Some(hex::encode(point.to_compressed()))
 }
 
