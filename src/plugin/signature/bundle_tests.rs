@@ -1,4 +1,4 @@
-//! Tests with bundles that the real cosign created. `tests/fixtures/signatures/README.md` describes their origin.
+//! Tests with bundles that real Sigstore clients created. `tests/fixtures/signatures/README.md` describes their origin.
 
 use std::path::{Path, PathBuf};
 
@@ -15,6 +15,7 @@ const FORMATS: [(&str, &str); 3] = [
     ("referrer", "manifest.json"),
 ];
 const ENTRIES: &str = "/verificationMaterial/tlogEntries";
+const TIMESTAMPS: &str = "/verificationMaterial/timestampVerificationData/rfc3161Timestamps";
 
 fn path(name: &str) -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR"))
@@ -38,14 +39,54 @@ fn identity(name: &str) -> CertificateIdentity {
     CertificateIdentity::named(name, "https://accounts.example").unwrap()
 }
 
+fn load_root(root: &Value) -> Result<TrustedRoot, SigstoreError> {
+    let file = tempfile::NamedTempFile::new().unwrap();
+    std::fs::write(&file, root.to_string()).unwrap();
+    TrustedRoot::read(Some(file.path()))
+}
+
+/// Verifies the Rekor 2 bundle, after `edit` has changed the bundle and the trusted root.
+fn verify_rekor2(edit: impl FnOnce(&mut Value, &mut Value)) -> Result<(), SigstoreError> {
+    let mut bundle = read_json("rekor2/staging-rekor-v2.txt.sigstore.json");
+    let mut root = read_json("rekor2/trusted_root.json");
+    edit(&mut bundle, &mut root);
+    let blob = read("rekor2/staging-rekor-v2.txt");
+    Bundle::parse(&bundle.to_string())?.verify(
+        blob.as_bytes(),
+        &rekor2_signer(),
+        &load_root(&root)?,
+    )
+}
+
+fn rekor2_signer() -> CertificateIdentity {
+    CertificateIdentity::like(r"^j.*@goto\.fi$", "https://github.com/login/oauth").unwrap()
+}
+
+fn timestamps(bundle: &mut Value) -> &mut Vec<Value> {
+    bundle
+        .pointer_mut(TIMESTAMPS)
+        .unwrap()
+        .as_array_mut()
+        .unwrap()
+}
+
+/// Returns a timestamp that the public instance issued for another signature.
+fn unrelated_timestamp() -> Value {
+    timestamps(&mut read_json("public-good/cosign-v3-blob.sigstore.json")).remove(0)
+}
+
+#[track_caller]
+fn assert_rejected(result: Result<(), SigstoreError>, reason: &str) {
+    let error = result.unwrap_err().to_string();
+    assert!(error.contains(reason), "{error}");
+}
+
 /// Verifies the bundle from the public Sigstore instance, after `edit` has changed the bundle and the trusted root.
 fn verify_public(edit: impl FnOnce(&mut Value, &mut Value)) -> Result<(), SigstoreError> {
     let mut bundle = read_json("public-good/cosign-v3-blob.sigstore.json");
     let mut root = read_json("public-good/trusted_root.json");
     edit(&mut bundle, &mut root);
-    let file = tempfile::NamedTempFile::new().unwrap();
-    std::fs::write(&file, root.to_string()).unwrap();
-    let root = TrustedRoot::read(Some(file.path()))?;
+    let root = load_root(&root)?;
     let signer =
         CertificateIdentity::like(r"^w\..*@gmail\.com$", "https://github.com/login/oauth")?;
     let blob = read("public-good/cosign-v3-blob.txt");
@@ -164,6 +205,108 @@ fn the_signing_time_comes_from_one_valid_log_entry() {
         entries.as_array_mut().unwrap().push(valid);
     });
     result.unwrap();
+}
+
+#[test]
+fn a_rekor2_bundle_verifies_only_for_its_content_and_identity() {
+    let bundle = Bundle::parse(&read("rekor2/staging-rekor-v2.txt.sigstore.json")).unwrap();
+    let (blob, root) = (read("rekor2/staging-rekor-v2.txt"), trusted_root("rekor2"));
+    bundle
+        .verify(blob.as_bytes(), &rekor2_signer(), &root)
+        .unwrap();
+    let result = bundle.verify(b"other", &rekor2_signer(), &root);
+    assert_rejected(result, "the signature does not match the file");
+    let other = CertificateIdentity::named("bob@acme.example", "https://github.com/login/oauth");
+    let result = bundle.verify(blob.as_bytes(), &other.unwrap(), &root);
+    assert_rejected(result, "it is signed by");
+}
+
+#[test]
+fn a_rekor2_bundle_needs_a_trusted_timestamp_for_its_signature() {
+    let result = verify_rekor2(|bundle, _| {
+        timestamps(bundle).clear();
+        // This time is within the validity of the certificate, but the log does not sign it.
+        entry(bundle)["integratedTime"] = json!("1749470300");
+    });
+    assert_rejected(result, "Rekor 2 log entry, but no RFC 3161 timestamp");
+
+    let untrusted = "no valid RFC 3161 timestamp from a timestamp authority";
+    let public = read_json("public-good/trusted_root.json")["timestampAuthorities"].take();
+    let mut retired = read_json("rekor2/trusted_root.json")["timestampAuthorities"].take();
+    retired[0]["validFor"]["end"] = json!("2025-06-01T00:00:00Z");
+    for authorities in [json!([]), public.clone(), retired] {
+        let result = verify_rekor2(|_, root| root["timestampAuthorities"] = authorities);
+        assert_rejected(result, untrusted);
+    }
+    let result = verify_rekor2(|bundle, root| {
+        *timestamps(bundle) = vec![unrelated_timestamp()];
+        root["timestampAuthorities"] = public;
+    });
+    assert_rejected(result, untrusted);
+}
+
+#[test]
+fn one_of_the_first_four_timestamps_must_be_valid() {
+    let verify_after = |count: usize| {
+        verify_rekor2(|bundle, _| {
+            let list = timestamps(bundle);
+            list.extend(vec![unrelated_timestamp(); count]);
+            list.reverse();
+        })
+    };
+    verify_after(3).unwrap();
+    assert_rejected(verify_after(4), "no valid RFC 3161 timestamp");
+}
+
+#[test]
+fn a_rekor2_entry_needs_a_log_that_is_trusted_at_the_signing_time() {
+    let unknown = "does not trust at the signing time";
+    for (pointer, value, reason) in [
+        (
+            "/tlogs/1/publicKey/validFor/end",
+            json!("2025-06-01T00:00:00Z"),
+            unknown,
+        ),
+        (
+            "/tlogs/1/publicKey/validFor/start",
+            json!("2025-07-01T00:00:00Z"),
+            unknown,
+        ),
+        ("/tlogs/1/logId", Value::Null, unknown),
+        (
+            "/tlogs/1/baseUrl",
+            json!("https://log.example"),
+            "`baseUrl`",
+        ),
+    ] {
+        let result = verify_rekor2(|_, root| *root.pointer_mut(pointer).unwrap() = value);
+        assert_rejected(result, reason);
+    }
+    let result = verify_rekor2(|bundle, _| entry(bundle)["logIndex"] = json!("1"));
+    assert_rejected(result, "inclusion proof");
+}
+
+#[test]
+fn rekor1_does_not_depend_on_timestamp_authorities_log_ids_or_urls() {
+    let other = read_json("rekor2/trusted_root.json");
+    for (pointer, value) in [
+        (
+            "/timestampAuthorities",
+            other["timestampAuthorities"].clone(),
+        ),
+        ("/timestampAuthorities", Value::Null),
+        ("/timestampAuthorities/0", json!({})),
+        ("/timestampAuthorities/0/certChain/certificates", json!([])),
+        (
+            "/timestampAuthorities/0/certChain/certificates/0/rawBytes",
+            json!("AQ=="),
+        ),
+        ("/tlogs/0/logId", other["tlogs"][0]["logId"].clone()),
+        ("/tlogs/0/logId/keyId", json!("AQ==")),
+        ("/tlogs/0/baseUrl", Value::Null),
+    ] {
+        verify_public(|_, root| *root.pointer_mut(pointer).unwrap() = value).unwrap();
+    }
 }
 
 #[test]

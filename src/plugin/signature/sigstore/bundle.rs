@@ -8,24 +8,27 @@ use serde_json::{Value, json};
 use sigstore_verify::VerificationPolicy;
 use sigstore_verify::crypto::parse_certificate_info;
 use sigstore_verify::types::{
-    self, CertificateContent, DerCertificate, LogKeyId, MediaType, SignatureContent,
-    TransparencyLogEntry, VerificationMaterial, VerificationMaterialContent,
+    self, CertificateContent, DerCertificate, KindVersion, LogKeyId, MediaType, Rfc3161Timestamp,
+    SignatureContent, TransparencyLogEntry, VerificationMaterial, VerificationMaterialContent,
 };
 
-use super::{CertificateIdentity, SigstoreError, TrustedRoot, statement};
+use super::{CertificateIdentity, SigstoreError, TrustedRoot, statement, timestamp};
 use crate::plugin::signature::cosign::ArtefactSignature;
 use crate::plugin::signature::decode;
 
 /// The maximum number of log entries that are checked in one bundle.
 const MAX_ENTRIES: usize = 8;
+/// The maximum number of RFC 3161 timestamps that are checked in one bundle.
+const MAX_TIMESTAMPS: usize = 4;
 
-/// A keyless signature with its certificate and transparency log entries.
+/// A keyless signature with its certificate, transparency log entries and RFC 3161 timestamps.
 #[derive(Debug, Clone, PartialEq)]
 pub struct Bundle {
     version: MediaType,
     certificate: DerCertificate,
     content: SignatureContent,
     entries: Vec<TransparencyLogEntry>,
+    timestamps: Vec<Rfc3161Timestamp>,
 }
 
 /// The output of `cosign sign-blob --bundle` without `--new-bundle-format`.
@@ -126,13 +129,15 @@ impl Bundle {
         }))
     }
 
-    /// Keeps only the parts that count. Intermediate certificates must come from the trusted root, and the signing time must come
-    /// from the log, so the certificate chain and the RFC 3161 timestamps of the bundle are dropped.
+    /// Drops the certificate chain of the bundle, because intermediate certificates must come from the trusted root.
     fn from_document(document: &Value) -> Result<Self, SigstoreError> {
         let bundle = types::Bundle::deserialize(document).map_err(SigstoreError::bundle)?;
         let certificate = bundle.signing_certificate().cloned();
         let certificate = certificate.ok_or(SigstoreError::ByKey)?;
-        let mut entries = bundle.verification_material.tlog_entries;
+        let material = bundle.verification_material;
+        let mut timestamps = material.timestamp_verification_data.rfc3161_timestamps;
+        timestamps.truncate(MAX_TIMESTAMPS);
+        let mut entries = material.tlog_entries;
         entries.truncate(MAX_ENTRIES);
         for entry in &mut entries {
             // Version 0.1 allows a proof without a checkpoint, which proves nothing.
@@ -147,10 +152,11 @@ impl Bundle {
             certificate,
             content: bundle.content,
             entries,
+            timestamps,
         })
     }
 
-    /// Verifies that `identity` signed `bytes`. One valid log entry is enough.
+    /// Verifies that `identity` signed `bytes`. One valid log entry is enough. A Rekor 2 entry also needs one valid timestamp.
     ///
     /// # Errors
     /// The bundle is invalid, is for other bytes, or has another signer.
@@ -168,21 +174,48 @@ impl Bundle {
         let verifier = root.verifier()?;
         // The crate cannot match patterns, so the identity is checked below.
         let policy = VerificationPolicy::any_identity();
+        let verify_with = |entry: &TransparencyLogEntry, token: Option<&Rfc3161Timestamp>| {
+            let result = verifier.verify(bytes, &self.with_only(entry, token), &policy);
+            let explain = |error| SigstoreError::explain(error, &certificate, entry, root.path());
+            let outcome = result.map_err(explain)?;
+            let mut times = outcome.verified_timestamps().iter();
+            times.try_for_each(|time| {
+                root.check_log(&entry.log_id.key_id, timestamp(time.as_second()))
+            })
+        };
         let results = self.entries.iter().map(|entry| {
-            let result = verifier.verify(bytes, &self.with_only(entry), &policy);
-            result.map_err(|error| SigstoreError::explain(error, &certificate, entry, root.path()))
+            if entry.kind_version != KindVersion::HashedRekordV002 {
+                // Rekor 1 signs the time itself. The crate would reject an additional timestamp from an unknown authority.
+                return verify_with(entry, None);
+            }
+            let attempts = self
+                .timestamps
+                .iter()
+                .map(|token| verify_with(entry, Some(token)));
+            // Prefer success, then the error of an attempt whose timestamp was valid.
+            let best = attempts.min_by_key(|result| {
+                let is_untrusted = matches!(result, Err(SigstoreError::UntrustedTimestamp { .. }));
+                (result.is_err(), is_untrusted)
+            });
+            best.unwrap_or(Err(SigstoreError::NoTimestamp))
         });
         let result = results.reduce(Result::or);
         result.unwrap_or(Err(SigstoreError::Unlogged))?;
         identity.check(&certificate)
     }
 
-    /// Returns the bundle with a single log entry.
-    fn with_only(&self, entry: &TransparencyLogEntry) -> types::Bundle {
+    /// Returns the bundle with a single log entry and at most one timestamp.
+    fn with_only(
+        &self,
+        entry: &TransparencyLogEntry,
+        token: Option<&Rfc3161Timestamp>,
+    ) -> types::Bundle {
         let certificate = CertificateContent::new(self.certificate.clone());
         let material =
             VerificationMaterial::new(VerificationMaterialContent::Certificate(certificate));
-        let material = material.with_tlog_entries(vec![entry.clone()]);
+        let mut material = material.with_tlog_entries(vec![entry.clone()]);
+        material.timestamp_verification_data.rfc3161_timestamps =
+            token.into_iter().cloned().collect();
         types::Bundle::new(self.version, material, self.content.clone())
     }
 }

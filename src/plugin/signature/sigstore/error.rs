@@ -4,7 +4,7 @@ use std::path::{Path, PathBuf};
 
 use jiff::Timestamp;
 use sigstore_verify::crypto::CertificateInfo;
-use sigstore_verify::types::TransparencyLogEntry;
+use sigstore_verify::types::{KindVersion, TransparencyLogEntry};
 use sigstore_verify::{CertificateError, Error, TimestampError, TransparencyLogError, bundle};
 
 use super::timestamp;
@@ -84,12 +84,30 @@ pub enum SigstoreError {
          with cosign, with the transparency log enabled"
     )]
     Unlogged,
-    /// The time of the signature is only said by a timestamp authority, if at all.
+    /// A Rekor 1 entry does not prove the signing time.
     #[error(
-        "the bundle has no signed entry timestamp; an RFC 3161 timestamp alone, as used with Rekor 2, is not \
-         supported\nhint: ask the publisher to sign again with the default services of cosign (Rekor 1)"
+        "the bundle has no signed entry timestamp to prove the signing time\nhint: the bundle is incomplete; get it from \
+         the publisher again"
     )]
     NoTime,
+    /// A bundle with a Rekor 2 entry has no RFC 3161 timestamp.
+    #[error(
+        "the bundle has a Rekor 2 log entry, but no RFC 3161 timestamp to prove the signing time\nhint: ask the \
+         publisher to sign again with a timestamp authority in the signing config"
+    )]
+    NoTimestamp,
+    /// No RFC 3161 timestamp is both for this signature and from a trusted authority.
+    #[error(
+        "the bundle has no valid RFC 3161 timestamp from a timestamp authority that {root} trusts: {why}\nhint: for a \
+         private Sigstore instance, pass --trusted-root; to update an outdated trusted root, run: {}",
+        renewal(root)
+    )]
+    UntrustedTimestamp {
+        /// Why the timestamp was rejected.
+        why: String,
+        /// The trusted root.
+        root: PathBuf,
+    },
     /// The trusted root does not have the log.
     #[error(
         "the log entry is from transparency log {log}, which {root} does not trust at the signing time\nhint: the \
@@ -115,7 +133,8 @@ pub enum SigstoreError {
     },
     /// The log did not sign the checkpoint.
     #[error(
-        "the checkpoint in the bundle is not signed by the transparency log\nhint: the bundle was modified; get it from the publisher again"
+        "the checkpoint in the bundle is not signed by the transparency log\nhint: the bundle was modified; get it from the \
+         publisher again. For Rekor 2, also check the `baseUrl` of the log in the trusted root"
     )]
     Checkpoint,
     /// The proof leads elsewhere.
@@ -145,18 +164,19 @@ pub enum SigstoreError {
         from: Timestamp,
         /// Until when.
         to: Timestamp,
-        /// When the log took the signature.
+        /// The signing time.
         used: Timestamp,
     },
     /// Nobody whom the trusted root has issued the certificate.
     #[error(
-        "the certificate was not issued by an authority that {root} trusts at the signing time ({used})\nhint: for a \
+        "the certificate was not issued by an authority that {root} trusts at the signing time{}\nhint: for a \
          private Sigstore instance, pass --trusted-root; to update an outdated trusted root, run: {}",
+        used.map(|time| format!(" ({time})")).unwrap_or_default(),
         renewal(root)
     )]
     UnknownAuthority {
-        /// When the certificate was used.
-        used: Timestamp,
+        /// The signing time, if it is known.
+        used: Option<Timestamp>,
         /// The trusted root.
         root: PathBuf,
     },
@@ -208,21 +228,32 @@ impl SigstoreError {
         use {CertificateError as Certificate, TransparencyLogError as Log};
 
         let root = root.to_path_buf();
-        let used = timestamp(entry.integrated_time.unwrap_or_default().as_second());
         match error {
             Error::SignatureInvalid { .. } | Error::ArtifactMismatch { .. } => Self::Changed,
             Error::Timestamp(TimestampError::NoVerifiedTimestamp(_))
             | Error::Bundle(bundle::Error::MissingInclusionPromise(_)) => Self::NoTime,
-            Error::Certificate(Certificate::Expired { .. } | Certificate::NotYetValid { .. }) => {
-                Self::Expired {
-                    from: timestamp(certificate.not_before.as_second()),
-                    to: timestamp(certificate.not_after.as_second()),
-                    used,
-                }
-            }
+            Error::Timestamp(why) => Self::UntrustedTimestamp {
+                why: why.to_string(),
+                root,
+            },
             Error::Certificate(
-                Certificate::ChainInvalid(_) | Certificate::NoValidAuthority { .. },
-            ) => Self::UnknownAuthority { used, root },
+                Certificate::Expired { time, .. } | Certificate::NotYetValid { time, .. },
+            ) => Self::Expired {
+                from: timestamp(certificate.not_before.as_second()),
+                to: timestamp(certificate.not_after.as_second()),
+                used: timestamp(time.as_second()),
+            },
+            Error::Certificate(Certificate::NoValidAuthority { time }) => {
+                let used = Some(timestamp(time.as_second()));
+                Self::UnknownAuthority { used, root }
+            }
+            Error::Certificate(Certificate::ChainInvalid(_)) => {
+                // Rekor 2 does not sign the time in its entries.
+                let is_signed = entry.kind_version != KindVersion::HashedRekordV002;
+                let time = entry.integrated_time.filter(|_| is_signed);
+                let used = time.map(|time| timestamp(time.as_second()));
+                Self::UnknownAuthority { used, root }
+            }
             Error::Certificate(Certificate::SctMissing | Certificate::Sct(_)) => {
                 Self::HiddenCertificate { root }
             }
@@ -239,9 +270,9 @@ impl SigstoreError {
             Error::TransparencyLog(Log::InclusionPromise(_)) => Self::EntryTime,
             Error::TransparencyLog(Log::Checkpoint(_)) => Self::Checkpoint,
             Error::TransparencyLog(Log::EntryMismatch(_)) => Self::OtherEntry,
-            Error::TransparencyLog(Log::IntegratedTimeInFuture { .. }) => {
-                Self::Future { time: used }
-            }
+            Error::TransparencyLog(Log::IntegratedTimeInFuture { time, .. }) => Self::Future {
+                time: timestamp(time.as_second()),
+            },
             other => Self::bundle(other),
         }
     }

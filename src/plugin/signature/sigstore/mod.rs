@@ -1,8 +1,9 @@
 //! Keyless Sigstore signatures, verified offline.
 //!
 //! The user names a [`CertificateIdentity`] instead of a key. The `sigstore-verify` crate checks a [`Bundle`] against a
-//! [`TrustedRoot`]: the signature, the certificate chain, certificate transparency and the Rekor entry. This module adds the policy
-//! (identity patterns and accepted statement types), the legacy formats of cosign, and error messages with hints.
+//! [`TrustedRoot`]: the signature, the certificate chain, certificate transparency, the Rekor entry and the signing time. This
+//! module adds the policy (identity patterns and accepted statement types), the legacy formats of cosign, and error messages
+//! with hints.
 
 mod bundle;
 mod error;

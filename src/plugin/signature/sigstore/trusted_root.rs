@@ -1,9 +1,9 @@
-//! The certificate authorities and transparency logs that keyless signatures rely on, from a file `trusted_root.json`.
+//! The certificate authorities, timestamp authorities and transparency logs for keyless signatures, from a file `trusted_root.json`.
 //!
 //! This program never uses a built-in root and never downloads one. `cosign trusted-root create` downloads and verifies it.
 //!
 //! The file is converted before `sigstore-verify` reads it, because the crate requires fields that cosign 2.6 omits (`baseUrl` and
-//! `uri`), and rejects the whole file if one log has an unsupported or repeated key.
+//! `uri`), and rejects the whole file if one log or timestamp authority is unusable.
 
 use std::collections::BTreeSet;
 use std::io::Read as _;
@@ -13,7 +13,7 @@ use jiff::Timestamp;
 use serde::Deserialize;
 use serde_json::{Value, json};
 use sigstore_verify::crypto::{VerificationKey, parse_certificate_info, sha256};
-use sigstore_verify::types::{DerCertificate, DerPublicKey};
+use sigstore_verify::types::{DerCertificate, DerPublicKey, LogId, LogKeyId, Sha256Hash};
 use sigstore_verify::{Verifier, trust_root};
 
 use super::{SigstoreError, timestamp};
@@ -22,6 +22,7 @@ use crate::plugin::signature::MAX_SIGNATURE_BYTES;
 
 /// The name of the file in the configuration directory.
 const NAME: &str = "trusted_root.json";
+const MEDIA_TYPE: &str = "application/vnd.dev.sigstore.trustedroot+json;version=0.1";
 
 /// Trusted authorities and logs. The default trusts nothing.
 #[derive(Debug, Clone, Default)]
@@ -38,12 +39,20 @@ struct Document {
     certificate_authorities: Vec<Authority>,
     #[serde(default)]
     ctlogs: Vec<Log>,
+    /// Only Rekor 2 needs this list, so a malformed list must not invalidate the file.
+    #[serde(default)]
+    timestamp_authorities: Value,
 }
 
 #[derive(Deserialize)]
 #[serde(rename_all = "camelCase")]
 struct Log {
     public_key: PublicKey,
+    /// Only Rekor 2 needs the ID and the URL, so malformed values are ignored.
+    #[serde(default)]
+    log_id: Value,
+    #[serde(default)]
+    base_url: Value,
 }
 
 #[derive(Deserialize)]
@@ -113,6 +122,24 @@ impl TrustedRoot {
         &self.path
     }
 
+    /// Checks that the key of a log was valid at `time`. The crate does not check this for Rekor 2.
+    pub(super) fn check_log(&self, id: &LogKeyId, time: Timestamp) -> Result<(), SigstoreError> {
+        let mut logs = self.content.iter().flat_map(|content| &content.tlogs);
+        let log = logs.find(|log| log.log_id.key_id == *id);
+        let range = log.and_then(|log| log.public_key.valid_for);
+        let is_valid = range.is_some_and(|range| {
+            let seconds = time.as_second();
+            range.start.as_second() <= seconds
+                && range.end.is_none_or(|end| seconds <= end.as_second())
+        });
+        is_valid
+            .then_some(())
+            .ok_or_else(|| SigstoreError::UnknownLog {
+                log: hex::encode(id.as_bytes()),
+                root: self.path.clone(),
+            })
+    }
+
     /// Returns a verifier that trusts this root.
     pub(super) fn verifier(&self) -> Result<Verifier, SigstoreError> {
         let path = self.path.clone();
@@ -130,35 +157,65 @@ fn convert(json: &[u8]) -> Result<trust_root::TrustedRoot, String> {
     let document: Document = serde_json::from_slice(json).map_err(|error| error.to_string())?;
     let mut authorities = Vec::new();
     for authority in &document.certificate_authorities {
-        let chain = &authority.cert_chain;
-        // The crate treats every certificate of the chain as a trust anchor, and does not check when an anchor expires.
-        let mut certificates = chain.certificates.iter();
-        let validity = certificates.try_fold(authority.valid_for, |validity, certificate| {
-            validity.limited_to(&certificate.raw_bytes)
-        })?;
-        if let Some(range) = validity.range() {
-            authorities.push(json!({"uri": "", "certChain": chain, "validFor": range}));
-        }
+        authorities.extend(convert_authority(authority)?);
     }
+    let listed = document
+        .timestamp_authorities
+        .as_array()
+        .into_iter()
+        .flatten();
+    let timestamp_authorities: Vec<_> = listed.filter_map(convert_timestamp_authority).collect();
     let root = json!({
-        "mediaType": "application/vnd.dev.sigstore.trustedroot+json;version=0.1",
+        "mediaType": MEDIA_TYPE,
         "certificateAuthorities": authorities,
+        "timestampAuthorities": timestamp_authorities,
         "tlogs": convert_logs(&document.tlogs),
         "ctlogs": convert_logs(&document.ctlogs),
     });
     serde_json::from_value(root).map_err(|error| error.to_string())
 }
 
-/// Converts the logs that have a usable key. If a key is repeated, its first entry counts.
+/// Converts an authority, or returns `None` if it was never valid.
+fn convert_authority(authority: &Authority) -> Result<Option<Value>, String> {
+    let chain = &authority.cert_chain;
+    // The crate does not check when a trust anchor expires, and treats every certificate of a certificate authority as an anchor.
+    let mut certificates = chain.certificates.iter();
+    let validity = certificates.try_fold(authority.valid_for, |validity, certificate| {
+        validity.limited_to(&certificate.raw_bytes)
+    })?;
+    Ok(validity
+        .range()
+        .map(|range| json!({"uri": "", "certChain": chain, "validFor": range})))
+}
+
+/// Converts a timestamp authority, or returns `None` if the crate cannot use it.
+fn convert_timestamp_authority(listed: &Value) -> Option<Value> {
+    let authority = convert_authority(&Authority::deserialize(listed).ok()?).ok()??;
+    let root = json!({"mediaType": MEDIA_TYPE, "timestampAuthorities": [authority]});
+    Verifier::new(&serde_json::from_value(root).ok()?).ok()?;
+    Some(authority)
+}
+
+/// Converts the logs that have a usable key. If an ID is repeated, its first entry counts.
+///
+/// Rekor 1 and certificate transparency identify a log by the hash of its key. The ID of a Rekor 2 log can also depend on its name,
+/// so each log is also listed under the ID that the file declares.
 fn convert_logs(logs: &[Log]) -> Vec<Value> {
+    let hashed = logs
+        .iter()
+        .map(|log| (log, sha256(log.public_key.raw_bytes.as_bytes())));
+    let declared = logs.iter().filter_map(|log| {
+        let id = LogId::deserialize(&log.log_id).ok()?.key_id;
+        Some((log, Sha256Hash::try_from(id.as_bytes()).ok()?))
+    });
     let mut seen = BTreeSet::new();
-    let logs = logs.iter().filter_map(|log| {
+    let logs = hashed.chain(declared).filter_map(|(log, id)| {
         let (key, range) = (&log.public_key.raw_bytes, log.public_key.valid_for.range()?);
-        let id = sha256(key.as_bytes()).to_base64();
+        let id = id.to_base64();
         let is_usable = VerificationKey::from_spki(key).is_ok() && seen.insert(id.clone());
         is_usable.then(|| {
             json!({
-                "baseUrl": "",
+                "baseUrl": log.base_url.as_str().unwrap_or_default(),
                 "hashAlgorithm": "SHA2_256",
                 "logId": {"keyId": id},
                 "publicKey": {"rawBytes": key, "keyDetails": "", "validFor": range},
