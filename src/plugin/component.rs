@@ -4,7 +4,7 @@ use std::borrow::Cow;
 use std::io::Read as _;
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, OnceLock, PoisonError};
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use chain_plugin_sdk::descriptor::Descriptor;
 use chain_plugin_toolchain::section;
@@ -21,6 +21,7 @@ use super::installed::InstalledPlugin;
 use super::limits::{DEFAULT_CALL_TIME, DEFAULT_MEMORY, MAX_CALL_TIME, MAX_FILE_BYTES, MAX_MEMORY};
 use super::recorded;
 use super::sandbox::StoreData;
+use crate::logging::PLUGIN;
 use crate::suggestion::suggest;
 
 /// [`Plugin::origin`] of a plugin in this binary.
@@ -307,7 +308,9 @@ impl Plugin {
         if let Some(prepared) = self.prepared.get() {
             return Ok(prepared);
         }
+        let start = Instant::now();
         let component = self.load(runtime)?;
+        tracing::debug!(target: PLUGIN, "{} ({}) loaded in {:.1?}", self.name(), self.origin, start.elapsed());
         let prepared = runtime
             .linker
             .instantiate_pre(&component)

@@ -22,7 +22,6 @@ use super::contract::{
 use super::engine::Runtime;
 use super::error::PluginError;
 use super::limits::{Limits, MAX_LOG_LINES, MAX_OUTPUT_BYTES, MemoryUse, ticks};
-use crate::logging::PLUGIN;
 use call_log::CallLog;
 use failure::failed;
 
@@ -135,11 +134,7 @@ impl Sandbox {
         view: Arc<dyn GuestView>,
     ) -> Result<Self, PluginError> {
         // Load first: the time to compile a plugin does not count for its call.
-        let (start, was_loaded) = (Instant::now(), plugin.loaded().is_some());
         let prepared = plugin.prepared(runtime)?;
-        if !was_loaded {
-            tracing::debug!(target: PLUGIN, "{} ({}) loaded in {:.1?}", plugin.name(), plugin.origin, start.elapsed());
-        }
         let budget = plugin.budget();
         let time = budget.time.min(runtime.max_call_time);
         let limits = Limits {

@@ -99,6 +99,7 @@ async fn the_highest_level_shows_bodies_and_no_key() {
             &["api: POST https://", "/secrets?", " 201 Created in "],
         );
         assert_line(log, &["plugin: ", " render node/node0 returned in "]);
+        assert_line(log, &["plugin: ", " (built-in) loaded in "]);
         assert_line(log, &["step: applying "]);
     }
     assert_line(
