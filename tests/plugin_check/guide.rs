@@ -4,7 +4,7 @@
 use std::path::PathBuf;
 use std::process::{Command as Process, Stdio};
 
-use super::guests::target;
+use super::guests::project_target;
 use super::oci_registry::OciRegistry;
 use super::*;
 
@@ -29,7 +29,7 @@ fn shell(line: &str, folder: &Path, home: &Path) -> Process {
         .env("HOME", home)
         .env("KUBECONFIG", home.join("none"))
         // What one run has compiled, the next need not compile again.
-        .env("CARGO_TARGET_DIR", target().join("sample-plugins/guide"))
+        .env("CARGO_TARGET_DIR", project_target())
         .stdin(Stdio::null());
     // Rust stays where it is installed, though the home is another.
     let real_home = std::env::var_os("HOME").map(PathBuf::from);

@@ -5,9 +5,7 @@ use std::collections::BTreeMap;
 use std::path::PathBuf;
 use std::sync::OnceLock;
 
-use chain_plugin_toolchain::{component, guest};
-
-use super::guests::{collect, put, target};
+use super::guests::{build_plugins, collect, project_target, put, target};
 use super::installed::User;
 use super::*;
 
@@ -44,13 +42,7 @@ fn built() -> &'static Path {
         // The sample plugins have the same dependencies.
         let lock = std::fs::read(checkout.join("sample-plugins/Cargo.lock")).unwrap();
         put(&workspace.join("Cargo.lock"), &lock);
-        let guests = names.map(|name| guest::find(&workspace.join(name)).unwrap());
-        let modules = guest::build(&guests, Some(&target().join("sample-plugins/guests"))).unwrap();
-        for (name, module) in names.iter().zip(modules) {
-            let module = std::fs::read(module).unwrap();
-            let component = component::componentize(name, &module).unwrap();
-            put(&workspace.join(format!("{name}.wasm")), &component);
-        }
+        build_plugins(&names.map(|name| workspace.join(name)), &workspace);
         workspace
     })
 }
@@ -65,14 +57,10 @@ fn new_projects_pass_their_tests_without_a_warning() {
     let mut cargo = std::process::Command::new("cargo");
     cargo
         .args(["test", "--workspace", "--lib"])
+        .env("CARGO_TARGET_DIR", project_target())
         .current_dir(built());
     // These variables may be set for the build of this repository.
-    for name in [
-        "CARGO_ENCODED_RUSTFLAGS",
-        "CARGO_TARGET_DIR",
-        "RUSTC_WRAPPER",
-        "RUSTFLAGS",
-    ] {
+    for name in ["CARGO_ENCODED_RUSTFLAGS", "RUSTC_WRAPPER", "RUSTFLAGS"] {
         cargo.env_remove(name);
     }
     let output = cargo.output().unwrap();

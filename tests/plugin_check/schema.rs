@@ -3,10 +3,9 @@
 use std::path::PathBuf;
 use std::sync::OnceLock;
 
-use chain_plugin_toolchain::{component, guest};
 use kubectl_chain::spec::RawFile;
 
-use super::guests::{put, target};
+use super::guests::{build_plugins, target};
 use super::*;
 
 /// The component of `tests/fixtures/careless`: its option `mistake` names what it renders wrongly.
@@ -15,12 +14,8 @@ fn careless() -> &'static Path {
     BUILT.get_or_init(|| {
         let home = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/fixtures/careless");
         let folder = target().join("sample-plugins");
-        let modules = guest::build(&[guest::find(&home).unwrap()], Some(&folder.join("guests")));
-        let module = std::fs::read(&modules.unwrap()[0]).unwrap();
-        let path = folder.join("careless.wasm");
-        let component = component::componentize("careless", &module).unwrap();
-        put(&path, &component);
-        path
+        build_plugins(&[home], &folder);
+        folder.join("careless.wasm")
     })
 }
 

@@ -4,23 +4,15 @@ use std::path::{Path, PathBuf};
 
 use assert_cmd::Command;
 use base64::Engine as _;
-use chain_plugin_toolchain::{component, guest};
 use serde_json::Value;
+
+use super::guests::build_plugins;
 
 /// The component of `sample-plugins/plain_client`.
 fn plain_client(folder: &Path) -> PathBuf {
     let home = Path::new(env!("CARGO_MANIFEST_DIR")).join("sample-plugins/plain_client");
-    let target = Path::new(env!("CARGO_TARGET_TMPDIR")).parent().unwrap();
-    let found = guest::find(&home).unwrap();
-    let modules = guest::build(&[found], Some(&target.join("sample-plugins/guests"))).unwrap();
-    let module = std::fs::read(&modules[0]).unwrap();
-    let file = folder.join("plain_client.wasm");
-    std::fs::write(
-        &file,
-        component::componentize("plain_client", &module).unwrap(),
-    )
-    .unwrap();
-    file
+    build_plugins(&[home], folder);
+    folder.join("plain_client.wasm")
 }
 
 /// Every text in objects of a kind; those of Secrets decoded.

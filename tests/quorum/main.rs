@@ -17,6 +17,9 @@ mod combinations;
 mod console;
 mod convert;
 mod enough;
+#[path = "../support/guests.rs"]
+#[allow(dead_code)]
+mod guests;
 mod lost_volume;
 #[path = "../support/operator.rs"]
 mod operator;

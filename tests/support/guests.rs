@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
-use std::sync::{Arc, LazyLock, OnceLock};
+use std::sync::{Arc, LazyLock, Mutex, OnceLock, PoisonError};
 use std::time::Duration;
 
 use chain_plugin_toolchain::{CONTRACT_VERSION, component, guest, section};
@@ -85,16 +85,9 @@ pub fn mistakes() -> &'static Path {
     static BUILT: OnceLock<PathBuf> = OnceLock::new();
     BUILT.get_or_init(|| {
         let home = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/fixtures/mistakes");
-        let found = guest::find(&home).unwrap();
         let folder = target().join("sample-plugins");
-        let modules = guest::build(&[found], Some(&folder.join("guests"))).unwrap();
-        let module = std::fs::read(&modules[0]).unwrap();
-        let path = folder.join("mistakes.wasm");
-        put(
-            &path,
-            &component::componentize("mistakes", &module).unwrap(),
-        );
-        path
+        build_plugins(&[home], &folder);
+        folder.join("mistakes.wasm")
     })
 }
 
@@ -131,20 +124,48 @@ fn built(words: SampleNames) -> &'static Path {
             }
         };
         let more = (words == SampleNames::Renamed).then_some("plain_client");
-        let guests: Vec<guest::Guest> = ["pebble", "pebble_talker", "pebble_chorus"]
+        let crates: Vec<PathBuf> = ["pebble", "pebble_talker", "pebble_chorus"]
             .into_iter()
             .chain(more)
-            .map(|name| guest::find(&workspace.join(words.translate(name))).unwrap())
+            .map(|name| workspace.join(words.translate(name)))
             .collect();
-        let modules = guest::build(&guests, Some(&target().join("sample-plugins/guests"))).unwrap();
-        std::fs::create_dir_all(&out).unwrap();
-        for (guest, module) in guests.iter().zip(modules) {
-            let module = std::fs::read(module).unwrap();
-            let component = component::componentize(&guest.package, &module).unwrap();
-            put(&out.join(format!("{}.wasm", guest.package)), &component);
-        }
+        build_plugins(&crates, &out);
         out
     })
+}
+
+/// Builds plugin crates of one workspace, and writes each component to `out` as `<package>.wasm`.
+///
+/// All workspaces share one build folder and one set of compiler flags, so their common dependencies are compiled only once.
+pub fn build_plugins(crates: &[PathBuf], out: &Path) {
+    // Two workspaces have a crate of the same name, whose modules overwrite each other.
+    static BUILD_FOLDER: Mutex<()> = Mutex::new(());
+    let folder = target().join("sample-plugins/guests");
+    let guests: Vec<guest::Guest> = crates
+        .iter()
+        .map(|path| guest::Guest {
+            // These two paths only select the flags that remove local paths from a module.
+            root: folder.clone(),
+            sdk: Some(Path::new(env!("CARGO_MANIFEST_DIR")).join("crates/sdk")),
+            ..guest::find(path).unwrap()
+        })
+        .collect();
+    let lock = BUILD_FOLDER.lock().unwrap_or_else(PoisonError::into_inner);
+    let paths = guest::build(&guests, Some(&folder)).unwrap();
+    let modules: Vec<Vec<u8>> = paths
+        .iter()
+        .map(|path| std::fs::read(path).unwrap())
+        .collect();
+    drop(lock);
+    for (guest, module) in guests.iter().zip(modules) {
+        let component = component::componentize(&guest.package, &module).unwrap();
+        put(&out.join(format!("{}.wasm", guest.package)), &component);
+    }
+}
+
+/// The `CARGO_TARGET_DIR` for tests that run cargo in a plugin project, so that they share compiled dependencies.
+pub fn project_target() -> PathBuf {
+    target().join("sample-plugins/target")
 }
 
 /// The build folder of the tests.
