@@ -1,4 +1,6 @@
 //! Reads the descriptor of a component from its custom section. Parses the sections at the top level alone.
+//!
+//! This is hand-written so that the build script does not compile `wasmparser` a second time. `testing/fuzz` includes this file.
 
 /// The descriptor, a JSON text.
 pub fn read(component: &[u8]) -> Option<String> {
