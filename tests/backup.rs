@@ -1,30 +1,9 @@
 //! `backup` and `restore` on two real control planes: what the page says, and what must not happen. Volumes are folders
 //! of this machine here, which the pod that copies them sees through a `sh` of the test.
 
-#![allow(
-    missing_docs,
-    clippy::unwrap_used,
-    clippy::expect_used,
-    clippy::indexing_slicing,
-    clippy::missing_panics_doc,
-    clippy::doc_markdown,
-    clippy::panic,
-    clippy::print_stderr
-)]
-
-#[path = "backup/consistency.rs"]
 mod consistency;
-#[path = "backup/encryption.rs"]
 mod encryption;
-#[path = "backup/nodes.rs"]
 mod nodes;
-#[path = "support/operator.rs"]
-mod operator;
-#[path = "support/pages.rs"]
-mod pages;
-#[path = "support/plane.rs"]
-mod plane;
-#[path = "backup/sparse.rs"]
 mod sparse;
 
 use std::collections::BTreeMap;
@@ -37,6 +16,10 @@ use kubectl_chain::state::{Head, StoreError};
 use operator::Operator;
 use plane::{ControlPlane, plane, second_plane};
 use serde_json::{Value, json};
+
+use crate::support::operator;
+use crate::support::pages;
+use crate::support::plane;
 
 /// The example of the specification of age.
 const PRIVATE: &str = "AGE-SECRET-KEY-1GFPYYSJZGFPYYSJZGFPYYSJZGFPYYSJZGFPYYSJZGFPYYSJZGFPQ4EGAEX";

@@ -1,24 +1,13 @@
 //! One chain in two clusters of one kubeconfig, by one file, on two real control planes.
 
-#![allow(
-    missing_docs,
-    clippy::unwrap_used,
-    clippy::expect_used,
-    clippy::indexing_slicing,
-    clippy::missing_panics_doc,
-    clippy::doc_markdown,
-    clippy::panic
-)]
-
-#[path = "support/operator.rs"]
-mod operator;
-#[path = "support/plane.rs"]
-mod plane;
-
 use serde_json::{Value, json};
 
 use operator::Operator;
 use plane::{ControlPlane, plane, second_plane};
+
+use crate::support::operator;
+use crate::support::plane;
+use crate::support::sample::sample;
 
 /// Both sides of a chain: the home with a kubeconfig that leads to both, and what is in the other.
 struct Two {
@@ -398,7 +387,7 @@ async fn a_run_that_stopped_between_services_and_all_else_is_finished() {
         return;
     };
     // The head, the signpost, the Services of both clusters, the addresses, and what follows.
-    for at in 1..=18 {
+    for at in sample(1..=18) {
         let two = Two::new(second, &format!("cut{at}")).await;
         two.file(&[("a", None), ("b", Some("west"))], &NODE_PORT());
         let mut command = two.home.command("create -f chain.yaml");

@@ -1,44 +1,22 @@
 //! `create` without a cluster: on paper, into a folder, and what is told when the input is bad.
 
-#![allow(
-    missing_docs,
-    clippy::unwrap_used,
-    clippy::indexing_slicing,
-    clippy::panic
-)]
-
-#[path = "create_offline/commands_page.rs"]
 mod commands_page;
-#[path = "create_offline/converted.rs"]
 mod converted;
 #[path = "create_offline/files.rs"]
 mod file_forms;
 #[cfg(unix)]
-#[path = "create_offline/folder.rs"]
 mod folder;
-#[path = "support/generated.rs"]
-mod generated;
-#[path = "create_offline/gitops.rs"]
 mod gitops;
-#[path = "create_offline/help.rs"]
 mod help;
-#[path = "create_offline/msp_folders.rs"]
 mod msp_folders;
-#[path = "create_offline/own_identities.rs"]
 mod own_identities;
 #[cfg(unix)]
-#[path = "create_offline/program.rs"]
 mod program;
 #[cfg(unix)]
-#[path = "create_offline/release_6_7.rs"]
 mod release_6_7;
-#[path = "create_offline/release_v5.rs"]
 mod release_v5;
-#[path = "create_offline/stored.rs"]
 mod stored;
-#[path = "create_offline/upgrade.rs"]
 mod upgrade;
-#[path = "create_offline/values.rs"]
 mod values;
 
 use std::collections::BTreeMap;
@@ -46,6 +24,8 @@ use std::path::Path;
 
 use assert_cmd::Command;
 use serde_json::Value;
+
+use crate::support::generated;
 
 struct Place {
     home: tempfile::TempDir,

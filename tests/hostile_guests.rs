@@ -1,19 +1,6 @@
 //! Guests that mean harm: each fails its own command, within seconds, with one message that names it and says why; and
 //! the host goes on working.
 
-#![allow(
-    clippy::unwrap_used,
-    clippy::expect_used,
-    clippy::panic,
-    clippy::indexing_slicing
-)]
-
-#[path = "support/generated.rs"]
-mod generated;
-#[path = "support/guests.rs"]
-#[allow(dead_code)]
-mod guests;
-#[path = "hostile_guests/table.rs"]
 mod table;
 
 use std::sync::{Arc, Mutex};
@@ -24,6 +11,9 @@ use kubectl_chain::plugin::sandbox::EmptyView;
 use kubectl_chain::plugin::{GuestView, Plugin, PluginError, Sandbox};
 
 use guests::{hostile, hostile_component, runtime_with_short_timeout, with_plugin_sections};
+
+use crate::support::generated;
+use crate::support::guests;
 
 /// What a guest may take of a user's time, on a machine with more to do.
 const SECONDS: Duration = Duration::from_secs(8);

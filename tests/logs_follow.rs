@@ -1,18 +1,6 @@
 //! Logs, exec, port-forward and status against a real API server: see tests/controlplane/README.md.
 //!
-//! Run with `cargo test --test logs_follow`; the first run builds the control plane.
-
-#![allow(
-    clippy::unwrap_used,
-    clippy::expect_used,
-    clippy::panic,
-    clippy::indexing_slicing,
-    clippy::similar_names,
-    missing_docs
-)]
-
-#[path = "support/log_plane.rs"]
-mod log_plane;
+//! Run with `cargo test --test cluster logs_follow`; the first run builds the control plane.
 
 use std::time::Duration;
 
@@ -34,6 +22,8 @@ use kubectl_chain::commands::status::Status;
 use kubectl_chain::ui::Printer;
 use log_plane::{namespace, node, plane, post, wait_until_running};
 use serde_json::json;
+
+use crate::support::log_plane;
 
 fn follow() -> LogOptions {
     LogOptions {

@@ -1,17 +1,7 @@
 //! Checks the documentation against the program: commands, example files, tables of operations, and links.
-#![allow(
-    missing_docs,
-    clippy::unwrap_used,
-    clippy::indexing_slicing,
-    clippy::panic
-)]
 
-#[path = "pages/links.rs"]
 mod links;
-#[path = "pages/operations.rs"]
 mod operations;
-#[path = "support/pages.rs"]
-mod support;
 
 use std::collections::BTreeSet;
 use std::num::NonZero;
@@ -21,6 +11,8 @@ use std::sync::Mutex;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
 use support::{blocks, chain_file, commands, fenced, words};
+
+use crate::support::pages as support;
 
 const ROOT: &str = env!("CARGO_MANIFEST_DIR");
 

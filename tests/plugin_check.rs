@@ -1,41 +1,16 @@
 //! `plugin check`: every plugin in this repository passes, and an invalid plugin gets an error with a hint.
 
-#![allow(
-    missing_docs,
-    clippy::unwrap_used,
-    clippy::expect_used,
-    clippy::indexing_slicing,
-    clippy::panic
-)]
-
-#[path = "plugin_check/cache.rs"]
 mod cache;
-#[path = "plugin_check/chain_page.rs"]
 mod chain_page;
-#[path = "plugin_check/contract_page.rs"]
 mod contract_page;
-#[path = "support/generated.rs"]
-mod generated;
-#[path = "support/guests.rs"]
-#[allow(dead_code)]
-mod guests;
-#[path = "plugin_check/guide.rs"]
 mod guide;
-#[path = "plugin_check/installed.rs"]
 mod installed;
-#[path = "plugin_check/javascript.rs"]
 mod javascript;
-#[path = "plugin_check/mistakes.rs"]
 mod mistakes;
-#[path = "plugin_check/oci_registry.rs"]
 mod oci_registry;
-#[path = "plugin_check/projects.rs"]
 mod projects;
-#[path = "plugin_check/registry.rs"]
 mod registry;
-#[path = "plugin_check/schema.rs"]
 mod schema;
-#[path = "plugin_check/signatures.rs"]
 mod signatures;
 
 use std::path::Path;
@@ -50,6 +25,9 @@ use serde_json::{Value, json};
 use guests::{
     SampleNames, hostile_component, runtime, runtime_with_short_timeout, with_plugin_sections,
 };
+
+use crate::support::generated;
+use crate::support::guests;
 
 async fn checked(plugin: &SharedPlugin, catalog: &Catalog, patient: bool) -> Vec<Check> {
     let subject = CheckedPlugin {

@@ -2,13 +2,6 @@
 //!
 //! An identity runs once, a volume belongs to one subject, and a file is whole or absent: whatever happens.
 
-#![allow(
-    clippy::unwrap_used,
-    clippy::panic,
-    clippy::indexing_slicing,
-    clippy::print_stderr
-)]
-
 use std::fs;
 use std::os::unix::fs::{MetadataExt, PermissionsExt};
 use std::path::{Path, PathBuf};

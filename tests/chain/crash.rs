@@ -1,9 +1,10 @@
-//! A run that is stopped at any write is finished by the next, and nothing is lost: tried at every single write.
+//! A run that is stopped at any write is finished by the next, and nothing is lost. `make test-all` tries every write.
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD as BASE64;
 
 use super::*;
+use crate::support::sample::sample;
 
 /// UID of every vault by name.
 pub async fn vaults(connection: &Connection) -> BTreeMap<String, String> {
@@ -217,7 +218,7 @@ async fn stop_and_finish(at: usize, sweep: &Sweep, wanted: &BTreeMap<String, Val
     );
 }
 
-/// All points, four at a time.
+/// Tries the chosen points, two at a time.
 async fn all_points(sweep: Sweep) {
     let (admin, tool) = sweep.prepared("whole").await;
     let count = points(&tool, &sweep);
@@ -227,16 +228,12 @@ async fn all_points(sweep: Sweep) {
     );
     let wanted = std::sync::Arc::new(picture(&admin).await);
     let sweep = std::sync::Arc::new(sweep);
-    let next = std::sync::Arc::new(std::sync::atomic::AtomicUsize::new(1));
+    let chosen = sample(1..=count);
     let mut workers = Vec::new();
-    for _ in 0..4 {
-        let (wanted, next, sweep) = (wanted.clone(), next.clone(), sweep.clone());
+    for share in chosen.chunks(chosen.len().div_ceil(2)) {
+        let (wanted, share, sweep) = (wanted.clone(), share.to_vec(), sweep.clone());
         workers.push(tokio::spawn(async move {
-            loop {
-                let at = next.fetch_add(1, std::sync::atomic::Ordering::SeqCst);
-                if at > count {
-                    return;
-                }
+            for at in share {
                 stop_and_finish(at, &sweep, &wanted).await;
             }
         }));
@@ -376,7 +373,7 @@ fn a_folder_stopped_at_each_write_is_finished_by_a_second_run() {
         .count();
     assert!(count > 20, "only {count} points");
     let wanted = files(&whole);
-    for at in 1..=count {
+    for at in sample(1..=count) {
         let name = format!("stop{at}");
         let (output, _) = run(&name, Some(at));
         assert_eq!(

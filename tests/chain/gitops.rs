@@ -7,8 +7,8 @@ use kubectl_chain::cluster::Connection;
 use serde::Deserialize as _;
 use serde_json::{Value, json};
 
-use crate::plane::plane;
-use crate::{Tool, of_chain, text};
+use crate::chain::plane::plane;
+use crate::chain::{Tool, of_chain, text};
 
 const ARGO_CD: &str = "argocd-controller";
 const FLUX: &str = "kustomize-controller";

@@ -2,8 +2,7 @@
 
 use super::*;
 
-#[path = "../support/pages.rs"]
-mod pages;
+use crate::support::pages;
 
 #[tokio::test(flavor = "multi_thread")]
 async fn the_commands_of_the_readme_work() {

@@ -2,7 +2,7 @@
 
 use super::*;
 
-/// Not a test but a measurement: `cargo test --release --test cluster_state -- --ignored --nocapture speed`.
+/// Not a test but a measurement: `cargo test --release --test cluster -- --ignored --nocapture speed`.
 #[tokio::test]
 #[ignore = "a measurement"]
 async fn speed() {

@@ -8,6 +8,7 @@ use serde_json::Value;
 
 use super::Operator;
 use super::plane::plane;
+use crate::support::sample::sample;
 
 async fn names(of: &Operator, group: &str, kind: &str, namespace: &str) -> Vec<String> {
     let kind = ApiKind::known(group, kind).unwrap();
@@ -205,7 +206,7 @@ async fn a_run_that_stopped_among_the_places_is_finished_by_the_next() {
         posts.iter().all(|at| head < *at && *at < vault),
         "the head, the places, the vaults: {points}"
     );
-    for at in 1..=vault + 1 {
+    for at in sample(1..=vault + 1) {
         let name = format!("c{at}");
         let (peers, orderers) = (format!("{name}p"), format!("{name}o"));
         let one = Operator::new(plane(), "cutplaces").await;
@@ -246,7 +247,7 @@ async fn a_run_that_stopped_among_the_places_is_finished_by_the_next() {
         matches!(of_heads.as_slice(), [_, _, home] if home.contains("wholeplaces")),
         "the home goes last: {of_heads:?}"
     );
-    for at in (first..=last).step_by(5).chain(last - 4..=last) {
+    for at in sample((first..=last).step_by(5).chain(last - 4..=last)) {
         let name = format!("d{at}");
         let one = Operator::new(plane(), "cutpurge").await;
         one.run(&line(&name));

@@ -5,9 +5,9 @@ use serde_json::{Value, json};
 
 use super::newer;
 use super::sigstore::{ANN, ISSUER, LIFETIME, Signing, Sigstore, checkpoint};
-use crate::guests::hostile_component;
-use crate::installed::User;
-use crate::oci_registry::{OciRegistry, digest};
+use crate::plugin_check::guests::hostile_component;
+use crate::plugin_check::installed::User;
+use crate::plugin_check::oci_registry::{OciRegistry, digest};
 
 const ANN_SIGNS: &str =
     "--certificate-identity ann@acme.example --certificate-oidc-issuer https://accounts.example";

@@ -5,8 +5,8 @@ use serde_json::{Value, json};
 use super::Cosign;
 use super::keyless::push;
 use super::sigstore::base64;
-use crate::installed::User;
-use crate::oci_registry::{OciRegistry, Reply, digest};
+use crate::plugin_check::installed::User;
+use crate::plugin_check::oci_registry::{OciRegistry, Reply, digest};
 
 const BUNDLE: &str = "application/vnd.dev.sigstore.bundle.v0.3+json";
 

@@ -2,9 +2,6 @@
 
 #![allow(dead_code)]
 
-#[path = "hints.rs"]
-mod hints;
-
 use std::collections::BTreeMap;
 use std::path::PathBuf;
 
@@ -14,7 +11,8 @@ use kubectl_chain::cluster::object_api::ApiKind;
 use kubectl_chain::cluster::request::ListQuery;
 use serde_json::Value;
 
-use crate::plane::ControlPlane;
+use super::hints;
+use super::plane::ControlPlane;
 
 /// A user of `kubectl chain`, with a namespace of a control plane and a home folder.
 pub struct Operator {

@@ -298,11 +298,6 @@ impl RunningNetwork {
         println!("-- {name} starts again");
         self.nodes.loopback.restart(name).unwrap();
     }
-
-    /// A node's log.
-    pub fn log(&self, name: &str) -> String {
-        self.nodes.loopback.node(name).unwrap().log()
-    }
 }
 
 fn walk(root: &Path, at: &Path, files: &mut Vec<String>) {

@@ -2,19 +2,9 @@
 //! of a kind of its own, a genesis that goes client -> consensus -> client, a secret shared by consent, and a hook that
 //! remembers what it was told. Every test runs twice: as the plugins are, and with every stack, role and plugin renamed.
 
-#![allow(
-    clippy::unwrap_used,
-    clippy::expect_used,
-    clippy::panic,
-    clippy::indexing_slicing
-)]
-
 mod births;
 mod command;
 mod growth;
-#[path = "../support/guests.rs"]
-#[allow(dead_code)]
-mod guests;
 mod instances;
 mod operations;
 mod secrets;
@@ -47,6 +37,8 @@ use kubectl_chain::state::{ClusterNamespace, ClusterRecord, Head, ItemAddress, S
 use serde_json::{Value, json};
 
 use guests::{SampleNames, hostile_component, runtime, runtime_with_short_timeout};
+
+use crate::support::guests;
 
 const BOTH: [SampleNames; 2] = [SampleNames::Pebble, SampleNames::Renamed];
 const NOW: u64 = 1_700_000_000_000;

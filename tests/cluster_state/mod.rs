@@ -1,20 +1,7 @@
 //! What the cluster layer promises, on a real control plane. Here: what the tests share.
 
-#![allow(
-    missing_docs,
-    clippy::doc_markdown,
-    clippy::format_push_string,
-    clippy::expect_used,
-    clippy::indexing_slicing,
-    clippy::panic,
-    clippy::print_stderr,
-    clippy::unwrap_used
-)]
-
 mod applying;
 mod checks;
-#[path = "../support/plane.rs"]
-mod plane;
 mod records;
 mod removal;
 mod rollout;
@@ -54,6 +41,8 @@ use kubectl_chain::state::{
 };
 use plane::plane;
 use serde_json::{Value, json};
+
+use crate::support::plane;
 
 const UID: &str = "7f1e0a52-0000-4000-8000-000000000001";
 

@@ -1,26 +1,10 @@
 //! A chain from `create` to `delete --purge`, through the command, on a real control plane: what is promised to a user.
 
-#![allow(
-    missing_docs,
-    clippy::unwrap_used,
-    clippy::expect_used,
-    clippy::indexing_slicing,
-    clippy::missing_panics_doc,
-    clippy::doc_markdown,
-    clippy::panic,
-    clippy::print_stderr
-)]
-
 mod completion;
 mod connections;
 mod crash;
 mod gitops;
-#[path = "../support/guests.rs"]
-#[allow(dead_code)]
-mod guests;
 mod habits;
-#[path = "../support/hints.rs"]
-mod hints;
 mod history;
 mod lifecycle;
 mod limits;
@@ -28,8 +12,6 @@ mod logging;
 mod meant;
 mod operations;
 mod outside_plugins;
-#[path = "../support/plane.rs"]
-mod plane;
 mod plugin_versions;
 mod ports;
 mod race;
@@ -54,6 +36,10 @@ use kubectl_chain::cluster::request::ListQuery;
 use serde_json::Value;
 
 use plane::{plane, wait_until_gone};
+
+use crate::support::guests;
+use crate::support::hints;
+use crate::support::plane;
 
 /// The command, in a namespace of the plane, with a home of its own.
 pub struct Tool {

@@ -1,25 +1,6 @@
 //! The page of `dashboard` on a real control plane, in a real browser where there is one, and the pictures of `graph`.
 
-#![allow(
-    missing_docs,
-    clippy::unwrap_used,
-    clippy::expect_used,
-    clippy::indexing_slicing,
-    clippy::missing_panics_doc,
-    clippy::doc_markdown,
-    clippy::print_stderr,
-    clippy::panic
-)]
-
-#[path = "../support/browser.rs"]
-mod browser;
-#[path = "../support/dashboard.rs"]
-mod dashboard;
 mod nodes;
-#[path = "../support/operator.rs"]
-mod operator;
-#[path = "../support/plane.rs"]
-mod plane;
 
 use std::io::{Read as _, Write as _};
 use std::net::TcpStream;
@@ -29,6 +10,10 @@ use kubectl_chain::cluster::object_api::ApiKind;
 use operator::Operator;
 use plane::plane;
 use serde_json::{Value, json};
+
+use crate::support::dashboard;
+use crate::support::operator;
+use crate::support::plane;
 
 /// Sends a GET, and gives the code and the body.
 fn get(url: &str, headers: &str) -> (u16, String) {
