@@ -15,7 +15,12 @@ BUILTINS := $(or $(CHAIN_BUILTINS),target/builtins)
 # Every crate under plugins/ that can become a component.
 PLUGINS ?= $(shell grep -lE '^crate-type.*"cdylib"' plugins/*/*/Cargo.toml 2>/dev/null)
 SCRIPTS := setup .ci/run $(wildcard tests/controlplane/build tests/controlplane/run tests/demo/run tests/bench/run) \
-	$(filter-out %.go,$(wildcard packaging/*))
+	$(filter-out %.go %.py,$(wildcard packaging/*))
+
+# Where `make lint` installs its tools: all of them with micromamba, or else only cargo-deny.
+TOOLS := $(or $(XDG_CACHE_HOME),$(HOME)/.cache)/kubectl-chain/tools
+DENY_VERSION := 0.19.0
+export PATH := $(PATH):$(TOOLS)/bin
 
 # Which features a dependency has depends on the packages that one run of cargo chooses; with another choice cargo compiles
 # it, and all that stands on it, a second time. So what is linted and tested is always the whole workspace. The release
@@ -48,7 +53,9 @@ demo: setup-quietly
 	@CLUSTER=$(CLUSTER) tests/demo/run
 
 ## test                Run the tests on a local control plane, which is built on first use
+# Most cluster tests wait for the control plane, so more tests run at once than there are cores.
 .PHONY: test
+test: export RUST_TEST_THREADS ?= $(shell echo $$(( $$(getconf _NPROCESSORS_ONLN) + 2 )))
 test: plugins
 ifndef CHAIN_TEST_KUBECONFIG
 	@tests/controlplane/build >/dev/null
@@ -58,12 +65,18 @@ endif
 	: > $(TARGET)/test.log; \
 	run cargo test --workspace $(CRASHING) --no-fail-fast; \
 	[[ ! -e sample-plugins/Cargo.toml ]] || \
-		run cargo test --manifest-path sample-plugins/Cargo.toml --workspace --no-fail-fast; \
+		run cargo test --manifest-path sample-plugins/Cargo.toml --target-dir $(TARGET)/sample-plugins/target \
+			--workspace --no-fail-fast; \
 	! command -v go >/dev/null || run env CGO_ENABLED=0 go -C tests/bench/tools test .; \
 	awk '/^test result:/ { programs++; passed += $$4; failed += $$6; ignored += $$8 } \
 		END { printf "make test: %d passed, %d failed, %d ignored, in %d programs\n", \
 			passed, failed, ignored, programs }' $(TARGET)/test.log; \
 	exit $$status
+
+## test-all            Run the tests, and stop the host at every write instead of a sample
+.PHONY: test-all
+test-all:
+	@CHAIN_TEST_SAMPLE=all $(MAKE) --no-print-directory test
 
 ## test-real           Run both test suites with real nodes; see docs/contributing/testing.md
 .PHONY: test-real
@@ -87,19 +100,25 @@ test-real-programs: setup-quietly
 ## test-js             Build and test the JavaScript sample plugin (requires npm)
 .PHONY: test-js
 test-js: plugins
-	cargo test --workspace $(CRASHING) --test plugin_check -- --ignored the_plugin_in_javascript_works
+	cargo test --workspace $(CRASHING) --test offline -- --ignored the_plugin_in_javascript_works
 
-## lint                Check formatting, and run clippy and shellcheck; warnings are errors
+## lint                Check formatting, and run cargo-deny, clippy, ruff and shellcheck; warnings are errors
 .PHONY: lint
 lint: setup-quietly
 	cargo fmt --all --check
+	rustfmt --edition 2024 --check testing/fuzz/libfuzzer/*/*.rs
+	@if [[ ! -d "$(TOOLS)" ]] && command -v micromamba >/dev/null; then \
+		micromamba create -y -q -p "$(TOOLS)" -c conda-forge cargo-deny=$(DENY_VERSION) ruff shellcheck; fi
+	@command -v cargo-deny >/dev/null || cargo install --locked --debug --root "$(TOOLS)" cargo-deny@$(DENY_VERSION)
+	cargo deny --locked check licenses bans sources
 	cargo clippy --workspace $(CRASHING) --all-targets -- -D warnings
 	@if [[ -e sample-plugins/Cargo.toml ]]; then \
 		set -x; cargo fmt --manifest-path sample-plugins/Cargo.toml --all --check; fi
 	@if command -v gofmt >/dev/null; then \
 		unformatted=$$(gofmt -l tests packaging); \
 		[[ -z $$unformatted ]] || { echo "gofmt would change: $$unformatted"; exit 1; }; fi
-	bash -n $(SCRIPTS)
+	@for script in $(SCRIPTS); do bash -n "$$script"; done
+	@if command -v ruff >/dev/null; then set -x; ruff check --no-cache packaging; else echo 'ruff is not installed: skipped'; fi
 	@if command -v shellcheck >/dev/null; then set -x; shellcheck --severity=warning $(SCRIPTS) $(wildcard src/manifest/*.sh crates/*/src/*.sh plugins/*/*/src/*.sh); \
 		else echo 'shellcheck is not installed: skipped'; fi
 	@echo 'make lint: clean'
@@ -143,12 +162,38 @@ test-publish: setup-quietly
 	cargo publish --dry-run --allow-dirty --all-features --target-dir $(TARGET)/publish $(PUBLISHED)
 	RUSTDOCFLAGS='-D warnings' cargo doc --no-deps --all-features $(PUBLISHED)
 
-## test-registry       Test pushing and installing a plugin with a real OCI registry
+## test-registry       Test pushing and installing a plugin with a real OCI registry and oras
 # With the program of the tests: after `make test` nothing is compiled again.
 .PHONY: test-registry
 test-registry: plugins
 	@$(CARGO_DEV) $(CRASHING) --bin kubectl-chain
 	@packaging/test-registry $(TARGET)/debug/kubectl-chain
+
+## test-signatures     Test signatures from the real cosign and minisign; set COSIGN="PATH..." for several versions
+.PHONY: test-signatures
+test-signatures: plugins
+	@$(CARGO_DEV) $(CRASHING) --bin kubectl-chain
+	@packaging/test-signatures $(TARGET)/debug/kubectl-chain $(BUILTINS)/goleveldb.wasm $(COSIGN)
+
+## test-age            Test backups with the real age, and the passphrase prompt (requires script)
+.PHONY: test-age
+test-age: plugins
+	cargo test --workspace $(CRASHING) --lib --test cluster -- --ignored backup::age::interop the_prompt_hides_the_passphrase
+
+## fuzz                Fuzz the hand-written parsers (requires cargo-fuzz); set FUZZ="yaml pem" or FUZZ_SECONDS
+.PHONY: fuzz
+fuzz: FUZZ_SECONDS ?= 600
+fuzz: FUZZ ?= $(basename $(notdir $(wildcard testing/fuzz/libfuzzer/fuzz_targets/*.rs)))
+# The parsers are safe Rust. Without a sanitizer, the stable compiler is enough.
+fuzz: FUZZ_FLAGS := --fuzz-dir testing/fuzz/libfuzzer --sanitizer none --target-dir $(abspath $(TARGET))/fuzz
+fuzz:
+	@command -v cargo-fuzz >/dev/null || { echo 'cargo-fuzz is not installed; run: cargo install cargo-fuzz'; exit 1; }
+	@cp Cargo.lock testing/fuzz/libfuzzer/
+	cargo fuzz build $(FUZZ_FLAGS)
+	@for name in $(FUZZ); do \
+		mkdir -p $(TARGET)/fuzz/corpus/$$name; \
+		cargo fuzz run $(FUZZ_FLAGS) $$name $(TARGET)/fuzz/corpus/$$name -- -max_total_time=$(FUZZ_SECONDS) -timeout=30; \
+	done
 
 ## bench               Measure time, memory and size; fail on regressions from docs/reference/performance.md
 .PHONY: bench

@@ -31,11 +31,23 @@ jobs:
         with:
           path: ~/.cache/kubectl-chain/controlplane
           key: controlplane-${{ runner.os }}-${{ runner.arch }}-${{ hashFiles('tests/controlplane/**') }}
+      - name: Cache the compiled dependencies and cargo-deny
+        uses: Swatinem/rust-cache@v2
+        with:
+          workspaces: |
+            . -> target
+            . -> target/guests
+            sample-plugins -> target
+          cache-directories: ~/.cache/kubectl-chain/tools
+          save-if: ${{ github.ref == 'refs/heads/main' }}
       - run: .ci/run
       - run: make test-js
       - run: make test-publish
-      - name: Install an OCI registry
+      - name: Install an OCI registry, oras and age
         run: |
           sudo apt-get update -qq
-          sudo apt-get install -qq --no-install-recommends docker-registry
+          sudo apt-get install -qq --no-install-recommends age docker-registry
+          go install oras.land/oras/cmd/oras@v1.2.3
+          echo "$(go env GOPATH)/bin" >> "$GITHUB_PATH"
       - run: make test-registry
+      - run: make test-age
