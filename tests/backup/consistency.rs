@@ -87,7 +87,9 @@ async fn peers_are_copied_before_orderers() {
     volumes(plane()).unwrap();
     let home = Operator::new(plane(), "order").await;
     write_keys(&home);
-    home.run("create net --stack fabric --orgs 1 --peers 1 --orderers 1");
+    home.run(
+        "create net --stack fabric --orgs copiedp --orderer-org copiedo --peers 1 --orderers 1",
+    );
     let (code, _, stderr) = home.output("backup net -o net.age -R backup.pub --allow-quorum-loss");
     assert_eq!(code, Some(0), "{stderr}");
     let order = copy_order(&stderr);

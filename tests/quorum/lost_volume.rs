@@ -9,7 +9,8 @@ async fn lose_volumes(operator: &Operator, workload: &str) {
     for claim in claims.keys().filter(|name| name.starts_with(workload)) {
         operator.kubectl(&["delete", "pvc", "--wait=false"], claim);
     }
-    operator.kubectl(&["delete", "pod"], &format!("{workload}-0"));
+    // kubectl may wait forever for a pod that its StatefulSet recreates. The PVCs go only after the old pod.
+    operator.kubectl(&["delete", "pod", "--wait=false"], &format!("{workload}-0"));
     for claim in claims.keys().filter(|name| name.starts_with(workload)) {
         operator.kubectl(&["delete", "pvc", "--ignore-not-found"], claim);
     }

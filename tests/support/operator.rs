@@ -119,11 +119,12 @@ impl Operator {
 
     /// Runs kubectl in the same namespace; the last argument may hold spaces.
     pub fn kubectl(&self, words: &[&str], last: &str) -> String {
-        let output = std::process::Command::new("kubectl")
+        let output = Command::new("kubectl")
             .args(words)
             .arg(last)
             .args(["-n", &self.admin.namespace])
             .env("KUBECONFIG", &self.kubeconfig)
+            .timeout(std::time::Duration::from_mins(2))
             .output()
             .unwrap();
         let said = String::from_utf8_lossy(&output.stderr);
