@@ -9,7 +9,7 @@ use ipnet::IpNet;
 use url::Host;
 
 /// Returns whether `host` is reached without a proxy. Empty and malformed entries of `no_proxy` are ignored.
-pub(super) fn is_direct(no_proxy: &str, host: &str, port: u16) -> bool {
+pub fn is_direct(no_proxy: &str, host: &str, port: u16) -> bool {
     let host = host.to_ascii_lowercase();
     let address = parse_address(&host);
     if host == "localhost" || address.is_some_and(|address| address.is_loopback()) {

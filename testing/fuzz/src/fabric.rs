@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use fabric_channel::policy;
+use fabric_identity::revocation::RevocationList;
 use fabric_identity::{Certificate, pem};
 use fabric_transaction::package::{self, Code, Limits};
 use fabric_transaction::{grpc, metrics};
@@ -152,6 +153,26 @@ pub const CERTIFICATE: Parser = Parser {
             )
         };
         assert_eq!(describe(&again), describe(&certificate));
+        true
+    },
+};
+
+/// A revocation list does not change when it is merged with itself.
+pub const REVOCATION_LIST: Parser = Parser {
+    seeds: || {
+        let file = include_str!("../../../crates/fabric-identity/tests/fixtures/written.pem");
+        let blocks = pem::decode_all(file).unwrap().into_iter();
+        let lists = blocks.filter(|block| block.label == "X509 CRL");
+        lists.map(|block| block.der.to_vec()).collect()
+    },
+    check: |input| {
+        let Ok(list) = RevocationList::parse_pem(&pem::encode("X509 CRL", input)) else {
+            return false;
+        };
+        let mut merged = list.clone();
+        merged.merge(&list);
+        assert_eq!(merged, list);
+        assert!(list.len() + list.key_id().len() < input.len());
         true
     },
 };

@@ -13,20 +13,25 @@ mod duration;
 mod fabric;
 mod host;
 pub mod included;
+mod kubectl;
 mod quorum;
 mod sqlite;
+mod syncthing;
 mod yaml;
 
 pub use duration::GO_DURATION;
 pub use fabric::{
     CERTIFICATE, CHAINCODE_PACKAGE, GRPC_FRAMES, GRPC_MESSAGE, PEM, POLICY, PROMETHEUS,
+    REVOCATION_LIST,
 };
 pub use host::{
     AUTH_CHALLENGE, GLOB, IMAGE_REFERENCE, KUBERNETES_QUANTITY, LINK_HEADER, OCI_REFERENCE,
     WASM_DESCRIPTOR,
 };
+pub use kubectl::{JSONPATH, NO_PROXY};
 pub use quorum::{CLIENT_VERSION, ENODE, ETHEREUM_QUANTITY, EXTRA_DATA, RLP};
 pub use sqlite::SQLITE;
+pub use syncthing::DEVICE_ID;
 pub use yaml::{YAML, YAML_REPAIR};
 
 /// The properties of one parser.

@@ -3,8 +3,6 @@
 #![allow(clippy::unwrap_used, clippy::panic, clippy::indexing_slicing)]
 
 mod mutation;
-#[path = "../../../../src/proxy/no_proxy.rs"]
-mod no_proxy;
 mod not_fuzzed;
 
 /// Defines one test for each parser, and checks that each has a fuzz target.
@@ -34,6 +32,7 @@ fuzzed! {
     certificate: CERTIFICATE,
     chaincode_package: CHAINCODE_PACKAGE,
     client_version: CLIENT_VERSION,
+    device_id: DEVICE_ID,
     enode: ENODE,
     ethereum_quantity: ETHEREUM_QUANTITY,
     extra_data: EXTRA_DATA,
@@ -42,12 +41,15 @@ fuzzed! {
     grpc_frames: GRPC_FRAMES,
     grpc_message: GRPC_MESSAGE,
     image_reference: IMAGE_REFERENCE,
+    jsonpath: JSONPATH,
     kubernetes_quantity: KUBERNETES_QUANTITY,
     link_header: LINK_HEADER,
+    no_proxy: NO_PROXY,
     oci_reference: OCI_REFERENCE,
     pem: PEM,
     policy: POLICY,
     prometheus: PROMETHEUS,
+    revocation_list: REVOCATION_LIST,
     rlp: RLP,
     sqlite: SQLITE,
     wasm_descriptor: WASM_DESCRIPTOR,

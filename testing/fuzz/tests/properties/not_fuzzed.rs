@@ -1,18 +1,15 @@
-//! Parsers without a fuzz target, because they depend on packages that are too large to instrument.
+//! Properties without a fuzz target, because they depend on packages that are too large to instrument.
 
 use chain_plugin_toolchain::section;
 use cita_cloud_formats::syncthing::device_id::DeviceId;
 use kubectl_chain::commands::shared::selector;
 use kubectl_chain::plugin::signature::Signer;
 use kubectl_chain::spec::text;
-use kubectl_chain::ui::jsonpath::Template;
 use parser_properties::included::descriptor;
 use parser_properties::{Parser, WASM_DESCRIPTOR, check_text, text_seeds};
 use proptest::prelude::*;
-use serde_json::json;
 
 use crate::mutation::{config, run};
-use crate::no_proxy::is_direct;
 
 #[test]
 fn a_label_selector_survives_a_round_trip() {
@@ -29,31 +26,6 @@ fn a_label_selector_survives_a_round_trip() {
                     assert_eq!(selector::parse(&parsed.to_string()).as_ref(), Ok(parsed));
                 });
                 round_trip.is_ok()
-            })
-        },
-    });
-}
-
-#[test]
-fn a_jsonpath_template_prints_any_literal_and_keeps_surrounding_text() {
-    run(Parser {
-        seeds: || {
-            text_seeds(&[
-                r#"{range .items[*]}{.name}{"\n"}{end}"#,
-                r"names: {..name} {.items[?(@.size>1.5)].a\.b}{'}'}",
-            ])
-        },
-        check: |input| {
-            check_text(input, |text| {
-                let document =
-                    json!({"items": [{"name": "a", "size": 2, "a.b": true}, {"name": "b"}]});
-                let render = |text: &str| Some(text.parse::<Template>().ok()?.render(&document));
-                assert_eq!(render(&format!("{{{}}}", json!(text))).unwrap(), text);
-                let Some(output) = render(text) else {
-                    return false;
-                };
-                assert_eq!(render(&format!("<{text}>")), Some(format!("<{output}>")));
-                true
             })
         },
     });
@@ -90,33 +62,6 @@ fn a_file_decodes_to_the_same_text_in_utf8_and_utf16() {
             assert_eq!(text::decode(file.clone().into_bytes()).as_ref(), Ok(&file));
             assert_eq!(text::decode(utf16(&file)), Ok(file));
             true
-        },
-    });
-}
-
-#[test]
-fn each_no_proxy_entry_matches_on_its_own() {
-    run(Parser {
-        seeds: || {
-            text_seeds(&[
-                "other.test, .example.com",
-                "192.0.2.0/24,[2001:db8::1]:443",
-                "EXAMPLE.com:443",
-            ])
-        },
-        check: |input| {
-            check_text(input, |list| {
-                let matches = ["api.example.com", "192.0.2.7", "[2001:db8::1]"].map(|host| {
-                    let is_match = is_direct(list, host, 443);
-                    assert_eq!(
-                        list.split(',').any(|entry| is_direct(entry, host, 443)),
-                        is_match
-                    );
-                    assert!(is_direct(&format!("{list},{host}"), host, 443));
-                    is_match
-                });
-                matches.contains(&true)
-            })
         },
     });
 }

@@ -1,0 +1,23 @@
+//! The device IDs of Syncthing.
+
+use crate::included::device_id::DeviceId;
+use crate::{Parser, check_text};
+
+/// Only the canonical form is accepted. An input of 32 bytes counts as a hash, because mutation cannot find check characters.
+pub const DEVICE_ID: Parser = Parser {
+    seeds: || {
+        let hash = *b"the hash of a device certificate";
+        vec![hash.into(), DeviceId::from_hash(&hash).to_string().into()]
+    },
+    check: |input| {
+        if let Ok(hash) = input.try_into() {
+            let id = DeviceId::from_hash(hash);
+            assert_eq!(id.as_str().parse::<DeviceId>().unwrap(), id);
+            return true;
+        }
+        check_text(input, |text| {
+            let parsed = text.parse::<DeviceId>();
+            parsed.inspect(|id| assert_eq!(id.as_str(), text)).is_ok()
+        })
+    },
+};
