@@ -87,7 +87,7 @@ async fn an_armored_backup_opens_with_an_ssh_key_or_a_plugin() {
 }
 
 #[test]
-#[ignore = "needs the program script (util-linux); run make test-interop"]
+#[ignore = "needs the program script (util-linux); run make test-age"]
 fn the_prompt_hides_the_passphrase_and_restores_the_terminal() {
     let home = tempfile::tempdir().unwrap();
     let vector = std::fs::read("tests/fixtures/age/scrypt").unwrap();

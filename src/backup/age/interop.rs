@@ -48,7 +48,7 @@ fn exchange(folder: &Path, lock: &Lock, unlock: impl Fn() -> Unlock, flags: [&st
 }
 
 #[test]
-#[ignore = "needs the programs age and script (util-linux); run make test-interop"]
+#[ignore = "needs the programs age and script (util-linux); run make test-age"]
 fn the_age_program_reads_our_files_and_we_read_its_files() {
     let folder = tempfile::tempdir().unwrap();
     let folder = folder.path();
