@@ -119,7 +119,7 @@ lint: setup-quietly
 		[[ -z $$unformatted ]] || { echo "gofmt would change: $$unformatted"; exit 1; }; fi
 	@for script in $(SCRIPTS); do bash -n "$$script"; done
 	@if command -v ruff >/dev/null; then set -x; ruff check --no-cache packaging; else echo 'ruff is not installed: skipped'; fi
-	@if command -v shellcheck >/dev/null; then set -x; shellcheck --severity=warning $(SCRIPTS) $(wildcard src/manifest/*.sh crates/*/src/*.sh plugins/*/*/src/*.sh); \
+	@if command -v shellcheck >/dev/null; then set -x; shellcheck --severity=warning $(SCRIPTS) $(wildcard src/manifest/*.sh crates/*/*/src/*.sh plugins/*/*/src/*.sh); \
 		else echo 'shellcheck is not installed: skipped'; fi
 	@echo 'make lint: clean'
 

@@ -8,7 +8,7 @@ on:
       - .github/workflows/packaging.yml
       - Cargo.toml
       - build/**
-      - crates/toolchain/**
+      - crates/sdk/libs/toolchain/**
       - krew-manifest.yaml
       - packaging/**
   pull_request:

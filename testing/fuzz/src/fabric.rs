@@ -130,9 +130,9 @@ pub const CERTIFICATE: Parser = Parser {
     seeds: || {
         let files = [
             include_str!(
-                "../../../crates/fabric-identity/tests/fixtures/certs25/peer0-tls-server.crt"
+                "../../../crates/fabric/identity/tests/fixtures/certs25/peer0-tls-server.crt"
             ),
-            include_str!("../../../crates/fabric-identity/tests/fixtures/foreign/ed25519-root.pem"),
+            include_str!("../../../crates/fabric/identity/tests/fixtures/foreign/ed25519-root.pem"),
         ];
         files
             .map(|file| Certificate::parse_pem(file).unwrap().der().to_vec())
@@ -160,7 +160,7 @@ pub const CERTIFICATE: Parser = Parser {
 /// A revocation list does not change when it is merged with itself.
 pub const REVOCATION_LIST: Parser = Parser {
     seeds: || {
-        let file = include_str!("../../../crates/fabric-identity/tests/fixtures/written.pem");
+        let file = include_str!("../../../crates/fabric/identity/tests/fixtures/written.pem");
         let blocks = pem::decode_all(file).unwrap().into_iter();
         let lists = blocks.filter(|block| block.label == "X509 CRL");
         lists.map(|block| block.der.to_vec()).collect()

@@ -8,7 +8,7 @@
 pub(crate) mod challenge;
 #[path = "../../../build/descriptor.rs"]
 pub mod descriptor;
-#[path = "../../../crates/cita-cloud-formats/src/syncthing/device_id.rs"]
+#[path = "../../../crates/cita-cloud/formats/src/syncthing/device_id.rs"]
 pub(crate) mod device_id;
 #[path = "../../../src/spec/image.rs"]
 pub(crate) mod image;
@@ -25,7 +25,7 @@ pub(crate) mod pattern;
 #[path = "../../../src/plugin/registry/reference.rs"]
 pub(crate) mod reference;
 
-#[path = "../../../crates/cita-cloud-formats/src"]
+#[path = "../../../crates/cita-cloud/formats/src"]
 pub(crate) mod cita_cloud {
     pub mod sqlite;
 }

@@ -118,7 +118,7 @@ mod tests {
 
     /// A certificate of cryptogen, for `peer0.org1`, `peer0` and `localhost`.
     const PEM: &str = include_str!(
-        "../../../../crates/fabric-identity/tests/fixtures/certs25/peer0-tls-server.crt"
+        "../../../../crates/fabric/identity/tests/fixtures/certs25/peer0-tls-server.crt"
     );
     const BLOCK: &[u8] =
         include_bytes!("../../../../tests/fixtures/fabric/25-etcdraft-app-genesis.block");

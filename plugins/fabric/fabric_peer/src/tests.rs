@@ -163,7 +163,7 @@ fn others_know_it_by_its_external_address_and_its_own_organisation_by_its_servic
 #[test]
 fn a_host_is_told_to_others_when_the_certificate_has_it() {
     const PEM: &str = include_str!(
-        "../../../../crates/fabric-identity/tests/fixtures/certs25/peer0-tls-server.crt"
+        "../../../../crates/fabric/identity/tests/fixtures/certs25/peer0-tls-server.crt"
     );
     let at = |outside: &str| {
         let mut topology = topology(Release::V2_5, 2);

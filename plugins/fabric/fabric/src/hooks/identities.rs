@@ -71,7 +71,7 @@ mod tests {
     use super::*;
 
     const PEM: &str = include_str!(
-        "../../../../../crates/fabric-identity/tests/fixtures/certs25/Admin@org1-cert.pem"
+        "../../../../../crates/fabric/identity/tests/fixtures/certs25/Admin@org1-cert.pem"
     );
 
     #[test]

@@ -250,7 +250,7 @@ mod tests {
 
     /// A certificate of cryptogen.
     const PEM: &str = include_str!(
-        "../../../../../crates/fabric-identity/tests/fixtures/certs25/peer0.org1-cert.pem"
+        "../../../../../crates/fabric/identity/tests/fixtures/certs25/peer0.org1-cert.pem"
     );
 
     fn request(operation: &str, subject: &str, now: i64) -> Request {

@@ -1,0 +1,125 @@
+//! An identity that Syncthing itself has made: `cert.pem` and `key.pem`, as `create_syncthing_config.py` leaves them in a folder
+//! named after the device id.
+
+use der::Decode;
+use ed25519_dalek::SigningKey;
+use p384::SecretKey;
+use p384::elliptic_curve::sec1::ToSec1Point;
+use sec1::EcPrivateKey;
+use thiserror::Error;
+use zeroize::Zeroizing;
+
+use super::device_id::DeviceId;
+use super::identity::{Identity, PKCS8_PREFIX};
+
+/// Why an identity cannot be taken over.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Error)]
+pub enum TakenError {
+    /// It is not one block `CERTIFICATE`.
+    #[error("invalid certificate: expected PEM")]
+    Certificate,
+    /// It is of another kind, or no key.
+    #[error(
+        "invalid Syncthing key: expected one PEM block, either EC PRIVATE KEY (P-384) or PRIVATE KEY (Ed25519)"
+    )]
+    Key,
+    /// They were not made together.
+    #[error("the key does not match the certificate")]
+    Mismatch,
+}
+
+/// Reads both files. The certificate stays as it is, byte for byte, since the device id is its hash.
+///
+/// # Errors
+/// One of them is something else, or they do not belong together.
+pub fn identity(certificate: &str, key: &str) -> Result<Identity, TakenError> {
+    let (label, der) = pem_rfc7468::decode_vec(certificate.trim_end().as_bytes())
+        .map_err(|_| TakenError::Certificate)?;
+    if label != "CERTIFICATE" {
+        return Err(TakenError::Certificate);
+    }
+    let public = public_key(key).ok_or(TakenError::Key)?;
+    // The point stands in the certificate as it is.
+    if !der.windows(public.len()).any(|bytes| bytes == public) {
+        return Err(TakenError::Mismatch);
+    }
+    Ok(Identity {
+        device_id: DeviceId::of_certificate(&der),
+        certificate_pem: certificate.to_owned(),
+        key_pem: Zeroizing::new(key.to_owned()),
+    })
+}
+
+/// The public half of a key in pem form.
+fn public_key(pem: &str) -> Option<Vec<u8>> {
+    let (label, der) = pem_rfc7468::decode_vec(pem.trim_end().as_bytes()).ok()?;
+    let der = Zeroizing::new(der);
+    match label {
+        "EC PRIVATE KEY" => public_of_p384(&der),
+        "PRIVATE KEY" => public_of_ed25519(&der),
+        _ => None,
+    }
+}
+
+/// Of a key of Syncthing 1, as an uncompressed point.
+fn public_of_p384(der: &[u8]) -> Option<Vec<u8>> {
+    let scalar = EcPrivateKey::from_der(der).ok()?.private_key;
+    let key = SecretKey::from_slice(scalar).ok()?;
+    Some(key.public_key().to_sec1_point(false).as_bytes().to_vec())
+}
+
+/// Of a key of Syncthing 2, or of ours.
+fn public_of_ed25519(der: &[u8]) -> Option<Vec<u8>> {
+    let key = SigningKey::from_bytes(der.strip_prefix(PKCS8_PREFIX)?.try_into().ok()?);
+    Some(key.verifying_key().as_bytes().to_vec())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::vectors::{text, vector};
+
+    fn made(fill: u8) -> Identity {
+        Identity::generate(1_767_272_400_000, &mut |n| vec![fill; n as usize]).unwrap()
+    }
+
+    #[test]
+    fn what_was_made_is_taken_as_it_is() {
+        let made = made(7);
+        let taken = identity(&made.certificate_pem, &made.key_pem).unwrap();
+        assert_eq!(taken.device_id, made.device_id);
+        assert_eq!(taken.certificate_pem, made.certificate_pem);
+        assert_eq!(taken.key_pem, made.key_pem);
+    }
+
+    /// The files are by `syncthing generate`, which printed this id.
+    #[test]
+    fn what_syncthing_1_made_is_taken() {
+        let certificate =
+            include_str!("../../../../../tests/fixtures/cita-cloud/syncthing-1.19.2/cert.pem");
+        let key = include_str!("../../../../../tests/fixtures/cita-cloud/syncthing-1.19.2/key.pem");
+        assert_eq!(
+            identity(certificate, key).unwrap().device_id.as_str(),
+            "54RNUAP-DYRATEQ-54KWDYY-OCYOSWP-UZQK5TB-B5TZQFL-ABHO6MI-P5M3SAK"
+        );
+        let other = made(7).certificate_pem;
+        assert_eq!(identity(&other, key).unwrap_err(), TakenError::Mismatch);
+        let mislabelled = key.replace("EC PRIVATE", "PRIVATE");
+        let refused = identity(certificate, &mislabelled).unwrap_err();
+        assert_eq!(refused, TakenError::Key);
+    }
+
+    #[test]
+    fn files_that_do_not_belong_together_are_refused() {
+        let (one, other) = (made(7), made(8));
+        let refused = |certificate: &str, key: &str| identity(certificate, key).unwrap_err();
+        let certificate = &one.certificate_pem;
+        assert_eq!(refused(certificate, &other.key_pem), TakenError::Mismatch);
+        assert_eq!(refused(certificate, certificate), TakenError::Key);
+        assert_eq!(refused(&one.key_pem, &one.key_pem), TakenError::Certificate);
+        assert_eq!(refused("", &one.key_pem), TakenError::Certificate);
+        let foreign = vector("syncthing_device_id")["certs"][0].clone();
+        let foreign = text(&foreign, "cert_pem");
+        assert_eq!(refused(foreign, &one.key_pem), TakenError::Mismatch);
+    }
+}
