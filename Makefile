@@ -31,7 +31,7 @@ CARGO_HOST := cargo build -p kubectl-chain -p chain-plugin-toolchain
 # Messages of panics name source files: not by this machine's folders, so that others build the same bytes. As in packaging/dist.
 NO_PATHS := --config "build.rustflags=['--remap-path-prefix=$(or $(CARGO_HOME),$(HOME)/.cargo)=cargo', '--remap-path-prefix=$(abspath $(TARGET))=target']"
 CARGO_RELEASE := $(CARGO_HOST) --release $(NO_PATHS)
-# Tests run a build that can be stopped at each write: src/crash.rs.
+# Tests run a build that can be stopped at each write: crates/host/process/src/crash.rs.
 CRASHING := --features kubectl-chain/crash-points
 # The SDK, and what it is made of: the only crates that may be published.
 PUBLISHED := -p plugin-yaml -p plugin-ethereum -p chain-plugin-sdk
@@ -119,7 +119,7 @@ lint: setup-quietly
 		[[ -z $$unformatted ]] || { echo "gofmt would change: $$unformatted"; exit 1; }; fi
 	@for script in $(SCRIPTS); do bash -n "$$script"; done
 	@if command -v ruff >/dev/null; then set -x; ruff check --no-cache packaging; else echo 'ruff is not installed: skipped'; fi
-	@if command -v shellcheck >/dev/null; then set -x; shellcheck --severity=warning $(SCRIPTS) $(wildcard src/manifest/*.sh crates/*/*/src/*.sh plugins/*/*/src/*.sh); \
+	@if command -v shellcheck >/dev/null; then set -x; shellcheck --severity=warning $(SCRIPTS) $(wildcard crates/host/render/src/manifest/*.sh crates/*/*/src/*.sh plugins/*/*/src/*.sh); \
 		else echo 'shellcheck is not installed: skipped'; fi
 	@echo 'make lint: clean'
 

@@ -12,7 +12,6 @@ use clap::{ArgMatches, CommandFactory as _, FromArgMatches as _, Parser, Subcomm
 
 pub use self::groups::grouped;
 pub(crate) use self::positionals::CHAIN_FLAG;
-use crate::cluster::ConnectFlags;
 use crate::commands::shared::spec_flags;
 use crate::commands::{
     apply, backup, completion, convert, cp, create, dashboard, delete, describe, diff, doctor,
@@ -20,9 +19,10 @@ use crate::commands::{
     plugin, port_forward, repair, report, restart, restore, rollback, run, scale, schema, set,
     status, stop, take_over, version, wait,
 };
-use crate::plugin::flags::RESERVED;
-use crate::plugin::{Catalog, is_file_name};
 use crate::ui::{ColorChoice, program};
+use chain_cluster::ConnectFlags;
+use chain_runtime::flags::RESERVED;
+use chain_runtime::{Catalog, is_file_name};
 
 /// Create and operate blockchain networks on Kubernetes
 ///
@@ -256,7 +256,7 @@ mod tests {
     use std::collections::BTreeSet;
 
     use super::*;
-    use crate::plugin::flags::TAKEN_LATER;
+    use chain_runtime::flags::TAKEN_LATER;
 
     /// A flag that is added to one of these commands takes a name from all plugins. Those that have it already must go on, so
     /// it belongs into `TAKEN_LATER`.
@@ -309,7 +309,7 @@ mod tests {
 
     #[test]
     fn a_plugin_option_named_v_gets_a_longer_flag() {
-        use crate::plugin::{Plugin, builtin::Code};
+        use chain_runtime::{Plugin, builtin::Code};
         let descriptor =
             r#"{"name": "brook", "stack": "brook", "options": {"properties": {"v": {}}}}"#;
         let mut catalog = Catalog::default();

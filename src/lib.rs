@@ -1,23 +1,28 @@
-//! `kubectl chain`: creates and operates blockchain networks on Kubernetes.
+//! The command line of `kubectl chain`: arguments, commands, terminal output and the dashboard.
 //!
-//! The host knows Kubernetes and runs plugins; it knows no blockchain. Layers point one way:
-//! `commands -> pipeline -> plugin, manifest, cluster -> state, spec`. Only `ui` prints, only `cluster` talks to
-//! Kubernetes, only `plugin` knows wasmtime.
+//! The crates in `crates/host` do the work. To use them from your own program, start with [`chain_engine`].
 
-pub mod backup;
-mod certificate_error;
 pub mod cli;
-pub mod cluster;
 pub mod commands;
-pub mod crash;
 pub mod logging;
-pub mod manifest;
-pub mod parallel;
-pub mod pipeline;
-pub mod plugin;
-pub mod proxy;
-pub mod redact;
-pub mod spec;
-pub mod state;
-pub mod suggestion;
 pub mod ui;
+
+// These modules were part of this crate, and keep their paths.
+pub use chain_cluster as cluster;
+pub use chain_engine::backup;
+pub use chain_model::{redact, spec, state};
+pub use chain_process::{crash, parallel, proxy, suggestion};
+pub use chain_render::manifest;
+
+/// The former paths of [`chain_render`] and [`chain_authoring`].
+pub mod pipeline {
+    pub use chain_authoring::{check, plugin_output, role_example, sample_chain, single_call};
+    pub use chain_render::*;
+}
+
+/// The former paths of [`chain_runtime`], [`chain_registry`] and [`chain_signature`].
+pub mod plugin {
+    pub use chain_process::own_folder;
+    pub use chain_runtime::*;
+    pub use {chain_registry as registry, chain_signature as signature};
+}

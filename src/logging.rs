@@ -5,25 +5,13 @@
 
 use std::fmt::{self, Write as _};
 
+pub use chain_process::log_target::{API, BODY, PLUGIN, POD, REGISTRY, STEP};
 use jiff::Timestamp;
 use tracing::field::Field;
 use tracing::{Event, Metadata, Subscriber};
 use tracing_subscriber::layer::{Context, Layer, SubscriberExt as _};
 
 use crate::ui::{Printer, sanitize};
-
-/// Target of the steps of a command or an operation: `-v=2`.
-pub const STEP: &str = "step";
-/// Target of plugin calls and of the log lines of plugins: `-v=4`.
-pub const PLUGIN: &str = "plugin";
-/// Target of requests to the API server: `-v=6`.
-pub const API: &str = "api";
-/// Target of the commands and HTTP requests that operations send to pods: `-v=6`.
-pub const POD: &str = "pod";
-/// Target of requests to plugin registries: `-v=6`.
-pub const REGISTRY: &str = "registry";
-/// Target of request and response bodies: `-v=8`. Redact a body with [`crate::redact`] first.
-pub const BODY: &str = "body";
 
 /// Writes the events of `verbosity` and below to the printer's stderr, for the rest of the process.
 pub fn install(verbosity: u8, printer: &Printer) {

@@ -9,10 +9,10 @@ mod sparse;
 use std::collections::BTreeMap;
 use std::path::PathBuf;
 
-use kubectl_chain::cluster::ClusterStore;
-use kubectl_chain::state::lock::LockRequest;
-use kubectl_chain::state::store::update_head;
-use kubectl_chain::state::{Head, StoreError};
+use chain_cluster::ClusterStore;
+use chain_model::state::lock::LockRequest;
+use chain_model::state::store::update_head;
+use chain_model::state::{Head, StoreError};
 use operator::Operator;
 use plane::{ControlPlane, plane, second_plane};
 use serde_json::{Value, json};

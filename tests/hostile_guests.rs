@@ -6,9 +6,9 @@ mod table;
 use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 
-use kubectl_chain::plugin::contract::{Call, Ref, Topology, host};
-use kubectl_chain::plugin::sandbox::EmptyView;
-use kubectl_chain::plugin::{GuestView, Plugin, PluginError, Sandbox};
+use chain_runtime::contract::{Call, Ref, Topology, host};
+use chain_runtime::sandbox::EmptyView;
+use chain_runtime::{GuestView, Plugin, PluginError, Sandbox};
 
 use guests::{hostile, hostile_component, runtime_with_short_timeout, with_plugin_sections};
 

@@ -4,18 +4,18 @@
 
 use std::time::Duration;
 
-use k8s_openapi::api::core::v1::Pod;
-use kube::Api;
-use kubectl_chain::cluster::OtherNamespaces;
-use kubectl_chain::cluster::connect::{ConnectFlags, Connection};
-use kubectl_chain::cluster::exec::{ExecRequest, exec};
-use kubectl_chain::cluster::forward::{HttpRequest, PodPort, request};
-use kubectl_chain::cluster::logs::{
+use chain_cluster::OtherNamespaces;
+use chain_cluster::connect::{ConnectFlags, Connection};
+use chain_cluster::exec::{ExecRequest, exec};
+use chain_cluster::forward::{HttpRequest, PodPort, request};
+use chain_cluster::logs::{
     Containers, LogEvent, LogOptions, LogStream, LogTarget, LogTiming, collect, find_nodes,
     stream_with_timing,
 };
-use kubectl_chain::cluster::status;
-use kubectl_chain::cluster::wait::{WaitCondition, WaitTarget, wait};
+use chain_cluster::status;
+use chain_cluster::wait::{WaitCondition, WaitTarget, wait};
+use k8s_openapi::api::core::v1::Pod;
+use kube::Api;
 use kubectl_chain::commands::logs::Logs;
 use kubectl_chain::commands::shared::format::Format;
 use kubectl_chain::commands::status::Status;

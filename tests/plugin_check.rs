@@ -17,9 +17,9 @@ use std::path::Path;
 use std::sync::Arc;
 
 use assert_cmd::Command;
+use chain_authoring::check::{self, Check, CheckedPlugin, FindingSeverity};
 use chain_plugin_toolchain::{CONTRACT_VERSION, section};
-use kubectl_chain::pipeline::check::{self, Check, CheckedPlugin, FindingSeverity};
-use kubectl_chain::plugin::{Catalog, Plugin, SharedPlugin};
+use chain_runtime::{Catalog, Plugin, SharedPlugin};
 use serde_json::{Value, json};
 
 use guests::{

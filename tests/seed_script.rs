@@ -7,7 +7,7 @@ use std::os::unix::fs::{MetadataExt, PermissionsExt};
 use std::path::{Path, PathBuf};
 use std::process::{Command, Output};
 
-use kubectl_chain::manifest::seed::SCRIPT;
+use chain_render::manifest::seed::SCRIPT;
 use tempfile::TempDir;
 
 /// A pod with one volume and two sources: `key`, copied once, and `config`, copied at each start.

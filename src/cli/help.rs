@@ -10,8 +10,8 @@ use clap::{Arg, ArgMatches, Command};
 
 use super::{WITH_PLUGIN_FLAGS, command_for, groups, stack_of};
 use crate::commands::{explain, run};
-use crate::plugin::Catalog;
 use crate::ui::{definitions, program};
+use chain_runtime::Catalog;
 
 /// clap has no slot for a footer, so `before-help` holds it.
 const TEMPLATE: &str =

@@ -9,7 +9,7 @@ use clap::error::{ContextKind, ContextValue, ErrorKind};
 
 use super::WITH_PLUGIN_FLAGS;
 use crate::commands::shared::spec_flags;
-use crate::plugin::Catalog;
+use chain_runtime::Catalog;
 
 /// Puts a better suggestion into an error, where there is one.
 pub(super) fn improve_suggestion(

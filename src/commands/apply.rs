@@ -8,8 +8,8 @@ use clap::Args;
 use super::Context;
 use super::rollback::Rollback;
 use super::shared::change::{Change, DryRun, FailedRevision};
-use crate::pipeline::chain_update::Verb;
 use crate::ui::Message;
+use chain_render::chain_update::Verb;
 
 /// Create or update a chain
 ///
@@ -69,7 +69,7 @@ impl Apply {
             .printer
             .note(&format!("rolling back to revision {target}"));
         // The file may have named the namespace.
-        context.connect.namespace = Some(failed.namespace.clone());
+        context.engine.connect.namespace = Some(failed.namespace.clone());
         let rollback = Rollback {
             name: failed.chain.clone(),
             revision: Some(target),

@@ -22,13 +22,13 @@ use super::shared::other_copies::place_of;
 use super::shared::passphrase::{self, KeyPrompts};
 use super::shared::run_inputs::{RunEntropy, draw};
 use super::shared::volume_copy::size;
-use crate::backup::age::{Recipient, encrypt, parse_recipient, parse_recipients};
-use crate::backup::contents::{FORMAT, HEIGHTS};
-use crate::backup::{AgeError, ArchiveWriter, Contents, Lock, Records, TargetFile};
-use crate::cluster::Connection;
-use crate::state::Phase;
-use crate::suggestion::suggest;
 use crate::ui::{Printer, sanitize};
+use chain_cluster::Connection;
+use chain_engine::backup::age::{Recipient, encrypt, parse_recipient, parse_recipients};
+use chain_engine::backup::contents::{FORMAT, HEIGHTS};
+use chain_engine::backup::{AgeError, ArchiveWriter, Contents, Lock, Records, TargetFile};
+use chain_model::state::Phase;
+use chain_process::suggestion::suggest;
 
 /// Back up a chain with its keys and data to an encrypted file
 ///
@@ -102,10 +102,10 @@ impl Backup {
     /// Saves it.
     pub async fn run(self, context: &mut Context) -> anyhow::Result<bool> {
         for path in &self.plugins {
-            context.catalog.add_file(path)?;
+            context.engine.catalog.add_file(path)?;
         }
         let recipients = self.recipients(&context.printer)?;
-        let connection = Connection::open(&context.connect).await?;
+        let connection = Connection::open(&context.engine.connect).await?;
         let mut chain = ChainContext::read(context, &connection, Some(&self.name)).await?;
         self.check(&chain)?;
         let lock = self.lock(recipients)?;
@@ -122,7 +122,7 @@ impl Backup {
         let nodes = nodes::find(&chain, &self, &context.printer).await?;
         let mut order = CopyOrder::new(&chain, &nodes, self.timeout).await?;
         let groups = order.groups(&nodes);
-        tracing::info!(target: crate::logging::STEP, "reading the state and keys");
+        tracing::info!(target: chain_process::log_target::STEP, "reading the state and keys");
         let records = Records::read(&chain.store, chain.head.clone()).await?;
         let contents = self.contents(&chain, &nodes, &draw()?).await?;
         let name = self.output.display();

@@ -65,7 +65,7 @@ impl Completion {
             }
             (None, Some(shell)) => {
                 let mut text = Vec::new();
-                let mut command = cli::command(&context.catalog);
+                let mut command = cli::command(&context.engine.catalog);
                 clap_complete::generate(shell, &mut command, program::binary(), &mut text);
                 context.printer.data(&text)?;
             }

@@ -7,9 +7,9 @@ use serde_json::Value;
 
 use super::Context;
 use super::shared::{files, notes};
-use crate::manifest::yaml;
-use crate::pipeline::convert::{Converted, ConvertedFile};
 use crate::ui::Printer;
+use chain_render::convert::{Converted, ConvertedFile};
+use chain_render::manifest::yaml;
 
 /// Convert another tool's files to chain.yaml
 ///

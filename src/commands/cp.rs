@@ -8,8 +8,8 @@ use clap::Args;
 
 use super::Context;
 use super::shared::node_pod;
-use crate::cluster::copy::{download, upload};
-use crate::cluster::exec::{ExecRequest, exec};
+use chain_cluster::copy::{download, upload};
+use chain_cluster::exec::{ExecRequest, exec};
 
 /// Copy files to or from a node
 ///

@@ -6,7 +6,7 @@ use clap::Args;
 
 use super::Context;
 use super::shared::change::Change;
-use crate::pipeline::chain_update::Verb;
+use chain_render::chain_update::Verb;
 
 /// Create a chain
 ///

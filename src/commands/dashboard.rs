@@ -21,7 +21,7 @@ use self::guard::Guard;
 use self::node_log::{Homes, NodeLogs};
 use self::observer::Observer;
 use super::Context;
-use crate::cluster::Connection;
+use chain_cluster::Connection;
 
 /// Serve a live dashboard for your browser
 ///
@@ -53,9 +53,9 @@ impl Dashboard {
     /// Serves the page until Ctrl-C.
     pub async fn run(self, context: &mut Context) -> anyhow::Result<bool> {
         for path in &self.plugins {
-            context.catalog.add_file(path)?;
+            context.engine.catalog.add_file(path)?;
         }
-        let connection = Connection::open(&context.connect).await?;
+        let connection = Connection::open(&context.engine.connect).await?;
         let port = self.port.unwrap_or_default();
         let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, port))
             .await
@@ -65,7 +65,7 @@ impl Dashboard {
         let board = Arc::new(board);
         let homes = Homes::default();
         let logs = NodeLogs {
-            flags: context.connect.clone(),
+            flags: context.engine.connect.clone(),
             homes: Arc::clone(&homes),
             found: Mutex::default(),
         };

@@ -13,15 +13,15 @@ use super::shared::change::DryRun;
 use super::shared::question;
 use super::shared::run_inputs::draw;
 use super::{Context, DistinctNotes, cluster_suffix, renew_lock};
-use crate::cluster::apply::{Hooks, Outcome};
-use crate::cluster::delete::{delete_objects, purge_records};
-use crate::cluster::stop_order::StopOrder;
-use crate::cluster::{ClusterError, ClusterStore, Connection};
-use crate::pipeline::chain_update::acquire;
-use crate::state::store::update_head;
-use crate::state::{Head, ObjectId, Phase, Store, StoreError, StoredHead, lock};
-use crate::suggestion::suggest;
 use crate::ui::Printer;
+use chain_cluster::apply::{Hooks, Outcome};
+use chain_cluster::delete::{delete_objects, purge_records};
+use chain_cluster::stop_order::StopOrder;
+use chain_cluster::{ClusterError, ClusterStore, Connection};
+use chain_model::state::store::update_head;
+use chain_model::state::{Head, ObjectId, Phase, Store, StoreError, StoredHead, lock};
+use chain_process::suggestion::suggest;
+use chain_render::chain_update::acquire;
 
 /// Delete a chain
 ///
@@ -71,7 +71,7 @@ impl Delete {
                 suggest!("apply", name, "--nodes", "N")
             );
         }
-        let connection = Connection::open(&context.connect).await?;
+        let connection = Connection::open(&context.engine.connect).await?;
         let namespace = &connection.namespace;
         let store = ClusterStore::new(&connection, name, "", namespace);
         let StoredHead { head, version } = self.load_head(&store, namespace).await?;
@@ -85,7 +85,7 @@ impl Delete {
         let clusters = connect_clusters(context, &connection, &head).await?;
         let store = store.with_uid(&head.uid);
         // All pods of a stack that is not known here stop together.
-        let stack = context.catalog.stack(&head.stack);
+        let stack = context.engine.catalog.stack(&head.stack);
         let stop_order = stack.map_or_else(
             |_| StopOrder::default(),
             |it| StopOrder::new(it.descriptor.rollout.iter().map(|it| it.kinds.as_slice())),

@@ -13,12 +13,12 @@ use super::shared::selector;
 use super::shared::stored_spec::metadata_of;
 use super::status::{Status, show_notices};
 use super::{Context, events, get};
-use crate::cluster::error::one_line;
-use crate::cluster::status::{ChainColumns, ChainStatus};
-use crate::cluster::{ClusterStore, Connection};
-use crate::manifest::yaml;
-use crate::state::{Head, Revision, Store as _};
 use crate::ui::{self, Table, age, sanitize};
+use chain_cluster::error::one_line;
+use chain_cluster::status::{ChainColumns, ChainStatus};
+use chain_cluster::{ClusterStore, Connection};
+use chain_model::state::{Head, Revision, Store as _};
+use chain_render::manifest::yaml;
 
 /// The number of recent events that are shown.
 const MAX_EVENTS: usize = 20;
@@ -53,14 +53,15 @@ impl Describe {
     /// Prints each chain.
     pub async fn run(self, context: &Context) -> anyhow::Result<bool> {
         let printer = &context.printer;
-        let connection = Connection::open(&context.connect).await?;
+        let connection = Connection::open(&context.engine.connect).await?;
         let selection = Status {
             chain: self.chain,
             all_namespaces: self.all_namespaces,
             selector: self.selector,
             ..Status::default()
         };
-        let seen = Box::pin(selection.read_chains(&context.connect, &connection, printer)).await?;
+        let seen =
+            Box::pin(selection.read_chains(&context.engine.connect, &connection, printer)).await?;
         for (index, chain) in seen.chains.iter().enumerate() {
             let mut text = Description(if index == 0 { "" } else { "\n\n" }.to_owned());
             text.field("Name", &chain.name);

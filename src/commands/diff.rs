@@ -9,7 +9,7 @@ use super::Context;
 use super::shared::change::{Change, DryRun, Goal, run_stored};
 use super::shared::spec_flags::SpecFlags;
 use super::shared::{earlier_revision, number};
-use crate::pipeline::chain_update::Verb;
+use chain_render::chain_update::Verb;
 
 /// Show what apply would change
 ///

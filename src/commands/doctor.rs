@@ -16,13 +16,13 @@ use super::shared::change::{Change, Examined, Goal, run_stored};
 use super::shared::home_connection;
 use super::status::probe::{Probe, probe};
 use super::status::{self, Status};
-use crate::cluster::preflight::{Finding, Severity};
-use crate::cluster::reasons::{Reason, group_by_reason};
-use crate::cluster::status::{ChainStatus, Fault};
-use crate::cluster::{Connection, error::one_line};
-use crate::manifest::yaml;
-use crate::suggestion::{self, suggest};
 use crate::ui::{program, sanitize};
+use chain_cluster::preflight::{Finding, Severity};
+use chain_cluster::reasons::{Reason, group_by_reason};
+use chain_cluster::status::{ChainStatus, Fault};
+use chain_cluster::{Connection, error::one_line};
+use chain_process::suggestion::{self, suggest};
+use chain_render::manifest::yaml;
 
 /// Diagnose problems with a chain
 ///
@@ -81,7 +81,7 @@ impl Doctor {
     /// Prints what is found. True when nothing is wrong.
     pub async fn run(self, context: &mut Context) -> anyhow::Result<bool> {
         for path in &self.plugins {
-            context.catalog.add_file(path)?;
+            context.engine.catalog.add_file(path)?;
         }
         let mut diagnosis = Box::pin(self.examine(context)).await?;
         if self.fix && diagnosis.is_fixable {
@@ -89,7 +89,7 @@ impl Doctor {
             context.printer.note(&format!(
                 "reapplying the stored configuration of chain {chain}"
             ));
-            let connection = Connection::open(&context.connect).await?;
+            let connection = Connection::open(&context.engine.connect).await?;
             let stored = ChainContext::read(context, &connection, Some(&chain)).await?;
             let change = Change {
                 command: "doctor --fix".to_owned(),
@@ -119,7 +119,7 @@ impl Doctor {
     }
 
     async fn examine(&self, context: &mut Context) -> anyhow::Result<Diagnosis> {
-        let connection = Connection::open(&context.connect).await?;
+        let connection = Connection::open(&context.engine.connect).await?;
         let name = self.chain.as_deref();
         let found = home_connection::find(&connection, name, &context.printer).await?;
         let (home, head) = (found.connection, found.head);
@@ -341,7 +341,7 @@ fn document(diagnosis: &Diagnosis) -> Value {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::cluster::status::NodeStatus;
+    use chain_cluster::status::NodeStatus;
 
     fn status(hints: &[&str]) -> ChainStatus {
         let fault = |hint: &&str| Fault {

@@ -12,14 +12,14 @@ use super::Context;
 use super::shared::chain_context::connect_clusters;
 use super::shared::format::{Format, Formats};
 use super::shared::{home_connection, node_arguments};
-use crate::cluster::events::{ChainEvent, list};
-use crate::cluster::logs::find_nodes;
-use crate::cluster::{
+use crate::ui::{Table, age};
+use chain_cluster::events::{ChainEvent, list};
+use chain_cluster::logs::find_nodes;
+use chain_cluster::{
     ClusterError, ClusterStore, Clusters, Connection, list_other_namespaces, records,
 };
-use crate::state::{Head, Inventory, Store as _};
-use crate::suggestion::suggest;
-use crate::ui::{Table, age};
+use chain_model::state::{Head, Inventory, Store as _};
+use chain_process::suggestion::suggest;
 
 /// How often events are asked for while they are watched.
 const POLL_INTERVAL: Duration = Duration::from_secs(2);
@@ -126,7 +126,7 @@ impl Events {
     }
 
     async fn find(&self, context: &Context) -> anyhow::Result<Watched> {
-        let connection = Connection::open(&context.connect).await?;
+        let connection = Connection::open(&context.engine.connect).await?;
         let found = records(&connection, Some(&connection.namespace)).await?;
         let leading = node_arguments::leading_chain(&self.nodes, &found);
         let name = self.chain.as_deref().or(leading).map(ToOwned::to_owned);
@@ -175,7 +175,7 @@ impl Watched {
         }
         let chain = head.chain.clone();
         let heads: Vec<(String, Head)> = vec![(home.namespace.clone(), head.clone())];
-        let away = list_other_namespaces(&context.connect, home, &heads, Some(&chain)).await;
+        let away = list_other_namespaces(&context.engine.connect, home, &heads, Some(&chain)).await;
         let (client, namespace) = (&home.client, &home.namespace);
         let all = find_nodes(client, namespace, &away, Some(&chain), &[]).await;
         // A chain without pods has events all the same, above all those that say why.

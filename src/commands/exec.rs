@@ -4,9 +4,9 @@ use clap::Args;
 
 use super::shared::node_pod;
 use super::{Context, Exit};
-use crate::cluster::attach::{Streams, attach_with};
-use crate::cluster::exec::ExecRequest;
-use crate::suggestion::suggest;
+use chain_cluster::attach::{Streams, attach_with};
+use chain_cluster::exec::ExecRequest;
+use chain_process::suggestion::suggest;
 
 /// Run a command in a container of a node
 ///

@@ -11,10 +11,10 @@ use clap::Args;
 use self::field::Field;
 use super::Context;
 use super::shared::schema_text::first_sentence;
-use crate::plugin::flags::kebab;
-use crate::plugin::{Catalog, nearest};
-use crate::suggestion::suggest;
 use crate::ui::{definitions, program};
+use chain_process::suggestion::suggest;
+use chain_runtime::flags::kebab;
+use chain_runtime::{Catalog, nearest};
 
 /// Describe a stack, an option or a key of chain.yaml
 ///
@@ -46,9 +46,9 @@ impl Explain {
     /// Prints the description. Fails if the field does not exist.
     pub fn run(self, context: &mut Context) -> anyhow::Result<bool> {
         for path in &self.plugins {
-            context.catalog.add_file(path)?;
+            context.engine.catalog.add_file(path)?;
         }
-        let catalog = &context.catalog;
+        let catalog = &context.engine.catalog;
         let text = match &self.field {
             Some(path) => {
                 let roots = field::roots(catalog);

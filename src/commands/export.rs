@@ -6,13 +6,13 @@ use clap::Args;
 use super::Context;
 use super::shared::address_finder::AddressFinder;
 use super::shared::chain_context::ChainContext;
-use crate::cluster::Connection;
-use crate::cluster::addresses::Reach;
-use crate::manifest::yaml;
-use crate::pipeline::convert;
-use crate::plugin::contract::Subject;
-use crate::spec::names::invalid_label;
-use crate::state::bundle::{Bundle, ForeignEndpoint, ForeignSubject, Party};
+use chain_cluster::Connection;
+use chain_cluster::addresses::Reach;
+use chain_model::spec::names::invalid_label;
+use chain_model::state::bundle::{Bundle, ForeignEndpoint, ForeignSubject, Party};
+use chain_render::convert;
+use chain_render::manifest::yaml;
+use chain_runtime::contract::Subject;
 
 /// Longest name of a party: it is part of the names of subjects.
 const MAX_PARTY_NAME: usize = 30;
@@ -50,7 +50,7 @@ pub struct Export {
 impl Export {
     /// Prints it.
     pub async fn run(self, context: &mut Context) -> anyhow::Result<bool> {
-        let connection = Connection::open(&context.connect).await?;
+        let connection = Connection::open(&context.engine.connect).await?;
         let chain = ChainContext::read(context, &connection, self.chain.as_deref()).await?;
         let party = self
             .party
@@ -175,7 +175,7 @@ fn print_foreign_format(
             endpoint.outside = address.map(|it| it.address.clone());
         }
     }
-    let runtime = context.engine()?;
+    let runtime = context.engine.runtime()?;
     let facts = &chain.public.facts;
     for file in convert::write(format, &chain.resolved, subjects, facts, &runtime)? {
         context.printer.data(&file.bytes)?;

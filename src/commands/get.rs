@@ -15,12 +15,12 @@ use super::shared::home_connection::note_home;
 use super::shared::run_inputs::now_ms;
 use super::shared::selector;
 use super::shared::stored_spec::metadata_of;
-use crate::cluster::error::one_line;
-use crate::cluster::{ClusterError, ClusterStore, Connection, Records, home_of, records};
-use crate::pipeline::holder::expire;
-use crate::state::{Activity, Head, HomeReference, Store as _};
-use crate::suggestion::suggest;
 use crate::ui::{Printer, Table, age};
+use chain_cluster::error::one_line;
+use chain_cluster::{ClusterError, ClusterStore, Connection, Records, home_of, records};
+use chain_model::state::{Activity, Head, HomeReference, Store as _};
+use chain_process::suggestion::suggest;
+use chain_render::holder::expire;
 
 /// List chains, or show one
 ///
@@ -61,7 +61,7 @@ impl Get {
     /// Prints them.
     pub async fn run(self, context: &Context) -> anyhow::Result<bool> {
         let printer = &context.printer;
-        let connection = Connection::open(&context.connect).await?;
+        let connection = Connection::open(&context.engine.connect).await?;
         let found = self.read(&connection, printer).await?;
         if let (Some(name), true) = (&self.chain, found.is_empty()) {
             anyhow::bail!(
@@ -330,7 +330,7 @@ async fn document(connection: &Connection, row: &Row, printer: &Printer) -> anyh
         }
     }
     Ok(json!({
-        "apiVersion": crate::spec::chain_spec::API_VERSION,
+        "apiVersion": chain_model::spec::chain_spec::API_VERSION,
         "kind": "Chain",
         "metadata": metadata,
         "spec": spec,
@@ -340,7 +340,7 @@ async fn document(connection: &Connection, row: &Row, printer: &Printer) -> anyh
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::state::HomeLocation;
+    use chain_model::state::HomeLocation;
 
     fn head(chain: &str, uid: &str) -> Head {
         serde_json::from_value(json!({

@@ -11,9 +11,9 @@ use super::Context;
 use super::shared::network_graph::{Health, NetworkGraph, Node, Observations};
 use super::shared::observed_chain::ObservedChain;
 use super::status::Status;
-use crate::cluster::Connection;
-use crate::cluster::status::ChainStatus;
-use crate::state::Head;
+use chain_cluster::Connection;
+use chain_cluster::status::ChainStatus;
+use chain_model::state::Head;
 
 /// Print a diagram of a chain's nodes and connections
 ///
@@ -59,14 +59,14 @@ impl Graph {
     /// Prints the picture.
     pub async fn run(self, context: &mut Context) -> anyhow::Result<bool> {
         for path in &self.plugins {
-            context.catalog.add_file(path)?;
+            context.engine.catalog.add_file(path)?;
         }
-        let connection = Connection::open(&context.connect).await?;
+        let connection = Connection::open(&context.engine.connect).await?;
         let status = Status {
             chain: self.chain.clone(),
             ..Status::default()
         };
-        let reading = status.read_chains(&context.connect, &connection, &context.printer);
+        let reading = status.read_chains(&context.engine.connect, &connection, &context.printer);
         let seen = Box::pin(reading).await?;
         let [chain] = seen.chains.as_slice() else {
             let names = seen.chains.iter().map(|it| it.name.as_str());

@@ -12,12 +12,12 @@ use super::shared::number;
 use super::shared::revision_changes::between;
 use super::shared::run_inputs::now_ms;
 use super::shared::{home_connection, stored_spec};
-use crate::cluster::{ClusterStore, Connection};
-use crate::manifest::yaml;
-use crate::spec::changes::summary;
-use crate::state::{Head, Revision, Store as _, StoreError};
-use crate::suggestion::suggest;
 use crate::ui::{Table, age};
+use chain_cluster::{ClusterStore, Connection};
+use chain_model::spec::changes::summary;
+use chain_model::state::{Head, Revision, Store as _, StoreError};
+use chain_process::suggestion::suggest;
+use chain_render::manifest::yaml;
 
 /// Show the revision history of a chain
 ///
@@ -61,7 +61,7 @@ impl History {
     /// Prints them.
     pub async fn run(self, context: &Context) -> anyhow::Result<bool> {
         let printer = &context.printer;
-        let connection = Connection::open(&context.connect).await?;
+        let connection = Connection::open(&context.engine.connect).await?;
         let found = home_connection::find(&connection, self.chain.as_deref(), printer).await?;
         let (home, head) = (found.connection, found.head);
         let store = ClusterStore::new(&home, &head.chain, &head.uid, &home.namespace);

@@ -9,14 +9,14 @@ use super::Context;
 use super::shared::change::{Change, DryRun, apply_party_change};
 use super::shared::files;
 use super::shared::stored_spec::file_of;
-use crate::cluster::{ClusterStore, Connection};
-use crate::pipeline::chain_update::Verb;
-use crate::pipeline::parties::PartyChange;
-use crate::pipeline::resolve::outside;
-use crate::spec::ChainFile;
-use crate::state::bundle::{Bundle, BundleMetadata};
-use crate::state::{Phase, Store as _};
-use crate::suggestion::suggest;
+use chain_cluster::{ClusterStore, Connection};
+use chain_model::spec::ChainFile;
+use chain_model::state::bundle::{Bundle, BundleMetadata};
+use chain_model::state::{Phase, Store as _};
+use chain_process::suggestion::suggest;
+use chain_render::chain_update::Verb;
+use chain_render::parties::PartyChange;
+use chain_render::resolve::outside;
 
 /// Join another party's chain, or add a party to your chain
 ///
@@ -104,7 +104,11 @@ impl Join {
         }
         if change.spec.stack.is_none() {
             // The other party's file says how its stack is installed.
-            outside::stack(&bundle.spec.stack, &bundle.spec.plugins, &context.catalog)?;
+            outside::stack(
+                &bundle.spec.stack,
+                &bundle.spec.plugins,
+                &context.engine.catalog,
+            )?;
         }
         change.spec.stack.get_or_insert(bundle.spec.stack.clone());
         change
@@ -120,7 +124,7 @@ impl Join {
 
 /// The stored file of a chain in this namespace; none if it does not exist, or was deleted.
 async fn stored_file(context: &Context, chain: &str) -> anyhow::Result<Option<ChainFile>> {
-    let connection = Connection::open(&context.connect).await?;
+    let connection = Connection::open(&context.engine.connect).await?;
     let store = ClusterStore::new(&connection, chain, "", &connection.namespace);
     let head = store
         .load_head()

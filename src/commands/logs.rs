@@ -8,15 +8,15 @@ use jiff::Timestamp;
 
 use super::shared::home_connection::{note_home, note_partial_view, sole_reference};
 use super::shared::{node_arguments, number};
-use crate::cluster::connect::{ConnectFlags, Connection};
-use crate::cluster::error::one_line;
-use crate::cluster::logs::{
-    Containers, LogError, LogEvent, LogOptions, LogTarget, NodePod, Since, find_nodes, stream,
-};
-use crate::cluster::{OtherNamespaces, Records, home_of, list_other_namespaces, records};
-use crate::state::Head;
 use crate::ui::Printer;
 use crate::ui::log_lines::LogLines;
+use chain_cluster::connect::{ConnectFlags, Connection};
+use chain_cluster::error::one_line;
+use chain_cluster::logs::{
+    Containers, LogError, LogEvent, LogOptions, LogTarget, NodePod, Since, find_nodes, stream,
+};
+use chain_cluster::{OtherNamespaces, Records, home_of, list_other_namespaces, records};
+use chain_model::state::Head;
 
 /// Print the logs of nodes
 ///

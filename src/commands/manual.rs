@@ -38,7 +38,7 @@ impl Manual {
     pub fn run(self, context: &Context) -> anyhow::Result<bool> {
         std::fs::create_dir_all(&self.dir)
             .with_context(|| format!("cannot create {}", self.dir.display()))?;
-        let mut command = cli::command(&context.catalog).disable_help_subcommand(true);
+        let mut command = cli::command(&context.engine.catalog).disable_help_subcommand(true);
         command.build();
         self.write(&command, &context.printer)?;
         Ok(true)
@@ -98,7 +98,7 @@ fn examples(text: &str) -> Roff {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::plugin::Catalog;
+    use chain_runtime::Catalog;
 
     #[test]
     fn a_page_has_its_name_one_line_of_synopsis_and_examples() {

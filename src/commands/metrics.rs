@@ -14,12 +14,12 @@ use serde_json::{Value, json};
 use super::Context;
 use super::shared::chain_context::ChainContext;
 use super::shared::notes;
-use crate::cluster::{ClusterError, Connection};
-use crate::manifest::yaml;
-use crate::pipeline::metrics::metrics;
-use crate::pipeline::operate::OperationScope;
-use crate::pipeline::secrets::Consents;
-use crate::state::labels;
+use chain_cluster::{ClusterError, Connection};
+use chain_model::state::labels;
+use chain_render::manifest::yaml;
+use chain_render::metrics::metrics;
+use chain_render::operate::OperationScope;
+use chain_render::secrets::Consents;
 
 /// The group and version of Prometheus' operator.
 const OPERATOR: &str = "monitoring.coreos.com/v1";
@@ -102,9 +102,9 @@ impl Metrics {
     /// Prints the manifests.
     pub async fn run(self, context: &mut Context) -> anyhow::Result<bool> {
         for path in &self.plugins {
-            context.catalog.add_file(path)?;
+            context.engine.catalog.add_file(path)?;
         }
-        let connection = Connection::open(&context.connect).await?;
+        let connection = Connection::open(&context.engine.connect).await?;
         let scrape = match self.scrape {
             Some(scrape) => scrape,
             None => scrape_of(&connection).await?,

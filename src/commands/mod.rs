@@ -44,24 +44,24 @@ pub mod wait;
 
 use std::ffi::OsString;
 use std::process::ExitCode;
-use std::sync::OnceLock;
 use std::time::Duration;
 
-use anyhow::Context as _;
+use chain_engine::{Engine, Progress};
 use clap::ArgMatches;
 use clap::error::ErrorKind;
 use clap::parser::ValueSource;
 
 use crate::cli::{self, Cli, Command};
-use crate::cluster::{ClusterError, Connection};
-use crate::logging::{self, STEP};
-use crate::pipeline::chain_update::{ChainUpdateError, LOCK_MS};
-use crate::pipeline::options::prepare_validators;
-use crate::plugin::installed::{InstalledError, InstalledPlugins};
-use crate::plugin::{Catalog, PluginError, Runtime, SharedPlugin, is_file_name};
-use crate::state::lock::{self, LockError};
-use crate::state::{ObjectId, Store, StoreError};
+use crate::logging::{self};
 use crate::ui::{self, Level, Message, Printer};
+use chain_cluster::{ClusterError, Connection};
+use chain_model::state::lock::{self, LockError};
+use chain_model::state::{ObjectId, Store, StoreError};
+use chain_process::log_target::STEP;
+use chain_render::chain_update::{ChainUpdateError, LOCK_MS};
+use chain_render::options::prepare_validators;
+use chain_runtime::installed::{InstalledError, InstalledPlugins};
+use chain_runtime::{Catalog, PluginError, SharedPlugin, is_file_name};
 
 pub use exit::Exit;
 
@@ -69,42 +69,20 @@ pub use exit::Exit;
 pub struct Context {
     /// Prints.
     pub printer: Printer,
-    /// Connection flags.
-    pub connect: crate::cluster::ConnectFlags,
-    /// The plugins that are built in, installed or named on the command line.
-    pub catalog: Catalog,
+    /// Prints the events of the engine.
+    pub progress: Progress,
+    /// The engine, with the connection flags and the plugins that are built in, installed or named on the command line.
+    pub engine: Engine,
     /// The parsed command line, with the flags that plugins add.
     pub matches: ArgMatches,
-    /// The engine of plugins; it starts when it is first needed.
-    engine: OnceLock<Runtime>,
-    /// See [`Context::change_id`].
-    change_id: OnceLock<String>,
 }
 
-impl Context {
-    /// The engine of plugins. There is one for the process: a plugin is compiled for one engine.
-    pub fn engine(&self) -> anyhow::Result<Runtime> {
-        if let Some(engine) = self.engine.get() {
-            return Ok(engine.clone());
-        }
-        let made = Runtime::new()
-            .map_err(anyhow::Error::from)
-            .context("cannot start the plugin engine")?;
-        Ok(self.engine.get_or_init(|| made).clone())
-    }
-
-    /// The value of `--timeout`, if the user typed one.
-    pub fn typed_timeout(&self) -> Option<Duration> {
-        let commands = std::iter::successors(Some(&self.matches), |it| Some(it.subcommand()?.1));
-        let command = commands.last()?;
-        let timeout = command.try_get_one::<Duration>("timeout").ok()??;
-        (command.value_source("timeout") == Some(ValueSource::CommandLine)).then_some(*timeout)
-    }
-
-    /// The id of this command in the revisions that it makes: the same, however often it changes a chain.
-    pub fn change_id(&self, entropy: &shared::run_inputs::RunEntropy) -> &str {
-        self.change_id.get_or_init(|| entropy.id())
-    }
+/// The value of `--timeout`, if the user typed one.
+fn typed_timeout(matches: &ArgMatches) -> Option<Duration> {
+    let commands = std::iter::successors(Some(matches), |parent| Some(parent.subcommand()?.1));
+    let command = commands.last()?;
+    let timeout = command.try_get_one::<Duration>("timeout").ok()??;
+    (command.value_source("timeout") == Some(ValueSource::CommandLine)).then_some(*timeout)
 }
 
 /// Runs one command line.
@@ -154,17 +132,18 @@ pub fn main(args: Vec<OsString>) -> ExitCode {
     );
     cli.connect.scope().install();
     let warnings = printer.clone();
-    crate::cluster::silence::report_to(move |text| warnings.warning(text));
+    chain_cluster::silence::report_to(move |text| warnings.warning(text));
+    let mut engine = Engine::new(cli.connect.clone(), catalog);
+    engine.command = matches.subcommand_name().unwrap_or_default().to_owned();
+    engine.hook_timeout = typed_timeout(&matches);
     let context = Context {
+        progress: ui::events::to(&printer),
         printer,
-        connect: cli.connect.clone(),
-        catalog,
+        engine,
         matches,
-        engine: OnceLock::new(),
-        change_id: OnceLock::new(),
     };
     let runtime = tokio::runtime::Builder::new_multi_thread()
-        .worker_threads(crate::parallel::threads())
+        .worker_threads(chain_process::parallel::threads())
         .enable_all()
         .build();
     let runtime = match runtime {
@@ -201,10 +180,10 @@ async fn dispatch(cli: Cli, mut context: Context, failure: ExitCode) -> ExitCode
         Command::Dashboard(command) => Box::pin(command.run(&mut context)).await,
         Command::Graph(command) => Box::pin(command.run(&mut context)).await,
         Command::Metrics(command) => Box::pin(command.run(&mut context)).await,
-        Command::Logs(command) => match Connection::open(&context.connect).await {
+        Command::Logs(command) => match Connection::open(&context.engine.connect).await {
             Ok(connection) => {
                 command
-                    .run(&context.connect, &connection, &context.printer)
+                    .run(&context.engine.connect, &connection, &context.printer)
                     .await
             }
             Err(fault) => Err(fault.into()),
@@ -227,12 +206,12 @@ async fn dispatch(cli: Cli, mut context: Context, failure: ExitCode) -> ExitCode
         Command::Manual(command) => command.run(&context),
         Command::Version(command) => command.run(&context).await,
     };
-    if let Some(note) = context.engine.get().and_then(Runtime::cache_note) {
+    if let Some(note) = context.engine.cache_note() {
         shared::notes::show("plugin cache", &note, &context.printer);
     }
     let flushed = context.printer.flush().map_err(anyhow::Error::from);
     leave_to_exit((
-        std::mem::take(&mut context.catalog),
+        std::mem::take(&mut context.engine.catalog),
         std::mem::take(&mut context.matches),
     ));
     match result.and_then(|is_ok| flushed.map(|()| is_ok)) {
@@ -487,7 +466,7 @@ fn hint(fault: &anyhow::Error) -> Option<String> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::plugin::{Plugin, builtin::Code};
+    use chain_runtime::{Plugin, builtin::Code};
 
     fn lacks(line: &str, catalog: &Catalog) -> bool {
         let words = std::iter::once("kubectl-chain").chain(line.split_whitespace());

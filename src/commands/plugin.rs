@@ -26,9 +26,9 @@ use clap::{Subcommand, ValueEnum};
 use serde_json::{Value, json};
 
 use super::Context;
-use crate::manifest::yaml;
-use crate::plugin::Plugin;
 use crate::ui::Printer;
+use chain_render::manifest::yaml;
+use chain_runtime::Plugin;
 
 /// List, install, build and check plugins
 #[derive(Debug, Clone, Subcommand)]

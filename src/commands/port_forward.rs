@@ -10,13 +10,13 @@ use tokio::net::{TcpListener, TcpStream};
 
 use super::Context;
 use super::shared::node_pod::{self, ReachedPod};
-use crate::cluster::error::one_line;
-use crate::cluster::forward::{ForwardStream, PodPort};
-use crate::cluster::labels::CHAIN;
-use crate::cluster::object_api::ApiKind;
-use crate::cluster::request::ListQuery;
-use crate::suggestion::suggest;
 use crate::ui::Printer;
+use chain_cluster::error::one_line;
+use chain_cluster::forward::{ForwardStream, PodPort};
+use chain_cluster::labels::CHAIN;
+use chain_cluster::object_api::ApiKind;
+use chain_cluster::request::ListQuery;
+use chain_process::suggestion::suggest;
 
 /// Forward local ports to a node
 ///

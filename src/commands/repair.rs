@@ -18,18 +18,18 @@ use super::shared::chain_context::ChainContext;
 use super::shared::change::{Change, ready_nodes, run_stored};
 use super::shared::network_hooks::{NetworkHooks, ServiceOperation};
 use super::shared::{health, lost_volumes, node_arguments, question};
-use crate::cluster::Connection;
-use crate::cluster::status::repair_command;
-use crate::cluster::wait::{WaitCondition, WaitTarget, wait};
-use crate::pipeline::cluster_executor::blocking_amend;
-use crate::pipeline::operate::{GATE, REPAIR, about, hooks};
-use crate::pipeline::secrets::Secrets;
-use crate::plugin::contract::Subject;
-use crate::plugin::contract::operate::Report;
-use crate::state::store::update_head;
-use crate::state::{Head, StoreError};
-use crate::suggestion::suggest;
+use crate::commands::shared::cluster_executor::blocking_amend;
 use crate::ui::{Printer, sanitize};
+use chain_cluster::Connection;
+use chain_cluster::status::repair_command;
+use chain_cluster::wait::{WaitCondition, WaitTarget, wait};
+use chain_model::state::store::update_head;
+use chain_model::state::{Head, StoreError};
+use chain_process::suggestion::suggest;
+use chain_render::operate::{GATE, REPAIR, about, hooks};
+use chain_render::secrets::Secrets;
+use chain_runtime::contract::Subject;
+use chain_runtime::contract::operate::Report;
 
 /// How long a node gets to start on a new volume before plugins examine it. Some nodes cannot start until they are repaired.
 const FIRST_START: Duration = Duration::from_secs(20);
@@ -84,9 +84,9 @@ impl Repair {
     /// Repairs the nodes one after the other, and then checks the network.
     pub async fn run(self, context: &mut Context) -> anyhow::Result<bool> {
         for path in &self.plugins {
-            context.catalog.add_file(path)?;
+            context.engine.catalog.add_file(path)?;
         }
-        let connection = Connection::open(&context.connect).await?;
+        let connection = Connection::open(&context.engine.connect).await?;
         let name = self.chain.as_deref();
         let chain =
             ChainContext::read_for_arguments(context, &connection, name, &self.nodes).await?;
@@ -116,7 +116,7 @@ impl Repair {
             bail!("`{name}` is a chain; specify the node to repair\nhint: {hint}");
         }
         let find = |word: &String| {
-            let id = crate::pipeline::stopped::find(word, &chain.topology.subjects)?;
+            let id = chain_render::stopped::find(word, &chain.topology.subjects)?;
             let node = chain.nodes().find(|node| node.id == id);
             node.with_context(|| format!("`{word}` is not a node\nhint: {hint}"))
         };
@@ -358,7 +358,8 @@ impl NodeRepair<'_> {
         // Syncing a whole ledger can take long, so the plugin's own limit applies unless the user typed one.
         let deadline = self
             .context
-            .typed_timeout()
+            .engine
+            .hook_timeout
             .map(|limit| Instant::now() + limit);
         for hook in self.hooks(GATE) {
             let call = network.call(

@@ -20,11 +20,11 @@ use super::shared::format::Format;
 use super::shared::{home_connection, number, stored_spec};
 use super::status::{self, Status};
 use super::version::{Version, VersionOutput};
-use crate::backup::target_file::TargetFile;
-use crate::cluster::{ClusterStore, Connection, list_other_namespaces};
-use crate::redact::Redactor;
-use crate::state::{Head, Inventory, Store as _};
 use crate::ui::Printer;
+use chain_cluster::{ClusterStore, Connection, list_other_namespaces};
+use chain_engine::backup::target_file::TargetFile;
+use chain_model::redact::Redactor;
+use chain_model::state::{Head, Inventory, Store as _};
 
 /// The number of problems that are printed. The archive lists all problems.
 const MAX_WARNINGS: usize = 10;
@@ -67,11 +67,11 @@ impl Report {
     /// Writes the archive. Fails only if nothing of the chain can be read, or if the file cannot be written.
     pub async fn run(self, context: &mut Context) -> anyhow::Result<bool> {
         for path in &self.plugins {
-            context.catalog.add_file(path)?;
+            context.engine.catalog.add_file(path)?;
         }
         self.check_output()?;
         let file = TargetFile::create(&self.output)?;
-        let connection = Connection::open(&context.connect).await?;
+        let connection = Connection::open(&context.engine.connect).await?;
         let finding = home_connection::find(&connection, self.chain.as_deref(), &context.printer);
         // Without a readable state ConfigMap, the chain's objects are still found by their label.
         let (name, home, head) = match (within(self.timeout, finding).await, &self.chain) {
@@ -142,7 +142,7 @@ impl Report {
             part.subjects
                 .retain(|_, subject| subject.cluster == *cluster);
             let heads = [(home.namespace.clone(), part)];
-            let listing = list_other_namespaces(&context.connect, home, &heads, None);
+            let listing = list_other_namespaces(&context.engine.connect, home, &heads, None);
             let Ok(others) = tokio::time::timeout(self.timeout, listing).await else {
                 problems.push(format!("cluster {cluster}: timed out"));
                 continue;

@@ -10,10 +10,10 @@ use super::Context;
 use super::shared::chain_context::ChainContext;
 use super::shared::change::{Change, Goal, run_stored};
 use super::shared::node_arguments;
-use crate::cluster::Connection;
-use crate::pipeline::stopped::{find, stopped};
-use crate::spec::Stopped;
-use crate::suggestion::suggest;
+use chain_cluster::Connection;
+use chain_model::spec::Stopped;
+use chain_process::suggestion::suggest;
+use chain_render::stopped::{find, stopped};
 
 /// Perform a rolling restart of nodes
 ///
@@ -54,9 +54,9 @@ impl Restart {
     /// Restarts them.
     pub async fn run(self, context: &mut Context) -> anyhow::Result<bool> {
         for path in &self.plugins {
-            context.catalog.add_file(path)?;
+            context.engine.catalog.add_file(path)?;
         }
-        let connection = Connection::open(&context.connect).await?;
+        let connection = Connection::open(&context.engine.connect).await?;
         let chain = self.chain.as_deref();
         let stored =
             ChainContext::read_for_arguments(context, &connection, chain, &self.nodes).await?;

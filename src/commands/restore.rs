@@ -23,14 +23,14 @@ use super::shared::change::{Change, run_stored};
 use super::shared::interrupt::Interrupt;
 use super::shared::network_hooks::NetworkHooks;
 use super::shared::stored_spec::file_of;
-use crate::backup::Records;
-use crate::cluster::preflight::ensure_namespace;
-use crate::cluster::{ClusterStore, Clusters, Connection};
-use crate::pipeline::stopped::stopped;
-use crate::spec::{ChainFile, Stopped};
-use crate::state::store::update_head;
-use crate::state::{ClusterNamespace, Head, HeadCreation, Store as _, StoreError};
-use crate::suggestion::suggest;
+use chain_cluster::preflight::ensure_namespace;
+use chain_cluster::{ClusterStore, Clusters, Connection};
+use chain_engine::backup::Records;
+use chain_model::spec::{ChainFile, Stopped};
+use chain_model::state::store::update_head;
+use chain_model::state::{ClusterNamespace, Head, HeadCreation, Store as _, StoreError};
+use chain_process::suggestion::suggest;
+use chain_render::stopped::stopped;
 
 /// Restore a chain from a backup
 ///
@@ -89,10 +89,10 @@ impl Restore {
     /// Restores it.
     pub async fn run(self, context: &mut Context) -> anyhow::Result<bool> {
         for path in &self.plugins {
-            context.catalog.add_file(path)?;
+            context.engine.catalog.add_file(path)?;
         }
         let unlock = opening::unlock(&self, &context.printer)?;
-        tracing::info!(target: crate::logging::STEP, "verifying the backup");
+        tracing::info!(target: chain_process::log_target::STEP, "verifying the backup");
         let Saved {
             contents,
             records,
@@ -108,8 +108,8 @@ impl Restore {
         }
         let saved = records.check()?.clone();
         let origin = &contents.origin;
-        let connection = Connection::open(&context.connect).await?;
-        let namespace = context.connect.namespace.as_ref();
+        let connection = Connection::open(&context.engine.connect).await?;
+        let namespace = context.engine.connect.namespace.as_ref();
         let connection = connection.in_namespace(namespace.unwrap_or(&origin.namespace));
         let (chain, home) = (&contents.chain, &connection.namespace);
         let head = moving::head(&saved, origin, home, &contents.id);
@@ -150,7 +150,7 @@ impl Restore {
         interrupt.check()?;
         original::link(&others, &connection, &store, &context.printer).await?;
         if progress != Progress::Starting {
-            tracing::info!(target: crate::logging::STEP, "writing the state and keys");
+            tracing::info!(target: chain_process::log_target::STEP, "writing the state and keys");
             self.make(context, &store, &records, &head, &file).await?;
             let made = ChainContext::read(context, &connection, Some(chain.as_str())).await?;
             filling::fill(
@@ -179,7 +179,7 @@ impl Restore {
             recorded: heights.as_ref().unwrap_or(&no_heights),
             interrupt: &interrupt,
         };
-        tracing::info!(target: crate::logging::STEP, "starting the nodes");
+        tracing::info!(target: chain_process::log_target::STEP, "starting the nodes");
         Box::pin(self.start(&starter, &saved, &copied, heights.is_some())).await?;
         context
             .printer
@@ -307,7 +307,7 @@ async fn create_namespaces(
     places.extend(
         head.subjects
             .values()
-            .map(crate::state::SubjectRecord::location),
+            .map(chain_model::state::SubjectRecord::location),
     );
     places.sort_unstable();
     places.dedup();

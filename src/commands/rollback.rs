@@ -57,7 +57,7 @@ impl Rollback {
     /// Brings it back.
     pub async fn run(self, context: &mut Context) -> anyhow::Result<bool> {
         for path in &self.plugins {
-            context.catalog.add_file(path)?;
+            context.engine.catalog.add_file(path)?;
         }
         let wanted = self.revision.or(self.to_revision);
         let earlier = earlier_revision::read(context, Some(&self.name), wanted).await?;

@@ -21,19 +21,19 @@ use super::shared::format::{Format, Formats};
 use super::shared::network_hooks::NetworkHooks;
 use super::shared::run_inputs::draw;
 use super::shared::{change, node_arguments};
-use crate::cluster::Connection;
-use crate::cluster::status::repair_command;
-use crate::pipeline::cluster_executor::{Amendment, blocking_amend};
-use crate::pipeline::operate::{
+use crate::commands::shared::cluster_executor::{Amendment, blocking_amend};
+use crate::ui::{Printer, Table, program, sanitize};
+use chain_cluster::Connection;
+use chain_cluster::status::repair_command;
+use chain_model::state::Store as _;
+use chain_process::suggestion::suggest;
+use chain_render::operate::{
     HEALTH, OperationCall, OperationScope, QUORUM, REPAIR, STATUS, about, run_operation,
 };
-use crate::pipeline::secrets::Secrets;
-use crate::plugin::contract::Blob;
-use crate::plugin::contract::operate::Report;
-use crate::plugin::nearest;
-use crate::state::Store as _;
-use crate::suggestion::suggest;
-use crate::ui::{Printer, Table, program, sanitize};
+use chain_render::secrets::Secrets;
+use chain_runtime::contract::Blob;
+use chain_runtime::contract::operate::Report;
+use chain_runtime::nearest;
 
 /// Run an operation of a plugin
 ///
@@ -84,13 +84,13 @@ impl Run {
     /// Runs it.
     pub async fn run(self, context: &mut Context) -> anyhow::Result<bool> {
         for path in &self.plugins {
-            context.catalog.add_file(path)?;
+            context.engine.catalog.add_file(path)?;
         }
         let output = Output::new(self.output.clone(), context);
         if let Some(stack) = &self.stack {
             return offline::run(&self, stack, &output, context).await;
         }
-        let connection = Connection::open(&context.connect).await?;
+        let connection = Connection::open(&context.engine.connect).await?;
         let typed: Vec<String> = self.operation.iter().chain(&self.args).cloned().collect();
         let chain =
             ChainContext::read_for_arguments(context, &connection, self.chain.as_deref(), &typed)

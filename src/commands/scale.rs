@@ -9,12 +9,12 @@ use super::Context;
 use super::shared::change::{Change, DryRun};
 use super::shared::spec_flags::SpecFlags;
 use super::shared::{home_connection, number};
-use crate::cluster::Connection;
-use crate::pipeline::chain_update::Verb;
-use crate::plugin::Catalog;
-use crate::state::Phase;
-use crate::suggestion::suggest;
 use crate::ui::Printer;
+use chain_cluster::Connection;
+use chain_model::state::Phase;
+use chain_process::suggestion::suggest;
+use chain_render::chain_update::Verb;
+use chain_runtime::Catalog;
 
 /// The group of the flags that set a count.
 const COUNTS: &str = "counts";
@@ -96,9 +96,9 @@ impl Scale {
             );
         }
         for path in &self.plugins {
-            context.catalog.add_file(path)?;
+            context.engine.catalog.add_file(path)?;
         }
-        let connection = Connection::open(&context.connect).await?;
+        let connection = Connection::open(&context.engine.connect).await?;
         // The change prints the note about the primary namespace itself.
         let silent = Printer::silent();
         let found = home_connection::find(&connection, self.chain.as_deref(), &silent).await?;

@@ -5,7 +5,7 @@ use std::path::PathBuf;
 use clap::Args;
 
 use super::Context;
-use crate::pipeline::chain_schema::chain_schema;
+use chain_render::chain_schema::chain_schema;
 
 /// Print the JSON schema of chain.yaml
 ///
@@ -29,9 +29,9 @@ impl Schema {
     /// Prints it.
     pub fn run(self, context: &mut Context) -> anyhow::Result<bool> {
         for path in &self.plugins {
-            context.catalog.add_file(path)?;
+            context.engine.catalog.add_file(path)?;
         }
-        let mut text = serde_json::to_string_pretty(&chain_schema(&context.catalog))?;
+        let mut text = serde_json::to_string_pretty(&chain_schema(&context.engine.catalog))?;
         text.push('\n');
         context.printer.data(text.as_bytes())?;
         Ok(true)

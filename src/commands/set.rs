@@ -10,8 +10,8 @@ use super::Context;
 use super::shared::chain_context::ChainContext;
 use super::shared::change::{Change, run_stored};
 use super::shared::node_arguments;
-use crate::cluster::Connection;
-use crate::pipeline::ResolvedService;
+use chain_cluster::Connection;
+use chain_render::ResolvedService;
 
 /// Change one setting of a chain
 #[derive(Debug, Clone, Subcommand)]
@@ -69,9 +69,9 @@ impl Set {
 impl SetImage {
     async fn run(self, context: &mut Context) -> anyhow::Result<bool> {
         for path in &self.plugins {
-            context.catalog.add_file(path)?;
+            context.engine.catalog.add_file(path)?;
         }
-        let connection = Connection::open(&context.connect).await?;
+        let connection = Connection::open(&context.engine.connect).await?;
         let chain = self.chain.as_deref();
         let stored =
             ChainContext::read_for_arguments(context, &connection, chain, &self.images).await?;
@@ -130,7 +130,7 @@ fn find<'s>(name: &str, services: &'s [ResolvedService]) -> Option<&'s ResolvedS
 }
 
 fn has_image(service: &ResolvedService) -> bool {
-    crate::plugin::flags::has_image(&service.plugin.descriptor)
+    chain_runtime::flags::has_image(&service.plugin.descriptor)
 }
 
 fn known(services: &[ResolvedService]) -> String {

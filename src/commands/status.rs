@@ -20,15 +20,15 @@ use super::shared::format::{Format, Formats};
 use super::shared::notes::notices;
 use super::shared::run_inputs::now_ms;
 use super::shared::{home_connection, selector};
-use crate::cluster::connect::{ConnectFlags, Connection};
-use crate::cluster::error::one_line;
-use crate::cluster::status::{ChainColumns, ChainStatus, Fault, NamespaceObjects, StatusReader};
-use crate::cluster::{ClusterError, home_of, list_other_namespaces, records};
-use crate::pipeline::holder::expire;
-use crate::plugin::SharedPlugin;
-use crate::state::{Head, HomeReference, Phase};
-use crate::suggestion::{Scope, complete, suggest};
 use crate::ui::{self, Level, Message, Printer};
+use chain_cluster::connect::{ConnectFlags, Connection};
+use chain_cluster::error::one_line;
+use chain_cluster::status::{ChainColumns, ChainStatus, Fault, NamespaceObjects, StatusReader};
+use chain_cluster::{ClusterError, home_of, list_other_namespaces, records};
+use chain_model::state::{Head, HomeReference, Phase};
+use chain_process::suggestion::{Scope, complete, suggest};
+use chain_render::holder::expire;
+use chain_runtime::SharedPlugin;
 
 /// Show the status of chains and their nodes
 ///
@@ -76,9 +76,9 @@ pub struct Status {
 /// Runs `status`, with the columns of the plugins' status hooks when it is to probe.
 pub async fn run(command: Status, context: &mut Context) -> anyhow::Result<bool> {
     for path in &command.plugins {
-        context.catalog.add_file(path)?;
+        context.engine.catalog.add_file(path)?;
     }
-    let connection = Connection::open(&context.connect).await?;
+    let connection = Connection::open(&context.engine.connect).await?;
     if command.watch {
         return watch::run(&command, context, &connection).await;
     }
@@ -91,7 +91,7 @@ pub(super) fn show_notices(chains: &[ChainStatus], context: &Context) {
     let plugins: BTreeSet<&String> = chains.iter().flat_map(|it| &it.plugins).collect();
     let known = plugins
         .iter()
-        .filter_map(|name| context.catalog.known(name).ok());
+        .filter_map(|name| context.engine.catalog.known(name).ok());
     let known: Vec<SharedPlugin> = known.collect();
     notices(known.iter().map(|it| &it.descriptor), &context.printer);
 }
@@ -102,7 +102,7 @@ pub(super) async fn look(
     context: &mut Context,
     connection: &Connection,
 ) -> anyhow::Result<(Vec<ChainStatus>, ChainColumns)> {
-    let reading = command.read_chains(&context.connect, connection, &context.printer);
+    let reading = command.read_chains(&context.engine.connect, connection, &context.printer);
     let SeenChains {
         mut chains, heads, ..
     } = reading.await?;

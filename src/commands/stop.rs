@@ -14,14 +14,14 @@ use super::shared::volume_copy::remove_left_pods;
 use super::shared::{key_check, node_arguments};
 use super::status::Status;
 use super::wait::{self, Condition};
-use crate::cluster::Connection;
-use crate::cluster::vaults::KnownSecrets;
-use crate::pipeline::stopped::{find, stopped};
-use crate::plugin::contract::Subject;
-use crate::spec::Stopped;
-use crate::state::store::update_head;
-use crate::state::{Head, StoreError};
-use crate::suggestion::suggest;
+use chain_cluster::Connection;
+use chain_cluster::vaults::KnownSecrets;
+use chain_model::spec::Stopped;
+use chain_model::state::store::update_head;
+use chain_model::state::{Head, StoreError};
+use chain_process::suggestion::suggest;
+use chain_render::stopped::{find, stopped};
+use chain_runtime::contract::Subject;
 
 /// Stop nodes or a whole chain, and keep their data
 ///
@@ -121,7 +121,7 @@ impl Start {
         let stored = self.who.read_chain(context).await?;
         if self.other_copy_is_gone {
             let search = CopySearch {
-                flags: &context.connect,
+                flags: &context.engine.connect,
                 here: stored.clusters.of("")?,
                 chain: &stored.head.chain,
                 uid: &stored.head.uid,
@@ -169,9 +169,9 @@ async fn wait_for(
 impl Selection {
     async fn read_chain(&self, context: &mut Context) -> anyhow::Result<ChainContext> {
         for path in &self.plugins {
-            context.catalog.add_file(path)?;
+            context.engine.catalog.add_file(path)?;
         }
-        let connection = Connection::open(&context.connect).await?;
+        let connection = Connection::open(&context.engine.connect).await?;
         let chain = self.chain.as_deref();
         ChainContext::read_for_arguments(context, &connection, chain, &self.nodes).await
     }

@@ -17,11 +17,11 @@ use super::Context;
 use super::shared::chain_context::ChainContext;
 use super::shared::change::DryRun;
 use super::shared::node_arguments;
-use crate::cluster::Connection;
-use crate::cluster::predecessor::Running;
-use crate::pipeline::stopped::find;
-use crate::spec::Stopped;
-use crate::suggestion::{Suggestion, suggest};
+use chain_cluster::Connection;
+use chain_cluster::predecessor::Running;
+use chain_model::spec::Stopped;
+use chain_process::suggestion::{Suggestion, suggest};
+use chain_render::stopped::find;
 
 /// Pause between two looks at the other nodes.
 const POLL: Duration = Duration::from_secs(1);
@@ -67,7 +67,7 @@ pub struct TakeOver {
 impl TakeOver {
     /// Moves them.
     pub async fn run(self, context: &mut Context) -> anyhow::Result<bool> {
-        let connection = Connection::open(&context.connect).await?;
+        let connection = Connection::open(&context.engine.connect).await?;
         let mut stored = Box::pin(ChainContext::read_for_arguments(
             context,
             &connection,

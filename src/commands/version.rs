@@ -6,11 +6,11 @@ use clap::{Args, ValueEnum};
 use serde_json::{Value, json};
 
 use super::Context;
-use crate::cluster::Connection;
-use crate::cluster::error::ClientError;
-use crate::manifest::yaml;
-use crate::plugin::SharedPlugin;
 use crate::ui::{Level, Message};
+use chain_cluster::Connection;
+use chain_cluster::error::ClientError;
+use chain_render::manifest::yaml;
+use chain_runtime::SharedPlugin;
 
 /// The commit that this program was built from: 40 hex digits, and `-dirty` after them if files had been changed. The build
 /// script sets it where it is known.
@@ -48,7 +48,7 @@ impl Version {
         let host = env!("CARGO_PKG_VERSION");
         let contract = format!("{major}.{minor}.{patch}");
         let commit = COMMIT.filter(|commit| !commit.is_empty());
-        let plugins: Vec<&SharedPlugin> = super::built_in(&context.catalog).collect();
+        let plugins: Vec<&SharedPlugin> = super::built_in(&context.engine.catalog).collect();
         if plugins.is_empty() {
             let warning = super::without_plugins(Level::Warning);
             context.printer.message(&warning);
@@ -92,7 +92,7 @@ impl Version {
 
     /// The server's version. If the cluster does not answer, the error is printed, and the command still succeeds.
     async fn server(&self, context: &Context) -> Option<String> {
-        let connection = match Connection::open(&context.connect).await {
+        let connection = match Connection::open(&context.engine.connect).await {
             Ok(connection) => connection,
             Err(fault) => {
                 context.printer.error(&fault);

@@ -15,10 +15,10 @@ use super::shared::chain_context::ChainContext;
 use super::shared::{health, selector};
 use super::status::{SeenChains, Status, can_be_probed};
 use super::{Context, DistinctNotes};
-use crate::cluster::Connection;
-use crate::cluster::error::one_line;
-use crate::suggestion::suggest;
 use crate::ui::{Printer, sanitize};
+use chain_cluster::Connection;
+use chain_cluster::error::one_line;
+use chain_process::suggestion::suggest;
 
 const POLL_INTERVAL: Duration = Duration::from_millis(500);
 
@@ -76,9 +76,9 @@ impl Wait {
     /// Waits, and then prints a line for each chain.
     pub async fn run(self, context: &mut Context) -> anyhow::Result<bool> {
         for path in &self.plugins {
-            context.catalog.add_file(path)?;
+            context.engine.catalog.add_file(path)?;
         }
-        let connection = Connection::open(&context.connect).await?;
+        let connection = Connection::open(&context.engine.connect).await?;
         let chains = Status {
             chain: self.chain,
             selector: self.selector,
@@ -111,7 +111,7 @@ pub(super) async fn until(
     let mut is_first = true;
     let seen = loop {
         let printer = if is_first { &context.printer } else { &silent };
-        let reading = selection.read_matching(&context.connect, connection, printer);
+        let reading = selection.read_matching(&context.engine.connect, connection, printer);
         let limit = remaining().max(MIN_CHECK_TIME);
         let reason = match tokio::time::timeout(limit, Box::pin(reading)).await {
             Ok(Ok(seen)) => {

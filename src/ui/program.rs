@@ -77,7 +77,7 @@ pub fn renamed(text: &str) -> Cow<'_, str> {
 
 /// Prepares a message for the terminal: its suggested commands get the connection flags and this program's name.
 pub fn localized(text: &str) -> String {
-    renamed(&crate::suggestion::complete(text)).into_owned()
+    renamed(&chain_process::suggestion::complete(text)).into_owned()
 }
 
 fn replaced<'t>(text: &'t str, typed: &str) -> Cow<'t, str> {

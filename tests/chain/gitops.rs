@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 
-use kubectl_chain::cluster::Connection;
+use chain_cluster::Connection;
 use serde::Deserialize as _;
 use serde_json::{Value, json};
 

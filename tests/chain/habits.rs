@@ -5,9 +5,9 @@ use std::process::Stdio;
 use std::sync::mpsc;
 use std::time::Duration;
 
+use chain_runtime::Catalog;
 use kubectl_chain::cli::{self, Command as Verb};
 use kubectl_chain::commands::shared::selector;
-use kubectl_chain::plugin::Catalog;
 use kubectl_chain::ui::jsonpath::Template;
 use serde_json::json;
 

@@ -62,7 +62,7 @@ impl Offline {
 }
 
 fn chain_file(spec: &str) -> String {
-    let version = kubectl_chain::spec::chain_spec::API_VERSION;
+    let version = chain_model::spec::chain_spec::API_VERSION;
     format!("apiVersion: {version}\nkind: Chain\nmetadata: {{name: demo}}\nspec:\n{spec}\n")
 }
 

@@ -2,7 +2,7 @@
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
-use kubectl_chain::cluster::vault_from_manifest;
+use chain_cluster::vault_from_manifest;
 
 use super::*;
 

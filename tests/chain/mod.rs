@@ -30,9 +30,9 @@ use std::path::PathBuf;
 use std::process::Output;
 
 use assert_cmd::Command;
-use kubectl_chain::cluster::Connection;
-use kubectl_chain::cluster::object_api::ApiKind;
-use kubectl_chain::cluster::request::ListQuery;
+use chain_cluster::Connection;
+use chain_cluster::object_api::ApiKind;
+use chain_cluster::request::ListQuery;
 use serde_json::Value;
 
 use plane::{plane, wait_until_gone};

@@ -40,12 +40,12 @@ async fn grant(admin: &Connection, user: &str, said: &str) {
         made.unwrap();
     }
     // The API server learns of it a moment later.
-    let flags = kubectl_chain::cluster::ConnectFlags {
+    let flags = chain_cluster::ConnectFlags {
         as_user: Some(user.to_owned()),
         ..plane().flags(&admin.namespace)
     };
     let own = Connection::open(&flags).await.unwrap();
-    let list = kubectl_chain::cluster::rights::Right::each("", "pods", &["list"]);
+    let list = chain_cluster::rights::Right::each("", "pods", &["list"]);
     for _ in 0..100 {
         let rights = own.rights(&admin.namespace).await.unwrap();
         if rights.missing(&list).is_empty() {

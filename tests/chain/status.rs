@@ -1,6 +1,6 @@
 //! What `status` and `get` say is true: the record held against the cluster.
 
-use kubectl_chain::cluster::request::Preconditions;
+use chain_cluster::request::Preconditions;
 use serde_json::json;
 
 use super::*;

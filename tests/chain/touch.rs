@@ -132,7 +132,7 @@ async fn what_is_wrong_is_found_and_repaired() {
     assert!(!healthy.contains("error: "), "{healthy}");
 
     let kind = ApiKind::known("", "Service").unwrap();
-    let conditions = kubectl_chain::cluster::request::Preconditions::default();
+    let conditions = chain_cluster::request::Preconditions::default();
     admin
         .delete(&kind, &admin.namespace, "ill-1", &conditions)
         .await

@@ -14,28 +14,28 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Mutex;
 use std::time::Duration;
 
-use kubectl_chain::cluster::apply::{
+use chain_cluster::apply::{
     Applied, ApplyOptions, ApplyPlan, DisruptionGroup, Hooks, NoHooks, Outcome, apply, preview,
 };
-use kubectl_chain::cluster::compare::is_unchanged;
-use kubectl_chain::cluster::delete::{DeletePlan, delete_objects, purge_records};
-use kubectl_chain::cluster::labels;
-use kubectl_chain::cluster::live::common_metadata;
-use kubectl_chain::cluster::object_api::{ApiKind, identify};
-use kubectl_chain::cluster::preflight::{
+use chain_cluster::compare::is_unchanged;
+use chain_cluster::delete::{DeletePlan, delete_objects, purge_records};
+use chain_cluster::labels;
+use chain_cluster::live::common_metadata;
+use chain_cluster::object_api::{ApiKind, identify};
+use chain_cluster::preflight::{
     ClaimChecks, NamespaceState, Severity, before_apply, before_claim, ensure_namespace,
     namespace_state,
 };
-use kubectl_chain::cluster::prune::{PrunePlan, prune};
-use kubectl_chain::cluster::readiness::readiness;
-use kubectl_chain::cluster::request::{ListQuery, Preconditions};
-use kubectl_chain::cluster::rights::Right;
-use kubectl_chain::cluster::stop_order::StopOrder;
-use kubectl_chain::cluster::watch::{current_progress, wait_ready};
-use kubectl_chain::cluster::{ClusterError, ClusterStore, Connection, home_of, records};
-use kubectl_chain::state::home_reference::kinds_by_namespace;
-use kubectl_chain::state::lock::{LockError, LockRequest, acquire, fence, release};
-use kubectl_chain::state::{
+use chain_cluster::prune::{PrunePlan, prune};
+use chain_cluster::readiness::readiness;
+use chain_cluster::request::{ListQuery, Preconditions};
+use chain_cluster::rights::Right;
+use chain_cluster::stop_order::StopOrder;
+use chain_cluster::watch::{current_progress, wait_ready};
+use chain_cluster::{ClusterError, ClusterStore, Connection, home_of, records};
+use chain_model::state::home_reference::kinds_by_namespace;
+use chain_model::state::lock::{LockError, LockRequest, acquire, fence, release};
+use chain_model::state::{
     ClusterNamespace, Head, HeadCreation, HeadPut, Inventory, KeptItem, ObjectId, Phase,
     PublicData, Revision, Store, StoreError, SubjectRecord, Vault, VaultCreation, VaultRef,
 };

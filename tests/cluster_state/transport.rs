@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
-use kubectl_chain::cluster::ConnectFlags;
+use chain_cluster::ConnectFlags;
 
 use super::*;
 

@@ -3,9 +3,9 @@
 use std::collections::BTreeMap;
 use std::fmt::Write as _;
 
+use chain_runtime::Catalog;
 use clap::{Arg, Command};
 use kubectl_chain::cli;
-use kubectl_chain::plugin::Catalog;
 
 use super::generated;
 

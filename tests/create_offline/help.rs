@@ -1,7 +1,7 @@
 //! The structure of `--help`, and the commands `explain` and `options`.
 
+use chain_runtime::Catalog;
 use kubectl_chain::cli;
-use kubectl_chain::plugin::Catalog;
 
 use super::Place;
 

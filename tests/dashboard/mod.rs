@@ -5,8 +5,8 @@ mod nodes;
 use std::io::{Read as _, Write as _};
 use std::net::TcpStream;
 
+use chain_cluster::object_api::ApiKind;
 use dashboard::{Dashboard, show};
-use kubectl_chain::cluster::object_api::ApiKind;
 use operator::Operator;
 use plane::plane;
 use serde_json::{Value, json};

@@ -11,12 +11,12 @@ use std::process::Child;
 use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
+use chain_cluster::Connection;
 use chain_plugin_sdk::{Http, Response};
 use fabric_rehearsal::driver::{Fault, Faults, Responder as _};
 use fabric_rehearsal::ledger::{Ledger, TlsMaterial};
 use fabric_rehearsal::pod::Container;
 use fabric_service::{Release, port};
-use kubectl_chain::cluster::Connection;
 use tokio::runtime::Runtime;
 
 use super::listener::{self, Listening};

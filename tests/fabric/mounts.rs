@@ -5,10 +5,10 @@ use std::collections::BTreeMap;
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD as BASE64;
+use chain_cluster::Connection;
+use chain_cluster::object_api::ApiKind;
+use chain_cluster::request::ListQuery;
 use fabric_rehearsal::pod::Container;
-use kubectl_chain::cluster::Connection;
-use kubectl_chain::cluster::object_api::ApiKind;
-use kubectl_chain::cluster::request::ListQuery;
 use serde_json::Value;
 
 /// A pod of a node.

@@ -2,8 +2,8 @@
 
 use std::collections::BTreeSet;
 
-use kubectl_chain::cluster::object_api::ApiKind;
-use kubectl_chain::cluster::request::{ListQuery, Preconditions};
+use chain_cluster::object_api::ApiKind;
+use chain_cluster::request::{ListQuery, Preconditions};
 use serde_json::Value;
 
 use super::Operator;

@@ -3,8 +3,8 @@
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD as BASE64;
-use kubectl_chain::cluster::object_api::ApiKind;
-use kubectl_chain::cluster::request::ListQuery;
+use chain_cluster::object_api::ApiKind;
+use chain_cluster::request::ListQuery;
 use serde_json::Value;
 
 use super::Operator;

@@ -1,6 +1,6 @@
 //! Certificates are made again over the same key, by one operation.
 
-use kubectl_chain::cluster::object_api::ApiKind;
+use chain_cluster::object_api::ApiKind;
 use serde_json::Value;
 
 use super::Operator;
@@ -9,9 +9,9 @@ use super::plane::plane;
 /// A certificate that an orderer's pod reads, from the `ConfigMap`s of its files.
 async fn certificate(of: &Operator, name: &str) -> String {
     let kind = ApiKind::known("", "ConfigMap").unwrap();
-    let query = kubectl_chain::cluster::request::ListQuery {
+    let query = chain_cluster::request::ListQuery {
         labels: "chain.dev/chain=renew",
-        ..kubectl_chain::cluster::request::ListQuery::default()
+        ..chain_cluster::request::ListQuery::default()
     };
     let all = of
         .admin

@@ -69,7 +69,7 @@ async fn stopped(chain: String, stop: Stop) -> Picture {
     }
     let status = ended(&child).await;
     let code = match stop {
-        Stop::Write(_) => Some(kubectl_chain::crash::EXIT_CODE),
+        Stop::Write(_) => Some(chain_process::crash::EXIT_CODE),
         Stop::Request(..) => None,
     };
     assert_eq!(status.code(), code, "{stop:?}: {status}");

@@ -6,9 +6,9 @@ use std::process::Command;
 use std::sync::OnceLock;
 
 use chain_plugin_toolchain::{CONTRACT_VERSION, section};
-use kubectl_chain::plugin::contract::operate::Request;
-use kubectl_chain::plugin::limits::{DEFAULT_CALL_TIME, MAX_INSTANCES};
-use kubectl_chain::plugin::sandbox::Entropy;
+use chain_runtime::contract::operate::Request;
+use chain_runtime::limits::{DEFAULT_CALL_TIME, MAX_INSTANCES};
+use chain_runtime::sandbox::Entropy;
 
 use super::*;
 

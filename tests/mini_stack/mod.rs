@@ -14,26 +14,26 @@ use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 
 use assert_cmd::Command;
+use chain_cluster::forward::TlsSettings;
+use chain_model::spec::{ChainFile, LoadedSpec};
+use chain_model::state::lock::LockRequest;
+use chain_model::state::memory::MemoryStore;
+use chain_model::state::{ClusterNamespace, ClusterRecord, Head, ItemAddress, Store as _};
 use chain_plugin_sdk::descriptor::{Operation, Phase};
-use kubectl_chain::cluster::forward::TlsSettings;
-use kubectl_chain::manifest::leak::Scanner;
-use kubectl_chain::manifest::{self, Finished, Object, Problem};
-use kubectl_chain::pipeline::chain_update::{self, Prepared, RunSettings, Verb, prepare};
-use kubectl_chain::pipeline::operate::{
+use chain_render::chain_update::{self, Prepared, RunSettings, Verb, prepare};
+use chain_render::manifest::leak::Scanner;
+use chain_render::manifest::{self, Finished, Object, Problem};
+use chain_render::operate::{
     OperationCall, OperationScope, StepExecutor, done, hooks, run_operation, streams,
 };
-use kubectl_chain::pipeline::run::{CallOrder, Known, Outcome, PipelineError, Renewal, RunInputs};
-use kubectl_chain::pipeline::run_state::{RunState, SecretReader, ServiceView};
-use kubectl_chain::pipeline::secrets::{Secrets, SecretsUser};
-use kubectl_chain::pipeline::shape::{Identity, shape};
-use kubectl_chain::pipeline::{Inputs, Resolved, ResolvedService, expand, resolve};
-use kubectl_chain::plugin::contract::operate::{Failure, Http, Response};
-use kubectl_chain::plugin::contract::{Ref, Subject};
-use kubectl_chain::plugin::{Catalog, GuestView, Plugin, Runtime};
-use kubectl_chain::spec::{ChainFile, LoadedSpec};
-use kubectl_chain::state::lock::LockRequest;
-use kubectl_chain::state::memory::MemoryStore;
-use kubectl_chain::state::{ClusterNamespace, ClusterRecord, Head, ItemAddress, Store as _};
+use chain_render::run::{CallOrder, Known, Outcome, PipelineError, Renewal, RunInputs};
+use chain_render::run_state::{RunState, SecretReader, ServiceView};
+use chain_render::secrets::{Secrets, SecretsUser};
+use chain_render::shape::{Identity, shape};
+use chain_render::{Inputs, Resolved, ResolvedService, expand, resolve};
+use chain_runtime::contract::operate::{Failure, Http, Response};
+use chain_runtime::contract::{Ref, Subject};
+use chain_runtime::{Catalog, GuestView, Plugin, Runtime};
 use serde_json::{Value, json};
 
 use guests::{SampleNames, hostile_component, runtime, runtime_with_short_timeout};
@@ -106,7 +106,7 @@ fn run(
 ) -> Result<Outcome, PipelineError> {
     let now_ms = run_inputs.now_ms;
     let subjects = expand::expand(resolved, known.head.as_ref(), Vec::new(), now_ms, runtime)?;
-    kubectl_chain::pipeline::run::run(resolved, subjects, known, run_inputs, runtime)
+    chain_render::run::run(resolved, subjects, known, run_inputs, runtime)
 }
 
 fn ran(words: SampleNames, nodes: usize, run_inputs: &RunInputs) -> Outcome {

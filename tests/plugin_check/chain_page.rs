@@ -4,8 +4,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write as _;
 use std::sync::LazyLock;
 
-use kubectl_chain::pipeline::options::is_secret;
-use kubectl_chain::spec::schema::host_schema;
+use chain_model::spec::schema::host_schema;
+use chain_render::options::is_secret;
 
 use super::*;
 

@@ -1,6 +1,6 @@
 //! Common mistakes in a new plugin: predictable keys, randomness outside `provision`, and panics.
 
-use kubectl_chain::spec::RawFile;
+use chain_model::spec::RawFile;
 
 use super::*;
 

@@ -3,7 +3,7 @@
 use std::path::PathBuf;
 use std::sync::OnceLock;
 
-use kubectl_chain::spec::RawFile;
+use chain_model::spec::RawFile;
 
 use super::guests::{build_plugins, target};
 use super::*;

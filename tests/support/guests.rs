@@ -6,7 +6,7 @@ use std::sync::{Arc, LazyLock, Mutex, OnceLock, PoisonError};
 use std::time::Duration;
 
 use chain_plugin_toolchain::{CONTRACT_VERSION, component, guest, section};
-use kubectl_chain::plugin::{Plugin, Runtime};
+use chain_runtime::{Plugin, Runtime};
 
 /// The sample plugins, or their sources as they were written for version 1.0 of the SDK, with other names for stack, roles,
 /// plugins, containers and kinds. Tests that pass with both show that the host does not depend on these names, and that what

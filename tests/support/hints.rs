@@ -5,9 +5,9 @@
 use std::process::{Command, Output};
 use std::sync::LazyLock;
 
+use chain_runtime::Catalog;
 use clap::error::ErrorKind;
 use kubectl_chain::cli;
-use kubectl_chain::plugin::Catalog;
 
 /// Subcommands whose suggestions must name a namespace.
 const VERBS: &str = "apply backup cp create dashboard delete describe diff doctor events exec export get graph history join list \

@@ -6,9 +6,9 @@ use std::collections::BTreeMap;
 use std::path::PathBuf;
 
 use assert_cmd::Command;
-use kubectl_chain::cluster::Connection;
-use kubectl_chain::cluster::object_api::ApiKind;
-use kubectl_chain::cluster::request::ListQuery;
+use chain_cluster::Connection;
+use chain_cluster::object_api::ApiKind;
+use chain_cluster::request::ListQuery;
 use serde_json::Value;
 
 use super::hints;

@@ -11,9 +11,9 @@ use std::sync::OnceLock;
 use std::sync::atomic::{AtomicU32, Ordering};
 use std::time::Duration;
 
-use kubectl_chain::cluster::object_api::ApiKind;
-use kubectl_chain::cluster::wait::{WaitCondition, WaitTarget, wait};
-use kubectl_chain::cluster::{ConnectFlags, Connection};
+use chain_cluster::object_api::ApiKind;
+use chain_cluster::wait::{WaitCondition, WaitTarget, wait};
+use chain_cluster::{ConnectFlags, Connection};
 use serde_json::{Value, json};
 
 /// A cluster to test on.
@@ -141,7 +141,7 @@ impl ControlPlane {
         // The API server learns of the binding a moment later.
         for _ in 0..100 {
             let rights = connection.rights(&admin.namespace).await.unwrap();
-            let get = kubectl_chain::cluster::rights::Right::each("", "pods", &["list"]);
+            let get = chain_cluster::rights::Right::each("", "pods", &["list"]);
             if rights.missing(&get).is_empty() {
                 break;
             }

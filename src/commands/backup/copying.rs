@@ -7,14 +7,14 @@ use anyhow::Context as _;
 use super::Backup;
 use super::nodes::{Node, Way};
 use super::order::CopyOrder;
-use crate::backup::ArchiveWriter;
-use crate::cluster::exec::ExecRequest;
-use crate::cluster::volume_pod::{self, VolumePod};
-use crate::cluster::{snapshots, volume_stream};
 use crate::commands::shared::interrupt::Interrupt;
 use crate::commands::shared::node_volumes::NodeVolumes;
 use crate::commands::shared::volume_copy::{explain, size};
 use crate::ui::Printer;
+use chain_cluster::exec::ExecRequest;
+use chain_cluster::volume_pod::{self, VolumePod};
+use chain_cluster::{snapshots, volume_stream};
+use chain_engine::backup::ArchiveWriter;
 
 /// Copies nodes into an archive.
 pub(super) struct Copier<'a, 'c, W: Write> {
@@ -110,7 +110,7 @@ impl<W: Write> Copier<'_, '_, W> {
     }
 
     async fn save(&mut self, node: &NodeVolumes, pod: &ExecRequest) -> anyhow::Result<()> {
-        tracing::info!(target: crate::logging::STEP, "copying the volumes of {}", node.name);
+        tracing::info!(target: chain_process::log_target::STEP, "copying the volumes of {}", node.name);
         let (client, output) = (&node.connection.client, &self.backup.output);
         for volume in &node.volumes {
             let mut writer = self.archive.volume(&volume.folder);

@@ -3,11 +3,11 @@
 use anyhow::bail;
 
 use super::{Backup, Volumes};
-use crate::backup::SavedVolume;
-use crate::cluster::{Connection, snapshots};
 use crate::commands::shared::chain_context::ChainContext;
 use crate::commands::shared::node_volumes::{self, NodeVolumes};
 use crate::ui::Printer;
+use chain_cluster::{Connection, snapshots};
+use chain_engine::backup::SavedVolume;
 
 /// How the volumes of a node are copied.
 #[derive(Debug, Clone, PartialEq, Eq)]

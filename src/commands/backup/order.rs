@@ -12,7 +12,7 @@ use tokio::time::Instant;
 use super::nodes::{Node, Way};
 use crate::commands::shared::chain_context::ChainContext;
 use crate::commands::shared::network_hooks::{Heights, NetworkHooks, lag, raise};
-use crate::suggestion::suggest;
+use chain_process::suggestion::suggest;
 
 /// Pause between two requests for a node's height.
 const POLL_INTERVAL: Duration = Duration::from_millis(500);

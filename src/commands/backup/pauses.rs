@@ -16,9 +16,9 @@ use crate::commands::shared::chain_context::ChainContext;
 use crate::commands::shared::change::{Change, Goal, Turns, run_stored};
 use crate::commands::shared::stored_spec::file_of;
 use crate::commands::shared::volume_copy::remove_left_pods;
-use crate::spec::{ChainFile, Stopped};
-use crate::state::store::update_head;
-use crate::state::{Head, Store as _, StoreError};
+use chain_model::spec::{ChainFile, Stopped};
+use chain_model::state::store::update_head;
+use chain_model::state::{Head, Store as _, StoreError};
 
 /// Stops and starts nodes of one chain.
 pub(super) struct Pauses<'a> {

@@ -24,8 +24,8 @@ use self::command_line::{CommandLine, Last, is_repeatable};
 use self::plugins::Plugins;
 use crate::cli;
 use crate::commands::explain;
-use crate::plugin::Catalog;
 use crate::ui::Printer;
+use chain_runtime::Catalog;
 
 /// The first argument with which the script asks. It is that of the command that programs like kubectl have for the same.
 pub const REQUEST: &str = "__complete";

@@ -11,8 +11,8 @@ use anyhow::{Context as _, bail};
 use clap::Args;
 
 use super::script::{file_name, is_ours, script};
-use crate::suggestion::{Suggestion, suggest};
 use crate::ui::{Printer, program};
+use chain_process::suggestion::{Suggestion, suggest};
 
 /// Everybody may run the script, and its owner may change it.
 const MODE: u32 = 0o755;

@@ -4,8 +4,8 @@ use std::collections::BTreeMap;
 
 use serde::Serialize;
 
-use crate::cluster::changes::RecordedEvent;
-use crate::cluster::status::{ChainStatus, NodeStatus};
+use chain_cluster::changes::RecordedEvent;
+use chain_cluster::status::{ChainStatus, NodeStatus};
 
 /// Events that are remembered.
 const REMEMBERED: usize = 400;

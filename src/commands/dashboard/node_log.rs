@@ -10,10 +10,10 @@ use serde_json::{Value, json};
 use tokio::sync::mpsc;
 
 use super::board::LogRequest;
-use crate::cluster::logs::{Containers, LogEvent, LogOptions, LogTarget, find_nodes};
-use crate::cluster::{ConnectFlags, Connection, list_other_namespaces};
-use crate::state::Head;
 use crate::ui::sanitize;
+use chain_cluster::logs::{Containers, LogEvent, LogOptions, LogTarget, find_nodes};
+use chain_cluster::{ConnectFlags, Connection, list_other_namespaces};
+use chain_model::state::Head;
 
 /// Lines that are shown.
 const LINES: u64 = 300;
@@ -73,7 +73,7 @@ impl NodeLogs {
             ..LogOptions::default()
         };
         let container = target.container.clone();
-        let mut events = crate::cluster::logs::stream(vec![(client, target)], &options);
+        let mut events = chain_cluster::logs::stream(vec![(client, target)], &options);
         let mut lines = Vec::new();
         while let Some((_, event)) = events.next().await {
             match event {

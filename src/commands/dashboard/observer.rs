@@ -16,15 +16,15 @@ use super::board::{Board, Snapshot};
 use super::events::{Events, ShownEvent};
 use super::node_log::Homes;
 use super::turns::{PAUSE, Turns, pause_for};
-use crate::cluster::changes::{Change, watch_changes};
-use crate::cluster::status::{ChainStatus, Fault};
-use crate::cluster::{ClusterError, Connection};
 use crate::commands::Context;
 use crate::commands::shared::network_graph::{NetworkGraph, Observations};
 use crate::commands::shared::observed_chain::ObservedChain;
 use crate::commands::status::{SeenChains, Status};
-use crate::state::{Head, Phase};
 use crate::ui::Printer;
+use chain_cluster::changes::{Change, watch_changes};
+use chain_cluster::status::{ChainStatus, Fault};
+use chain_cluster::{ClusterError, Connection};
+use chain_model::state::{Head, Phase};
 
 /// The status of few nodes is read again after this time even if no watch told of a change: other namespaces and clusters have none.
 const LONGEST_AGE: Duration = Duration::from_secs(30);
@@ -165,7 +165,8 @@ impl<'a> Observer<'a> {
             chain: self.chain.clone(),
             ..Status::default()
         };
-        let reading = command.read_chains(&self.context.connect, &self.connection, &self.silent);
+        let reading =
+            command.read_chains(&self.context.engine.connect, &self.connection, &self.silent);
         match Box::pin(reading).await {
             Ok(seen) => {
                 let before = self.status.as_ref().map(node_count);

@@ -5,17 +5,17 @@ use std::collections::BTreeSet;
 use anyhow::bail;
 
 use super::Delete;
-use crate::cluster::apply::Outcome;
-use crate::cluster::delete::{self, DeletePlan};
-use crate::cluster::labels::{GITOPS, KEEP, head_name};
-use crate::cluster::stop_order::StopOrder;
-use crate::cluster::{ClusterError, Clusters, Connection};
 use crate::commands::cluster_suffix;
 use crate::commands::shared::change::DryRun;
-use crate::state::home_reference::kinds_by_namespace;
-use crate::state::{Head, Inventory, ObjectId, Store, SubjectRecord};
-use crate::suggestion::Suggestion;
 use crate::ui::Printer;
+use chain_cluster::apply::Outcome;
+use chain_cluster::delete::{self, DeletePlan};
+use chain_cluster::labels::{GITOPS, KEEP, head_name};
+use chain_cluster::stop_order::StopOrder;
+use chain_cluster::{ClusterError, Clusters, Connection};
+use chain_model::state::home_reference::kinds_by_namespace;
+use chain_model::state::{Head, Inventory, ObjectId, Store, SubjectRecord};
+use chain_process::suggestion::Suggestion;
 
 /// Where a chain has objects.
 pub(super) struct Targets<'a> {

@@ -10,12 +10,12 @@ use tokio_rustls::rustls::pki_types::pem::PemObject as _;
 use x509_cert::Certificate;
 use x509_cert::der::Decode as _;
 
-use crate::cluster::preflight::{Finding, Severity};
-use crate::cluster::reasons::list;
 use crate::commands::shared::chain_context::ChainContext;
-use crate::pipeline::operate::about;
-use crate::state::PublicData;
-use crate::suggestion::suggest;
+use chain_cluster::preflight::{Finding, Severity};
+use chain_cluster::reasons::list;
+use chain_model::state::PublicData;
+use chain_process::suggestion::suggest;
+use chain_render::operate::about;
 
 /// How long before its end a certificate is told.
 const SOON: SignedDuration = SignedDuration::from_hours(30 * 24);

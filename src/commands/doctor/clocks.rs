@@ -8,10 +8,10 @@ use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use futures::future::join_all;
 
-use crate::cluster::exec::{ExecRequest, exec};
-use crate::cluster::preflight::{Finding, Severity};
-use crate::cluster::status::ChainStatus;
 use crate::commands::shared::chain_context::ChainContext;
+use chain_cluster::exec::{ExecRequest, exec};
+use chain_cluster::preflight::{Finding, Severity};
+use chain_cluster::status::ChainStatus;
 
 /// Seconds by which clocks may differ.
 const TOLERATED: f64 = 2.0;

@@ -2,11 +2,11 @@
 
 use std::collections::BTreeMap;
 
-use crate::cluster::preflight::{Finding, Severity};
-use crate::cluster::status::ChainStatus;
-use crate::cluster::{ClusterError, Connection, heads};
-use crate::state::{Head, Phase};
-use crate::suggestion::{Suggestion, suggest};
+use chain_cluster::preflight::{Finding, Severity};
+use chain_cluster::status::ChainStatus;
+use chain_cluster::{ClusterError, Connection, heads};
+use chain_model::state::{Head, Phase};
+use chain_process::suggestion::{Suggestion, suggest};
 
 /// Findings about copies of the chain in other namespaces, as a restored backup makes them, and about nodes with two pods. Where
 /// the user may not list the chains of all namespaces, copies there are not found.

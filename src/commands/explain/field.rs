@@ -6,10 +6,10 @@ use chain_plugin_sdk::descriptor::{Descriptor, Role};
 use serde_json::Value;
 
 use crate::commands::shared::schema_text;
-use crate::pipeline::options::{is_secret, properties};
-use crate::plugin::Catalog;
-use crate::plugin::flags::{TAKEN_LATER, kebab, longer};
-use crate::spec::schema::host_schema;
+use chain_model::spec::schema::host_schema;
+use chain_render::options::{is_secret, properties};
+use chain_runtime::Catalog;
+use chain_runtime::flags::{TAKEN_LATER, kebab, longer};
 
 /// A stack, a role, an option or a key. An empty string means that the attribute does not apply.
 #[derive(Debug, Default)]

@@ -5,7 +5,7 @@ use serde_json::{Value, json};
 
 use super::scraping::set;
 use super::{OPERATOR, Scrape, Watched};
-use crate::manifest::yaml;
+use chain_render::manifest::yaml;
 
 /// The rules: an object of the operator, or a `ConfigMap` with a file of rules.
 pub fn object(chain: &Watched<'_>, scrape: Scrape, home: &str, alerts: &[Alert]) -> Value {

@@ -6,7 +6,7 @@ use chain_plugin_sdk::metrics::Endpoint;
 use serde_json::{Value, json};
 
 use super::{OPERATOR, Scrape, Watched};
-use crate::state::labels::{CHAIN, KIND};
+use chain_model::state::labels::{CHAIN, KIND};
 
 /// For each namespace and kind of nodes a `PodMonitor`, or a Service with annotations; and a `NetworkPolicy`, since those of chains
 /// let nobody else in.

@@ -6,8 +6,8 @@ use anyhow::{Context as _, bail};
 use chain_plugin_toolchain::{component, guest};
 use clap::Args;
 
-use crate::plugin::{Plugin, is_file_name};
 use crate::ui::Printer;
+use chain_runtime::{Plugin, is_file_name};
 
 /// Build a plugin crate into a .wasm file
 ///

@@ -7,10 +7,10 @@ use clap::{Args, ValueEnum};
 use serde_json::{Value, json};
 
 use crate::commands::Context;
-use crate::pipeline::check::{self, CheckedPlugin, Finding, FindingSeverity};
-use crate::plugin::{Catalog, Plugin, PluginError, SharedPlugin, is_file_name};
-use crate::spec::RawFile;
 use crate::ui::{Level, Message, Printer, sanitize};
+use chain_authoring::check::{self, CheckedPlugin, Finding, FindingSeverity};
+use chain_model::spec::RawFile;
+use chain_runtime::{Catalog, Plugin, PluginError, SharedPlugin, is_file_name};
 
 /// Check a plugin before you publish it
 ///
@@ -79,7 +79,7 @@ impl Check {
             None => None,
         };
         let chain = self.filename.as_deref().map(RawFile::read).transpose()?;
-        let runtime = context.engine()?;
+        let runtime = context.engine.runtime()?;
         let subject = CheckedPlugin {
             plugin: &plugin,
             catalog: &catalog,

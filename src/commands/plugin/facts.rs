@@ -5,8 +5,8 @@ use std::fmt::Write as _;
 use chain_plugin_sdk::descriptor::Descriptor;
 use serde_json::Value;
 
-use crate::pipeline::options::properties;
 use crate::ui::sanitize;
+use chain_render::options::properties;
 
 /// Columns of a terminal.
 const WIDTH: usize = 80;

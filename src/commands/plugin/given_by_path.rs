@@ -3,11 +3,11 @@
 use std::collections::BTreeSet;
 use std::sync::{Arc, Mutex, PoisonError};
 
-use crate::pipeline::Resolved;
-use crate::pipeline::resolve::outside;
-use crate::plugin::Plugin;
-use crate::plugin::installed::{InstalledPlugin, InstalledPlugins};
 use crate::ui::{Message, Printer};
+use chain_render::Resolved;
+use chain_render::resolve::outside;
+use chain_runtime::Plugin;
+use chain_runtime::installed::{InstalledPlugin, InstalledPlugins};
 
 /// Warns about each file of a chain that takes precedence over a built-in plugin, once per command.
 pub fn warn_of_overrides(resolved: &Resolved, printer: &Printer) {

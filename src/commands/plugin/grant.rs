@@ -20,7 +20,7 @@ pub struct Grant {
 impl Grant {
     /// Grants it.
     pub fn run(self, context: &mut Context) -> anyhow::Result<bool> {
-        let plugin = context.catalog.find(&self.plugin)?;
+        let plugin = context.engine.catalog.find(&self.plugin)?;
         let path = grants::add(&plugin, [self.permission.clone()])?;
         context.printer.line(&format!(
             "plugin/{} granted {}",

@@ -5,10 +5,10 @@ use clap::{Args, Subcommand, ValueHint};
 
 use super::signer::trusted_keys;
 use crate::commands::Context;
-use crate::plugin::registry::index::{PluginIndex, PluginIndexes};
-use crate::plugin::signature::Signer;
-use crate::suggestion::suggest;
 use crate::ui::Table;
+use chain_process::suggestion::suggest;
+use chain_registry::index::{PluginIndex, PluginIndexes};
+use chain_signature::Signer;
 
 /// Add, list, update and remove plugin indexes
 ///

@@ -5,8 +5,8 @@ use serde_json::Value;
 
 use super::{Format, document, facts, print};
 use crate::commands::Context;
-use crate::pipeline::options::{is_secret, properties};
 use crate::ui::sanitize;
+use chain_render::options::{is_secret, properties};
 
 /// Show a plugin's details, options and permissions
 #[derive(Debug, Clone, Args)]
@@ -28,7 +28,7 @@ pub struct Info {
 impl Info {
     /// Shows it.
     pub fn run(self, context: &mut Context) -> anyhow::Result<bool> {
-        let plugin = context.catalog.find(&self.plugin)?;
+        let plugin = context.engine.catalog.find(&self.plugin)?;
         if let Some(format) = self.output {
             print(&context.printer, format, &document(&plugin))?;
             return Ok(true);

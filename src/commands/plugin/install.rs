@@ -5,9 +5,9 @@ use clap::Args;
 use super::installer::{Consent, Installer};
 use super::signer::{SignerFlags, check_install, trusted_keys};
 use crate::commands::Context;
-use crate::plugin::registry::http::HttpClient;
-use crate::plugin::registry::source::Source;
-use crate::plugin::registry::{FetchedPlugin, fetch};
+use chain_registry::http::HttpClient;
+use chain_registry::source::Source;
+use chain_registry::{FetchedPlugin, fetch};
 
 /// Install a plugin so that you can use it by name
 ///

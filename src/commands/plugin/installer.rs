@@ -9,11 +9,11 @@ use clap::Args;
 use crate::commands::Context;
 use crate::commands::shared::grants::{self, asked, granted_to};
 use crate::commands::shared::question;
-use crate::plugin::installed::{InstalledPlugin, InstalledPlugins};
-use crate::plugin::recorded::Direction;
-use crate::plugin::registry::FetchedPlugin;
-use crate::plugin::{Plugin, SharedPlugin};
 use crate::ui::{Printer, sanitize};
+use chain_registry::FetchedPlugin;
+use chain_runtime::installed::{InstalledPlugin, InstalledPlugins};
+use chain_runtime::recorded::Direction;
+use chain_runtime::{Plugin, SharedPlugin};
 
 /// Flags that answer the confirmation prompt.
 #[derive(Debug, Clone, Default, Args)]
@@ -55,7 +55,7 @@ impl<'c> Installer<'c> {
             plugin, address, ..
         } = fetched;
         let (name, printer) = (plugin.name(), &self.context.printer);
-        let built_in = self.context.catalog.built_in_named(name);
+        let built_in = self.context.engine.catalog.built_in_named(name);
         if let Some(same) = built_in.as_ref().filter(|it| it.digest == plugin.digest) {
             printer.line(&format!("plugin/{name} unchanged (built in)"))?;
             printer.note(&format!("{} is already built in", title(same)));
@@ -91,7 +91,7 @@ impl<'c> Installer<'c> {
         if !is_known {
             printer.note(&format!("compiling {name}"));
         }
-        plugin.compile(&self.context.engine()?)?;
+        plugin.compile(&self.context.engine.runtime()?)?;
         let entry = InstalledPlugin {
             signed_by,
             ..InstalledPlugin::new(plugin, source, address)

@@ -6,9 +6,9 @@ use serde_json::{Value, json};
 
 use super::{Format, document, print};
 use crate::commands::Context;
-use crate::plugin::Plugin;
-use crate::plugin::installed::InstalledPlugins;
 use crate::ui::Table;
+use chain_runtime::Plugin;
+use chain_runtime::installed::InstalledPlugins;
 
 /// List built-in and installed plugins
 ///
@@ -42,21 +42,24 @@ impl List {
         if self.rebuild {
             let installed = InstalledPlugins::of_user()?;
             installed.rebuild()?;
-            context.catalog.add_installed(&installed)?;
+            context.engine.catalog.add_installed(&installed)?;
         }
         let candidates: Vec<_> = if self.kept {
             // The catalog ignores an unreadable folder, but this command must report it.
             InstalledPlugins::of_user()?.kept().all()?;
-            context.catalog.kept_builds().iter().collect()
+            context.engine.catalog.kept_builds().iter().collect()
         } else {
-            context.catalog.all().collect()
+            context.engine.catalog.all().collect()
         };
         let plugins: Vec<_> = candidates
             .into_iter()
             .filter(|plugin| {
-                self.stack
-                    .as_ref()
-                    .is_none_or(|stack| context.catalog.is_of_stack(&plugin.descriptor, stack))
+                self.stack.as_ref().is_none_or(|stack| {
+                    context
+                        .engine
+                        .catalog
+                        .is_of_stack(&plugin.descriptor, stack)
+                })
             })
             .collect();
         match self.output {

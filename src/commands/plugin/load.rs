@@ -8,10 +8,10 @@ use clap::Args;
 
 use super::installer::{Consent, Installer};
 use crate::commands::Context;
-use crate::plugin::Plugin;
-use crate::plugin::installed::archive;
-use crate::plugin::registry::FetchedPlugin;
-use crate::plugin::registry::source::Source;
+use chain_registry::FetchedPlugin;
+use chain_registry::source::Source;
+use chain_runtime::Plugin;
+use chain_runtime::installed::archive;
 
 /// Install plugins from an archive created by `plugin save`
 #[derive(Debug, Clone, Args)]

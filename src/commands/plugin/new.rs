@@ -19,9 +19,9 @@ use clap::{Args, ValueEnum};
 
 use self::project::{Files, Project};
 use crate::commands::Context;
-use crate::pipeline::role_example::{RoleExample, RoleOfStack};
-use crate::plugin::{SharedPlugin, is_file_name, nearest};
 use crate::ui::{Level, Message};
+use chain_authoring::role_example::{RoleExample, RoleOfStack};
+use chain_runtime::{SharedPlugin, is_file_name, nearest};
 
 /// Create a new plugin project
 ///
@@ -73,12 +73,13 @@ impl New {
         let Some(role) = RoleOfStack::find(&stack.descriptor, &self.role) else {
             return Err(unknown_role(&stack.descriptor, &self.role));
         };
-        name::check(&self.name, &context.catalog)?;
+        name::check(&self.name, &context.engine.catalog)?;
         let sdk = match self.language {
             Language::Rust => sdk::dependency(self.sdk.as_deref())?,
             Language::JavaScript => String::new(),
         };
-        let (example, fault) = RoleExample::begin(role, &context.catalog, &context.engine()?);
+        let (example, fault) =
+            RoleExample::begin(role, &context.engine.catalog, &context.engine.runtime()?);
         if let Some(fault) = fault {
             let why = fault.to_string();
             let text = format!(
@@ -113,9 +114,9 @@ impl New {
 
     fn stack(&self, context: &mut Context) -> anyhow::Result<SharedPlugin> {
         let stack = if is_file_name(&self.stack) {
-            context.catalog.find(&self.stack)?
+            context.engine.catalog.find(&self.stack)?
         } else {
-            context.catalog.stack(&self.stack)?
+            context.engine.catalog.stack(&self.stack)?
         };
         let Descriptor { name, role, .. } = &stack.descriptor;
         if !role.is_empty() {

@@ -5,12 +5,12 @@ use std::collections::BTreeSet;
 use anyhow::{Context as _, bail};
 use clap::Args;
 
-use crate::cluster::{ClusterStore, Connection, records};
 use crate::commands::Context;
 use crate::commands::shared::question;
-use crate::plugin::installed::InstalledPlugins;
-use crate::plugin::recorded::{builds_of, first_word};
-use crate::state::Store as _;
+use chain_cluster::{ClusterStore, Connection, records};
+use chain_model::state::Store as _;
+use chain_runtime::installed::InstalledPlugins;
+use chain_runtime::recorded::{builds_of, first_word};
 
 /// Delete kept plugin builds that no chain uses
 ///
@@ -42,10 +42,10 @@ impl Prune {
     pub async fn run(self, context: &Context) -> anyhow::Result<bool> {
         let (kept, printer) = (InstalledPlugins::of_user()?.kept(), &context.printer);
         let mut unused = kept.all()?;
-        let namespace = context.connect.namespace.as_deref();
+        let namespace = context.engine.connect.namespace.as_deref();
         let others = self.also_context.iter();
-        let mut clusters = vec![context.connect.clone()];
-        clusters.extend(others.map(|name| context.connect.for_context(name)));
+        let mut clusters = vec![context.engine.connect.clone()];
+        clusters.extend(others.map(|name| context.engine.connect.for_context(name)));
         for flags in &clusters {
             if unused.is_empty() {
                 break;

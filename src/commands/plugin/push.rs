@@ -4,9 +4,9 @@ use anyhow::bail;
 use clap::Args;
 
 use crate::commands::Context;
-use crate::plugin::registry::http::HttpClient;
-use crate::plugin::registry::oci;
-use crate::plugin::registry::source::{OciReference, Source};
+use chain_registry::http::HttpClient;
+use chain_registry::oci;
+use chain_registry::source::{OciReference, Source};
 
 /// Push a plugin to an OCI registry
 ///
@@ -31,14 +31,14 @@ impl Push {
     /// Pushes it.
     pub async fn run(self, context: &mut Context) -> anyhow::Result<bool> {
         let target = target(&self.target)?;
-        let plugin = context.catalog.find(&self.plugin)?;
+        let plugin = context.engine.catalog.find(&self.plugin)?;
         let Some(component) = plugin.component()? else {
             bail!(
                 "cannot push the built-in plugin {}: only its native code is available\nhint: specify a .wasm file",
                 plugin.name()
             );
         };
-        let interfaces = plugin.interfaces(&context.engine()?)?;
+        let interfaces = plugin.interfaces(&context.engine.runtime()?)?;
         let http = HttpClient::new(self.plain_http)?;
         let pushed = oci::push(&http, &target, &plugin, &component, &interfaces).await?;
         context.printer.line(&format!("{pushed} pushed"))?;

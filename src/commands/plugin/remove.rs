@@ -4,8 +4,8 @@ use anyhow::ensure;
 use clap::Args;
 
 use crate::commands::Context;
-use crate::plugin::installed::{InstalledError, InstalledPlugins};
-use crate::suggestion::suggest;
+use chain_process::suggestion::suggest;
+use chain_runtime::installed::{InstalledError, InstalledPlugins};
 
 /// Remove installed plugins and their kept builds
 ///
@@ -50,7 +50,7 @@ impl Remove {
             context
                 .printer
                 .line(&format!("plugin/{argument} removed"))?;
-            let plugin = context.catalog.known(argument).ok();
+            let plugin = context.engine.catalog.known(argument).ok();
             if plugin.is_some_and(|it| it.replaces.is_some()) {
                 let text = format!("{name} now refers to the built-in plugin again");
                 context.printer.note(&text);

@@ -8,10 +8,10 @@ use anyhow::Context as _;
 use clap::Args;
 
 use crate::commands::Context;
-use crate::pipeline::sample_chain::SEED;
-use crate::pipeline::single_call::{CallInput, Function, call, example};
-use crate::plugin::{Catalog, SharedPlugin, is_file_name};
 use crate::ui::sanitize;
+use chain_authoring::sample_chain::SEED;
+use chain_authoring::single_call::{CallInput, Function, call, example};
+use chain_runtime::{Catalog, SharedPlugin, is_file_name};
 
 /// Call one function of a plugin
 ///
@@ -45,7 +45,7 @@ impl Run {
     /// Calls the function, or prints an input for it.
     pub fn run(self, context: &Context) -> anyhow::Result<bool> {
         let (plugin, catalog) = load(&self.plugin, &self.others, context)?;
-        let runtime = context.engine()?;
+        let runtime = context.engine.runtime()?;
         let printer = &context.printer;
         let input = match &self.input {
             Some(path) => CallInput::parse(&read(path)?)?,
@@ -96,7 +96,7 @@ pub(super) fn load(
     others: &[PathBuf],
     context: &Context,
 ) -> anyhow::Result<(SharedPlugin, Catalog)> {
-    let mut catalog = context.catalog.clone();
+    let mut catalog = context.engine.catalog.clone();
     for path in others {
         catalog.add_file(path)?;
     }

@@ -7,9 +7,9 @@ use anyhow::Context as _;
 use clap::Args;
 
 use crate::commands::Context;
-use crate::plugin::Plugin;
-use crate::plugin::installed::{InstalledPlugins, archive};
-use crate::plugin::registry::source::Source;
+use chain_registry::source::Source;
+use chain_runtime::Plugin;
+use chain_runtime::installed::{InstalledPlugins, archive};
 
 /// Save installed plugins to an archive for offline installation
 #[derive(Debug, Clone, Args)]

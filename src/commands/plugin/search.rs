@@ -3,9 +3,9 @@
 use clap::Args;
 
 use crate::commands::Context;
-use crate::plugin::registry::index::PluginIndexes;
-use crate::suggestion::suggest;
 use crate::ui::Table;
+use chain_process::suggestion::suggest;
+use chain_registry::index::PluginIndexes;
 
 /// Search the indexes for plugins
 #[derive(Debug, Clone, Args)]

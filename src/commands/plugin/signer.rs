@@ -6,15 +6,15 @@ use std::path::{Path, PathBuf};
 use anyhow::{Context as _, bail};
 use clap::{Args, ValueHint};
 
-use crate::plugin::installed::InstalledPlugin;
-use crate::plugin::registry::FetchedPlugin;
-use crate::plugin::registry::error::RegistryError;
-use crate::plugin::registry::http::HttpClient;
-use crate::plugin::registry::signatures::verify;
-use crate::plugin::signature::sigstore::{CertificateIdentity, SigstoreError};
-use crate::plugin::signature::trusted_keys::TrustedKeys;
-use crate::plugin::signature::{SignatureError, Signer};
-use crate::suggestion::suggest;
+use chain_process::suggestion::suggest;
+use chain_registry::FetchedPlugin;
+use chain_registry::error::RegistryError;
+use chain_registry::http::HttpClient;
+use chain_registry::signatures::verify;
+use chain_runtime::installed::InstalledPlugin;
+use chain_signature::sigstore::{CertificateIdentity, SigstoreError};
+use chain_signature::trusted_keys::TrustedKeys;
+use chain_signature::{SignatureError, Signer};
 
 /// Flags for signature verification.
 #[derive(Debug, Clone, Default, Args)]

@@ -11,13 +11,13 @@ use self::difference::difference;
 use super::run::load;
 use crate::cli;
 use crate::commands::Context;
-use crate::manifest::yaml;
-use crate::pipeline::plugin_output;
-use crate::pipeline::sample_chain::{SEED, SampleChain};
-use crate::plugin::{Catalog, Runtime, SharedPlugin, is_file_name};
-use crate::spec::{LoadedSpec, RawFile};
-use crate::suggestion::suggest;
 use crate::ui::Printer;
+use chain_authoring::plugin_output;
+use chain_authoring::sample_chain::{SEED, SampleChain};
+use chain_model::spec::{LoadedSpec, RawFile};
+use chain_process::suggestion::suggest;
+use chain_render::manifest::yaml;
+use chain_runtime::{Catalog, Runtime, SharedPlugin, is_file_name};
 
 /// The chain of a case.
 const CHAIN: &str = "chain.yaml";
@@ -72,7 +72,7 @@ impl Test {
         let cases = Cases {
             plugin,
             catalog,
-            runtime: context.engine()?,
+            runtime: context.engine.runtime()?,
             printer: &context.printer,
             bless: self.bless,
         };

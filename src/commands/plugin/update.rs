@@ -9,12 +9,12 @@ use super::install::read;
 use super::installer::{Consent, Installer};
 use super::signer::{TrustedRootFlag, check_update};
 use crate::commands::Context;
-use crate::plugin::installed::{InstalledPlugin, InstalledPlugins};
-use crate::plugin::recorded::signer_flags;
-use crate::plugin::registry::http::HttpClient;
-use crate::plugin::registry::index::PluginIndexes;
-use crate::plugin::registry::source::Source;
-use crate::suggestion::suggest;
+use chain_process::suggestion::suggest;
+use chain_registry::http::HttpClient;
+use chain_registry::index::PluginIndexes;
+use chain_registry::source::Source;
+use chain_runtime::installed::{InstalledPlugin, InstalledPlugins};
+use chain_runtime::recorded::signer_flags;
 
 /// Update installed plugins from their sources
 ///

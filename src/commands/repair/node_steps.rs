@@ -6,18 +6,18 @@ use anyhow::{Context as _, anyhow, bail};
 use serde_json::json;
 
 use super::Repair;
-use crate::cluster::exec::{ExecRequest, exec};
-use crate::cluster::volume_pod::{self, VolumePod};
 use crate::commands::Context;
 use crate::commands::shared::chain_context::ChainContext;
 use crate::commands::shared::change::amend;
+use crate::commands::shared::cluster_executor::{Amendment, NodeStep};
 use crate::commands::shared::node_volumes;
 use crate::commands::shared::volume_copy::remove_left_pods;
 use crate::commands::stop::changed;
-use crate::manifest::names::check_relative_path;
-use crate::pipeline::cluster_executor::{Amendment, NodeStep};
-use crate::plugin::contract::Subject;
 use crate::ui::Printer;
+use chain_cluster::exec::{ExecRequest, exec};
+use chain_cluster::volume_pod::{self, VolumePod};
+use chain_render::manifest::names::check_relative_path;
+use chain_runtime::contract::Subject;
 
 /// Moves paths into `.discarded`. The arguments are the paths and, last, the volume's folder. `.` stands for all entries.
 const DISCARD: &str = r#"set -e

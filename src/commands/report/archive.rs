@@ -6,11 +6,11 @@ use flate2::write::GzEncoder;
 use jiff::Timestamp;
 use serde_json::Value;
 
-use crate::backup::target_file::TargetFile;
-use crate::logging::STEP;
-use crate::manifest::yaml;
-use crate::redact::{self, Redactor};
 use crate::ui::sanitize;
+use chain_engine::backup::target_file::TargetFile;
+use chain_model::redact::{self, Redactor};
+use chain_process::log_target::STEP;
+use chain_render::manifest::yaml;
 
 /// A report that is being written.
 pub(super) struct Archive {

@@ -12,14 +12,14 @@ use serde_json::{Value, json};
 
 use super::archive::Archive;
 use super::within;
-use crate::cluster::labels::{CHAIN, VAULT_TYPE, meta};
-use crate::cluster::logs::{LogOptions, LogTarget, collect_newest};
-use crate::cluster::object_api::{ApiKind, identify};
-use crate::cluster::request::ListQuery;
-use crate::cluster::{Connection, events, vault_from_manifest};
-use crate::redact::Redactor;
-use crate::state::{Head, Inventory, ObjectId};
 use crate::ui::Table;
+use chain_cluster::labels::{CHAIN, VAULT_TYPE, meta};
+use chain_cluster::logs::{LogOptions, LogTarget, collect_newest};
+use chain_cluster::object_api::{ApiKind, identify};
+use chain_cluster::request::ListQuery;
+use chain_cluster::{Connection, events, vault_from_manifest};
+use chain_model::redact::Redactor;
+use chain_model::state::{Head, Inventory, ObjectId};
 
 /// The kinds that are collected in addition to those that the chain's state lists.
 const KINDS: [&str; 7] = [

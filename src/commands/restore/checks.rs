@@ -4,13 +4,13 @@ use std::collections::BTreeSet;
 
 use anyhow::bail;
 
-use crate::cluster::object_api::ApiKind;
-use crate::cluster::{ClusterError, ClusterStore, Clusters, home_of};
-use crate::spec::{ChainSpec, Nodes};
-use crate::state::{
+use chain_cluster::object_api::ApiKind;
+use chain_cluster::{ClusterError, ClusterStore, Clusters, home_of};
+use chain_model::spec::{ChainSpec, Nodes};
+use chain_model::state::{
     ClusterNamespace, Head, HeadVersion, Phase, Store as _, StoreError, SubjectRecord,
 };
-use crate::suggestion::{Suggestion, suggest};
+use chain_process::suggestion::{Suggestion, suggest};
 
 /// How far an earlier run got with the same backup.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

@@ -8,20 +8,20 @@ use anyhow::{Context as _, bail};
 
 use super::Restore;
 use super::opening::told;
-use crate::backup::{ArchiveReader, Contents, SavedVolume, Unlock};
-use crate::cluster::ClusterStore;
-use crate::cluster::exec::ExecRequest;
-use crate::cluster::volume_pod::{self, VolumePod, wait_stopped};
-use crate::cluster::volume_stream::VolumeUpload;
 use crate::commands::renew_lock;
 use crate::commands::shared::chain_context::ChainContext;
 use crate::commands::shared::interrupt::Interrupt;
 use crate::commands::shared::node_volumes::{self, NodeVolumes};
 use crate::commands::shared::run_inputs::draw;
 use crate::commands::shared::volume_copy::{explain, size};
-use crate::pipeline::chain_update::acquire;
-use crate::state::lock;
 use crate::ui::Printer;
+use chain_cluster::ClusterStore;
+use chain_cluster::exec::ExecRequest;
+use chain_cluster::volume_pod::{self, VolumePod, wait_stopped};
+use chain_cluster::volume_stream::VolumeUpload;
+use chain_engine::backup::{ArchiveReader, Contents, SavedVolume, Unlock};
+use chain_model::state::lock;
+use chain_render::chain_update::acquire;
 
 /// Pause between two looks at the lock, which holds for a minute.
 const RENEWAL: Duration = Duration::from_secs(20);
@@ -135,7 +135,7 @@ impl Filler<'_> {
         first: u64,
         uid: &str,
     ) -> anyhow::Result<()> {
-        tracing::info!(target: crate::logging::STEP, "filling the volumes of {}", node.name);
+        tracing::info!(target: chain_process::log_target::STEP, "filling the volumes of {}", node.name);
         let timeout = self.restore.timeout;
         wait_stopped(&node.connection, &node.workload, timeout).await?;
         let claims = node.volumes.iter();

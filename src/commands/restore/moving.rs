@@ -2,11 +2,11 @@
 
 use anyhow::bail;
 
-use crate::backup::places::fixed_address;
-use crate::backup::{Origin, Records};
-use crate::pipeline::exclusive::is_node_port;
-use crate::spec::{ChainSpec, Nodes};
-use crate::state::{Head, Phase};
+use chain_engine::backup::places::fixed_address;
+use chain_engine::backup::{Origin, Records};
+use chain_model::spec::{ChainSpec, Nodes};
+use chain_model::state::{Head, Phase};
+use chain_render::exclusive::is_node_port;
 
 /// The head for the namespace `home`. The chain is stopped, and says that it is being restored from the backup `id`.
 pub(super) fn head(saved: &Head, origin: &Origin, home: &str, id: &str) -> Head {

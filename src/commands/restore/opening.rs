@@ -6,12 +6,12 @@ use std::path::Path;
 use anyhow::{Context as _, anyhow, bail};
 
 use super::Restore;
-use crate::backup::age::parse_identities;
-use crate::backup::contents::{FORMAT, HEIGHTS};
-use crate::backup::{AgeError, ArchiveReader, Contents, Records, Unlock};
 use crate::commands::shared::network_hooks::Heights;
 use crate::commands::shared::passphrase::{self, KeyPrompts};
 use crate::ui::{Printer, sanitize};
+use chain_engine::backup::age::parse_identities;
+use chain_engine::backup::contents::{FORMAT, HEIGHTS};
+use chain_engine::backup::{AgeError, ArchiveReader, Contents, Records, Unlock};
 
 /// What a backup has besides volumes.
 pub(super) struct Saved {

@@ -3,14 +3,14 @@
 use anyhow::bail;
 
 use super::Restore;
-use crate::backup::{Contents, Origin};
-use crate::cluster::{ClusterStore, Connection};
 use crate::commands::Context;
 use crate::commands::shared::other_copies::{CopySearch, Lookup, OtherCopy, place_of};
-use crate::state::store::update_head;
-use crate::state::{Head, StoreError};
-use crate::suggestion::suggest;
 use crate::ui::Printer;
+use chain_cluster::{ClusterStore, Connection};
+use chain_engine::backup::{Contents, Origin};
+use chain_model::state::store::update_head;
+use chain_model::state::{Head, StoreError};
+use chain_process::suggestion::suggest;
 
 /// Returns the stopped or deleted copies of the chain in other places.
 ///
@@ -24,7 +24,7 @@ pub(super) async fn find(
 ) -> anyhow::Result<Vec<OtherCopy>> {
     let (chain, origin) = (&contents.chain, &contents.origin);
     let search = CopySearch {
-        flags: &context.connect,
+        flags: &context.engine.connect,
         here: connection,
         chain,
         uid: &contents.uid,

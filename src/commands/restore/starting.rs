@@ -17,10 +17,10 @@ use crate::commands::shared::chain_context::ChainContext;
 use crate::commands::shared::change::{ready_nodes, run_stored};
 use crate::commands::shared::network_hooks::{Heights, NetworkHooks, lag, raise};
 use crate::commands::{DistinctNotes, shared::interrupt::Interrupt};
-use crate::pipeline::observe::is_observed;
-use crate::plugin::contract::Subject;
-use crate::spec::{ChainFile, Stopped};
-use crate::suggestion::suggest;
+use chain_model::spec::{ChainFile, Stopped};
+use chain_process::suggestion::suggest;
+use chain_render::observe::is_observed;
+use chain_runtime::contract::Subject;
 
 /// Pause between two checks of the started nodes.
 const POLL_INTERVAL: Duration = Duration::from_millis(500);

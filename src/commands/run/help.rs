@@ -8,12 +8,12 @@ use serde_json::Value;
 
 use crate::commands::shared::arguments::positional;
 use crate::commands::shared::schema_text;
-use crate::pipeline::operate::about;
-use crate::pipeline::options::properties;
-use crate::plugin::Catalog;
-use crate::plugin::flags::kebab;
-use crate::suggestion::quote;
 use crate::ui::{definitions, sanitize};
+use chain_process::suggestion::quote;
+use chain_render::operate::about;
+use chain_render::options::properties;
+use chain_runtime::Catalog;
+use chain_runtime::flags::kebab;
 
 /// Describes the operation that the arguments of `run` name, once for each distinct definition. Returns `None` if no plugin has
 /// the operation.

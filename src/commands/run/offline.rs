@@ -10,17 +10,17 @@ use super::{Output, Run, input_files};
 use crate::commands::Context;
 use crate::commands::shared::arguments::arguments;
 use crate::commands::shared::run_inputs::draw;
-use crate::pipeline::offline::run_offline;
-use crate::pipeline::operate::OperationCall;
-use crate::pipeline::output_dir::{OutputDir, OutputFile};
-use crate::pipeline::secrets::Secrets;
-use crate::pipeline::{Inputs, ResolvedService, resolve};
-use crate::plugin::contract::Blob;
-use crate::plugin::contract::operate::Report;
-use crate::plugin::nearest;
-use crate::spec::{ChainFile, ChainSpec, LoadedSpec};
-use crate::suggestion::suggest;
 use crate::ui::{Printer, Table, program, sanitize};
+use chain_model::spec::{ChainFile, ChainSpec, LoadedSpec};
+use chain_process::suggestion::suggest;
+use chain_render::offline::run_offline;
+use chain_render::operate::OperationCall;
+use chain_render::output_dir::{OutputDir, OutputFile};
+use chain_render::secrets::Secrets;
+use chain_render::{Inputs, ResolvedService, resolve};
+use chain_runtime::contract::Blob;
+use chain_runtime::contract::operate::Report;
+use chain_runtime::nearest;
 
 /// Runs it, or lists those that there are.
 pub(super) async fn run(
@@ -45,7 +45,7 @@ pub(super) async fn run(
         },
         namespace: "default".to_owned(),
     };
-    let resolved = resolve(inputs, &mut context.catalog)?;
+    let resolved = resolve(inputs, &mut context.engine.catalog)?;
     let services: Vec<ResolvedService> = resolved.all().cloned().collect();
     let all: Vec<(&ResolvedService, &Operation)> = services
         .iter()
@@ -93,7 +93,7 @@ pub(super) async fn run(
         seed: drawn.seed,
         secrets: Secrets::default(),
     };
-    let runtime = context.engine()?;
+    let runtime = context.engine.runtime()?;
     let report = run_offline(call, &resolved, drawn.now_ms, &runtime).await?;
     output.report(operation, "chain", report)
 }

@@ -8,10 +8,10 @@ use serde_json::{Value, json};
 use super::{offline, show, table};
 use crate::commands::Context;
 use crate::commands::shared::format::Format;
-use crate::pipeline::ResolvedService;
-use crate::pipeline::operate::about;
-use crate::plugin::contract::operate::Report;
 use crate::ui::Printer;
+use chain_render::ResolvedService;
+use chain_render::operate::about;
+use chain_runtime::contract::operate::Report;
 
 /// Where `run` prints.
 pub(super) struct Output {

@@ -3,9 +3,9 @@
 use chain_plugin_sdk::descriptor::Operation;
 use serde_json::Value;
 
-use crate::pipeline::operate::STATUS;
-use crate::plugin::contract::operate::Report;
 use crate::ui::Table;
+use chain_render::operate::STATUS;
+use chain_runtime::contract::operate::Report;
 
 /// Renders the table. A status hook has `columns`, and reports one row as a JSON object by header. Any other operation lists its
 /// headers under `x-chain-columns` in its argument schema, and reports one row per line of text, with tabs between the cells.

@@ -3,13 +3,13 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::chain_context::ChainContext;
-use crate::cluster::addresses::{Addresses, Reach, ServicePort};
-use crate::cluster::{ClusterError, Clusters};
-use crate::pipeline::cluster_addresses::is_for_peers;
-use crate::pipeline::run::node_of;
-use crate::pipeline::{Resolved, ResolvedService};
-use crate::plugin::contract::{Endpoint, Subject};
-use crate::spec::NodeEntry;
+use chain_cluster::addresses::{Addresses, Reach, ServicePort};
+use chain_cluster::{ClusterError, Clusters};
+use chain_model::spec::NodeEntry;
+use chain_render::cluster_addresses::is_for_peers;
+use chain_render::run::node_of;
+use chain_render::{Resolved, ResolvedService};
+use chain_runtime::contract::{Endpoint, Subject};
 
 /// Finds the addresses of the subjects of a chain.
 pub struct AddressFinder<'a> {

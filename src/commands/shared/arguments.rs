@@ -5,8 +5,8 @@ use std::fmt::Write as _;
 use anyhow::bail;
 use serde_json::{Map, Value};
 
-use crate::pipeline::options::{describe_violation, from_text, validator};
 use crate::ui::sanitize;
+use chain_render::options::{describe_violation, from_text, validator};
 
 /// Reads words as the operation's JSON schema says.
 ///

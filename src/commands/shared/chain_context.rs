@@ -5,19 +5,19 @@ use std::collections::BTreeSet;
 use anyhow::{Context as _, bail};
 
 use super::{home_connection, node_arguments, stored_spec};
-use crate::cluster::{ClusterStore, Clusters, Connection, records};
 use crate::commands::Context;
 use crate::commands::plugin::given_by_path;
-use crate::pipeline::expand::{expand, topology};
-use crate::pipeline::resolve::outside::check_record;
-use crate::pipeline::stopped::stopped;
-use crate::pipeline::{Inputs, Resolved, ResolvedService, parties, resolve_pinned};
-use crate::plugin::contract::{Subject, Topology};
-use crate::plugin::{Catalog, Runtime};
-use crate::spec::{ChainFile, LoadedSpec, Metadata};
-use crate::state::{Head, PublicData, Revision, Store as _};
-use crate::suggestion::suggest;
 use crate::ui::Printer;
+use chain_cluster::{ClusterStore, Clusters, Connection, records};
+use chain_model::spec::{ChainFile, LoadedSpec, Metadata};
+use chain_model::state::{Head, PublicData, Revision, Store as _};
+use chain_process::suggestion::suggest;
+use chain_render::expand::{expand, topology};
+use chain_render::resolve::outside::check_record;
+use chain_render::stopped::stopped;
+use chain_render::{Inputs, Resolved, ResolvedService, parties, resolve_pinned};
+use chain_runtime::contract::{Subject, Topology};
+use chain_runtime::{Catalog, Runtime};
 
 /// One chain, with what operations need of it.
 pub struct ChainContext {
@@ -85,9 +85,9 @@ impl ChainContext {
         connection: &Connection,
         head: Head,
     ) -> anyhow::Result<Self> {
-        let mut catalog = context.catalog.clone();
+        let mut catalog = context.engine.catalog.clone();
         let chain = Self::load(context, &mut catalog, &context.printer, connection, head).await;
-        context.catalog = catalog;
+        context.engine.catalog = catalog;
         chain
     }
 
@@ -98,7 +98,7 @@ impl ChainContext {
         let stored = stored.with_context(|| {
             format!("chain `{name}` was deleted while this command was running")
         })?;
-        let (mut catalog, silent) = (context.catalog.clone(), Printer::silent());
+        let (mut catalog, silent) = (context.engine.catalog.clone(), Printer::silent());
         Self::load(context, &mut catalog, &silent, home, stored.head).await
     }
 
@@ -166,7 +166,7 @@ impl ChainContext {
         check_record(&resolved, &revision)?;
         given_by_path::warn_of_overrides(&resolved, printer);
         given_by_path::keep_copies(&resolved, printer);
-        let runtime = context.engine()?;
+        let runtime = context.engine.runtime()?;
         let foreign = parties::subjects(&public.parties);
         let subjects = expand(&resolved, Some(&head), foreign, head.born_ms, &runtime)?;
         let services = resolved.all().cloned().collect();
@@ -240,7 +240,8 @@ pub async fn connect_clusters(
     connection: &Connection,
     head: &Head,
 ) -> anyhow::Result<Clusters> {
-    let clusters = Clusters::open(&context.connect, connection.clone(), &head.clusters).await?;
+    let clusters =
+        Clusters::open(&context.engine.connect, connection.clone(), &head.clusters).await?;
     clusters.identify(&mut head.clusters.clone()).await?;
     Ok(clusters)
 }

@@ -32,22 +32,22 @@ use super::grants::{Grants, consents, missing_grants, permissions, read as read_
 use super::notes;
 use super::run_inputs::{RunEntropy, draw};
 use super::spec_flags::SpecFlags;
-use crate::cluster::namespace_of;
 use crate::commands::Context;
-use crate::manifest::{Finished, yaml};
-use crate::pipeline::chain_update::{ChainUpdateError, Prepared, RunSettings, Verb, prepare_from};
-use crate::pipeline::cluster_executor::Amendment;
-use crate::pipeline::parties::PartyChange;
-use crate::pipeline::run::Renewal;
-use crate::pipeline::secrets::Consents;
-use crate::pipeline::{Inputs, Resolved, resolve_pinned};
-use crate::plugin::contract::Severity;
-use crate::plugin::{Catalog, Runtime};
-use crate::spec::names::invalid_namespace;
-use crate::spec::{ChainFile, LoadedSpec, Metadata};
-use crate::state::{ClusterRecord, RevisionCommand, Store, StoredHead};
-use crate::suggestion::{Scope, suggest};
+use crate::commands::shared::cluster_executor::Amendment;
 use crate::ui::{Message, Printer};
+use chain_cluster::namespace_of;
+use chain_model::spec::names::invalid_namespace;
+use chain_model::spec::{ChainFile, LoadedSpec, Metadata};
+use chain_model::state::{ClusterRecord, RevisionCommand, Store, StoredHead};
+use chain_process::suggestion::{Scope, suggest};
+use chain_render::chain_update::{ChainUpdateError, Prepared, RunSettings, Verb, prepare_from};
+use chain_render::manifest::{Finished, yaml};
+use chain_render::parties::PartyChange;
+use chain_render::run::Renewal;
+use chain_render::secrets::Consents;
+use chain_render::{Inputs, Resolved, resolve_pinned};
+use chain_runtime::contract::Severity;
+use chain_runtime::{Catalog, Runtime};
 
 /// `--dry-run`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
@@ -242,7 +242,7 @@ fn stored_request(
         accepted_plugins: change.accept_plugin.iter().cloned().collect(),
         ..LoadedSpec::default()
     };
-    let mut catalog = context.catalog.clone();
+    let mut catalog = context.engine.catalog.clone();
     let resolved = resolve_pinned(Inputs { loaded, namespace }, &mut catalog)?;
     ResolvedRequest::new(context, resolved, change)
 }
@@ -353,25 +353,26 @@ impl Change {
             loaded.file.metadata.name = Some(name);
         }
         Box::pin(self.select_plugin_builds(verb, &loaded, context)).await?;
-        let warnings = self.overlay_flags(&mut loaded, &context.matches, &mut context.catalog)?;
+        let warnings =
+            self.overlay_flags(&mut loaded, &context.matches, &mut context.engine.catalog)?;
         for warning in warnings {
             context.printer.warning(&warning);
         }
-        let flag = context.connect.namespace.clone();
+        let flag = context.engine.connect.namespace.clone();
         let in_file = loaded.file.metadata.namespace.clone();
         let namespace = match (home, flag, in_file) {
             (None, Some(flag), Some(file)) if flag != file => {
                 bail!("the namespace is `{file}` in the file, but `{flag}` on the command line")
             }
             (Some(name), _, _) | (_, Some(name), _) | (_, None, Some(name)) => name,
-            (None, None, None) => namespace_of(&context.connect)?,
+            (None, None, None) => namespace_of(&context.engine.connect)?,
         };
         if let Some(why) = invalid_namespace(&namespace) {
             bail!("invalid namespace `{namespace}`: {why}");
         }
         loaded.accepted_plugins = self.accept_plugin.iter().cloned().collect();
         let pinned = loaded.file.spec.plugins.clone();
-        let resolved = resolve_pinned(Inputs { loaded, namespace }, &mut context.catalog)?;
+        let resolved = resolve_pinned(Inputs { loaded, namespace }, &mut context.engine.catalog)?;
         self.check_plugins(&pinned, &resolved)?;
         for (name, label) in &resolved.written {
             let message =
@@ -440,7 +441,7 @@ impl ResolvedRequest {
             ""
         };
         let command = RevisionCommand {
-            id: format!("{}{suffix}", context.change_id(&entropy)),
+            id: format!("{}{suffix}", context.engine.change_id(|| entropy.id())),
             name: name.to_owned(),
             user: None,
         };
@@ -450,7 +451,7 @@ impl ResolvedRequest {
             granted,
             resolved,
             entropy,
-            runtime: context.engine()?,
+            runtime: context.engine.runtime()?,
             party: None,
             renew: Renewal::new(),
             taken_values: TakenValues::default(),

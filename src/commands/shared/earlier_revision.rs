@@ -6,12 +6,12 @@ use anyhow::bail;
 
 use super::revision_changes::plugins;
 use super::{home_connection, stored_spec};
-use crate::cluster::{ClusterStore, Connection};
 use crate::commands::{Context, history};
-use crate::plugin::recorded::was_built_in;
-use crate::spec::ChainFile;
-use crate::state::{Head, PublicData, Revision, Store, StoreError};
-use crate::suggestion::suggest;
+use chain_cluster::{ClusterStore, Connection};
+use chain_model::spec::ChainFile;
+use chain_model::state::{Head, PublicData, Revision, Store, StoreError};
+use chain_process::suggestion::suggest;
+use chain_runtime::recorded::was_built_in;
 
 /// Names that one line has room for.
 const MAX_NAMED: usize = 6;
@@ -37,7 +37,7 @@ pub async fn read(
     name: Option<&str>,
     number: Option<u32>,
 ) -> anyhow::Result<EarlierRevision> {
-    let connection = Connection::open(&context.connect).await?;
+    let connection = Connection::open(&context.engine.connect).await?;
     let found = home_connection::find(&connection, name, &context.printer).await?;
     let (home, head) = (found.connection, found.head);
     let store = ClusterStore::new(&home, &head.chain, &head.uid, &home.namespace);
@@ -108,7 +108,7 @@ fn stays(then: (&Revision, &PublicData), now: (&Revision, &PublicData)) -> Vec<S
     });
     let renewed: Vec<&str> = renewed.map(|(subject, _)| subject.as_str()).collect();
     if !renewed.is_empty() {
-        let names = crate::cluster::reasons::list(&renewed);
+        let names = chain_cluster::reasons::list(&renewed);
         lines.push(format!("certificates that were renewed later: {names}"));
     }
     let joined = new

@@ -11,12 +11,12 @@ use anyhow::{Context as _, bail};
 use self::paths::{Place, places};
 use crate::commands::Context;
 use crate::commands::convert::print_notes;
-use crate::pipeline::convert::{self, ConvertedFile, Reader};
-use crate::pipeline::file_kind::{FileKind, recognise};
-use crate::plugin::Catalog;
-use crate::spec::{LoadedSpec, RawFile, SpecError};
-use crate::state::bundle::Bundle;
-use crate::suggestion::suggest;
+use chain_model::spec::{LoadedSpec, RawFile, SpecError};
+use chain_model::state::bundle::Bundle;
+use chain_process::suggestion::suggest;
+use chain_render::convert::{self, ConvertedFile, Reader};
+use chain_render::file_kind::{FileKind, recognise};
+use chain_runtime::Catalog;
 
 /// Reads the chain that the files describe.
 ///
@@ -82,7 +82,7 @@ pub fn read(
     format: Option<&str>,
     context: &Context,
 ) -> anyhow::Result<ConvertedFile> {
-    let catalog = &context.catalog;
+    let catalog = &context.engine.catalog;
     let mut sorted = SortedDocuments::default();
     for Place { path, named } in places(files, catalog)? {
         let raw = RawFile::read(&path)?;
@@ -118,10 +118,10 @@ impl SortedDocuments<'_> {
             self.unknown.retain(|(_, named)| *named);
         }
         match (self.chains.len(), self.bundles.len(), self.others.len()) {
-            (0, 0, 0) => Err(unknown(&self.unknown, &context.catalog)),
+            (0, 0, 0) => Err(unknown(&self.unknown, &context.engine.catalog)),
             (0, 0, _) => self.converted(context),
             (1, 0, 0) | (0, 1, 0) if !self.unknown.is_empty() => {
-                Err(unknown(&self.unknown, &context.catalog))
+                Err(unknown(&self.unknown, &context.engine.catalog))
             }
             (1, 0, 0) => {
                 let raw = self.chains.remove(0);
@@ -161,7 +161,7 @@ impl SortedDocuments<'_> {
             files.push(raw);
         }
         files.extend(self.unknown.into_iter().map(|(raw, _)| raw));
-        let converted = convert::convert(reader, files, &context.engine()?)?;
+        let converted = convert::convert(reader, files, &context.engine.runtime()?)?;
         print_notes(&converted, &context.printer);
         Ok(converted.made)
     }

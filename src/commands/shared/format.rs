@@ -5,9 +5,9 @@ use std::ffi::OsStr;
 use clap::builder::{PossibleValue, PossibleValuesParser, TypedValueParser};
 use serde_json::Value;
 
-use crate::manifest::yaml;
 use crate::ui::jsonpath::Template;
 use crate::ui::{Printer, sanitize};
+use chain_render::manifest::yaml;
 
 /// An output format.
 #[derive(Debug, Clone, PartialEq)]

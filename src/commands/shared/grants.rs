@@ -10,9 +10,10 @@ use std::path::PathBuf;
 use anyhow::{Context as _, bail};
 use serde::{Deserialize, Serialize};
 
-use crate::pipeline::secrets::Consents;
-use crate::pipeline::{Resolved, ResolvedService};
-use crate::plugin::{Plugin, own_folder};
+use chain_process::own_folder;
+use chain_render::secrets::Consents;
+use chain_render::{Resolved, ResolvedService};
+use chain_runtime::Plugin;
 
 /// Permissions by plugin name.
 pub type Grants = BTreeMap<String, BTreeSet<String>>;

@@ -8,9 +8,9 @@ use tokio::time::Instant;
 
 use super::chain_context::ChainContext;
 use super::network_hooks::NetworkHooks;
-use crate::cluster::status::Fault;
-use crate::plugin::contract::{Diagnostic, Severity};
 use crate::ui::{Level, Message, Printer, sanitize};
+use chain_cluster::status::Fault;
+use chain_runtime::contract::{Diagnostic, Severity};
 
 /// Pause between two checks.
 const POLL_INTERVAL: Duration = Duration::from_millis(500);
@@ -46,7 +46,7 @@ pub async fn wait(
             return Ok(());
         };
         if start.elapsed() >= timeout || errors.iter().any(|error| error.code == PERMANENT) {
-            let faults: Vec<Fault> = errors.into_iter().map(Fault::from).collect();
+            let faults: Vec<Fault> = errors.into_iter().map(fault).collect();
             bail!(unhealthy(&chain.head.chain, &faults));
         }
         if first.message != reported {
@@ -58,12 +58,11 @@ pub async fn wait(
     }
 }
 
-impl From<Diagnostic> for Fault {
-    fn from(note: Diagnostic) -> Self {
-        Self {
-            message: note.message,
-            hint: note.hint,
-        }
+/// Converts a diagnostic of a plugin to a health problem.
+pub fn fault(note: Diagnostic) -> Fault {
+    Fault {
+        message: note.message,
+        hint: note.hint,
     }
 }
 

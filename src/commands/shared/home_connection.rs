@@ -3,10 +3,10 @@
 
 use anyhow::bail;
 
-use crate::cluster::{ClusterStore, Connection, Records, home_of, records};
-use crate::state::{Head, HomeReference, Store as _, StoreError};
-use crate::suggestion::Scope;
 use crate::ui::Printer;
+use chain_cluster::{ClusterStore, Connection, Records, home_of, records};
+use chain_model::state::{Head, HomeReference, Store as _, StoreError};
+use chain_process::suggestion::Scope;
 
 /// A chain's head, and the connection to its home.
 pub struct HomeConnection {
@@ -119,7 +119,7 @@ pub async fn follow_reference(
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::state::HomeLocation;
+    use chain_model::state::HomeLocation;
 
     fn home_reference(chain: &str) -> (String, HomeReference) {
         let home_reference = HomeReference {

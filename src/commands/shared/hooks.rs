@@ -10,24 +10,24 @@ use serde_json::Value;
 
 use super::grants::Grants;
 use super::notes;
-use crate::cluster::Clusters;
-use crate::cluster::rights::Right;
-use crate::pipeline::chain_update::Prepared;
-use crate::pipeline::cluster_executor::ClusterExecutor;
-use crate::pipeline::expand::topology;
-use crate::pipeline::operate::{
+use crate::commands::shared::cluster_executor::ClusterExecutor;
+use crate::ui::Printer;
+use chain_cluster::Clusters;
+use chain_cluster::rights::Right;
+use chain_model::state::store::update_head;
+use chain_model::state::{Head, ObjectId, Store, StoreError};
+use chain_render::chain_update::Prepared;
+use chain_render::expand::topology;
+use chain_render::operate::{
     BACKUP, BEFORE_CHANGE, BEFORE_RESTART, GATE, HEALTH, HOOKS, METRICS, OBSERVE, OperateError,
     OperationCall, OperationScope, QUORUM, READY, REPAIR, STATUS, about, hooks, run_operation,
     serves,
 };
-use crate::pipeline::secrets::{Consents, Secrets, SecretsUser};
-use crate::pipeline::{Resolved, ResolvedService};
-use crate::plugin::Runtime;
-use crate::plugin::contract::operate::Report;
-use crate::plugin::contract::{Subject, Topology};
-use crate::state::store::update_head;
-use crate::state::{Head, ObjectId, Store, StoreError};
-use crate::ui::Printer;
+use chain_render::secrets::{Consents, Secrets, SecretsUser};
+use chain_render::{Resolved, ResolvedService};
+use chain_runtime::Runtime;
+use chain_runtime::contract::operate::Report;
+use chain_runtime::contract::{Subject, Topology};
 
 /// What hooks need of the run that calls them.
 pub struct HookRun<'a, S> {

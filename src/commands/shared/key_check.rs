@@ -4,9 +4,9 @@ use std::fmt::Write as _;
 
 use anyhow::bail;
 
-use crate::cluster::vaults::{KnownSecrets, restore_hint};
-use crate::state::Head;
 use crate::ui::{Level, Message, Printer};
+use chain_cluster::vaults::{KnownSecrets, restore_hint};
+use chain_model::state::Head;
 
 /// Refuses a change of a chain that has lost a vault; with `stops`, for a change that only stops pods, this is a
 /// warning. No key is read.

@@ -4,13 +4,13 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::chain_context::ChainContext;
-use crate::cluster::live::{LiveObjects, is_terminating};
-use crate::cluster::object_api::ApiKind;
-use crate::cluster::{ClusterError, Clusters};
-use crate::pipeline::ResolvedService;
-use crate::pipeline::operate::{REPAIR, about, hooks};
-use crate::plugin::contract::Subject;
-use crate::state::ObjectId;
+use chain_cluster::live::{LiveObjects, is_terminating};
+use chain_cluster::object_api::ApiKind;
+use chain_cluster::{ClusterError, Clusters};
+use chain_model::state::ObjectId;
+use chain_render::ResolvedService;
+use chain_render::operate::{REPAIR, about, hooks};
+use chain_runtime::contract::Subject;
 
 const CLAIM: &str = "PersistentVolumeClaim";
 

@@ -10,8 +10,8 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde::Serialize;
 
-use crate::cluster::status::{ChainStatus, EndpointStatus, Fault, NodeStatus};
-use crate::state::Head;
+use chain_cluster::status::{ChainStatus, EndpointStatus, Fault, NodeStatus};
+use chain_model::state::Head;
 
 pub use layout::{Place, SIZE};
 pub use observations::{Observations, SeenBlock};

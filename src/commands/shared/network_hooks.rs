@@ -9,17 +9,17 @@ use serde_json::{Value, json};
 use super::chain_context::ChainContext;
 use super::grants::{Grants, consents, permissions, read};
 use super::run_inputs::draw;
-use crate::cluster::ClusterStore;
-use crate::pipeline::cluster_executor::{Amend, ClusterExecutor};
-use crate::pipeline::operate::{
+use crate::commands::shared::cluster_executor::{Amend, ClusterExecutor};
+use crate::ui::Printer;
+use chain_cluster::ClusterStore;
+use chain_model::state::StoreError;
+use chain_render::ResolvedService;
+use chain_render::operate::{
     BACKUP, HEALTH, OperateError, OperationCall, OperationScope, about, hooks, run_operation,
 };
-use crate::pipeline::secrets::{Consents, Secrets, SecretsUser};
-use crate::pipeline::{self, ResolvedService};
-use crate::plugin::contract::operate::Report;
-use crate::plugin::contract::{Diagnostic, Severity};
-use crate::state::StoreError;
-use crate::ui::Printer;
+use chain_render::secrets::{Consents, Secrets, SecretsUser};
+use chain_runtime::contract::operate::Report;
+use chain_runtime::contract::{Diagnostic, Severity};
 
 /// Block heights by ledger. The only ledger of a chain has the name "".
 pub type Heights = BTreeMap<String, u64>;
@@ -159,7 +159,7 @@ impl<'a> NetworkHooks<'a> {
         let (chain, scope) = (self.chain, self.scope());
         let executor = self.executor(&self.silent, None);
         let answer =
-            pipeline::quorum::ask(&chain.services, &scope, ready, &chain.runtime, &executor);
+            chain_render::quorum::ask(&chain.services, &scope, ready, &chain.runtime, &executor);
         Ok(answer.await?.quorums)
     }
 
@@ -177,8 +177,13 @@ impl<'a> NetworkHooks<'a> {
             ready: Some(nodes),
             peers: false,
         };
-        let answer =
-            pipeline::observe::observe(&chain.services, &scope, &args, &chain.runtime, &executor);
+        let answer = chain_render::observe::observe(
+            &chain.services,
+            &scope,
+            &args,
+            &chain.runtime,
+            &executor,
+        );
         let nodes = answer.await?.nodes.into_iter();
         let answered = nodes.filter(|(_, node)| node.fault.is_empty());
         Ok(answered
@@ -197,7 +202,7 @@ impl<'a> NetworkHooks<'a> {
     pub async fn backup_rules(&self) -> Result<backup::Answer, OperateError> {
         let (chain, scope, args) = (self.chain, self.scope(), json!({}));
         let executor = self.executor(&self.silent, None);
-        let answers = pipeline::chain_hook::call::<backup::Answer, _>(
+        let answers = chain_render::chain_hook::call::<backup::Answer, _>(
             BACKUP,
             &args,
             &chain.services,

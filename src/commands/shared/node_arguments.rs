@@ -2,8 +2,8 @@
 //!
 //! Where a node and its chain have the same name, the word is the node. `chain/NAME` is always a chain.
 
-use crate::cluster::Records;
-use crate::state::Head;
+use chain_cluster::Records;
+use chain_model::state::Head;
 
 /// The chain that the first word names: the namespace has a chain of that name, and no node of that name.
 pub fn leading_chain<'w>(words: &'w [String], found: &Records) -> Option<&'w str> {

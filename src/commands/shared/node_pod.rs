@@ -4,11 +4,11 @@ use anyhow::bail;
 
 use super::home_connection::{note_home, sole_reference};
 use super::node_arguments;
-use crate::cluster::logs::{NodePod, find_nodes};
-use crate::cluster::{Connection, Records, home_of, list_other_namespaces, records};
 use crate::commands::Context;
-use crate::state::Head;
-use crate::suggestion::suggest;
+use chain_cluster::logs::{NodePod, find_nodes};
+use chain_cluster::{Connection, Records, home_of, list_other_namespaces, records};
+use chain_model::state::Head;
+use chain_process::suggestion::suggest;
 
 /// The pod of a node, and how it is reached.
 pub struct ReachedPod {
@@ -28,7 +28,7 @@ pub async fn find(
     chain: Option<&str>,
     words: &[String],
 ) -> anyhow::Result<ReachedPod> {
-    let connection = Connection::open(&context.connect).await?;
+    let connection = Connection::open(&context.engine.connect).await?;
     // Without the right to read the chains, the pods of this namespace can still be found.
     let found = records(&connection, Some(&connection.namespace)).await;
     let mut found = found.unwrap_or_default();
@@ -91,7 +91,7 @@ async fn find_from(
     chain: Option<&str>,
     node: &str,
 ) -> anyhow::Result<ReachedPod> {
-    let away = list_other_namespaces(&context.connect, connection, &heads, chain).await;
+    let away = list_other_namespaces(&context.engine.connect, connection, &heads, chain).await;
     // `node/node0` is how commands print it.
     let name = node.rsplit('/').next().unwrap_or(node).to_owned();
     let (client, namespace) = (&connection.client, &connection.namespace);
@@ -107,7 +107,7 @@ async fn find_from(
             other.pod
         );
     }
-    let is_there = |it: &&crate::cluster::OtherNamespace| {
+    let is_there = |it: &&chain_cluster::OtherNamespace| {
         it.cluster == pod.cluster && it.namespace == pod.namespace && it.chains.contains(&pod.chain)
     };
     let there = away.iter().find(is_there);

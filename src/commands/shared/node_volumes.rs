@@ -7,14 +7,14 @@ use anyhow::{Context as _, bail};
 use serde_json::Value;
 
 use super::chain_context::ChainContext;
-use crate::backup::SavedVolume;
-use crate::cluster::live::{LiveObjects, is_of_chain};
-use crate::cluster::object_api::ApiKind;
-use crate::cluster::{ClusterError, Connection, volume_pod};
-use crate::plugin::contract::Subject;
-use crate::state::ObjectId;
-use crate::suggestion::suggest;
 use crate::ui::Printer;
+use chain_cluster::live::{LiveObjects, is_of_chain};
+use chain_cluster::object_api::ApiKind;
+use chain_cluster::{ClusterError, Connection, volume_pod};
+use chain_engine::backup::SavedVolume;
+use chain_model::state::ObjectId;
+use chain_process::suggestion::suggest;
+use chain_runtime::contract::Subject;
 
 /// A node with volumes.
 pub struct NodeVolumes {

@@ -8,15 +8,15 @@ use super::chain_context::ChainContext;
 use super::grants::{permissions, read};
 use super::network_graph::{NetworkGraph, Observations, id_of};
 use super::run_inputs::now_ms;
-use crate::cluster::Connection;
-use crate::cluster::status::ChainStatus;
 use crate::commands::Context;
-use crate::pipeline::cluster_executor::ClusterExecutor;
-use crate::pipeline::observe::{is_observed, observe};
-use crate::pipeline::operate::{OperateError, OperationScope};
-use crate::pipeline::secrets::Consents;
-use crate::state::Head;
+use crate::commands::shared::cluster_executor::ClusterExecutor;
 use crate::ui::Printer;
+use chain_cluster::Connection;
+use chain_cluster::status::ChainStatus;
+use chain_model::state::Head;
+use chain_render::observe::{is_observed, observe};
+use chain_render::operate::{OperateError, OperationScope};
+use chain_render::secrets::Consents;
 
 /// A chain, and what its nodes have said so far.
 pub struct ObservedChain {

@@ -5,13 +5,13 @@ use std::time::Duration;
 
 use anyhow::bail;
 
-use crate::backup::Origin;
-use crate::cluster::preflight::{NamespaceState, cluster_uid, namespace_state};
-use crate::cluster::{ClusterError, ClusterStore, ConnectFlags, Connection, heads};
-use crate::state::store::update_head;
-use crate::state::{Head, Phase, Store as _, StoreError};
-use crate::suggestion::{Suggestion, suggest};
 use crate::ui::Printer;
+use chain_cluster::preflight::{NamespaceState, cluster_uid, namespace_state};
+use chain_cluster::{ClusterError, ClusterStore, ConnectFlags, Connection, heads};
+use chain_engine::backup::Origin;
+use chain_model::state::store::update_head;
+use chain_model::state::{Head, Phase, Store as _, StoreError};
+use chain_process::suggestion::{Suggestion, suggest};
 
 /// How long another cluster may take to answer. It may be gone, which is a common reason for a restore.
 const TIMEOUT: Duration = Duration::from_secs(15);

@@ -4,8 +4,8 @@ use std::collections::BTreeSet;
 
 use serde_json::json;
 
-use crate::spec::changes::changes;
-use crate::state::Revision;
+use chain_model::spec::changes::changes;
+use chain_model::state::Revision;
 
 /// The differences: first those of the chain's file, then other builds of plugins, then what neither of them shows.
 pub fn between(before: &Revision, after: &Revision) -> Vec<String> {

@@ -2,10 +2,10 @@
 
 use std::time::{SystemTime, UNIX_EPOCH};
 
-use crate::pipeline::RunInputs;
-use crate::pipeline::run::{CallOrder, Renewal};
-use crate::pipeline::secrets::Consents;
-use crate::state::lock::LockRequest;
+use chain_model::state::lock::LockRequest;
+use chain_render::RunInputs;
+use chain_render::run::{CallOrder, Renewal};
+use chain_render::secrets::Consents;
 
 /// Time and randomness of one run.
 #[derive(Debug, Clone)]
@@ -101,7 +101,7 @@ impl RunEntropy {
     /// How this run asks for the operation lock of a chain.
     pub fn lock_request(&self, operation: &str) -> LockRequest {
         LockRequest {
-            holder: crate::pipeline::holder::current_process(&self.random),
+            holder: chain_render::holder::current_process(&self.random),
             by: self.by.clone(),
             operation: operation.to_owned(),
         }
@@ -113,7 +113,7 @@ impl RunEntropy {
             now_ms: self.now_ms,
             seed: self.seed,
             consents,
-            threads: crate::parallel::threads(),
+            threads: chain_process::parallel::threads(),
             renew: Renewal::new(),
             call_order: CallOrder::default(),
         }

@@ -8,8 +8,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use kube::core::{Expression, Selector, SelectorExt as _};
 
 use super::stored_spec::metadata_of;
-use crate::cluster::{ClusterStore, Connection};
-use crate::state::{Head, Store as _};
+use chain_cluster::{ClusterStore, Connection};
+use chain_model::state::{Head, Store as _};
 
 /// Parses a Kubernetes label selector, such as `env=prod,tier in (a,b),!test`.
 pub fn parse(text: &str) -> Result<Selector, String> {

@@ -23,10 +23,10 @@ use self::chosen::{plugin_of, single_service, stack_of};
 use self::environment::{from_environment, variable};
 use self::plugin_flag::{CountedKind, FlagEffect, PluginFlag, plugin_flags};
 use super::number;
-use crate::pipeline::options::{from_text, is_file, is_secret, properties};
-use crate::plugin::flags::{RESERVED, kebab};
-use crate::plugin::{Catalog, is_file_name};
-use crate::spec::{ChainSpec, LoadedSpec};
+use chain_model::spec::{ChainSpec, LoadedSpec};
+use chain_render::options::{from_text, is_file, is_secret, properties};
+use chain_runtime::flags::{RESERVED, kebab};
+use chain_runtime::{Catalog, is_file_name};
 
 /// The host's own flags for the spec.
 #[derive(Debug, Clone, Default, Args)]

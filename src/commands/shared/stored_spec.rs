@@ -2,10 +2,10 @@
 
 use anyhow::Context as _;
 
-use crate::cluster::Connection;
-use crate::cluster::live::common_metadata;
-use crate::spec::{ChainFile, Metadata};
-use crate::state::{Head, ObjectMetadata, Revision};
+use chain_cluster::Connection;
+use chain_cluster::live::common_metadata;
+use chain_model::spec::{ChainFile, Metadata};
+use chain_model::state::{Head, ObjectMetadata, Revision};
 
 /// The file of a chain in a cluster, as its current revision has it. The connection is that of its home.
 ///

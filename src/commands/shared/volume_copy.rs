@@ -5,9 +5,9 @@ use std::collections::BTreeSet;
 use anyhow::anyhow;
 
 use super::chain_context::ChainContext;
-use crate::cluster::copy::CopyError;
-use crate::cluster::{ClusterError, volume_pod};
-use crate::state::{ClusterNamespace, SubjectRecord};
+use chain_cluster::copy::CopyError;
+use chain_cluster::{ClusterError, volume_pod};
+use chain_model::state::{ClusterNamespace, SubjectRecord};
 
 /// Exit code of a shell for a program that is not there.
 const NO_PROGRAM: i32 = 127;

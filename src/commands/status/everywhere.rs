@@ -6,11 +6,11 @@ use std::collections::BTreeMap;
 use futures::stream::{self, StreamExt as _};
 
 use super::{SeenChains, Status, read_status};
-use crate::cluster::error::one_line;
-use crate::cluster::{ConnectFlags, Connection, heads};
-use crate::pipeline::holder::expire;
-use crate::state::Head;
 use crate::ui::Printer;
+use chain_cluster::error::one_line;
+use chain_cluster::{ConnectFlags, Connection, heads};
+use chain_model::state::Head;
+use chain_render::holder::expire;
 
 /// Namespaces that are read at once.
 const AT_ONCE: usize = 8;

@@ -2,14 +2,14 @@
 
 use std::collections::BTreeSet;
 
-use crate::cluster::reasons::list;
-use crate::cluster::status::{ChainStatus, Fault};
 use crate::commands::shared::chain_context::ChainContext;
 use crate::commands::shared::network_graph::id_of;
 use crate::commands::shared::network_hooks::NetworkHooks;
-use crate::pipeline::operate::{REPAIR, about, hooks};
-use crate::plugin::contract::Severity;
-use crate::suggestion::suggest;
+use chain_cluster::reasons::list;
+use chain_cluster::status::{ChainStatus, Fault};
+use chain_process::suggestion::suggest;
+use chain_render::operate::{REPAIR, about, hooks};
+use chain_runtime::contract::Severity;
 
 /// Returns the faults and the warnings about the network.
 pub(super) async fn check(
@@ -53,9 +53,9 @@ pub(super) async fn check(
     let mut warnings = Vec::new();
     for note in network.health(&with_pod).await {
         if note.severity == Severity::Error {
-            faults.push(note.into());
+            faults.push(crate::commands::shared::health::fault(note));
         } else {
-            warnings.push(note.into());
+            warnings.push(crate::commands::shared::health::fault(note));
         }
     }
     Ok((faults, warnings))

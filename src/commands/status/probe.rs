@@ -12,18 +12,18 @@ use futures::stream::{self, StreamExt as _};
 use serde_json::Value;
 
 use super::network;
-use crate::cluster::forward::TlsSettings;
-use crate::cluster::reasons::{Reason, group_by_reason};
-use crate::cluster::status::{ChainStatus, ExtraColumns, Fault};
 use crate::commands::shared::chain_context::ChainContext;
 use crate::commands::shared::network_hooks::NetworkHooks;
-use crate::pipeline::operate::{
+use crate::ui::{Printer, Progress};
+use chain_cluster::forward::TlsSettings;
+use chain_cluster::reasons::{Reason, group_by_reason};
+use chain_cluster::status::{ChainStatus, ExtraColumns, Fault};
+use chain_render::operate::{
     OperateError, OperationCall, STATUS, StepExecutor, about, hooks, run_operation,
 };
-use crate::pipeline::secrets::Secrets;
-use crate::plugin::contract::operate::{Failure, Http, Report, Response};
-use crate::plugin::contract::{Severity, Subject};
-use crate::ui::{Printer, Progress};
+use chain_render::secrets::Secrets;
+use chain_runtime::contract::operate::{Failure, Http, Report, Response};
+use chain_runtime::contract::{Severity, Subject};
 
 /// Nodes that are asked at once.
 const AT_ONCE: usize = 64;
@@ -337,7 +337,7 @@ impl<A: StepExecutor> StepExecutor for ProbeExecutor<'_, A> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::plugin::contract::Diagnostic;
+    use chain_runtime::contract::Diagnostic;
 
     fn reply(name: &str, severity: Severity, message: &str, answers: bool) -> NodeReply {
         let note = Diagnostic {

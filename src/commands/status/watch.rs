@@ -5,11 +5,11 @@
 use std::time::{Duration, Instant};
 
 use super::{Status, look};
-use crate::cluster::error::one_line;
-use crate::cluster::status::{ChainColumns, ChainStatus};
-use crate::cluster::{Connection, silence};
 use crate::commands::Context;
 use crate::ui::{Printer, age};
+use chain_cluster::error::one_line;
+use chain_cluster::status::{ChainColumns, ChainStatus};
+use chain_cluster::{Connection, silence};
 
 /// Pause between two refreshes.
 const POLL_INTERVAL: Duration = Duration::from_secs(2);

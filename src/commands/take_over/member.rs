@@ -6,22 +6,20 @@ use anyhow::bail;
 use serde_json::{Value, json};
 use tokio::time::Instant;
 
-use crate::cluster::object_api::ApiKind;
-use crate::cluster::predecessor::{Predecessor, Running};
-use crate::cluster::{ClusterError, Connection, watch};
 use crate::commands::Context;
 use crate::commands::shared::chain_context::ChainContext;
 use crate::commands::shared::change;
+use crate::commands::shared::cluster_executor::{Amendment, ClusterExecutor};
 use crate::commands::shared::grants::{permissions, read};
 use crate::commands::stop::changed;
-use crate::pipeline::cluster_executor::{Amendment, ClusterExecutor};
-use crate::pipeline::operate::{
-    OperationCall, OperationScope, STATUS, about, hooks, run_operation,
-};
-use crate::pipeline::secrets::{Consents, Secrets};
-use crate::plugin::contract::{Severity, Subject};
-use crate::state::ObjectId;
 use crate::ui::Printer;
+use chain_cluster::object_api::ApiKind;
+use chain_cluster::predecessor::{Predecessor, Running};
+use chain_cluster::{ClusterError, Connection, watch};
+use chain_model::state::ObjectId;
+use chain_render::operate::{OperationCall, OperationScope, STATUS, about, hooks, run_operation};
+use chain_render::secrets::{Consents, Secrets};
+use chain_runtime::contract::{Severity, Subject};
 
 /// Pause between two questions.
 const POLL: Duration = Duration::from_secs(1);

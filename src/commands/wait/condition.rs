@@ -2,8 +2,8 @@
 
 use std::str::FromStr;
 
-use crate::cluster::status::{ChainStatus, NodeStatus};
 use crate::ui::jsonpath::Template;
+use chain_cluster::status::{ChainStatus, NodeStatus};
 
 /// A state of a chain that a command can wait for.
 #[derive(Debug, Clone, PartialEq)]

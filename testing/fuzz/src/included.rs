@@ -4,25 +4,25 @@
 
 #![allow(dead_code, missing_docs)]
 
-#[path = "../../../src/plugin/registry/challenge.rs"]
+#[path = "../../../crates/host/registry/src/challenge.rs"]
 pub(crate) mod challenge;
-#[path = "../../../build/descriptor.rs"]
+#[path = "../../../crates/host/runtime/build/descriptor.rs"]
 pub mod descriptor;
 #[path = "../../../crates/cita-cloud/formats/src/syncthing/device_id.rs"]
 pub(crate) mod device_id;
-#[path = "../../../src/spec/image.rs"]
+#[path = "../../../crates/host/model/src/spec/image.rs"]
 pub(crate) mod image;
 #[path = "../../../src/ui/jsonpath.rs"]
 pub(crate) mod jsonpath;
-#[path = "../../../src/plugin/registry/signatures/link.rs"]
+#[path = "../../../crates/host/registry/src/signatures/link.rs"]
 pub(crate) mod link;
-#[path = "../../../src/spec/names.rs"]
+#[path = "../../../crates/host/model/src/spec/names.rs"]
 pub(crate) mod names;
-#[path = "../../../src/proxy/no_proxy.rs"]
+#[path = "../../../crates/host/process/src/proxy/no_proxy.rs"]
 pub(crate) mod no_proxy;
 #[path = "../../../src/commands/shared/files/pattern.rs"]
 pub(crate) mod pattern;
-#[path = "../../../src/plugin/registry/reference.rs"]
+#[path = "../../../crates/host/registry/src/reference.rs"]
 pub(crate) mod reference;
 
 #[path = "../../../crates/cita-cloud/formats/src"]

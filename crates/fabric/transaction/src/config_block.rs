@@ -142,7 +142,8 @@ mod tests {
 
     #[test]
     fn a_genesis_block_of_2_5_says_so_in_the_slot_of_signatures() {
-        let bytes = include_bytes!("../../../../tests/fixtures/fabric/25-etcdraft-app-genesis.block");
+        let bytes =
+            include_bytes!("../../../../tests/fixtures/fabric/25-etcdraft-app-genesis.block");
         let block = Block::decode(&bytes[..]).unwrap();
         assert!(!block.metadata.as_ref().unwrap().metadata[0].is_empty());
         assert_eq!(last_config(&block).unwrap(), 0);

@@ -115,9 +115,10 @@ pub fn request(role: &str, operation: &str, subject: &str, args: &Value) -> Requ
 
 /// The published key number `index`.
 pub fn key(index: u32) -> NodeKey {
-    let all: Value =
-        serde_json::from_str(include_str!("../../../../tests/fixtures/quorum/vectors.json"))
-            .unwrap_or_default();
+    let all: Value = serde_json::from_str(include_str!(
+        "../../../../tests/fixtures/quorum/vectors.json"
+    ))
+    .unwrap_or_default();
     let place = usize::try_from(index).unwrap_or_default();
     let text = all
         .pointer(&format!("/nodekeys/{place}/nodekey_hex"))

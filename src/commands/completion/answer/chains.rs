@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use super::candidates::Candidates;
-use crate::state::{Head, SubjectRecord};
+use chain_model::state::{Head, SubjectRecord};
 
 /// What a cluster has told.
 #[derive(Debug, Default)]

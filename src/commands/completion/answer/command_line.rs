@@ -240,7 +240,7 @@ mod tests {
 
     use super::*;
     use crate::cli::Cli;
-    use crate::cluster::ConnectFlags;
+    use chain_cluster::ConnectFlags;
 
     fn words(line: &str) -> Vec<OsString> {
         line.split(' ').map(OsString::from).collect()

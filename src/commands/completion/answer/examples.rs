@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use serde_json::json;
 
 use super::chains::Chains;
-use crate::state::Head;
+use chain_model::state::Head;
 
 /// A chain of a stack. Each subject has its id, that of its parent, and whether it has a pod.
 pub(super) fn head(chain: &str, stack: &str, subjects: &[(&str, &str, bool)]) -> Head {

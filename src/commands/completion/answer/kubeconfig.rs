@@ -5,7 +5,7 @@ use std::path::PathBuf;
 use kube::config::{Context, ExecInteractiveMode, Kubeconfig};
 
 use super::candidates::Candidates;
-use crate::cluster::ConnectFlags;
+use chain_cluster::ConnectFlags;
 
 /// Reads the kubeconfig that the flags or the environment name. A file that is missing or cannot be read is passed over.
 pub(super) fn read(flags: &ConnectFlags) -> Kubeconfig {

@@ -13,13 +13,13 @@ use super::candidates::Candidates;
 use super::chains::Chains;
 use super::command_line::CommandLine;
 use super::kubeconfig::{self, Login};
-use crate::cluster::labels::{CHAIN, HEAD, HOME_REFERENCE, RECORD, label};
-use crate::cluster::object_api::ApiKind;
-use crate::cluster::request::ListQuery;
-use crate::cluster::{ClusterError, ConnectFlags, Connection, home_of, records};
 use crate::commands::shared::home_connection::sole_reference;
 use crate::commands::shared::node_arguments::leading_chain;
-use crate::state::Phase;
+use chain_cluster::labels::{CHAIN, HEAD, HOME_REFERENCE, RECORD, label};
+use chain_cluster::object_api::ApiKind;
+use chain_cluster::request::ListQuery;
+use chain_cluster::{ClusterError, ConnectFlags, Connection, home_of, records};
+use chain_model::state::Phase;
 
 /// How long the cluster may take, its connection included. With the start of the program it makes a tenth of a second, which
 /// people do not feel.

@@ -9,8 +9,8 @@ use super::command_line::CommandLine;
 use super::plugins::{Plugins, schema_values};
 use crate::commands::run::is_internal;
 use crate::commands::shared::arguments::positional;
-use crate::pipeline::operate::about;
-use crate::pipeline::options::properties;
+use chain_render::operate::about;
+use chain_render::options::properties;
 
 /// Candidates for the next word. Without an answer of the cluster, the operations are those of all stacks.
 pub(super) fn candidates(
@@ -118,7 +118,7 @@ mod tests {
     use super::super::examples::{alone, head, network};
     use super::*;
     use crate::cli::Cli;
-    use crate::plugin::Catalog;
+    use chain_runtime::Catalog;
 
     /// The answer for the last word behind `kubectl chain run`.
     fn answer(line: &str, chains: &Chains) -> String {

@@ -7,11 +7,11 @@ use serde_json::Value;
 
 use super::candidates::{Candidates, Files};
 use crate::commands::shared::grants::take_permission;
-use crate::pipeline::options::{is_secret, properties};
-use crate::pipeline::resolve::STACK_ROLE;
-use crate::plugin::flags::{has_image, kebab};
-use crate::plugin::registry::index::{PluginIndex, PluginIndexes};
-use crate::plugin::{Catalog, SharedPlugin, is_made_for};
+use chain_registry::index::{PluginIndex, PluginIndexes};
+use chain_render::options::{is_secret, properties};
+use chain_render::resolve::STACK_ROLE;
+use chain_runtime::flags::{has_image, kebab};
+use chain_runtime::{Catalog, SharedPlugin, is_made_for};
 
 /// The plugins that a command line may mean.
 #[derive(Debug)]

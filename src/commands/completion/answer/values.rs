@@ -161,7 +161,7 @@ fn entries(flag: &str, plugins: &Plugins<'_>, line: &CommandLine<'_>) -> Candida
 fn files(arg: &Arg) -> Candidates {
     let names = arg.get_value_names().unwrap_or_default();
     let name = names.first().map_or("", Str::as_str);
-    Candidates::files(if crate::plugin::is_file_name(name) {
+    Candidates::files(if chain_runtime::is_file_name(name) {
         Files::Plugins
     } else if arg.get_value_hint() != ValueHint::AnyPath {
         Files::None

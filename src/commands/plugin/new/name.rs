@@ -2,7 +2,7 @@
 
 use anyhow::bail;
 
-use crate::plugin::Catalog;
+use chain_runtime::Catalog;
 
 /// Most characters, as for each plugin.
 const MAX_LENGTH: usize = 63;
@@ -54,8 +54,8 @@ fn near(name: &str) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::plugin::Plugin;
-    use crate::plugin::builtin::Code;
+    use chain_runtime::Plugin;
+    use chain_runtime::builtin::Code;
 
     fn said(name: &str) -> String {
         let descriptor = r#"{"name": "kms_sm", "stack": "brook", "aliases": ["kms"]}"#;

@@ -8,8 +8,8 @@ use serde_json::ser::PrettyFormatter;
 use serde_json::{Map, Value, json};
 
 use super::template::{Values, fill};
-use crate::pipeline::role_example::{RoleExample, SubjectExample};
-use crate::plugin::flags::kebab;
+use chain_authoring::role_example::{RoleExample, SubjectExample};
+use chain_runtime::flags::kebab;
 
 /// The files of a project, by their paths in its folder.
 pub type Files = BTreeMap<&'static str, String>;

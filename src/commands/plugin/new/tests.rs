@@ -6,8 +6,8 @@ use std::process::{Command, Stdio};
 use chain_plugin_toolchain::{CONTRACT_VERSION, section};
 
 use super::*;
-use crate::pipeline::check::{CheckedPlugin, check};
-use crate::plugin::{Catalog, Plugin, Runtime};
+use chain_authoring::check::{CheckedPlugin, check};
+use chain_runtime::{Catalog, Plugin, Runtime};
 
 #[test]
 fn a_file_that_exists_stays_and_nothing_is_written_beside_it() {

@@ -9,14 +9,14 @@ use tokio::task::JoinHandle;
 use super::ResolvedRequest;
 use super::free_values::ValueChooser;
 use super::part::{Part, Target};
-use crate::cluster::apply::{ApplyOptions, ApplyPlan};
-use crate::cluster::preflight::{self, ClaimChecks, Finding, NamespaceState};
-use crate::cluster::{ClusterError, Connection};
 use crate::commands::shared::hooks;
-use crate::pipeline::chain_update::Prepared;
-use crate::pipeline::exclusive::is_node_port;
-use crate::state::{Head, Phase};
 use crate::ui::{Message, Printer};
+use chain_cluster::apply::{ApplyOptions, ApplyPlan};
+use chain_cluster::preflight::{self, ClaimChecks, Finding, NamespaceState};
+use chain_cluster::{ClusterError, Connection};
+use chain_model::state::{Head, Phase};
+use chain_render::chain_update::Prepared;
+use chain_render::exclusive::is_node_port;
 
 /// The pending answer about the namespace of a chain's head.
 pub(super) type HomeNamespaceTask = JoinHandle<Result<NamespaceState, ClusterError>>;

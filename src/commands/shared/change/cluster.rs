@@ -40,22 +40,22 @@ use super::{
     Change, DryRun, Goal, PrepareOptions, ResolvedRequest, plan, print_objects, print_plugin_notes,
     print_plugin_warnings,
 };
-use crate::cluster::apply::{self, ApplyOptions, DisruptionGroup};
-use crate::cluster::prune::{PrunePlan, prune};
-use crate::cluster::stop_order::StopOrder;
-use crate::cluster::{ClusterStore, Clusters, Connection};
 use crate::commands::shared::chain_context::ChainContext;
 use crate::commands::shared::hooks::HookRun;
 use crate::commands::shared::other_copies::{CopySearch, is_down};
 use crate::commands::shared::{health, key_check};
 use crate::commands::{Context, DistinctNotes};
-use crate::logging::STEP;
-use crate::pipeline::chain_update::{self, Prepared, Verb};
-use crate::pipeline::options::name_taken;
-use crate::pipeline::run::Renewal;
-use crate::state::{ClusterRecord, StoreError, StoredHead, lock};
-use crate::suggestion::{Scope, suggest};
 use crate::ui::Printer;
+use chain_cluster::apply::{self, ApplyOptions, DisruptionGroup};
+use chain_cluster::prune::{PrunePlan, prune};
+use chain_cluster::stop_order::StopOrder;
+use chain_cluster::{ClusterStore, Clusters, Connection};
+use chain_model::state::{ClusterRecord, StoreError, StoredHead, lock};
+use chain_process::log_target::STEP;
+use chain_process::suggestion::{Scope, suggest};
+use chain_render::chain_update::{self, Prepared, Verb};
+use chain_render::options::name_taken;
+use chain_render::run::Renewal;
 
 pub use self::failure::FailedRevision;
 pub(super) use self::lost_record::FormedAgain;
@@ -181,7 +181,7 @@ impl<'a> ClusterRun<'a> {
         let (chain, namespace) = (&request.resolved.chain, &request.resolved.namespace);
         Scope::select_chain(chain, namespace);
         tracing::info!(target: STEP, "reading the state of chain {chain} in namespace {namespace}");
-        let connection = Connection::open(&context.connect)
+        let connection = Connection::open(&context.engine.connect)
             .await?
             .in_namespace(namespace);
         let store = ClusterStore::new(&connection, chain, "", namespace);
@@ -232,7 +232,7 @@ impl<'a> ClusterRun<'a> {
             parts,
             groups,
             options,
-            hook_timeout: context.typed_timeout(),
+            hook_timeout: context.engine.hook_timeout,
             missing: MissingNamespaces::new(),
             absent: MissingNamespaces::new(),
             home_uid: None,
@@ -309,7 +309,7 @@ impl<'a> ClusterRun<'a> {
             return Ok(());
         }
         let search = CopySearch {
-            flags: &context.connect,
+            flags: &context.engine.connect,
             here: &self.connection,
             chain: &stored.head.chain,
             uid: &self.uid,

@@ -13,14 +13,14 @@ use serde_json::Value;
 use super::cluster::FormedAgain;
 use super::part::Part;
 use super::{Change, ResolvedRequest};
-use crate::cluster::ClusterError;
-use crate::cluster::preflight::{Finding, NodePortBlock, find_free_node_ports, fixed_node_ports};
 use crate::commands::Context;
-use crate::pipeline::Resolved;
-use crate::pipeline::chain_update::{ChainUpdateError, Prepared, Verb};
-use crate::pipeline::exclusive::{ChosenValues, FIRST_PORT, Source, is_node_port, is_settled};
-use crate::state::Head;
 use crate::ui::{Level, Message, Printer};
+use chain_cluster::ClusterError;
+use chain_cluster::preflight::{Finding, NodePortBlock, find_free_node_ports, fixed_node_ports};
+use chain_model::state::Head;
+use chain_render::Resolved;
+use chain_render::chain_update::{ChainUpdateError, Prepared, Verb};
+use chain_render::exclusive::{ChosenValues, FIRST_PORT, Source, is_node_port, is_settled};
 
 /// How many taken values are replaced in one run.
 const MAX_REPLACED: usize = 16;

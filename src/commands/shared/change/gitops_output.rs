@@ -8,13 +8,13 @@ use anyhow::Context as _;
 use cap_std::ambient_authority;
 use cap_std::fs::Dir;
 
-use crate::cluster::record_manifests;
-use crate::manifest::Object;
-use crate::pipeline::Resolved;
-use crate::pipeline::chain_update::Prepared;
-use crate::pipeline::gitops::{FIRST_START, GitOpsSource, PreviousFolder, folder_of};
-use crate::pipeline::output_dir::OutputDir;
-use crate::state::Store;
+use chain_cluster::record_manifests;
+use chain_model::state::Store;
+use chain_render::Resolved;
+use chain_render::chain_update::Prepared;
+use chain_render::gitops::{FIRST_START, GitOpsSource, PreviousFolder, folder_of};
+use chain_render::manifest::Object;
+use chain_render::output_dir::OutputDir;
 
 /// Writes `gitops/` below `folder`, and returns the paths that changed. The records are read from `store`, so that a run which
 /// changes nothing gives the same bytes.

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::sync::{Arc, Mutex};
 
-use crate::cluster::preflight::Finding;
+use chain_cluster::preflight::Finding;
 
 /// What becomes of the chain once it is computed and compared with its cluster.
 #[derive(Debug, Clone, Default)]

@@ -10,18 +10,18 @@ use super::{
     Change, DryRun, Output, PrepareOptions, ResolvedRequest, print_objects, print_plugin_notes,
 };
 use crate::commands::leave_to_exit;
-use crate::manifest::{Finished, Object, yaml};
-use crate::parallel;
-use crate::pipeline::Resolved;
-use crate::pipeline::chain_update::{self, Prepared, Verb};
-use crate::pipeline::gitops::vault_files;
-use crate::pipeline::output_dir::{OutputDir, OutputFile, manifests_of, subject_files};
-use crate::pipeline::quorum::broken_quorums;
-use crate::pipeline::shape::vault_name;
-use crate::state::directory::DirectoryStore;
-use crate::state::memory::MemoryStore;
-use crate::state::{ClusterNamespace, Store, SubjectRecord, Vault};
 use crate::ui::{Level, Message, Printer};
+use chain_model::state::directory::DirectoryStore;
+use chain_model::state::memory::MemoryStore;
+use chain_model::state::{ClusterNamespace, Store, SubjectRecord, Vault};
+use chain_process::parallel;
+use chain_render::Resolved;
+use chain_render::chain_update::{self, Prepared, Verb};
+use chain_render::gitops::vault_files;
+use chain_render::manifest::{Finished, Object, yaml};
+use chain_render::output_dir::{OutputDir, OutputFile, manifests_of, subject_files};
+use chain_render::quorum::broken_quorums;
+use chain_render::shape::vault_name;
 
 impl Change {
     async fn prepare_without_cluster<S: Store>(
@@ -347,7 +347,7 @@ fn vault_object(
     name: &str,
     vault: &Vault,
 ) -> anyhow::Result<Object> {
-    let value = crate::cluster::vault_manifest(&resolved.chain, location.namespace, name, vault)?;
+    let value = chain_cluster::vault_manifest(&resolved.chain, location.namespace, name, vault)?;
     Ok(Object {
         cluster: location.cluster.to_owned(),
         value,

@@ -8,17 +8,17 @@ use serde_json::Value;
 
 use super::part::{Target, parts};
 use super::{PrepareOptions, ResolvedRequest};
-use crate::cluster::addresses::Reach;
-use crate::cluster::apply::{self, ApplyOptions, Hooks, Outcome};
-use crate::cluster::{ClusterError, ClusterStore, Clusters};
 use crate::commands::shared::address_finder::AddressFinder;
 use crate::commands::{cluster_suffix, renew_lock};
-use crate::pipeline::chain_update::{Prepared, Verb};
-use crate::pipeline::cluster_addresses::{Observed, assigned, is_multi_cluster, remember};
-use crate::state::store::update_head;
-use crate::state::{ClusterRecord, Head, ObjectId, StoreError, lock};
-use crate::suggestion::Suggestion;
 use crate::ui::Printer;
+use chain_cluster::addresses::Reach;
+use chain_cluster::apply::{self, ApplyOptions, Hooks, Outcome};
+use chain_cluster::{ClusterError, ClusterStore, Clusters};
+use chain_model::state::store::update_head;
+use chain_model::state::{ClusterRecord, Head, ObjectId, StoreError, lock};
+use chain_process::suggestion::Suggestion;
+use chain_render::chain_update::{Prepared, Verb};
+use chain_render::cluster_addresses::{Observed, assigned, is_multi_cluster, remember};
 
 /// Pause between two requests for Services that wait for their load balancers.
 const POLL_INTERVAL: Duration = Duration::from_secs(1);

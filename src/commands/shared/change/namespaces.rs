@@ -3,10 +3,10 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::part::Part;
-use crate::cluster::preflight::{self, NamespaceState};
-use crate::cluster::{Clusters, Connection};
 use crate::commands::cluster_suffix;
 use crate::ui::Printer;
+use chain_cluster::preflight::{self, NamespaceState};
+use chain_cluster::{Clusters, Connection};
 
 /// Namespaces, as (cluster, namespace), that do not exist or are not known to.
 pub(super) type MissingNamespaces = BTreeSet<(String, String)>;

@@ -5,12 +5,12 @@ use std::time::{Duration, Instant};
 
 use serde_json::Value;
 
-use crate::cluster::apply::{ApplyOptions, ApplyPlan, DisruptionGroup};
-use crate::cluster::live::LiveObjects;
-use crate::cluster::{ClusterError, Clusters, Connection};
-use crate::manifest::Finished;
-use crate::parallel;
-use crate::pipeline::chain_update::Prepared;
+use chain_cluster::apply::{ApplyOptions, ApplyPlan, DisruptionGroup};
+use chain_cluster::live::LiveObjects;
+use chain_cluster::{ClusterError, Clusters, Connection};
+use chain_process::parallel;
+use chain_render::chain_update::Prepared;
+use chain_render::manifest::Finished;
 
 /// For so long a list of live objects stands for the cluster. Plugins that ask nodes between checks and apply may take longer.
 const LIST_VALID_FOR: Duration = Duration::from_secs(2);

@@ -2,11 +2,11 @@
 //! many objects change, and which hooks of plugins are called.
 
 use super::updates::Updates;
-use crate::cluster::prune::holds_data;
 use crate::commands::shared::hooks::HookRun;
-use crate::pipeline::chain_update::{Prepared, Verb};
-use crate::state::head::SubjectRecord;
-use crate::state::{Head, Phase, Store};
+use chain_cluster::prune::holds_data;
+use chain_model::state::head::SubjectRecord;
+use chain_model::state::{Head, Phase, Store};
+use chain_render::chain_update::{Prepared, Verb};
 
 /// The note for a `create` whose chain exists already, or was deleted.
 pub(super) fn existing_chain_note(prepared: &Prepared, verb: Verb) -> Option<String> {

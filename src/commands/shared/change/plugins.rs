@@ -6,9 +6,9 @@ use anyhow::bail;
 
 use super::{Change, DryRun, Goal, Output};
 use crate::commands::plugin::given_by_path;
-use crate::pipeline::Resolved;
-use crate::spec::OutsidePlugin;
 use crate::ui::Printer;
+use chain_model::spec::OutsidePlugin;
+use chain_render::Resolved;
 
 impl Change {
     /// Warns about files that override built-in plugins. If the change writes the chain, keeps a copy of each plugin file.

@@ -9,22 +9,22 @@ use anyhow::{Context as _, anyhow, bail};
 use futures::future::join_all;
 
 use super::{Change, DryRun, ResolvedRequest, stored_request};
-use crate::cluster::error::one_line;
-use crate::cluster::labels::meta;
-use crate::cluster::object_api::ApiKind;
-use crate::cluster::request::ListQuery;
-use crate::cluster::{ClusterError, ClusterStore, Connection, heads, records};
 use crate::commands::Context;
 use crate::commands::shared::stored_spec::{file_in_folder, file_of};
 use crate::commands::shared::{home_connection, question};
-use crate::pipeline::chain_update::{ChainUpdateError, differs};
-use crate::pipeline::output_dir::OutputDir;
-use crate::pipeline::resolve::DEFAULT_NAME;
-use crate::spec::{ChainFile, LoadedSpec};
-use crate::state::directory::DirectoryStore;
-use crate::state::{Head, Phase, Store};
-use crate::suggestion::suggest;
 use crate::ui::{Level, Message};
+use chain_cluster::error::one_line;
+use chain_cluster::labels::meta;
+use chain_cluster::object_api::ApiKind;
+use chain_cluster::request::ListQuery;
+use chain_cluster::{ClusterError, ClusterStore, Connection, heads, records};
+use chain_model::spec::{ChainFile, LoadedSpec};
+use chain_model::state::directory::DirectoryStore;
+use chain_model::state::{Head, Phase, Store};
+use chain_process::suggestion::suggest;
+use chain_render::chain_update::{ChainUpdateError, differs};
+use chain_render::output_dir::OutputDir;
+use chain_render::resolve::DEFAULT_NAME;
 
 /// How long a client dry run waits for a cluster that may be out of reach.
 const CLUSTER_TIMEOUT: Duration = Duration::from_secs(5);
@@ -61,7 +61,7 @@ impl Change {
     ) -> anyhow::Result<TargetChain> {
         let (found, place) = if let Some(folder) = &self.output_dir {
             let mut found = self.find_in_folder(folder, name).await?;
-            if context.connect.namespace.is_some() {
+            if context.engine.connect.namespace.is_some() {
                 found.target.home = None;
             }
             (found, folder.display().to_string())
@@ -98,8 +98,8 @@ impl Change {
     ) -> anyhow::Result<()> {
         let missing = format!("chain `{name}` does not exist in {place}");
         let command = context.matches.subcommand_name().unwrap_or("apply");
-        let connection = Connection::open(&context.connect).await?;
-        if context.connect.namespace.is_none() {
+        let connection = Connection::open(&context.engine.connect).await?;
+        if context.engine.connect.namespace.is_none() {
             let namespaces = namespaces_with(&connection, name).await?;
             if let Some(first) = namespaces.first() {
                 bail!(
@@ -196,7 +196,7 @@ impl Change {
         name: Option<&str>,
         context: &Context,
     ) -> anyhow::Result<ChainLookup> {
-        let connection = Connection::open(&context.connect).await?;
+        let connection = Connection::open(&context.engine.connect).await?;
         let mut found = ChainLookup::default();
         found.target.home = Some(connection.namespace.clone());
         let name = if let Some(name) = name {
@@ -242,7 +242,7 @@ impl Change {
         }
         let (chain, namespace) = (&request.resolved.chain, &request.resolved.namespace);
         let lookup = async {
-            let connection = Connection::open(&context.connect).await?;
+            let connection = Connection::open(&context.engine.connect).await?;
             let store = ClusterStore::new(&connection, chain, "", namespace);
             Ok::<_, ClusterError>(store.load_head().await?.is_some())
         };
@@ -274,7 +274,7 @@ impl Change {
         if request.from_file || other_stack {
             return Ok(differs(head, &was.resolved, &request.resolved)?);
         }
-        let mut catalog = context.catalog.clone();
+        let mut catalog = context.engine.catalog.clone();
         let exists = || {
             format!(
                 "chain `{}` already exists with stack {}",

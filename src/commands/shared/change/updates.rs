@@ -4,11 +4,11 @@
 use serde_json::{Value, json};
 
 use super::part::Part;
-use crate::cluster::apply::DisruptionGroup;
-use crate::cluster::compare::is_unchanged;
-use crate::cluster::object_api::identify;
-use crate::pipeline::chain_update::Prepared;
-use crate::pipeline::disruption::AllowedDown;
+use chain_cluster::apply::DisruptionGroup;
+use chain_cluster::compare::is_unchanged;
+use chain_cluster::object_api::identify;
+use chain_render::chain_update::Prepared;
+use chain_render::disruption::AllowedDown;
 
 /// The effect of a change on existing objects.
 pub(super) struct Updates {
@@ -83,7 +83,7 @@ fn replaces_pods(sent: &Value, live: &Value) -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::cluster::request::FIELD_MANAGER;
+    use chain_cluster::request::FIELD_MANAGER;
 
     #[test]
     fn only_a_changed_template_of_a_running_workload_replaces_pods() {

@@ -5,10 +5,10 @@ use std::path::{Path, PathBuf};
 
 use super::pattern::matches_pattern;
 use super::refused;
-use crate::pipeline::file_kind::endings;
-use crate::plugin::Catalog;
-use crate::spec::SpecError;
-use crate::suggestion::{quote, suggest};
+use chain_model::spec::SpecError;
+use chain_process::suggestion::{quote, suggest};
+use chain_render::file_kind::endings;
+use chain_runtime::Catalog;
 
 /// Most files of one command.
 const MOST_FILES: usize = 1000;

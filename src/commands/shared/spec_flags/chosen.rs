@@ -5,10 +5,10 @@ use std::collections::BTreeMap;
 use anyhow::{Context as _, bail};
 use chain_plugin_sdk::descriptor::Descriptor;
 
-use crate::pipeline::resolve::{STACK_ROLE, outside};
-use crate::plugin::flags::kebab;
-use crate::plugin::{Catalog, PluginError, is_file_name};
-use crate::spec::{ChainSpec, Service, Services};
+use chain_model::spec::{ChainSpec, Service, Services};
+use chain_render::resolve::{STACK_ROLE, outside};
+use chain_runtime::flags::kebab;
+use chain_runtime::{Catalog, PluginError, is_file_name};
 
 /// The service of a role, added if there is none.
 ///

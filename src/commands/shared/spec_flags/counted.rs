@@ -10,7 +10,7 @@ use anyhow::bail;
 use chain_plugin_sdk::descriptor::{Descriptor, Kind};
 use serde_json::{Map, Value, json};
 
-use crate::spec::{NodeEntry, Nodes};
+use chain_model::spec::{NodeEntry, Nodes};
 
 /// Maximum length to which a flag extends a list. A chain's state has room for fewer entries with keys.
 const MAX_ENTRIES: usize = 20_000;
@@ -190,7 +190,7 @@ pub(super) fn resize(nodes: &mut Vec<NodeEntry>, count: usize) -> Vec<String> {
 
 /// Merges `--nodes` into the spec. Returns the names of removed nodes.
 pub(super) fn nodes(value: &mut Option<Nodes>, count: u64) -> Vec<String> {
-    let most = crate::spec::chain_spec::MAX_NODES;
+    let most = chain_model::spec::chain_spec::MAX_NODES;
     match (value, usize::try_from(count)) {
         // A number out of bounds is refused later, with all other values of the spec.
         (Some(Nodes::List(list)), Ok(count)) if (1..=most).contains(&count) => resize(list, count),

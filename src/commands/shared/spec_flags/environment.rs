@@ -4,10 +4,10 @@ use chain_plugin_sdk::descriptor::Descriptor;
 use serde_json::json;
 
 use super::chosen::{plugin_name, single_service};
-use crate::pipeline::options::{is_secret, properties};
-use crate::plugin::Catalog;
-use crate::plugin::flags::kebab;
-use crate::spec::{ChainSpec, Services};
+use chain_model::spec::{ChainSpec, Services};
+use chain_render::options::{is_secret, properties};
+use chain_runtime::Catalog;
+use chain_runtime::flags::kebab;
 
 /// Sets secret options that have an environment variable and no value in the spec.
 pub(super) fn from_environment(

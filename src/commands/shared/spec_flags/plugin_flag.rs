@@ -6,10 +6,10 @@ use chain_plugin_sdk::descriptor::Descriptor;
 use serde_json::Value;
 
 use crate::commands::shared::schema_text;
-use crate::pipeline::options::{is_secret, properties};
-use crate::pipeline::resolve::STACK_ROLE;
-use crate::plugin::Catalog;
-use crate::plugin::flags::{TAKEN_LATER, has_image, image_flag, kebab, longer};
+use chain_render::options::{is_secret, properties};
+use chain_render::resolve::STACK_ROLE;
+use chain_runtime::Catalog;
+use chain_runtime::flags::{TAKEN_LATER, has_image, image_flag, kebab, longer};
 
 /// What a flag of a plugin sets.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -228,8 +228,8 @@ fn summary(schema: &Value) -> String {
 mod tests {
     use super::*;
     use crate::commands::shared::spec_flags::augment;
-    use crate::plugin::Plugin;
-    use crate::plugin::builtin::Code;
+    use chain_runtime::Plugin;
+    use chain_runtime::builtin::Code;
 
     #[test]
     fn a_plugin_keeps_a_flag_that_the_host_has_taken_since() {

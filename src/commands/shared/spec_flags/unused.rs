@@ -4,7 +4,7 @@ use anyhow::bail;
 use chain_plugin_sdk::descriptor::Descriptor;
 
 use super::SpecFlags;
-use crate::spec::{Expose, LoadedSpec, Nodes};
+use chain_model::spec::{Expose, LoadedSpec, Nodes};
 
 /// Refuses flags without effect for the stack, and returns warnings about such fields in a file. In a file they are no
 /// error: that of an existing chain may have them from an earlier version.

@@ -85,7 +85,8 @@ mod tests {
     use crate::edit::set_maintenance;
     use crate::read::channel_model;
 
-    const KAFKA: &[u8] = include_bytes!("../../../../../tests/fixtures/fabric/14-kafka-genesis.block");
+    const KAFKA: &[u8] =
+        include_bytes!("../../../../../tests/fixtures/fabric/14-kafka-genesis.block");
 
     fn consenter() -> RaftConsenter {
         RaftConsenter {

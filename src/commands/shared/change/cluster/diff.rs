@@ -5,19 +5,19 @@ use futures::stream::{self, StreamExt as _, TryStreamExt as _};
 use serde_json::Value;
 
 use super::ClusterRun;
-use crate::cluster::apply::{self, Outcome};
-use crate::cluster::difference::ObjectChange;
-use crate::cluster::object_api::{ApiKind, identify};
-use crate::cluster::reasons::{Reason, group_by_reason, list};
-use crate::cluster::{ClusterError, prune};
 use crate::commands::shared::change::part::Part;
 use crate::commands::shared::external_diff;
 use crate::commands::shared::hooks::subject_of;
-use crate::manifest::yaml;
-use crate::spec::changes;
-use crate::state::{ObjectId, Store as _};
 use crate::ui::Message;
 use crate::ui::object_changes::{self, ChangedFile};
+use chain_cluster::apply::{self, Outcome};
+use chain_cluster::difference::ObjectChange;
+use chain_cluster::object_api::{ApiKind, identify};
+use chain_cluster::reasons::{Reason, group_by_reason, list};
+use chain_cluster::{ClusterError, prune};
+use chain_model::spec::changes;
+use chain_model::state::{ObjectId, Store as _};
+use chain_render::manifest::yaml;
 
 /// Differences in a template that one line names.
 const MAX_NAMED: usize = 2;

@@ -1,11 +1,11 @@
 //! Groups of workloads of which only some may be down at once.
 
-use crate::cluster::apply::DisruptionGroup;
-use crate::pipeline::Resolved;
-use crate::pipeline::chain_update::Prepared;
-use crate::pipeline::disruption::{max_unavailable, members};
-use crate::plugin::contract::Subject;
-use crate::state::ObjectId;
+use chain_cluster::apply::DisruptionGroup;
+use chain_model::state::ObjectId;
+use chain_render::Resolved;
+use chain_render::chain_update::Prepared;
+use chain_render::disruption::{max_unavailable, members};
+use chain_runtime::contract::Subject;
 
 pub(super) fn disruption_groups(resolved: &Resolved, prepared: &Prepared) -> Vec<DisruptionGroup> {
     let subjects = &prepared.outcome.subjects;

@@ -1,8 +1,8 @@
-//! Finishes the replacement of a subject: see [`crate::pipeline::chain_update::draining`].
+//! Finishes the replacement of a subject: see [`chain_render::chain_update::draining`].
 
 use super::ClusterRun;
-use crate::pipeline::chain_update::draining::{is_drained, is_draining};
-use crate::state::Store as _;
+use chain_model::state::Store as _;
+use chain_render::chain_update::draining::{is_drained, is_draining};
 
 impl ClusterRun<'_> {
     /// With `--wait`, makes the hook `after-ready` due for draining subjects. An earlier run may have kept them because it was

@@ -6,16 +6,16 @@ use std::collections::BTreeMap;
 use futures::future::try_join_all;
 
 use super::ClusterRun;
-use crate::cluster::apply::ApplyPlan;
-use crate::cluster::preflight::{self, ClaimChecks, Finding, NamespaceState, Severity};
-use crate::cluster::{ClusterError, capacity};
 use crate::commands::cluster_suffix;
 use crate::commands::shared::change::Examined;
 use crate::commands::shared::change::checks::kinds;
 use crate::commands::shared::change::part::Part;
 use crate::commands::shared::hooks;
-use crate::spec::changes;
-use crate::suggestion::suggest;
+use chain_cluster::apply::ApplyPlan;
+use chain_cluster::preflight::{self, ClaimChecks, Finding, NamespaceState, Severity};
+use chain_cluster::{ClusterError, capacity};
+use chain_model::spec::changes;
+use chain_process::suggestion::suggest;
 
 /// Differences of one object that are named.
 const MAX_NAMED: usize = 3;
@@ -30,7 +30,7 @@ impl ClusterRun<'_> {
                 Err(error) => vec![Finding {
                     severity: Severity::Error,
                     hint: error.hint(),
-                    message: crate::cluster::error::one_line(&error),
+                    message: chain_cluster::error::one_line(&error),
                     claim: None,
                 }],
             };

@@ -3,11 +3,11 @@
 use std::fmt;
 
 use super::ClusterRun;
-use crate::cluster::ClusterError;
 use crate::commands::shared::earlier_revision::previous_configuration;
-use crate::state::store::update_head;
-use crate::state::{Head, Store as _, StoreError};
-use crate::suggestion::{Suggestion, suggest};
+use chain_cluster::ClusterError;
+use chain_model::state::store::update_head;
+use chain_model::state::{Head, Store as _, StoreError};
+use chain_process::suggestion::{Suggestion, suggest};
 
 /// Commands whose failure a rollback can undo. An operation may have changed the ledger too, so it must be run again instead.
 const REVERSIBLE: [&str; 6] = ["apply", "rollback", "scale", "set", "start", "stop"];

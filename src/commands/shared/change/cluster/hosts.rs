@@ -9,8 +9,8 @@ use std::time::Duration;
 
 use futures::stream::{self, StreamExt as _};
 
-use crate::cluster::reasons::list;
 use crate::ui::{Level, Message};
+use chain_cluster::reasons::list;
 
 /// How long all names together may take. Of those that have no answer by then nothing is said.
 const TIMEOUT: Duration = Duration::from_secs(2);

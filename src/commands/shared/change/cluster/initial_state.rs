@@ -6,14 +6,14 @@ use std::error::Error as _;
 use anyhow::bail;
 use futures::future::join;
 
-use crate::cluster::vaults::KnownSecrets;
-use crate::cluster::{ClusterError, ClusterStore, Clusters, Connection, preflight};
 use crate::commands::Context;
 use crate::commands::shared::change::checks::{HomeNamespaceTask, refuse_without_rights};
 use crate::commands::shared::change::{Change, PrepareOptions, ResolvedRequest};
-use crate::pipeline::chain_update::{ChainUpdateError, Prepared, Verb};
-use crate::state::{ClusterRecord, Store, StoreError};
-use crate::suggestion::suggest;
+use chain_cluster::vaults::KnownSecrets;
+use chain_cluster::{ClusterError, ClusterStore, Clusters, Connection, preflight};
+use chain_model::state::{ClusterRecord, Store, StoreError};
+use chain_process::suggestion::suggest;
+use chain_render::chain_update::{ChainUpdateError, Prepared, Verb};
 
 /// What is known before the first write.
 pub(super) struct InitialState {
@@ -119,7 +119,8 @@ impl Change {
                 }
             }
         }
-        let clusters = Clusters::open(&context.connect, connection.clone(), &records).await?;
+        let clusters =
+            Clusters::open(&context.engine.connect, connection.clone(), &records).await?;
         clusters.identify(&mut records).await?;
         let head = stored.as_ref().map(|it| it.head.clone());
         let secrets = async {

@@ -6,12 +6,12 @@ use std::collections::BTreeSet;
 use anyhow::bail;
 
 use super::ClusterRun;
-use crate::cluster::ClusterError;
-use crate::cluster::lost_record::{FoundVault, find};
 use crate::commands::shared::change::{DryRun, Goal};
-use crate::pipeline::chain_update::ChainUpdateError;
-use crate::state::{Head, HeadCreation, Phase, Store as _};
-use crate::suggestion::Suggestion;
+use chain_cluster::ClusterError;
+use chain_cluster::lost_record::{FoundVault, find};
+use chain_model::state::{Head, HeadCreation, Phase, Store as _};
+use chain_process::suggestion::Suggestion;
+use chain_render::chain_update::ChainUpdateError;
 
 /// The end of an attempt that has written the head of such a chain: the next one goes on from there.
 #[derive(Debug, thiserror::Error)]
@@ -111,7 +111,7 @@ fn formed_again(new: &Head, vaults: &[FoundVault]) -> Head {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::cluster::lost_record::Birth;
+    use chain_cluster::lost_record::Birth;
 
     #[test]
     fn who_has_keys_is_who_it_was() {

@@ -1,11 +1,11 @@
 //! Records which nodes get an empty PVC in place of a deleted one, before the PVC is created.
 
 use super::ClusterRun;
-use crate::cluster::status::Fault;
 use crate::commands::shared::lost_volumes::{find, needs_repair};
-use crate::plugin::contract::Subject;
-use crate::state::Store as _;
 use crate::ui::{Level, Message};
+use chain_cluster::status::Fault;
+use chain_model::state::Store as _;
+use chain_runtime::contract::Subject;
 
 impl ClusterRun<'_> {
     /// Marks the nodes that need `repair` in the state that this run writes, and warns about them.

@@ -7,18 +7,18 @@ use chain_plugin_sdk::descriptor::Operation;
 use serde_json::{Value, json};
 
 use super::quorum::ready;
+use crate::commands::shared::cluster_executor::ClusterExecutor;
 use crate::commands::shared::hooks::HookRun;
 use crate::commands::shared::notes;
-use crate::pipeline::ResolvedService;
-use crate::pipeline::cluster_executor::ClusterExecutor;
-use crate::pipeline::expand::topology;
-use crate::pipeline::operate::{
+use crate::ui::sanitize;
+use chain_model::state::Store;
+use chain_render::ResolvedService;
+use chain_render::expand::topology;
+use chain_render::operate::{
     BEFORE_CHANGE, OperationCall, OperationScope, about, hooks as operations, run_operation,
 };
-use crate::pipeline::secrets::Secrets;
-use crate::plugin::contract::Subject;
-use crate::state::Store;
-use crate::ui::sanitize;
+use chain_render::secrets::Secrets;
+use chain_runtime::contract::Subject;
 
 /// Calls the hook for each service with changed options, and shows what it reports as part of the plan.
 ///

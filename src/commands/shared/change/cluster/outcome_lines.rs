@@ -4,11 +4,11 @@
 use std::io;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
-use crate::cluster::apply::Outcome;
 use crate::commands::cluster_suffix;
 use crate::commands::shared::change::{Change, DryRun};
-use crate::state::ObjectId;
 use crate::ui::Printer;
+use chain_cluster::apply::Outcome;
+use chain_model::state::ObjectId;
 
 /// A chain with more objects is large.
 const MAX_NAMED: usize = 100;

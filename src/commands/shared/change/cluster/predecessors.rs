@@ -3,8 +3,8 @@
 use anyhow::bail;
 
 use super::ClusterRun;
-use crate::cluster::predecessor::{Predecessor, Running};
-use crate::suggestion::suggest;
+use chain_cluster::predecessor::{Predecessor, Running};
+use chain_process::suggestion::suggest;
 
 impl ClusterRun<'_> {
     /// Refuses to start such a node before its predecessor has stopped. `take-over` does both.

@@ -5,12 +5,12 @@ use std::time::Instant;
 use futures::future::join;
 
 use super::ClusterRun;
-use crate::cluster::apply;
-use crate::cluster::preflight::NamespaceState;
 use crate::commands::shared::change::Goal;
 use crate::commands::shared::change::checks::{HomeNamespaceTask, check};
 use crate::commands::shared::change::namespaces::{every_namespace, home_key, namespace_uid};
-use crate::state::StoreError;
+use chain_cluster::apply;
+use chain_cluster::preflight::NamespaceState;
+use chain_model::state::StoreError;
 
 impl ClusterRun<'_> {
     /// Checks all that can be known to fail before the first write, and finds out which namespaces are missing. A chain

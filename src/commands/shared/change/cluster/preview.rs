@@ -6,11 +6,11 @@ use serde_json::Value;
 
 use super::ClusterRun;
 use super::outcome_lines::OutcomeLines;
-use crate::cluster::apply::{self, ApplyPlan, Outcome};
-use crate::cluster::prune;
 use crate::commands::shared::change::{Change, DryRun, print_objects};
-use crate::manifest::Finished;
-use crate::state::ObjectId;
+use chain_cluster::apply::{self, ApplyPlan, Outcome};
+use chain_cluster::prune;
+use chain_model::state::ObjectId;
+use chain_render::manifest::Finished;
 
 impl ClusterRun<'_> {
     /// Prints what would be done. With `--dry-run=server` the server decides that; with `client` the objects are

@@ -11,25 +11,25 @@ use chain_plugin_sdk::quorum::Quorum;
 use tokio::time::Instant;
 
 use super::disruption::workload;
-use crate::cluster::apply::DownLimit;
-use crate::cluster::labels::{KIND, NODE};
-use crate::cluster::live::{LiveObjects, is_terminating};
-use crate::cluster::object_api::ApiKind;
-use crate::cluster::readiness::readiness;
-use crate::cluster::{ClusterError, Clusters};
 use crate::commands::shared::change::Change;
+use crate::commands::shared::cluster_executor::ClusterExecutor;
 use crate::commands::shared::hooks::HookRun;
 use crate::commands::shared::notes;
-use crate::pipeline::cluster_executor::ClusterExecutor;
-use crate::pipeline::disruption::AllowedDown;
-use crate::pipeline::expand::topology;
-use crate::pipeline::operate::{OperateError, OperationScope, QUORUM, hooks as operations, serves};
-use crate::pipeline::quorum::{
+use chain_cluster::apply::DownLimit;
+use chain_cluster::labels::{KIND, NODE};
+use chain_cluster::live::{LiveObjects, is_terminating};
+use chain_cluster::object_api::ApiKind;
+use chain_cluster::readiness::readiness;
+use chain_cluster::{ClusterError, Clusters};
+use chain_model::state::{ObjectId, PublicData, Store};
+use chain_process::suggestion::suggest;
+use chain_render::disruption::AllowedDown;
+use chain_render::expand::topology;
+use chain_render::operate::{OperateError, OperationScope, QUORUM, hooks as operations, serves};
+use chain_render::quorum::{
     NodeChanges, PluginQuorums, Running, Shortfall, ask, max_new_nodes, shortfall,
 };
-use crate::plugin::contract::Subject;
-use crate::state::{ObjectId, PublicData, Store};
-use crate::suggestion::suggest;
+use chain_runtime::contract::Subject;
 
 /// How long nodes that are not ready may take to become so, before they count as down.
 const READY_TIMEOUT: Duration = Duration::from_secs(10);

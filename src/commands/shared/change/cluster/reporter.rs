@@ -6,14 +6,14 @@ use std::sync::Mutex;
 
 use super::outcome_lines::OutcomeLines;
 use super::quorum;
-use crate::cluster::ClusterError;
-use crate::cluster::apply::{DownLimit, Hooks, Outcome as Done};
 use crate::commands::shared::hooks::HookRun;
 use crate::commands::shared::run_inputs::now_ms;
 use crate::commands::{DistinctNotes, renew_lock};
-use crate::pipeline::chain_update;
-use crate::state::{ObjectId, Store, lock};
 use crate::ui::Printer;
+use chain_cluster::ClusterError;
+use chain_cluster::apply::{DownLimit, Hooks, Outcome as Done};
+use chain_model::state::{ObjectId, Store, lock};
+use chain_render::chain_update;
 
 /// Prints a line for each object as kubectl does, renews the lock before writes, and calls the hooks around restarts.
 pub(super) struct ApplyReporter<'a, S> {

@@ -8,10 +8,10 @@ use serde_json::Value;
 
 use super::ClusterRun;
 use super::disruption::workload;
-use crate::cluster::apply::{self, ApplyOptions, ApplyPlan};
-use crate::cluster::object_api::identify;
-use crate::plugin::contract::Subject;
-use crate::state::{ObjectId, lock};
+use chain_cluster::apply::{self, ApplyOptions, ApplyPlan};
+use chain_cluster::object_api::identify;
+use chain_model::state::{ObjectId, lock};
+use chain_runtime::contract::Subject;
 
 impl ClusterRun<'_> {
     /// Restarts the pods of these subjects, given by their ids. Those that are stopped stay so.

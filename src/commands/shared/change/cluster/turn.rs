@@ -7,8 +7,8 @@ use std::sync::PoisonError;
 use super::ClusterRun;
 use super::disruption::workload;
 use crate::commands::shared::change::Turns;
-use crate::plugin::contract::Subject;
-use crate::state::ObjectId;
+use chain_model::state::ObjectId;
+use chain_runtime::contract::Subject;
 
 impl ClusterRun<'_> {
     /// Waits until the node that was started last is back, as its plugin says, and chooses the next one. Changes nothing.

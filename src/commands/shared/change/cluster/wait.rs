@@ -6,15 +6,15 @@ use std::time::Duration;
 use futures::future::try_join_all;
 
 use super::disruption::workload;
-use crate::cluster::{Clusters, readiness, watch};
 use crate::commands::shared::hooks::subject_of;
-use crate::pipeline::chain_update::Prepared;
-use crate::pipeline::chain_update::draining::is_draining;
-use crate::pipeline::{Resolved, ResolvedService};
-use crate::plugin::contract::Subject;
-use crate::plugin::flags::image_flag;
-use crate::state::ObjectId;
 use crate::ui::{Level, Message, Printer, Progress};
+use chain_cluster::{Clusters, readiness, watch};
+use chain_model::state::ObjectId;
+use chain_render::chain_update::Prepared;
+use chain_render::chain_update::draining::is_draining;
+use chain_render::{Resolved, ResolvedService};
+use chain_runtime::contract::Subject;
+use chain_runtime::flags::image_flag;
 
 /// Waits until all workloads of a chain are ready, and shows the progress.
 ///
@@ -115,9 +115,9 @@ mod tests {
     use std::sync::Arc;
 
     use super::*;
-    use crate::pipeline::options::Options;
-    use crate::plugin::Plugin;
-    use crate::plugin::builtin::Code;
+    use chain_render::options::Options;
+    use chain_runtime::Plugin;
+    use chain_runtime::builtin::Code;
 
     fn peer(org: &str) -> Subject {
         Subject {

@@ -6,19 +6,19 @@ use std::time::Duration;
 use anyhow::bail;
 
 use super::{Change, DryRun, Output};
-use crate::cluster::{ClusterStore, Connection};
 use crate::commands::Context;
 use crate::commands::shared::home_connection::follow_reference;
-use crate::pipeline::chain_update::Verb;
-use crate::pipeline::output_dir::OutputDir;
-use crate::pipeline::resolve::DEFAULT_NAME;
-use crate::plugin::Catalog;
-use crate::plugin::recorded::{Direction, builds_of, describe, install_command, record_of};
-use crate::spec::{LoadedSpec, OutsidePlugin};
-use crate::state::directory::DirectoryStore;
-use crate::state::{Revision, Store};
-use crate::suggestion::suggest;
 use crate::ui::{Level, Message, Printer};
+use chain_cluster::{ClusterStore, Connection};
+use chain_model::spec::{LoadedSpec, OutsidePlugin};
+use chain_model::state::directory::DirectoryStore;
+use chain_model::state::{Revision, Store};
+use chain_process::suggestion::suggest;
+use chain_render::chain_update::Verb;
+use chain_render::output_dir::OutputDir;
+use chain_render::resolve::DEFAULT_NAME;
+use chain_runtime::Catalog;
+use chain_runtime::recorded::{Direction, builds_of, describe, install_command, record_of};
 
 /// How long a client dry run waits for a cluster that may be unreachable.
 const DRY_RUN_TIMEOUT: Duration = Duration::from_secs(5);
@@ -37,20 +37,20 @@ impl Change {
     ) -> anyhow::Result<()> {
         let accepted: BTreeSet<String> = self.accept_plugin.iter().cloned().collect();
         let pins = &loaded.file.spec.plugins;
-        if pins.is_empty() && accepted.is_empty() && !context.catalog.has_other_builds() {
+        if pins.is_empty() && accepted.is_empty() && !context.engine.catalog.has_other_builds() {
             return Ok(());
         }
         let name = loaded.file.metadata.name.as_deref().unwrap_or(DEFAULT_NAME);
         if let Some(revision) = self.current_revision(verb, name, loaded, context).await {
-            context.catalog.select_recorded(&revision, &accepted);
+            context.engine.catalog.select_recorded(&revision, &accepted);
             for used in builds_of(&revision) {
                 if !accepted.contains(&used.name) {
-                    check_pin(name, &used, loaded, &context.catalog)?;
+                    check_pin(name, &used, loaded, &context.engine.catalog)?;
                 }
             }
             report_other_builds(name, &revision, &accepted, context);
         }
-        context.catalog.select_pinned(pins, &accepted);
+        context.engine.catalog.select_pinned(pins, &accepted);
         Ok(())
     }
 
@@ -72,7 +72,7 @@ impl Change {
             return store.read_revision(head.revision).await.ok();
         }
         let in_cluster = async {
-            let mut connection = Connection::open(&context.connect).await.ok()?;
+            let mut connection = Connection::open(&context.engine.connect).await.ok()?;
             if let Some(namespace) = &loaded.file.metadata.namespace {
                 connection = connection.in_namespace(namespace);
             }
@@ -140,7 +140,7 @@ fn report_other_builds(
 ) {
     for used in builds_of(revision) {
         let name = &used.name;
-        let Some(default) = context.catalog.default_build(name) else {
+        let Some(default) = context.engine.catalog.default_build(name) else {
             continue;
         };
         let other = record_of(default);
@@ -156,7 +156,7 @@ fn report_other_builds(
             } else {
                 context.printer.note(&text);
             }
-        } else if default.is_installed() && context.catalog.build(&used).is_some() {
+        } else if default.is_installed() && context.engine.catalog.build(&used).is_some() {
             let text = format!("chain `{chain}` uses plugin `{name}` {from}; {to} is installed");
             let hint = format!("to {verb} the chain, add `--accept-plugin {name}`");
             let message = Message::new(Level::Info, text).hint(Some(hint));

@@ -10,14 +10,10 @@ use crate::model::{Channel, Msp, NodeOus, OrganizationalUnit, RaftConsenter};
 
 const NOW: i64 = 1_800_000_000;
 const YEAR: i64 = 365;
-const RSA_ROOT: &str =
-    include_str!("../../../../identity/tests/fixtures/foreign/rsa-root.pem");
-const RSA_LEAF: &str =
-    include_str!("../../../../identity/tests/fixtures/foreign/rsa-leaf.pem");
-const P384_ROOT: &str =
-    include_str!("../../../../identity/tests/fixtures/foreign/p384-root.pem");
-const ED25519: &str =
-    include_str!("../../../../identity/tests/fixtures/foreign/ed25519-root.pem");
+const RSA_ROOT: &str = include_str!("../../../../identity/tests/fixtures/foreign/rsa-root.pem");
+const RSA_LEAF: &str = include_str!("../../../../identity/tests/fixtures/foreign/rsa-leaf.pem");
+const P384_ROOT: &str = include_str!("../../../../identity/tests/fixtures/foreign/p384-root.pem");
+const ED25519: &str = include_str!("../../../../identity/tests/fixtures/foreign/ed25519-root.pem");
 
 fn key(number: u8) -> PrivateKey {
     PrivateKey::from_scalar(&[number; 32]).unwrap()

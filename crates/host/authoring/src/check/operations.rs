@@ -1,0 +1,190 @@
+//! Checks operations, hooks and formats: what they refer to exists, and the component exports the interfaces for them.
+
+use chain_plugin_sdk::descriptor::{Operation, Phase};
+
+use super::contract::interface;
+use super::options::check_schema;
+use super::{Check, CheckedPlugin, first_duplicate, is_word};
+use chain_render::operate::{
+    BACKUP, BEFORE_CHANGE, BEFORE_RESTART, GATE, HOOKS, METRICS, OBSERVE, QUORUM, READY, STATUS,
+};
+use chain_render::run_state::covers;
+use chain_runtime::Runtime;
+
+/// Hooks that get no secrets: they are called during `apply` and `status`, and while somebody looks.
+const HOOKS_WITHOUT_SECRETS: [&str; 9] = [
+    BACKUP,
+    BEFORE_CHANGE,
+    BEFORE_RESTART,
+    GATE,
+    METRICS,
+    OBSERVE,
+    QUORUM,
+    READY,
+    STATUS,
+];
+
+/// Checks all operations and formats.
+pub fn check(subject: &CheckedPlugin<'_>, runtime: &Runtime) -> Check {
+    let mut check = Check::new("operations");
+    let it = subject.descriptor();
+    if let Some((index, name)) = first_duplicate(it.operations.iter().map(|it| it.name.as_str())) {
+        let path = format!("/operations/{index}/name");
+        check.fault(path, format!("`{name}` is listed twice"), None);
+    }
+    for (index, operation) in it.operations.iter().enumerate() {
+        check_operation(
+            subject,
+            &mut check,
+            &format!("/operations/{index}"),
+            operation,
+        );
+    }
+    if let Ok(interfaces) = subject.plugin.interfaces(runtime) {
+        let exports = |name: &str| {
+            interfaces
+                .exports
+                .iter()
+                .any(|it| interface(it) == Some(name))
+        };
+        let asked = [
+            ("operate", !it.operations.is_empty(), "/operations"),
+            (
+                "convert",
+                it.formats.iter().any(|it| it.read || it.write),
+                "/formats",
+            ),
+            ("stack", subject.is_stack(), "/role"),
+        ];
+        for (name, wanted, path) in asked {
+            match (wanted, exports(name)) {
+                (true, false) => {
+                    let message = format!("the component does not export the interface `{name}`");
+                    check.fault(
+                        path,
+                        message,
+                        Some("add the interface to the SDK macro export_plugin!"),
+                    );
+                }
+                (false, true) => {
+                    let message = format!(
+                        "the component exports `{name}`, but the descriptor does not use it"
+                    );
+                    check.warn(path, message, None);
+                }
+                _ => {}
+            }
+        }
+    }
+    if let Some((index, name)) = first_duplicate(it.formats.iter().map(|it| it.name.as_str())) {
+        let path = format!("/formats/{index}/name");
+        check.fault(path, format!("`{name}` is listed twice"), None);
+    }
+    let hooks = it
+        .operations
+        .iter()
+        .filter(|it| !it.hook.is_empty())
+        .count();
+    check.detail = format!(
+        "{} (hooks: {hooks}); formats {}",
+        it.operations.len(),
+        it.formats.len()
+    );
+    check
+}
+
+fn check_operation(
+    subject: &CheckedPlugin<'_>,
+    check: &mut Check,
+    path: &str,
+    operation: &Operation,
+) {
+    let it = subject.descriptor();
+    if !is_word(&operation.name) {
+        let message = format!(
+            "invalid name `{}`: expected lowercase letters, digits, `_` or `-`",
+            operation.name
+        );
+        check.fault(format!("{path}/name"), message, None);
+    }
+    if operation.summary.is_empty() && operation.hook.is_empty() {
+        check.warn(format!("{path}/summary"), "must not be empty", None);
+    }
+    let about = if operation.kind.is_empty() {
+        "chain"
+    } else {
+        &operation.kind
+    };
+    if let Some(kinds) = subject.kinds() {
+        for kind in std::iter::once(about).chain(operation.covers.iter().map(String::as_str)) {
+            if !kinds.iter().any(|it| it == kind) {
+                check.fault(
+                    format!("{path}/kind"),
+                    format!("unknown kind `{kind}`"),
+                    None,
+                );
+            }
+        }
+    }
+    if !operation.hook.is_empty() && !HOOKS.contains(&operation.hook.as_str()) {
+        let message = format!("unknown hook `{}`", operation.hook);
+        let hint = format!("hooks: {}", HOOKS.join(", "));
+        check.fault(format!("{path}/hook"), message, Some(&hint));
+    }
+    if !operation.covers.is_empty() && (operation.hook.is_empty() || about != "chain") {
+        check.fault(
+            format!("{path}/covers"),
+            "`covers` only applies to a hook on the whole chain",
+            None,
+        );
+    }
+    if operation.hook == QUORUM && operation.covers.is_empty() {
+        check.fault(
+            format!("{path}/covers"),
+            "the hook `quorum` must list the subject kinds that vote",
+            Some("add a kind such as `node`; the hook is called when a subject of that kind is removed, stopped or restarted"),
+        );
+    }
+    if operation.hook == OBSERVE && operation.covers.is_empty() {
+        check.fault(
+            format!("{path}/covers"),
+            "the hook `observe` must list the subject kinds that it queries",
+            Some("add a kind such as `node`"),
+        );
+    }
+    if !operation.columns.is_empty() && operation.hook != STATUS {
+        check.fault(
+            format!("{path}/columns"),
+            "`columns` only applies to the hook `status`",
+            None,
+        );
+    }
+    if !["", "chain"].contains(&operation.secrets_of.as_str()) {
+        let message = format!(
+            "invalid value `{}`: expected `chain` or an empty string",
+            operation.secrets_of
+        );
+        check.fault(format!("{path}/secretsOf"), message, None);
+    }
+    for name in &operation.secrets {
+        let own = it
+            .kept
+            .iter()
+            .any(|item| item.secret && covers(&item.name, name));
+        let taken = it
+            .takes
+            .iter()
+            .any(|take| take.item == *name && take.phases.contains(&Phase::Operate));
+        if !own && !taken {
+            let message = format!(
+                "`{name}` is not a secret that the plugin keeps, or takes in the operate phase"
+            );
+            check.fault(format!("{path}/secrets"), message, None);
+        }
+    }
+    if !operation.secrets.is_empty() && HOOKS_WITHOUT_SECRETS.contains(&operation.hook.as_str()) {
+        let message = format!("the hook `{}` cannot read secrets", operation.hook);
+        check.fault(format!("{path}/secrets"), message, None);
+    }
+    check_schema(check, &format!("{path}/args"), &operation.args);
+}

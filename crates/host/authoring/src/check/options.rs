@@ -1,0 +1,268 @@
+//! Checks the schema of the options, and that no two of the resulting flags have the same name.
+
+use std::collections::BTreeMap;
+
+use serde_json::{Map, Value, json};
+
+use super::{Check, CheckedPlugin};
+use chain_render::exclusive;
+use chain_render::options::{NAME_TAKEN, PREVIOUS_DEFAULT, is_secret, properties, validator};
+use chain_runtime::flags;
+
+/// The keys that begin with `x-chain-` and have a meaning for this host.
+const KEYS: [&str; 8] = [
+    "x-chain-secret",
+    "x-chain-fixed",
+    "x-chain-scope",
+    "x-chain-flag",
+    "x-chain-addresses",
+    exclusive::CLAIM_KEY,
+    NAME_TAKEN,
+    PREVIOUS_DEFAULT,
+];
+
+/// The schema of the options.
+pub fn check(subject: &CheckedPlugin<'_>) -> Check {
+    let mut check = Check::new("options");
+    let schema = &subject.descriptor().options;
+    check_schema(&mut check, "/options", schema);
+    if !check.passed() {
+        return check;
+    }
+    let known: BTreeMap<&str, &Value> = properties(schema)
+        .map(|(name, property)| (name.as_str(), property))
+        .collect();
+    for (name, property) in &known {
+        let path = format!("/options/properties/{name}");
+        let plain = name.starts_with(|c: char| c.is_ascii_lowercase())
+            && name.chars().all(|c| c.is_ascii_alphanumeric());
+        if !plain {
+            let hint = "option names become flags: use letters and digits, and start with a lowercase letter";
+            check.fault(&path, format!("`{name}` is not in camelCase"), Some(hint));
+        }
+        for key in property.as_object().into_iter().flat_map(Map::keys) {
+            if key.starts_with("x-chain-") && !KEYS.contains(&key.as_str()) {
+                check.warn(
+                    format!("{path}/{key}"),
+                    "unknown key; the host ignores it",
+                    None,
+                );
+            }
+        }
+        if is_secret(property) {
+            secret(&mut check, &path, name, property, &known);
+        } else if let Some(default) = property.get("default") {
+            check_default(&mut check, schema, &path, name, default);
+        }
+    }
+    check.detail = match known.len() {
+        0 => "none".to_owned(),
+        count => count.to_string(),
+    };
+    check
+}
+
+/// Checks that a schema compiles, with linear regular expressions and without references to other documents.
+pub fn check_schema(check: &mut Check, path: &str, schema: &Value) {
+    if schema.is_null() {
+        return;
+    }
+    if !schema.is_object() {
+        check.fault(path, "invalid JSON schema: expected an object", None);
+        return;
+    }
+    let mut references = Vec::new();
+    external_references(schema, path, &mut references);
+    for (place, target) in references {
+        let hint = "move the definition into the schema, under `$defs`";
+        let message =
+            format!("cannot resolve `$ref` to {target}: the host does not fetch external schemas");
+        check.fault(place, message, Some(hint));
+    }
+    if !check.passed() {
+        return;
+    }
+    if let Err(fault) = validator(schema) {
+        let place = format!("{path}{}", fault.instance_path());
+        let hint = "patterns do not support lookaround or backreferences";
+        check.fault(
+            place,
+            format!("the schema does not compile: {fault}"),
+            Some(hint),
+        );
+    }
+}
+
+/// Collects all references from a schema to other documents.
+fn external_references(value: &Value, path: &str, found: &mut Vec<(String, String)>) {
+    match value {
+        Value::Object(map) => {
+            for (key, value) in map {
+                let here = format!("{path}/{}", plugin_yaml::json_pointer::escape(key));
+                if let ("$ref" | "$dynamicRef", Some(target)) = (key.as_str(), value.as_str())
+                    && !target.starts_with('#')
+                {
+                    found.push((here.clone(), target.to_owned()));
+                }
+                external_references(value, &here, found);
+            }
+        }
+        Value::Array(list) => {
+            for (index, value) in list.iter().enumerate() {
+                external_references(value, &format!("{path}/{index}"), found);
+            }
+        }
+        _ => {}
+    }
+}
+
+fn secret(
+    check: &mut Check,
+    path: &str,
+    name: &str,
+    property: &Value,
+    known: &BTreeMap<&str, &Value>,
+) {
+    if property.get("default").is_some() {
+        let hint = "generate a strong value in `provision` if the user sets none";
+        check.fault(
+            format!("{path}/default"),
+            "a secret option cannot have a default, because all users would share it",
+            Some(hint),
+        );
+    }
+    if property.get("type").and_then(Value::as_str) != Some("string") {
+        check.fault(
+            format!("{path}/type"),
+            "a secret option must have type `string`",
+            None,
+        );
+    }
+    for suffix in ["File", "Env"] {
+        if known.contains_key(format!("{name}{suffix}").as_str()) {
+            let message = format!(
+                "option `{name}{suffix}` conflicts with the name that the host adds for reading `{name}` from a file or the environment"
+            );
+            check.fault(path, message, None);
+        }
+    }
+}
+
+/// A default is filled in by the host, so it must fit.
+fn check_default(check: &mut Check, schema: &Value, path: &str, name: &str, default: &Value) {
+    // Only the default is checked here, so other required options may be missing.
+    let mut alone = schema.clone();
+    if let Some(map) = alone.as_object_mut() {
+        map.remove("required");
+    }
+    let Ok(validator) = validator(&alone) else {
+        return;
+    };
+    let given = json!({name: default});
+    let begins = format!("/{name}");
+    let fault = validator
+        .iter_errors(&given)
+        .find(|it| it.instance_path().to_string().starts_with(&begins));
+    if let Some(fault) = fault {
+        check.fault(
+            format!("{path}/default"),
+            format!("the default does not match the schema: {fault}"),
+            None,
+        );
+    }
+}
+
+/// Checks the flags that the descriptor adds.
+pub fn flags(subject: &CheckedPlugin<'_>) -> Check {
+    let mut check = Check::new("flags");
+    let it = subject.descriptor();
+    let mut all = flags::added(it);
+    all.extend(flags::images(it));
+    for flag in flags::reserved(it) {
+        let hint = "rename the option; otherwise its value never reaches the plugin";
+        let message = format!("--{} is reserved by the host", flag.name);
+        check.fault(flag.path, message, Some(hint));
+    }
+    let mut seen: BTreeMap<&str, &str> = BTreeMap::new();
+    for flag in &all {
+        if flags::TAKEN_LATER.contains(&flag.name.as_str()) {
+            let message = format!("--{} is reserved by the host in some commands", flag.name);
+            let hint = format!(
+                "in those commands, the option's flag is --{}",
+                flags::longer(&flag.name)
+            );
+            check.warn(&flag.path, message, Some(&hint));
+        }
+        let fine = flag.name.starts_with(|c: char| c.is_ascii_lowercase())
+            && flag
+                .name
+                .chars()
+                .all(|c| c.is_ascii_lowercase() || c.is_ascii_digit() || c == '-');
+        if !fine {
+            let message = format!(
+                "--{} is not a valid flag: expected lowercase letters, digits and `-`",
+                flag.name
+            );
+            check.fault(&flag.path, message, None);
+        }
+        if let Some(other) = seen.insert(&flag.name, &flag.path) {
+            // A role stands in several releases; a role and a kind may share a flag, which then takes either.
+            let part = |path: &str| path.split('/').nth(1).map(ToOwned::to_owned);
+            let parts = [part(other), part(&flag.path)].map(Option::unwrap_or_default);
+            let fine = parts.iter().all(|it| it == "releases")
+                || (parts.contains(&"releases".to_owned()) && parts.contains(&"kinds".to_owned()));
+            if !fine {
+                let message = format!("--{} is also the flag of {other}", flag.name);
+                check.fault(&flag.path, message, None);
+            }
+        }
+    }
+    check.detail = seen.len().to_string();
+    check
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn found(schema: &Value) -> Vec<String> {
+        let mut check = Check::new("options");
+        check_schema(&mut check, "/options", schema);
+        check
+            .findings
+            .into_iter()
+            .map(|it| format!("{} {}", it.path, it.message))
+            .collect()
+    }
+
+    #[test]
+    fn a_schema_reaches_for_nothing_outside_of_itself() {
+        let fine = json!({"type": "object", "$defs": {"n": {"type": "integer"}},
+            "properties": {"a": {"$ref": "#/$defs/n"}}});
+        assert!(found(&fine).is_empty());
+        for target in [
+            "https://example.com/s.json",
+            "file:///etc/passwd",
+            "other.json",
+        ] {
+            let bad = json!({"properties": {"a": {"items": [{"$ref": target}]}}});
+            let said = found(&bad);
+            assert!(
+                said[0].starts_with("/options/properties/a/items/0/$ref "),
+                "{said:?}"
+            );
+            assert!(said[0].contains(target), "{said:?}");
+        }
+    }
+
+    #[test]
+    fn a_pattern_that_may_take_for_ever_is_refused() {
+        for pattern in ["(?=a)b", r"(a)\1", "("] {
+            let said = found(&json!({"properties": {"a": {"type": "string", "pattern": pattern}}}));
+            assert_eq!(said.len(), 1, "{pattern}");
+        }
+        assert!(found(&json!({"properties": {"a": {"pattern": "^(a|b)+$"}}})).is_empty());
+        assert_eq!(found(&json!({"type": "objekt"})).len(), 1);
+        assert_eq!(found(&json!(true)).len(), 1);
+    }
+}

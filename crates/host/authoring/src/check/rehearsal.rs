@@ -1,0 +1,339 @@
+//! Creates a small chain in memory several times: in the usual order with shared sessions, with a session for every call, and in
+//! shuffled orders. All must give the same bytes, since a host may order calls and share sessions as it likes. Then the chain is
+//! created with other entropy, which must give other secrets, and the pipeline runs once more on its records: nothing may change.
+//! What was rendered is held against the fields of Kubernetes, secrets are looked for where others read, and permissions that
+//! nothing used are named.
+
+mod leaks;
+mod objects;
+mod outputs;
+mod permissions;
+mod predictable;
+mod second_run;
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use chain_plugin_sdk::descriptor::Release;
+
+use self::objects::SeenParts;
+use self::outputs::{OutputKey, all_outputs, changed_outputs};
+use super::{Check, CheckedPlugin, FindingSeverity};
+use chain_model::spec::{ChainFile, ChainSpec, LoadedSpec, Nodes, Service, Services};
+use chain_render::expand::expand;
+use chain_render::resolve::split_key;
+use chain_render::run::{CallOrder, Known, Renewal, RunInputs, run};
+use chain_render::{Inputs, Resolved, resolve};
+use chain_runtime::Runtime;
+
+/// When the rehearsed chain is created, in milliseconds since 1970: any time, but always the same.
+pub(crate) const CREATED_MS: u64 = 1_700_000_000_000;
+/// Nodes of the chain when the author names no file.
+const NODES: u64 = 3;
+/// The namespace of the rehearsed chain.
+pub(crate) const NAMESPACE: &str = "rehearsal";
+
+/// Why a rehearsal could not be completed.
+type RehearsalError = Box<dyn std::error::Error>;
+
+/// Rehearses with every release that the plugin belongs to.
+pub async fn check(subject: &CheckedPlugin<'_>, runtime: &Runtime) -> Check {
+    let name = "rehearsal";
+    let Some(stack) = subject.stack() else {
+        let why = format!(
+            "stack `{}` not found: pass its .wasm file too",
+            subject.descriptor().stack
+        );
+        return Check::skipped(name, why);
+    };
+    let releases: Vec<Option<&str>> = if subject.chain.is_some() {
+        vec![None]
+    } else {
+        let all = subject.releases(&stack.descriptor);
+        all.into_iter().map(|(name, _)| Some(name)).collect()
+    };
+    if releases.is_empty() {
+        return Check::skipped(name, "the stack has no release that this plugin supports");
+    }
+    let mut check = Check::new(name);
+    let mut seen = Vec::new();
+    // Not known when a release could not be rehearsed to the end.
+    let mut used_permissions = Some(BTreeSet::new());
+    for release in releases {
+        match rehearse(subject, runtime, release, &mut check).await {
+            Ok(rehearsed) => {
+                seen.push(rehearsed.summary);
+                let both = used_permissions.zip(rehearsed.used_permissions);
+                used_permissions = both.map(|(all, more)| &all | &more);
+            }
+            Err(fault) => {
+                used_permissions = None;
+                let of = release
+                    .map(|it| format!("release {it}: "))
+                    .unwrap_or_default();
+                let (message, hint) = message_and_hint(fault.as_ref());
+                let hint = hint.unwrap_or_else(|| {
+                    "the rehearsal used a three-node chain with default options; to use another chain, pass -f FILE".to_owned()
+                });
+                check.fault("", format!("{of}{message}"), Some(&hint));
+            }
+        }
+    }
+    if let Some(used) = used_permissions {
+        permissions::check(subject, &used, &mut check);
+    }
+    check.detail = seen.join("; ");
+    check
+}
+
+/// An error with its causes on one line, and its hint.
+fn message_and_hint(fault: &(dyn std::error::Error + 'static)) -> (String, Option<String>) {
+    let text = fault.to_string();
+    let (text, hint) = match text.rsplit_once("\nhint: ") {
+        Some((text, hint)) => (text.to_owned(), Some(hint.to_owned())),
+        None => (text, None),
+    };
+    (text.replace('\n', "; "), hint)
+}
+
+/// The chain that the author named, or a small one with the plugin in its role.
+fn chain_file(
+    subject: &CheckedPlugin<'_>,
+    release: Option<&str>,
+) -> Result<LoadedSpec, RehearsalError> {
+    if let Some(raw) = subject.chain {
+        let mut loaded = LoadedSpec::parse(raw.clone())?;
+        fill_in_plugin(subject, &mut loaded.file.spec);
+        return Ok(loaded);
+    }
+    Ok(small_chain(subject, release))
+}
+
+/// The file of a small chain of a release, with everything at its default and the plugin in its role.
+pub(crate) fn small_chain(subject: &CheckedPlugin<'_>, release: Option<&str>) -> LoadedSpec {
+    let mut spec = ChainSpec {
+        release: release.map(ToOwned::to_owned),
+        nodes: Some(Nodes::Count(NODES)),
+        ..ChainSpec::default()
+    };
+    fill_in_plugin(subject, &mut spec);
+    LoadedSpec {
+        file: ChainFile {
+            spec,
+            ..ChainFile::default()
+        },
+        ..LoadedSpec::default()
+    }
+}
+
+/// Puts the plugin where the file names none.
+pub(crate) fn fill_in_plugin(subject: &CheckedPlugin<'_>, spec: &mut ChainSpec) {
+    let it = subject.descriptor();
+    spec.stack.get_or_insert_with(|| it.stack.clone());
+    if subject.is_stack() {
+        return;
+    }
+    let one = |name: &str| {
+        let plugin = Service {
+            plugin: Some(name.to_owned()),
+            ..Service::default()
+        };
+        Services::One(Box::new(plugin))
+    };
+    spec.services
+        .entry(it.role.clone())
+        .or_insert_with(|| one(&it.name));
+    // Fill optional roles, too, if the plugin needs them.
+    let Some(stack) = subject.stack() else { return };
+    for need in it.needs.iter().filter(|need| !need.optional) {
+        let empty = |release: &Release| {
+            let mut roles = release.roles.iter();
+            roles.any(|role| role.name == need.role && role.default.is_empty())
+        };
+        let releases = subject.releases(&stack.descriptor);
+        let plugin = subject.of_role(&need.role).next();
+        if let (true, Some(plugin)) = (releases.iter().any(|(_, it)| empty(it)), plugin) {
+            spec.services
+                .entry(need.role.clone())
+                .or_insert_with(|| one(&plugin.name));
+        }
+    }
+}
+
+fn resolved(
+    subject: &CheckedPlugin<'_>,
+    release: Option<&str>,
+) -> Result<Resolved, RehearsalError> {
+    let inputs = Inputs {
+        loaded: chain_file(subject, release)?,
+        namespace: NAMESPACE.to_owned(),
+    };
+    Ok(resolve(inputs, &mut subject.catalog.clone())?)
+}
+
+/// Everything that the plugins of a chain ask for, as if the user had granted it.
+pub(crate) fn all_permissions(resolved: &Resolved) -> BTreeMap<String, BTreeSet<String>> {
+    let plugins = resolved.all().map(|service| &service.plugin);
+    plugins
+        .map(|plugin| {
+            let asked = plugin.descriptor.permissions.iter().cloned();
+            (plugin.name().to_owned(), asked.collect())
+        })
+        .collect()
+}
+
+/// The inputs of one run, with consent to all secrets that plugins take from each other.
+pub(crate) fn run_inputs(
+    resolved: &Resolved,
+    seed: u8,
+    now_ms: u64,
+    threads: usize,
+    call_order: CallOrder,
+) -> RunInputs {
+    let services = || resolved.all();
+    let consents = services()
+        .flat_map(|taker| {
+            let takes = taker.plugin.descriptor.takes.iter();
+            takes.map(|take| (take.role.clone(), taker.role.clone(), take.item.clone()))
+        })
+        .collect();
+    RunInputs {
+        now_ms,
+        seed: [seed; 32],
+        consents,
+        threads,
+        renew: Renewal::new(),
+        call_order,
+    }
+}
+
+/// The result of a rehearsal with one release.
+struct Rehearsed {
+    /// A summary for the check's details.
+    summary: String,
+    /// Permissions that the plugin used; not known when it made mistakes that come first.
+    used_permissions: Option<BTreeSet<String>>,
+}
+
+/// Rehearses with one release.
+async fn rehearse(
+    subject: &CheckedPlugin<'_>,
+    runtime: &Runtime,
+    release: Option<&str>,
+    check: &mut Check,
+) -> Result<Rehearsed, RehearsalError> {
+    let resolved = resolved(subject, release)?;
+    let subjects = expand(&resolved, None, Vec::new(), CREATED_MS, runtime)?;
+    if expand(&resolved, None, Vec::new(), CREATED_MS, runtime)? != subjects {
+        report(
+            subject,
+            check,
+            &resolved.stack.plugin.descriptor.name,
+            "expand: returned different subjects on the second call",
+        );
+    }
+    let variants = [
+        (1, CallOrder::BySubject, "in the usual order"),
+        (
+            1,
+            CallOrder::OneSessionPerCall,
+            "with a separate session for each call",
+        ),
+        (1, CallOrder::Shuffled(1), "in a different order"),
+        (
+            2,
+            CallOrder::Shuffled(2),
+            "in a different order on two threads",
+        ),
+    ];
+    let mut first: Option<BTreeMap<OutputKey, String>> = None;
+    let mut vaults = Vec::new();
+    let mut seen = SeenParts::default();
+    let mut leaks = 0;
+    for (threads, call_order, variant) in variants {
+        let run_inputs = run_inputs(&resolved, 7, CREATED_MS, threads, call_order);
+        let outcome = run(
+            &resolved,
+            subjects.clone(),
+            &Known::default(),
+            &run_inputs,
+            runtime,
+        )?;
+        let made = all_outputs(&outcome);
+        match &first {
+            None => {
+                first = Some(made);
+                seen = objects::check_parts(subject, &outcome, check);
+                leaks = leaks::check(subject, &resolved, &outcome, &run_inputs.seed, check);
+                vaults = outcome.vaults;
+            }
+            Some(first) => {
+                for (plugin, what) in changed_outputs(&resolved, first, &made) {
+                    let message = format!("{what} changed when called {variant}");
+                    report(subject, check, &plugin, &message);
+                }
+            }
+        }
+    }
+    // Such mistakes would be told again, and less clearly, when the parts are merged.
+    let mut used_permissions = None;
+    if seen.mistakes == 0 && leaks == 0 {
+        second_run::check(subject, runtime, &resolved, &vaults, &seen, check).await?;
+        used_permissions = Some(permissions::used(subject, runtime, &resolved).await?);
+    }
+    let calls = first.map_or(0, |made| {
+        made.keys()
+            .filter(|it| it.what == "the rendered output")
+            .count()
+    });
+    let mut summary = format!(
+        "{} {}: {} subjects, {calls} rendered",
+        resolved.stack.plugin.descriptor.stack,
+        resolved.release,
+        subjects.len()
+    );
+    if !seen.unknown_kinds.is_empty() {
+        let kinds: Vec<String> = seen.unknown_kinds.into_iter().collect();
+        let kinds = kinds.join(", ");
+        summary = format!("{summary}, fields of {kinds} not checked");
+    }
+    Ok(Rehearsed {
+        summary,
+        used_permissions,
+    })
+}
+
+/// Adds a finding about a plugin whose results are not always the same.
+fn report(subject: &CheckedPlugin<'_>, check: &mut Check, plugin: &str, message: &str) {
+    let hint = "use a session only as a cache, and use ordered maps; see \"Rules\" in docs/reference/contract.md";
+    report_with_hint(subject, check, plugin, message, hint);
+}
+
+/// Adds a finding about a plugin: a fault if it is the one that is checked, else a warning.
+fn report_with_hint(
+    subject: &CheckedPlugin<'_>,
+    check: &mut Check,
+    plugin: &str,
+    message: &str,
+    hint: &str,
+) {
+    if plugin == subject.descriptor().name {
+        check.find(
+            FindingSeverity::Fault,
+            String::new(),
+            message.to_owned(),
+            Some(hint),
+        );
+    } else {
+        let message = format!("other plugin {plugin}: {message}");
+        check.find(FindingSeverity::Warning, String::new(), message, None);
+    }
+}
+
+/// The name of the plugin that is a service of the chain.
+fn plugin_of(resolved: &Resolved, key: &str) -> String {
+    let (role, _) = split_key(key);
+    resolved
+        .all()
+        .find(|it| it.key() == key || it.role == role)
+        .map_or_else(|| key.to_owned(), |it| it.plugin.name().to_owned())
+}

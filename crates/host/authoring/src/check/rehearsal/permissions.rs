@@ -1,0 +1,68 @@
+//! Finds permissions that a plugin asks for and does not use: users are asked to grant them all the same.
+//!
+//! The chain is made once more without what the plugin asks for; what is then refused is what it uses. Containers that only
+//! operations reach are named in the descriptor.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use super::{CREATED_MS, RehearsalError, all_permissions, run_inputs, second_run};
+use crate::check::{Check, CheckedPlugin};
+use chain_model::state::memory::MemoryStore;
+use chain_render::Resolved;
+use chain_render::chain_update::{ChainUpdateError, Verb, prepare};
+use chain_render::manifest::Problem;
+use chain_render::run::CallOrder;
+use chain_runtime::Runtime;
+
+const HINT: &str = "remove the permission if it is unused; if only an option or a rare operation needs it, ignore this warning, \
+ or pass -f FILE to rehearse with that option";
+
+/// The permissions without which a chain could not be made.
+pub async fn used(
+    subject: &CheckedPlugin<'_>,
+    runtime: &Runtime,
+    resolved: &Resolved,
+) -> Result<BTreeSet<String>, RehearsalError> {
+    let it = subject.descriptor();
+    if it.permissions.is_empty() {
+        return Ok(BTreeSet::new());
+    }
+    let mut granted: BTreeMap<String, BTreeSet<String>> = all_permissions(resolved);
+    granted.remove(&it.name);
+    let clusters = resolved.clusters();
+    let run_inputs = run_inputs(resolved, 7, CREATED_MS, 1, CallOrder::BySubject);
+    let settings = second_run::settings(runtime, &run_inputs, &granted, &clusters);
+    let store = MemoryStore::new(&resolved.chain);
+    let problems = match prepare(&store, resolved, Verb::Create, &settings).await {
+        Ok(_) => Vec::new(),
+        Err(ChainUpdateError::Objects { problems, .. }) => problems,
+        Err(fault) => return Err(fault.into()),
+    };
+    let refused = problems.into_iter().filter_map(|problem| match problem {
+        Problem::Forbidden { permission, .. } => permission,
+        _ => None,
+    });
+    Ok(refused.collect())
+}
+
+/// Warns of permissions that neither a rehearsed chain nor an operation uses.
+pub fn check(subject: &CheckedPlugin<'_>, used: &BTreeSet<String>, check: &mut Check) {
+    let it = subject.descriptor();
+    for (index, permission) in it.permissions.iter().enumerate() {
+        let container = permission.strip_prefix("exec:");
+        let reached = |name: &str| {
+            let mut operations = it.operations.iter();
+            operations.any(|operation| operation.exec.iter().any(|it| it == name))
+        };
+        if used.contains(permission) || container.is_some_and(reached) {
+            continue;
+        }
+        let message = match container {
+            Some(name) => {
+                format!("`{permission}`: no operation lists container {name} under `exec`")
+            }
+            None => format!("`{permission}` was not used in the rehearsal"),
+        };
+        check.warn(format!("/permissions/{index}"), message, Some(HINT));
+    }
+}

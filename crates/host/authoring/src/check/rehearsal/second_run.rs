@@ -1,0 +1,120 @@
+//! The chain on a second run: it is created with entropy of its own and recorded, and the pipeline runs again on the records, at
+//! another time and with other entropy.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use super::objects::{self, SeenParts};
+use super::outputs::{all_outputs, changed_outputs};
+use super::{
+    CREATED_MS, NAMESPACE, RehearsalError, all_permissions, plugin_of, predictable, report,
+    report_with_hint, run_inputs,
+};
+use crate::check::{Check, CheckedPlugin};
+use chain_model::state::lock::LockRequest;
+use chain_model::state::memory::MemoryStore;
+use chain_model::state::{ClusterRecord, Vault};
+use chain_render::Resolved;
+use chain_render::chain_update::{RunSettings, Verb, finish, prepare};
+use chain_render::manifest::Finished;
+use chain_render::resolve::service_key;
+use chain_render::run::{CallOrder, Outcome, RunInputs};
+use chain_runtime::Runtime;
+
+/// Seeds of the run that creates the chain, and of the one after it. The chain in `vaults` was made with another.
+const SEEDS: [u8; 2] = [8, 9];
+
+/// How a chain is rehearsed with its records.
+pub fn settings<'a>(
+    runtime: &'a Runtime,
+    run_inputs: &'a RunInputs,
+    granted: &'a BTreeMap<String, BTreeSet<String>>,
+    clusters: &'a BTreeMap<String, ClusterRecord>,
+) -> RunSettings<'a> {
+    RunSettings {
+        runtime,
+        run_inputs,
+        granted,
+        fresh_uid: "00000000-0000-4000-8000-000000000000".to_owned(),
+        by: NAMESPACE.to_owned(),
+        keep_files: false,
+        party: None,
+        clusters,
+        placeholder_addresses: false,
+    }
+}
+
+/// Creates the chain anew, then runs the pipeline again on its records: no item may be made again, and no object may change.
+/// `vaults` are those of the same chain, but for its entropy; `parts` are what was seen of its parts.
+pub async fn check(
+    subject: &CheckedPlugin<'_>,
+    runtime: &Runtime,
+    resolved: &Resolved,
+    vaults: &[Vault],
+    parts: &SeenParts,
+    check: &mut Check,
+) -> Result<(), RehearsalError> {
+    let store = MemoryStore::new(&resolved.chain);
+    let granted = all_permissions(resolved);
+    let clusters = resolved.clusters();
+    let setting = |run_inputs| settings(runtime, run_inputs, &granted, &clusters);
+    let [seed, later_seed] = SEEDS;
+    let first = run_inputs(resolved, seed, CREATED_MS, 1, CallOrder::BySubject);
+    let mut before = prepare(&store, resolved, Verb::Create, &setting(&first)).await?;
+    objects::check_merged(parts, &before.objects, check);
+    for (service, message) in predictable::find(resolved, vaults, &before.outcome.vaults) {
+        let plugin = plugin_of(resolved, &service);
+        report_with_hint(subject, check, &plugin, &message, predictable::HINT);
+    }
+    let claim = LockRequest {
+        holder: NAMESPACE.to_owned(),
+        by: NAMESPACE.to_owned(),
+        operation: "check".to_owned(),
+    };
+    before.commit(&store, resolved, &claim).await?;
+    finish(&store, &before.revision, &claim.holder, None).await?;
+    let an_hour_later = CREATED_MS + 3_600_000;
+    let later = run_inputs(resolved, later_seed, an_hour_later, 1, CallOrder::BySubject);
+    let after = prepare(&store, resolved, Verb::Apply, &setting(&later)).await?;
+    for vault in &after.outcome.vaults {
+        for (role, instance, name) in vault.items.keys() {
+            let plugin = plugin_of(resolved, &service_key(role, instance));
+            let message = format!(
+                "the item `{name}` for {} was created again on the second run",
+                vault.subject
+            );
+            report(subject, check, &plugin, &message);
+        }
+    }
+    let again = |outcome: &Outcome| {
+        let mut all = all_outputs(outcome);
+        all.retain(|made, _| !made.what.starts_with("the kept item"));
+        all
+    };
+    let changed = changed_outputs(resolved, &again(&before.outcome), &again(&after.outcome));
+    for (plugin, what) in &changed {
+        let message = format!("{what} changed on the second run, which used the stored state");
+        report(subject, check, plugin, &message);
+    }
+    // An object is merged from several plugins, so the one that changed it is not known. An author can find out by leaving the
+    // plugin out.
+    let values = |objects: &[Finished]| -> BTreeMap<String, String> {
+        let values = objects
+            .iter()
+            .map(|it| (it.display(), it.object().value.to_string()));
+        values.collect()
+    };
+    let (first, second) = (values(&before.objects), values(&after.objects));
+    let names: BTreeSet<&String> = first.keys().chain(second.keys()).collect();
+    for name in names
+        .into_iter()
+        .filter(|name| first.get(*name) != second.get(*name))
+    {
+        report(
+            subject,
+            check,
+            &subject.descriptor().name,
+            &format!("{name} changed on the second run"),
+        );
+    }
+    Ok(())
+}

@@ -1,0 +1,176 @@
+//! A value that fits a JSON schema: the shortest that a reader takes for an example.
+
+use regex_syntax::hir::{Class, ClassUnicodeRange, Hir, HirKind};
+use serde_json::{Map, Value, json};
+
+/// Schemas refer to themselves for trees; an example is none.
+const MAX_DEPTH: usize = 8;
+
+/// A value that fits `schema`, with its required properties alone. References lead to definitions in the schema itself.
+pub fn example(schema: &Value) -> Value {
+    Example { root: schema }.of(schema, 0)
+}
+
+struct Example<'a> {
+    root: &'a Value,
+}
+
+impl Example<'_> {
+    fn of(&self, schema: &Value, depth: usize) -> Value {
+        let get = |key: &str| schema.get(key);
+        let first = |key: &str| get(key)?.as_array()?.first();
+        if depth > MAX_DEPTH {
+            return Value::Null;
+        }
+        if let Some(value) = get("const")
+            .or_else(|| get("default"))
+            .or_else(|| first("examples"))
+            .or_else(|| first("enum"))
+        {
+            return value.clone();
+        }
+        let target = get("$ref").and_then(Value::as_str);
+        if let Some(pointer) = target.and_then(|it| it.strip_prefix('#')) {
+            let definition = self.root.pointer(pointer).unwrap_or(&Value::Null);
+            return self.of(definition, depth + 1);
+        }
+        if let Some(one) = first("oneOf").or_else(|| first("anyOf")) {
+            return self.of(one, depth + 1);
+        }
+        let named = get("type").and_then(|it| it.as_str().or_else(|| first("type")?.as_str()));
+        match named {
+            Some("integer" | "number") => number(schema),
+            Some("boolean") => json!(false),
+            Some("array") => self.array(schema, depth),
+            Some("string") => json!(text(schema)),
+            Some("null") => Value::Null,
+            _ => self.object(schema, depth),
+        }
+    }
+
+    fn object(&self, schema: &Value, depth: usize) -> Value {
+        let required = schema.get("required").and_then(Value::as_array);
+        let names = required.into_iter().flatten().filter_map(Value::as_str);
+        let property = |name: &str| {
+            let schema = schema.get("properties")?.get(name)?;
+            Some(self.of(schema, depth + 1))
+        };
+        let all: Map<String, Value> = names
+            .map(|name| (name.to_owned(), property(name).unwrap_or_default()))
+            .collect();
+        Value::Object(all)
+    }
+
+    fn array(&self, schema: &Value, depth: usize) -> Value {
+        let least = schema.get("minItems").and_then(Value::as_u64);
+        let least = usize::try_from(least.unwrap_or(0)).unwrap_or(0).min(100);
+        let items = schema.get("items").unwrap_or(&Value::Null);
+        json!(vec![self.of(items, depth + 1); least])
+    }
+}
+
+/// The least number that is allowed; 1 where none is, and 0 where that is too much.
+fn number(schema: &Value) -> Value {
+    let limit = |key: &str| schema.get(key).and_then(Value::as_i64);
+    let above = limit("exclusiveMinimum").map(|it| it.saturating_add(1));
+    let most = limit("maximum").unwrap_or(i64::MAX);
+    json!(limit("minimum").or(above).unwrap_or(1.min(most)))
+}
+
+/// Text that fits the pattern, or else the least length.
+fn text(schema: &Value) -> String {
+    let pattern = schema.get("pattern").and_then(Value::as_str);
+    if let Some(hir) = pattern.and_then(|it| regex_syntax::parse(it).ok()) {
+        let mut text = String::new();
+        add_match(&hir, &mut text);
+        return text;
+    }
+    let limit = |key: &str| {
+        let limit = schema.get(key).and_then(Value::as_u64)?;
+        usize::try_from(limit).ok()
+    };
+    let least = limit("minLength").unwrap_or(0).min(10_000);
+    let most = limit("maxLength").unwrap_or(usize::MAX);
+    let word = "example";
+    word.chars()
+        .cycle()
+        .take(word.len().max(least).min(most))
+        .collect()
+}
+
+/// Adds the shortest text that a regular expression matches, of letters and digits where it allows some.
+fn add_match(hir: &Hir, text: &mut String) {
+    match hir.kind() {
+        HirKind::Empty | HirKind::Look(_) | HirKind::Class(Class::Bytes(_)) => {}
+        HirKind::Literal(literal) => text.push_str(&String::from_utf8_lossy(&literal.0)),
+        HirKind::Class(Class::Unicode(class)) => {
+            let has = |letter: &char| {
+                let mut ranges = class.ranges().iter();
+                ranges.any(|range| (range.start()..=range.end()).contains(letter))
+            };
+            let first = class.ranges().first().map(ClassUnicodeRange::start);
+            text.extend(['a', '0', 'A'].into_iter().find(has).or(first));
+        }
+        HirKind::Repetition(repetition) => {
+            for _ in 0..repetition.min {
+                add_match(&repetition.sub, text);
+            }
+        }
+        HirKind::Capture(capture) => add_match(&capture.sub, text),
+        HirKind::Concat(parts) => {
+            for part in parts {
+                add_match(part, text);
+            }
+        }
+        HirKind::Alternation(parts) => {
+            if let Some(first) = parts.first() {
+                add_match(first, text);
+            }
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use chain_render::options::validator;
+
+    #[test]
+    fn examples_fit_their_schemas() {
+        let string = |pattern: &str| json!({"type": "string", "pattern": pattern});
+        for schema in [
+            string("^0x[0-9a-f]{64}$"),
+            string("^enode://[0-9a-f]{128}@.+$"),
+            string("^[0-9A-Za-z+/]{43}=$"),
+            string("^[a-z][a-z.]*$"),
+            string("^(tcp|udp):[1-9][0-9]*$"),
+            json!({"type": "string", "minLength": 12, "maxLength": 20}),
+            json!({"type": "string", "maxLength": 3}),
+            json!({"type": "integer", "minimum": 1024, "maximum": 65535}),
+            json!({"type": "integer", "exclusiveMinimum": 4}),
+            json!({"type": ["number", "null"], "maximum": 0}),
+            json!({"enum": ["solo", "kafka"]}),
+            json!({"type": "array", "minItems": 2, "items": {"type": "boolean"}}),
+            json!({"anyOf": [{"type": "boolean"}, {"type": "null"}]}),
+            json!({
+                "type": "object", "additionalProperties": false, "required": ["id", "at"],
+                "properties": {
+                    "id": {"$ref": "#/$defs/id"}, "at": {"type": "integer"}, "more": {"type": "string"},
+                },
+                "$defs": {"id": {"type": "string", "pattern": "^node-[0-9]+$"}},
+            }),
+        ] {
+            let value = example(&schema);
+            let fits = validator(&schema).unwrap().is_valid(&value);
+            assert!(fits, "{schema}: {value}");
+        }
+    }
+
+    #[test]
+    fn a_schema_that_leads_to_itself_ends() {
+        let schema = json!({
+            "type": "object", "required": ["next"], "properties": {"next": {"$ref": "#"}},
+        });
+        assert!(example(&schema).is_object());
+    }
+}

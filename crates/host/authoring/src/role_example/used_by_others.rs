@@ -1,0 +1,72 @@
+//! Items and files of a role that the plugins of other roles put into their own containers: a new plugin of the role must give them
+//! too, or no pod can be made.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use super::SubjectExample;
+use crate::sample_chain::SampleChain;
+use chain_render::run_state::covers;
+use chain_runtime::contract::Content;
+
+/// Adds them by subject, as the chain's plugin of the role made them.
+pub(super) fn add_what_others_use(
+    subjects: &mut BTreeMap<String, SubjectExample>,
+    sample: &SampleChain,
+    role: &str,
+) {
+    let outcome = &sample.outcome;
+    let used = used(sample, role);
+    let is_used = |subject: &str, name: &str| {
+        let mut names = used.get(subject).into_iter().flatten();
+        names.any(|used| covers(used, name))
+    };
+    for (address, item) in &outcome.items {
+        if address.role == role && is_used(&address.subject, &address.name) {
+            let text = item.bytes.as_deref().filter(|_| !item.secret).map(text);
+            let example = subjects.entry(address.subject.clone()).or_default();
+            example.keep.insert(address.name.clone(), text);
+        }
+    }
+    for (address, bytes) in &outcome.configured {
+        if address.role == role && is_used(&address.subject, &address.name) {
+            let example = subjects.entry(address.subject.clone()).or_default();
+            example.files.insert(address.name.clone(), text(bytes));
+        }
+    }
+    for part in &outcome.parts {
+        if role_of(sample, part.service) != role {
+            continue;
+        }
+        for file in &part.rendered.files {
+            if let Content::Bytes(bytes) = &file.content
+                && is_used(&part.subject, &file.name)
+            {
+                let example = subjects.entry(part.subject.clone()).or_default();
+                example.files.insert(file.name.clone(), text(bytes));
+            }
+        }
+    }
+}
+
+/// The names that plugins of other roles refer to, by subject.
+fn used<'a>(sample: &'a SampleChain, role: &str) -> BTreeMap<&'a str, BTreeSet<&'a str>> {
+    let mut used: BTreeMap<&str, BTreeSet<&str>> = BTreeMap::new();
+    for part in &sample.outcome.parts {
+        if role_of(sample, part.service) == role {
+            continue;
+        }
+        for from in part.rendered.references().filter(|from| from.role == role) {
+            used.entry(&from.subject).or_default().insert(&from.name);
+        }
+    }
+    used
+}
+
+fn role_of(sample: &SampleChain, service: usize) -> &str {
+    let services = &sample.outcome.services;
+    services.get(service).map_or("", |it| it.role.as_str())
+}
+
+fn text(bytes: &[u8]) -> String {
+    String::from_utf8_lossy(bytes).into_owned()
+}

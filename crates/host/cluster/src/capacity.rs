@@ -1,0 +1,253 @@
+//! Whether the machines of a cluster and its storage classes have what a chain asks for. Both belong to the whole cluster: where
+//! the user may not list them, nothing is found.
+
+use std::collections::BTreeSet;
+
+use serde_json::Value;
+
+use super::connect::Connection;
+use super::error::ClusterError;
+use super::labels::{CHAIN, UID, annotation, label, meta};
+use super::object_api::{ApiKind, show_object};
+use super::preflight::Finding;
+use super::quota::{pod_amounts, quantity};
+use super::request::ListQuery;
+use chain_model::state::ObjectId;
+
+/// Resources that machines run out of, with the unit in which they are shown, and its size.
+const RESOURCES: [(&str, &str, f64); 2] = [("cpu", "", 1.0), ("memory", "Gi", 1_073_741_824.0)];
+
+/// The annotation of the class that claims get which name none.
+const DEFAULT_CLASS: &str = "storageclass.kubernetes.io/is-default-class";
+
+/// Holds the requests of a chain's objects against the cluster. `uid` is that of the chain.
+///
+/// # Errors
+/// The server does not answer.
+pub async fn check(
+    connection: &Connection,
+    objects: &[Value],
+    uid: &str,
+) -> Result<Vec<Finding>, ClusterError> {
+    let listed = futures::future::try_join3(
+        list(connection, "", "Node"),
+        list(connection, "", "Pod"),
+        list(connection, "storage.k8s.io", "StorageClass"),
+    );
+    let (nodes, pods, classes) = listed.await?;
+    let mut findings = Vec::new();
+    if let Some(nodes) = nodes {
+        findings.extend(check_machines(&nodes, pods.as_deref(), objects, uid));
+    }
+    if let Some(classes) = classes {
+        findings.extend(check_classes(&classes, objects));
+    }
+    Ok(findings)
+}
+
+/// All objects of a kind in the cluster; none where they may not be listed.
+async fn list(
+    connection: &Connection,
+    group: &str,
+    kind: &str,
+) -> Result<Option<Vec<Value>>, ClusterError> {
+    let Some(kind) = ApiKind::known(group, kind) else {
+        return Ok(None);
+    };
+    match connection.list(&kind, "", ListQuery::default()).await {
+        Err(error) if error.is_forbidden() => Ok(None),
+        found => Ok(Some(found?)),
+    }
+}
+
+/// Pods that no machine is large enough for, and a chain that is larger than what is left. `pods` are those of all namespaces.
+fn check_machines(
+    nodes: &[Value],
+    pods: Option<&[Value]>,
+    objects: &[Value],
+    uid: &str,
+) -> Vec<Finding> {
+    let is_open = |node: &&Value| node.pointer("/spec/unschedulable") != Some(&Value::Bool(true));
+    let open: Vec<&Value> = nodes.iter().filter(is_open).collect();
+    let workloads = objects.iter().filter_map(|object| {
+        let spec = object.pointer("/spec/template/spec")?;
+        let replicas = object.pointer("/spec/replicas").and_then(Value::as_f64);
+        Some((object, pod_amounts(spec), replicas.unwrap_or(1.0)))
+    });
+    let workloads: Vec<_> = workloads.filter(|(.., replicas)| *replicas > 0.0).collect();
+    // The pods of nodes have the chain's name as a label, but not its UID.
+    let own: BTreeSet<(&str, &str)> = objects
+        .iter()
+        .map(|object| (meta(object, "namespace"), label(object, CHAIN)))
+        .filter(|(_, chain)| !chain.is_empty())
+        .collect();
+    let mut findings = Vec::new();
+    for (resource, unit, size) in RESOURCES {
+        let show = |amount: f64| format!("{:.1}{unit}", amount / size);
+        let of_machine = |node: &&Value| {
+            let amount = node.pointer(&format!("/status/allocatable/{resource}"));
+            amount.and_then(quantity).unwrap_or(0.0)
+        };
+        let largest = open.iter().map(of_machine).fold(0.0, f64::max);
+        let request = format!("requests.{resource}");
+        let wanted =
+            |amounts: &super::quota::Amounts| amounts.get(&request).copied().unwrap_or(0.0);
+        let too_large: Vec<String> = workloads
+            .iter()
+            .filter(|(_, amounts, _)| wanted(amounts) > largest)
+            .map(|(object, ..)| meta(object, "name").to_owned())
+            .collect();
+        if !too_large.is_empty() {
+            let names: Vec<&str> = too_large.iter().map(String::as_str).collect();
+            findings.push(Finding::error(
+                format!(
+                    "no Kubernetes node has enough {resource} for a pod of {}; the largest has {}",
+                    super::reasons::list(&names),
+                    show(largest)
+                ),
+                "lower the resource requests in the chain file, or add a larger Kubernetes node"
+                    .to_owned(),
+            ));
+            continue;
+        }
+        let Some(pods) = pods else { continue };
+        let needed: f64 = workloads
+            .iter()
+            .map(|(_, amounts, replicas)| wanted(amounts) * replicas)
+            .sum();
+        let all: f64 = open.iter().map(of_machine).sum();
+        let is_other = |pod: &&Value| {
+            let phase = pod.pointer("/status/phase").and_then(Value::as_str);
+            let is_own = label(pod, UID) == uid
+                || own.contains(&(meta(pod, "namespace"), label(pod, CHAIN)));
+            !is_own && !matches!(phase, Some("Succeeded" | "Failed"))
+        };
+        let others = pods.iter().filter(is_other).filter_map(|it| it.get("spec"));
+        let used: f64 = others.map(|spec| wanted(&pod_amounts(spec))).sum();
+        if needed > all - used {
+            findings.push(Finding::warning(
+                format!(
+                    "the chain requests {} {resource}, but the Kubernetes nodes have only {} available",
+                    show(needed),
+                    show((all - used).max(0.0))
+                ),
+                "add a Kubernetes node, or lower the resource requests in the chain file".to_owned(),
+            ));
+        }
+    }
+    findings
+}
+
+/// Claims of a storage class that there is not.
+fn check_classes(classes: &[Value], objects: &[Value]) -> Vec<Finding> {
+    let known: BTreeSet<&str> = classes.iter().map(|it| meta(it, "name")).collect();
+    let has_default = classes
+        .iter()
+        .any(|it| annotation(it, DEFAULT_CLASS) == "true");
+    let mut missing: BTreeSet<&str> = BTreeSet::new();
+    let mut without = None;
+    for claim in objects
+        .iter()
+        .filter(|it| it.get("kind").and_then(Value::as_str) == Some("PersistentVolumeClaim"))
+    {
+        let class = claim.pointer("/spec/storageClassName");
+        match class.and_then(Value::as_str) {
+            // "" is a volume that somebody made by hand.
+            Some(class) if !class.is_empty() && !known.contains(class) => {
+                missing.insert(class);
+            }
+            None if !has_default => without = Some(claim),
+            _ => {}
+        }
+    }
+    let names: Vec<&str> = known.iter().copied().collect();
+    let there = if names.is_empty() {
+        "the cluster has no storage classes".to_owned()
+    } else {
+        format!("available storage classes: {}", names.join(", "))
+    };
+    let hint = format!("{there}; use --storage-class NAME to choose the class of new volumes");
+    let mut findings: Vec<Finding> = missing
+        .iter()
+        .map(|class| {
+            Finding::error(
+                format!("storage class `{class}` does not exist"),
+                hint.clone(),
+            )
+        })
+        .collect();
+    if let Some(claim) = without {
+        let id = ObjectId {
+            group: String::new(),
+            kind: "PersistentVolumeClaim".to_owned(),
+            namespace: String::new(),
+            name: meta(claim, "name").to_owned(),
+            cluster: String::new(),
+        };
+        // A volume that is bound already needs no class.
+        findings.push(Finding::warning(
+            format!(
+                "{} has no storage class, and the cluster has no default storage class",
+                show_object(&id)
+            ),
+            hint,
+        ));
+    }
+    findings
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    fn told(findings: &[Finding]) -> Vec<&str> {
+        findings.iter().map(|it| it.message.as_str()).collect()
+    }
+
+    #[test]
+    fn what_does_not_fit_is_told_with_numbers() {
+        let node = |cpu: &str| json!({"status": {"allocatable": {"cpu": cpu, "memory": "8Gi"}}});
+        let pod = |cpu: &str| json!({"containers": [{"resources": {"requests": {"cpu": cpu, "memory": "1Gi"}}}]});
+        let set = |cpu: &str| json!({"metadata": {"name": "c-0", "namespace": "n", "labels": {CHAIN: "c"}}, "spec": {"replicas": 1, "template": {"spec": pod(cpu)}}});
+        let nodes = [node("2"), node("4")];
+        let check = |pods: Option<&[Value]>, cpu: &str| {
+            let findings = check_machines(&nodes, pods, &[set(cpu)], "u");
+            told(&findings).join("\n")
+        };
+        assert_eq!(check(None, "3"), "");
+        assert_eq!(
+            check(None, "5"),
+            "no Kubernetes node has enough cpu for a pod of c-0; the largest has 4.0"
+        );
+        let others =
+            [json!({"metadata": {"namespace": "other", "labels": {CHAIN: "c"}}, "spec": pod("4")})];
+        assert_eq!(
+            check(Some(&others), "3"),
+            "the chain requests 3.0 cpu, but the Kubernetes nodes have only 2.0 available"
+        );
+        let own =
+            [json!({"metadata": {"namespace": "n", "labels": {CHAIN: "c"}}, "spec": pod("4")})];
+        assert_eq!(check(Some(&own), "3"), "");
+    }
+
+    #[test]
+    fn a_class_that_is_not_there_is_named_with_those_that_are() {
+        let claim = |class: Value| json!({"kind": "PersistentVolumeClaim", "metadata": {"name": "c-0-data"}, "spec": {"storageClassName": class}});
+        let class = |name: &str, is_default: &str| json!({"metadata": {"name": name, "annotations": {DEFAULT_CLASS: is_default}}});
+        let found = check_classes(&[class("slow", "false")], &[claim(json!("fast"))]);
+        assert_eq!(told(&found), ["storage class `fast` does not exist"]);
+        assert!(
+            found[0]
+                .hint
+                .as_ref()
+                .unwrap()
+                .starts_with("available storage classes: slow")
+        );
+        let none = check_classes(&[class("slow", "false")], &[claim(Value::Null)]);
+        assert!(told(&none)[0].contains("has no storage class"));
+        assert!(check_classes(&[class("slow", "true")], &[claim(Value::Null)]).is_empty());
+        assert!(check_classes(&[], &[claim(json!(""))]).is_empty());
+    }
+}

@@ -1,0 +1,76 @@
+//! Reads and rewrites the `managedFields` of objects that a tool applied from a GitOps folder.
+//!
+//! The tool may be Argo CD, Flux or kubectl, and users can rename its field manager. So the manager is identified by an
+//! annotation that every object in the folder has.
+
+use serde_json::{Value, json};
+
+use super::{entries, is_ours};
+use crate::labels::annotation;
+use crate::request::FIELD_MANAGER;
+pub use chain_model::gitops_annotations::{FOLDER_ANNOTATION, KEEP_ANNOTATIONS};
+use chain_model::object::{fill_missing, get, text};
+
+/// The annotation of client-side apply.
+const LAST_APPLIED: &str = "kubectl.kubernetes.io/last-applied-configuration";
+
+fn owns_annotation(entry: &Value, name: &str) -> bool {
+    let field = format!("f:{name}");
+    get(entry, &["fieldsV1", "f:metadata", "f:annotations", &field]).is_some()
+}
+
+fn is_server_side(entry: &Value) -> bool {
+    text(entry, &["operation"]) == "Apply"
+}
+
+/// Whether an entry is from an apply of the folder. A copy that `kubectl create` made has the annotation too, and does not count.
+fn is_git_entry(entry: &Value, live: &Value) -> bool {
+    let is_applied = is_server_side(entry) || !annotation(live, LAST_APPLIED).is_empty();
+    is_applied && !is_ours(entry) && owns_annotation(entry, FOLDER_ANNOTATION)
+}
+
+/// Whether a tool applied the object from a GitOps folder.
+pub fn is_applied_from_git(live: &Value) -> bool {
+    entries(live).any(|entry| is_git_entry(entry, live))
+}
+
+/// The field manager that applied the object from a GitOps folder with server-side apply.
+pub fn manager(live: &Value) -> Option<&str> {
+    let entry = entries(live).find(|entry| is_git_entry(entry, live) && is_server_side(entry))?;
+    Some(text(entry, &["manager"]))
+}
+
+/// The `managedFields` after our field manager takes over all fields from Git. None if there are no such fields.
+///
+/// Our next apply then removes the fields that it does not send, except for [`KEEP_ANNOTATIONS`].
+pub fn taken_over(live: &Value) -> Option<Vec<Value>> {
+    let git_entry = entries(live).find(|entry| is_git_entry(entry, live))?;
+    let (merged, others): (Vec<&Value>, Vec<&Value>) =
+        entries(live).partition(|entry| is_ours(entry) || is_git_entry(entry, live));
+    let mut fields = json!({});
+    for set in merged.iter().filter_map(|entry| entry.get("fieldsV1")) {
+        fill_missing(&mut fields, set.clone());
+    }
+    if let Some(Value::Object(annotations)) = fields.pointer_mut("/f:metadata/f:annotations") {
+        for (name, _) in KEEP_ANNOTATIONS {
+            annotations.remove(&format!("f:{name}"));
+        }
+    }
+    let ours = json!({
+        "manager": FIELD_MANAGER,
+        "operation": "Apply",
+        "apiVersion": git_entry.get("apiVersion"),
+        "fieldsType": "FieldsV1",
+        "fieldsV1": fields,
+    });
+    Some(others.into_iter().cloned().chain([ours]).collect())
+}
+
+/// The `managedFields` without our field manager. None if it shares no fields with a tool that applies from Git.
+///
+/// A shared field stays in the cluster when it is removed in Git. Earlier releases created shared fields.
+pub fn released(live: &Value) -> Option<Vec<Value>> {
+    let is_shared = is_applied_from_git(live) && entries(live).any(is_ours);
+    let others = entries(live).filter(|entry| !is_ours(entry));
+    is_shared.then(|| others.cloned().collect())
+}

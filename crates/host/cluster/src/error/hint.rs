@@ -1,0 +1,75 @@
+//! What to do next about an error.
+
+use super::ClusterError;
+use super::conflict::conflict_hint;
+use chain_process::suggestion::{Suggestion, suggest};
+
+impl ClusterError {
+    /// What to do next, if there is something that always helps. One or more lines without a full stop.
+    pub fn hint(&self) -> Option<String> {
+        match self {
+            Self::NoKubeconfig { .. } => {
+                Some("set KUBECONFIG or pass --kubeconfig; to render without a cluster, use --dry-run=client".into())
+            }
+            Self::UnknownContext { .. } | Self::NoCurrentContext { .. } => {
+                Some(format!("pass --context; to list the contexts, run: {}", Suggestion::kubectl(["config", "get-contexts"])))
+            }
+            Self::Unreachable { server, .. } | Self::Timeout { server, .. } => Some(format!(
+                "check that {server} is the right server (see --context, --server); to test the connection, run: {}",
+                Suggestion::kubectl(["version"])
+            )),
+            Self::CredentialPlugin { command, install_hint, source } if source.is_missing_executable() => {
+                let fallback = || format!("install {command:?}, or correct `exec.command` in the kubeconfig");
+                Some(install_hint.clone().unwrap_or_else(fallback))
+            }
+            Self::Unauthorized { .. } => {
+                Some("log in again (the token or certificate may have expired), or pass --context or --token".into())
+            }
+            Self::Forbidden(denial) => Some(format!(
+                "ask an administrator for these permissions:\n{}",
+                crate::rights::role_yaml("kubectl-chain", &denial.namespace, [denial.right()])
+            )),
+            Self::FieldConflict { conflicts, .. } => Some(conflict_hint(conflicts)),
+            Self::UnknownCluster { cluster } => {
+                Some(format!("add the cluster to chain.yaml: clusters: {{{cluster}: {{context: NAME}}}}"))
+            }
+            Self::InCluster { source, .. } | Self::HomeForbidden { source, .. } => source.hint(),
+            Self::HomeInOtherCluster { home, .. } => Some(home.hint()),
+            Self::HomeMissing { chain, place, .. } => Some(format!(
+                "if this leftover reference ConfigMap is no longer needed, run: {}",
+                Suggestion::kubectl(["delete", "configmap", &format!("chain-{chain}")]).in_namespace(place)
+            )),
+            Self::WrongCluster { context, .. } => Some(format!(
+                "change context {context:?} in the kubeconfig so that it points to the original cluster"
+            )),
+            Self::DuplicateCluster { .. } => Some(
+                "give each cluster its own context or namespace; a chain in a single cluster needs no entry under `clusters`".into(),
+            ),
+            Self::NotOwnedByChain { .. } => Some(
+                "choose another name for the chain, delete the object, or pass --adopt to take it over".into(),
+            ),
+            Self::OwnedByOtherChain { hint, .. } => Some(hint.clone()),
+            Self::Terminating { what, namespace, .. } => Some(format!(
+                "find what blocks the deletion with `{}`, then run the same command again",
+                Suggestion::kubectl(["describe", what]).in_namespace(namespace)
+            )),
+            Self::NotReady { .. } | Self::ManyNotReady { .. } | Self::GroupStopped { .. } | Self::HealthGate { .. } => {
+                Some("fix the cause, then run the same command again to resume".into())
+            }
+            Self::DeletedWhileWaiting { chain, .. } => Some(format!("to recreate the workload, run: {}", suggest!("apply", chain))),
+            Self::Conflict { .. } | Self::ServerFailure { .. } => Some("run the same command again".into()),
+            Self::Refused { .. } if self.is_about_node_ports() => {
+                Some("choose another first port with --expose-port".into())
+            }
+            Self::Lock(error) => error.hint(),
+            Self::Store(error) => error.hint(),
+            Self::Multiple(errors) => {
+                let mut hints: Vec<String> = errors.iter().filter_map(Self::hint).collect();
+                hints.sort();
+                hints.dedup();
+                (!hints.is_empty()).then(|| hints.join("\n"))
+            }
+            _ => None,
+        }
+    }
+}

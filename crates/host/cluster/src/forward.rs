@@ -1,0 +1,228 @@
+//! Port forwarding: a stream to a port of a pod, and HTTP over it (the act `http` of the contract).
+
+pub mod http;
+mod pool;
+mod tls;
+
+use std::io;
+use std::pin::Pin;
+use std::task::{Context, Poll};
+use std::time::Duration;
+
+use futures::FutureExt;
+use futures::future::BoxFuture;
+use k8s_openapi::api::core::v1::Pod;
+use kube::Api;
+use kube::api::Portforwarder;
+use tokio::io::{AsyncRead, AsyncWrite, DuplexStream, ReadBuf};
+
+use super::error::ClientError;
+use chain_process::certificate_error;
+
+pub use http::{HttpRequest, HttpResponse, request, request_over};
+pub use pool::ConnectionPool;
+pub use tls::{Identity, TlsSettings};
+
+/// A port of a pod.
+#[derive(Debug, Clone, PartialEq, Eq, Hash)]
+pub struct PodPort {
+    /// Namespace of the pod.
+    pub namespace: String,
+    /// Name of the pod.
+    pub pod: String,
+    /// Number of the port, as the container listens on it.
+    pub port: u16,
+}
+
+/// The kubelet's message without the name of the pod: so many pods with the same fault have the same reason.
+fn kubelets_reason(message: &str) -> &str {
+    let inside = message.split_once("inside pod ").map(|(_, rest)| rest);
+    inside
+        .and_then(|rest| rest.split_once(": "))
+        .map_or(message, |(_, reason)| reason)
+}
+
+/// An error of a stream to a pod, or of HTTP over it.
+#[derive(Debug, thiserror::Error)]
+pub enum ForwardError {
+    /// The server refused, or there is no such pod.
+    #[error("cannot reach port {port} of pod {pod}: {reason}")]
+    Refused {
+        /// The port.
+        port: u16,
+        /// Name of the pod.
+        pod: String,
+        /// The server's message, or why the request failed.
+        reason: ClientError,
+    },
+    /// Nobody listens on the port in the pod.
+    #[error("nothing is listening on port {port}: {}", kubelets_reason(message))]
+    Port {
+        /// The port.
+        port: u16,
+        /// Name of the pod.
+        pod: String,
+        /// What the kubelet said.
+        message: String,
+    },
+    /// Certificates or keys cannot be used. Never shows a key.
+    #[error("cannot use the {what}: {message}")]
+    Certificates {
+        /// `roots`, `identity` or `server name`.
+        what: &'static str,
+        /// Why not.
+        message: String,
+    },
+    /// The handshake failed: a certificate of the wrong name or of another root, for one.
+    #[error("TLS handshake failed: {}", certificate_error::describe(.0).unwrap_or_else(|| ToString::to_string(.0)))]
+    Handshake(io::Error),
+    /// The request is not well-formed.
+    #[error("invalid HTTP request")]
+    Request(#[source] ::http::Error),
+    /// The answer is not well-formed, or the connection broke.
+    #[error("the HTTP request failed")]
+    Http(#[source] hyper::Error),
+    /// The answer is too large.
+    #[error("the response exceeds {limit} bytes")]
+    Truncated {
+        /// The most that is read.
+        limit: usize,
+    },
+    /// No answer in time.
+    #[error("no response within {} s", after.as_secs_f32())]
+    Timeout {
+        /// How long was waited.
+        after: Duration,
+    },
+}
+
+impl ForwardError {
+    /// The value of the contract's `failure.kind`.
+    pub fn kind(&self) -> &'static str {
+        match self {
+            Self::Refused { reason, .. } => super::exec::kind_of(reason),
+            Self::Port { .. } => "refused",
+            Self::Certificates { .. } | Self::Request(_) => "invalid",
+            Self::Handshake(_) => "tls",
+            Self::Http(_) => "broken",
+            Self::Truncated { .. } => "truncated",
+            Self::Timeout { .. } => "timeout",
+        }
+    }
+}
+
+impl super::Connection {
+    /// Sends a request to a port of a pod; over HTTP/2 the connection is kept for the next one.
+    ///
+    /// # Errors
+    /// See [`ForwardError`].
+    pub async fn pod_request(
+        &self,
+        to: &PodPort,
+        request: &HttpRequest,
+    ) -> Result<HttpResponse, ForwardError> {
+        let answer = self.pod_connections.request(&self.client, to, request);
+        match answer.await {
+            Err(error @ (ForwardError::Http(_) | ForwardError::Handshake(_))) => {
+                Err(refused_port(&self.client, to).await.unwrap_or(error))
+            }
+            answer => answer,
+        }
+    }
+}
+
+/// Whether nothing listens on a port. The kubelet says so, but its message may be lost when something was written into the
+/// stream: so this connects once more, and only listens.
+async fn refused_port(client: &kube::Client, to: &PodPort) -> Option<ForwardError> {
+    let told = async {
+        let mut idle = ForwardStream::open(client, to).await.ok()?;
+        idle.take_kubelet_error()?.await
+    };
+    // Where somebody listens, nothing is told.
+    let message = tokio::time::timeout(Duration::from_secs(1), told);
+    Some(ForwardError::Port {
+        port: to.port,
+        pod: to.pod.clone(),
+        message: message.await.ok()??.trim().to_owned(),
+    })
+}
+
+/// A connection to a port of a pod. Dropping it closes it.
+pub struct ForwardStream {
+    stream: DuplexStream,
+    forwarder: Portforwarder,
+    kubelet_error: Option<BoxFuture<'static, Option<String>>>,
+}
+
+impl ForwardStream {
+    /// Connects through the API server. If nothing listens on the port, that shows only when the stream is read, see
+    /// [`ForwardStream::take_kubelet_error`].
+    ///
+    /// # Errors
+    /// The server refuses, or there is no such pod.
+    pub async fn open(client: &kube::Client, to: &PodPort) -> Result<Self, ForwardError> {
+        let pods: Api<Pod> = Api::namespaced(client.clone(), &to.namespace);
+        let refused = |error: kube::Error| ForwardError::Refused {
+            port: to.port,
+            pod: to.pod.clone(),
+            reason: error.into(),
+        };
+        let mut forwarder = pods
+            .portforward(&to.pod, &[to.port])
+            .await
+            .map_err(refused)?;
+        let kubelet_error = forwarder.take_error(to.port).map(FutureExt::boxed);
+        let Some(stream) = forwarder.take_stream(to.port) else {
+            return Err(ForwardError::Port {
+                port: to.port,
+                pod: to.pod.clone(),
+                message: "the port-forward stream could not be opened".to_owned(),
+            });
+        };
+        Ok(Self {
+            stream,
+            forwarder,
+            kubelet_error,
+        })
+    }
+
+    /// The kubelet's message about the port, if it sent one: usually `connection refused`. Await it after an error of
+    /// the stream; it can be taken once.
+    pub fn take_kubelet_error(&mut self) -> Option<BoxFuture<'static, Option<String>>> {
+        self.kubelet_error.take()
+    }
+}
+
+impl Drop for ForwardStream {
+    fn drop(&mut self) {
+        self.forwarder.abort();
+    }
+}
+
+impl AsyncRead for ForwardStream {
+    fn poll_read(
+        mut self: Pin<&mut Self>,
+        context: &mut Context<'_>,
+        buffer: &mut ReadBuf<'_>,
+    ) -> Poll<io::Result<()>> {
+        Pin::new(&mut self.stream).poll_read(context, buffer)
+    }
+}
+
+impl AsyncWrite for ForwardStream {
+    fn poll_write(
+        mut self: Pin<&mut Self>,
+        context: &mut Context<'_>,
+        bytes: &[u8],
+    ) -> Poll<io::Result<usize>> {
+        Pin::new(&mut self.stream).poll_write(context, bytes)
+    }
+
+    fn poll_flush(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<io::Result<()>> {
+        Pin::new(&mut self.stream).poll_flush(context)
+    }
+
+    fn poll_shutdown(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<io::Result<()>> {
+        Pin::new(&mut self.stream).poll_shutdown(context)
+    }
+}

@@ -1,0 +1,87 @@
+//! Reads and writes Kubernetes: connection, state, apply, prune, logs, watch.
+//!
+//! Only this layer talks to an API server, and (but for streams) only through [`request`], which retries, limits and
+//! names every request. It prints nothing: callers follow what happens through [`apply::Hooks`] and
+//! [`watch::Progress`].
+
+pub mod addresses;
+pub mod apply;
+pub mod attach;
+pub mod capacity;
+pub mod changes;
+pub mod clusters;
+pub mod compare;
+pub mod connect;
+pub mod copy;
+pub mod delete;
+pub mod difference;
+pub mod error;
+pub mod events;
+pub mod exec;
+pub mod forward;
+mod git_head;
+mod head_object;
+mod heads;
+mod home_reference_object;
+mod home_references;
+mod kubeconfig;
+pub mod labels;
+pub mod live;
+pub mod logs;
+pub mod lost_record;
+pub mod object_api;
+mod parts;
+mod pod_security;
+pub mod predecessor;
+pub mod preflight;
+pub mod prune;
+mod quota;
+pub mod readiness;
+pub mod reasons;
+mod record_manifests;
+pub mod request;
+mod request_log;
+pub mod rights;
+mod rollout;
+pub mod silence;
+pub mod snapshots;
+pub mod status;
+pub mod stop_order;
+pub mod store;
+mod tar;
+mod tar_process;
+mod transport;
+mod vault_object;
+pub mod vaults;
+pub mod volume_pod;
+pub mod volume_stream;
+pub mod wait;
+pub mod watch;
+
+pub use clusters::Clusters;
+pub use connect::{ConnectFlags, Connection, namespace_of};
+pub use error::ClusterError;
+pub use heads::{
+    OtherNamespace, OtherNamespaces, Records, find_other_namespaces, heads, list_other_namespaces,
+    records,
+};
+pub use home_references::{KindsByNamespace, home_of};
+pub use record_manifests::record_manifests;
+pub use store::ClusterStore;
+
+/// A vault as the Secret that `create` would write: for manifests that are rendered without a cluster.
+pub fn vault_manifest(
+    chain: &str,
+    namespace: &str,
+    name: &str,
+    vault: &chain_model::state::Vault,
+) -> Result<serde_json::Value, chain_model::state::StoreError> {
+    vault_object::to_object(chain, namespace, name, vault)
+}
+
+/// The vault in such a Secret, as a backup has it.
+pub fn vault_from_manifest(
+    object: &serde_json::Value,
+) -> Result<chain_model::state::Vault, chain_model::state::StoreError> {
+    vault_object::from_object(object)
+}

@@ -1,0 +1,388 @@
+//! Reads one log in a task: connects, splits lines, drops those that were read before, counts bytes, and sends the rest
+//! as events.
+//!
+//! [`super::follow`] continues it over restarts and replaced pods. This module reads one connection, and a log that is
+//! not followed.
+
+use std::time::Duration;
+
+use futures::io::AsyncBufRead;
+use jiff::Timestamp;
+use k8s_openapi::api::apps::v1::StatefulSet;
+use k8s_openapi::api::core::v1::Pod;
+use kube::Api;
+use kube::api::LogParams;
+use tokio::sync::mpsc;
+use tokio::time::{Instant, timeout};
+
+use super::backoff::{Backoff, LogTiming};
+use super::container_view::{ContainerView, Run};
+use super::error::{LogError, is_transient};
+use super::line::{Lines, LogLine, Read};
+use super::resume::{Decision, Resume};
+use super::{Gap, LogEvent, LogOptions, LogTarget, Since};
+
+/// Why a task ends.
+pub(super) enum StopReason {
+    /// The log has ended, or its limit is reached.
+    Finished,
+    /// The receiver of the events was dropped.
+    ReaderGone,
+    /// An error.
+    Failed(LogError),
+}
+
+/// How a connection ended.
+pub(super) enum ConnectionEnd {
+    /// Without an error; with a last line that has no newline yet.
+    Clean(Option<LogLine>),
+    /// It broke.
+    Broken(std::io::Error),
+    /// Nothing came for [`LogTiming::silence`].
+    Silent,
+    /// The container was restarted before this connection was opened, so it shows the log of another run than expected.
+    Stale,
+}
+
+/// An error ends the task.
+pub(super) type TailResult<T = ()> = Result<T, StopReason>;
+
+/// The task that reads one log.
+pub(super) struct Tail {
+    pub target: LogTarget,
+    pub options: LogOptions,
+    pub timing: LogTiming,
+    pub pods: Api<Pod>,
+    pub sets: Api<StatefulSet>,
+    pub resume: Resume,
+    pub backoff: Backoff,
+    /// The run of the container that `resume` remembers lines of.
+    pub run: Option<Run>,
+    /// A last line without a newline: printed once it is certain that the rest will not come.
+    pub partial_line: Option<LogLine>,
+    events: mpsc::Sender<LogEvent>,
+    started_at: Instant,
+    bytes_left: Option<u64>,
+    last_note: Option<String>,
+}
+
+impl Tail {
+    pub fn new(
+        client: &kube::Client,
+        target: LogTarget,
+        options: LogOptions,
+        timing: LogTiming,
+        events: mpsc::Sender<LogEvent>,
+    ) -> Self {
+        Self {
+            pods: Api::namespaced(client.clone(), &target.namespace),
+            sets: Api::namespaced(client.clone(), &target.namespace),
+            resume: Resume::new(),
+            backoff: Backoff::new(timing),
+            run: None,
+            partial_line: None,
+            events,
+            started_at: Instant::now(),
+            bytes_left: options.limit_bytes,
+            last_note: None,
+            target,
+            options,
+            timing,
+        }
+    }
+
+    /// Reads or follows the log; the last event is the end.
+    pub async fn run(mut self) {
+        let ended = if self.options.follow && !self.options.previous {
+            self.follow().await
+        } else {
+            self.read_once().await
+        };
+        let error = match ended {
+            Ok(()) | Err(StopReason::Finished) => None,
+            Err(StopReason::ReaderGone) => return,
+            Err(StopReason::Failed(error)) => Some(error),
+        };
+        let _ = self.events.send(LogEvent::End(error)).await;
+    }
+
+    /// Reads a log that is not followed to its end, over broken connections.
+    async fn read_once(&mut self) -> TailResult {
+        let mut before: Option<Run> = None;
+        loop {
+            let view = match self.read_pod().await {
+                Ok(Some(view)) => view,
+                Ok(None) => return Err(self.pod_not_found()),
+                Err(error) => {
+                    self.retry_or_fail(error).await?;
+                    continue;
+                }
+            };
+            self.check_container(&view)?;
+            if let (Some(before), Some(now)) = (&before, &view.run)
+                && !now.is_same(before)
+            {
+                return Err(StopReason::Failed(LogError::Replaced {
+                    target: self.target.name(),
+                }));
+            }
+            before = view.run.or(before);
+            let since = self.resume.reconnect();
+            let parameters = self.parameters(since, false, self.options.previous);
+            match self.open(&parameters).await {
+                Ok(log) => match self.read_connection(log, None).await? {
+                    ConnectionEnd::Clean(last) => {
+                        if let Some(last) = last {
+                            self.accept_line(last).await?;
+                        }
+                        return Ok(());
+                    }
+                    ConnectionEnd::Broken(error) => {
+                        self.retry_or_fail(kube::Error::ReadEvents(error)).await?;
+                    }
+                    ConnectionEnd::Silent | ConnectionEnd::Stale => {}
+                },
+                Err(error) => self.retry_or_fail(error).await?,
+            }
+        }
+    }
+
+    /// The parameters of the request. `since` is the time to resume from; without one the user's `--since` and `--tail`
+    /// apply.
+    pub fn parameters(&self, since: Option<Timestamp>, follow: bool, previous: bool) -> LogParams {
+        let mut parameters = LogParams {
+            container: Some(self.target.container.clone()),
+            follow,
+            previous,
+            timestamps: true,
+            since_time: since,
+            ..LogParams::default()
+        };
+        if since.is_none() && self.resume.last().is_none() {
+            parameters.tail_lines = self
+                .options
+                .tail
+                .map(|lines| i64::try_from(lines).unwrap_or(i64::MAX));
+            match self.options.since {
+                // The window does not slide while connecting takes its time.
+                Some(Since::Ago(ago)) => {
+                    let seconds = ago
+                        .saturating_add(self.started_at.elapsed())
+                        .as_secs_f64()
+                        .ceil()
+                        .max(1.0);
+                    #[allow(clippy::cast_possible_truncation, reason = "saturates, and is whole")]
+                    let seconds = seconds as i64;
+                    parameters.since_seconds = Some(seconds);
+                }
+                Some(Since::At(time)) => parameters.since_time = Some(time),
+                None => {}
+            }
+        }
+        parameters
+    }
+
+    /// Connects to the log, within [`LogTiming::answer`].
+    pub async fn open(
+        &self,
+        parameters: &LogParams,
+    ) -> Result<impl AsyncBufRead + use<>, kube::Error> {
+        let opening = self.pods.log_stream(&self.target.pod, parameters);
+        timeout(self.timing.answer, opening)
+            .await
+            .map_err(timed_out)?
+            .map(Box::pin)
+    }
+
+    /// Reads the pod; `None` if it does not exist.
+    pub async fn read_pod(&self) -> Result<Option<ContainerView>, kube::Error> {
+        let pod = timeout(self.timing.answer, self.pods.get_opt(&self.target.pod)).await;
+        let pod = pod.map_err(timed_out)??;
+        Ok(pod.map(|pod| ContainerView::of(&pod, &self.target.container)))
+    }
+
+    pub fn check_container(&self, view: &ContainerView) -> TailResult {
+        if view.containers.contains(&self.target.container) {
+            return Ok(());
+        }
+        Err(StopReason::Failed(LogError::NoContainer {
+            pod: self.target.pod.clone(),
+            container: self.target.container.clone(),
+            known: view.containers.clone(),
+        }))
+    }
+
+    pub fn pod_not_found(&self) -> StopReason {
+        StopReason::Failed(LogError::NoPod {
+            namespace: self.target.namespace.clone(),
+            pod: self.target.pod.clone(),
+        })
+    }
+
+    /// Reads one connection. With `expected`, the pod is read once more before the first new line is accepted: if the
+    /// container was restarted in the meantime, this is the log of another run.
+    pub async fn read_connection(
+        &mut self,
+        log: impl AsyncBufRead + Unpin,
+        expected: Option<&Run>,
+    ) -> TailResult<ConnectionEnd> {
+        let mut lines = Lines::new(log);
+        let mut checked = expected.is_none();
+        let mut checked_gap = expected.is_none();
+        let events = self.events.clone();
+        loop {
+            let read = tokio::select! {
+                read = lines.next() => read,
+                () = events.closed() => return Err(StopReason::ReaderGone),
+                () = tokio::time::sleep(self.timing.silence) => return Ok(ConnectionEnd::Silent),
+            };
+            let line = match read {
+                Ok(Read::Line(line)) => line,
+                Ok(Read::End(last)) => return Ok(ConnectionEnd::Clean(last)),
+                Err(error) => return Ok(ConnectionEnd::Broken(error)),
+            };
+            self.backoff.clear();
+            let decision = line.stamp.map(|stamp| self.resume.peek(stamp, line.text()));
+            if decision != Some(Decision::Skip) && !checked {
+                checked = true;
+                if self.run_has_changed(expected).await {
+                    return Ok(ConnectionEnd::Stale);
+                }
+            }
+            if decision == Some(Decision::EmitAfterGap) && !checked_gap {
+                // The pod's status lags behind the kubelet: wait before reporting a gap.
+                checked_gap = true;
+                self.pause(self.timing.poll_interval).await?;
+                if self.run_has_changed(expected).await {
+                    return Ok(ConnectionEnd::Stale);
+                }
+            }
+            self.accept_line(line).await?;
+        }
+    }
+
+    async fn run_has_changed(&self, expected: Option<&Run>) -> bool {
+        let Some(expected) = expected else {
+            return false;
+        };
+        match self.read_pod().await {
+            Ok(Some(view)) => view.run.is_none_or(|run| !run.is_same(expected)),
+            Ok(None) => true,
+            // It is not known; [`Resume`] still keeps lines from being repeated.
+            Err(_) => false,
+        }
+    }
+
+    /// Sends a line, if it is new.
+    pub async fn accept_line(&mut self, line: LogLine) -> TailResult {
+        let Some(stamp) = line.stamp else {
+            if line.is_kubelet_message() {
+                let text = String::from_utf8_lossy(line.text()).into_owned();
+                return self.note_once(format!("the kubelet reports: {text}")).await;
+            }
+            return self.emit(line).await;
+        };
+        let before = self.resume.last();
+        match self.resume.feed(stamp, line.text()) {
+            Decision::Skip => return Ok(()),
+            Decision::Emit => {}
+            Decision::EmitAfterGap => {
+                let reason = "the log was rotated or truncated".to_owned();
+                self.gap(reason, before, Some(stamp)).await?;
+            }
+        }
+        if self
+            .partial_line
+            .as_ref()
+            .is_some_and(|partial_line| partial_line.stamp == Some(stamp))
+        {
+            self.partial_line = None;
+        }
+        self.emit(line).await
+    }
+
+    /// Prints the part of a line whose rest will not come.
+    pub async fn emit_partial_line(&mut self) -> TailResult {
+        match self.partial_line.take() {
+            Some(line) => self.accept_line(line).await,
+            None => Ok(()),
+        }
+    }
+
+    async fn emit(&mut self, mut line: LogLine) -> TailResult {
+        self.last_note = None;
+        if let Some(left) = &mut self.bytes_left {
+            *left -= line.limit(*left, self.options.timestamps);
+        }
+        self.send(LogEvent::Line(line)).await?;
+        if self.bytes_left == Some(0) {
+            Err(StopReason::Finished)
+        } else {
+            Ok(())
+        }
+    }
+
+    pub async fn gap(
+        &mut self,
+        reason: String,
+        from: Option<Timestamp>,
+        to: Option<Timestamp>,
+    ) -> TailResult {
+        self.send(LogEvent::Gap(Gap { reason, from, to })).await
+    }
+
+    /// Sends a note for stderr, unless it is the same as the last one and no line came since.
+    pub async fn note_once(&mut self, text: String) -> TailResult {
+        if self.last_note.as_ref() == Some(&text) {
+            return Ok(());
+        }
+        self.last_note = Some(text.clone());
+        self.send(LogEvent::Note(text)).await
+    }
+
+    async fn send(&mut self, event: LogEvent) -> TailResult {
+        self.events
+            .send(event)
+            .await
+            .map_err(|_| StopReason::ReaderGone)
+    }
+
+    /// Sleeps, unless the receiver of the events was dropped.
+    pub async fn pause(&self, time: Duration) -> TailResult {
+        tokio::select! {
+            () = tokio::time::sleep(time) => Ok(()),
+            () = self.events.closed() => Err(StopReason::ReaderGone),
+        }
+    }
+
+    /// Waits after an error for which a retry may help; fails on others, and after [`LogTiming::give_up`].
+    pub async fn retry_or_fail(&mut self, error: kube::Error) -> TailResult {
+        let target = self.target.name();
+        let may_retry = is_transient(&error);
+        let reason = crate::error::ClientError::from(error);
+        if !may_retry {
+            return Err(StopReason::Failed(LogError::Refused { target, reason }));
+        }
+        match self.backoff.next() {
+            Ok(wait) => {
+                if self.backoff.failures() == 4 {
+                    self.note_once(format!("connection failed ({reason}); retrying"))
+                        .await?;
+                }
+                self.pause(wait).await
+            }
+            Err(after) => Err(StopReason::Failed(LogError::Lost {
+                target,
+                after,
+                source: reason,
+            })),
+        }
+    }
+}
+
+fn timed_out(_: tokio::time::error::Elapsed) -> kube::Error {
+    kube::Error::ReadEvents(std::io::Error::new(
+        std::io::ErrorKind::TimedOut,
+        "the API server is not responding",
+    ))
+}

@@ -1,0 +1,331 @@
+//! Checks the fixed node ports of a chain: whether they are in the cluster's range, unique, and free.
+//!
+//! The list of Services shows which ports are in use. If the user may not list those of all namespaces, the server is
+//! asked for all ports. It is always asked for the first and the last one, since only it knows its range.
+
+mod fixed;
+mod free;
+mod probe;
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::ops::RangeInclusive;
+
+use futures::future::try_join;
+use serde_json::Value;
+
+use self::fixed::{FixedNodePort, ServiceKey, fixed, service_key};
+use self::probe::{PortAnswer, probe_node_ports};
+use super::{Finding, NamespaceState};
+use crate::apply::ApplyPlan;
+use crate::connect::Connection;
+use crate::error::ClusterError;
+use crate::labels::{CHAIN, label};
+use crate::object_api::{ApiKind, identify};
+use crate::request::ListQuery;
+use chain_model::node_ports::{is_service, ports_of};
+
+pub use chain_model::node_ports::fixed_node_ports;
+pub use free::{NodePortBlock, find_free_node_ports};
+
+/// The default node port range of Kubernetes.
+const NODE_PORTS: RangeInclusive<u16> = 30_000..=32_767;
+
+/// The Services that the user may list.
+#[derive(Debug, Default)]
+struct ListedServices {
+    services: Vec<Value>,
+    /// Whether they are those of all namespaces.
+    all_namespaces: bool,
+}
+
+impl ListedServices {
+    /// All node ports in use.
+    fn ports(&self) -> impl Iterator<Item = u16> {
+        self.services.iter().flat_map(ports_of).map(|it| it.0)
+    }
+}
+
+/// Lists all Services of the cluster, or if that is not allowed, those of these namespaces.
+async fn list_services(
+    connection: &Connection,
+    namespaces: &BTreeSet<String>,
+) -> Result<ListedServices, ClusterError> {
+    let Some(kind) = ApiKind::known("", "Service") else {
+        return Ok(ListedServices::default());
+    };
+    let query = ListQuery::default();
+    match connection.list(&kind, "", query).await {
+        Err(error) if error.is_forbidden() => {}
+        all => {
+            return Ok(ListedServices {
+                services: all?,
+                all_namespaces: true,
+            });
+        }
+    }
+    let mut seen = ListedServices::default();
+    for namespace in namespaces {
+        match connection.list(&kind, namespace, query).await {
+            Ok(items) => seen.services.extend(items),
+            Err(error) if error.is_forbidden() || error.is_not_found() => {}
+            Err(error) => return Err(error),
+        }
+    }
+    Ok(seen)
+}
+
+/// The smallest and the largest port.
+fn first_and_last(ports: impl Iterator<Item = u16>) -> BTreeSet<u16> {
+    let all: BTreeSet<u16> = ports.collect();
+    all.first().into_iter().chain(all.last()).copied().collect()
+}
+
+pub(super) async fn check_node_ports(
+    connection: &Connection,
+    plan: &ApplyPlan<'_>,
+    states: &BTreeMap<String, NamespaceState>,
+) -> Result<Vec<Finding>, ClusterError> {
+    let fixed = fixed(plan.objects, &connection.namespace)?;
+    if fixed.is_empty() {
+        return Ok(Vec::new());
+    }
+    // A namespace that exists, for the request.
+    let there = |(name, state): (&String, &NamespaceState)| {
+        (*state != NamespaceState::Missing).then(|| name.clone())
+    };
+    let place = states.iter().find_map(there);
+    let place = place.as_deref().unwrap_or(&connection.namespace);
+    let namespaces = fixed.iter().map(|it| it.place.0.clone()).collect();
+    let listed = list_services(connection, &namespaces);
+    let ports = || fixed.iter().map(|it| it.port);
+    // A new chain has no Services that use them already.
+    let (seen, mut answer) = if plan.options.fresh {
+        let asked = probe_node_ports(connection, place, first_and_last(ports()));
+        let (seen, answer) = try_join(listed, asked).await?;
+        (seen, Some(answer))
+    } else {
+        (listed.await?, None)
+    };
+    let mut planned = BTreeSet::new();
+    for service in plan.objects.iter().filter(|it| is_service(it)) {
+        let id = identify(service, "", &connection.namespace)?;
+        planned.insert((id.namespace, id.name));
+    }
+    let (own, others): (Vec<&Value>, Vec<&Value>) = seen
+        .services
+        .iter()
+        .partition(|it| planned.contains(&service_key(it)));
+    let held: BTreeSet<u16> = own.into_iter().flat_map(ports_of).map(|it| it.0).collect();
+    let mut findings = duplicates(&fixed);
+    let taken = taken_by_others(&fixed, &others, plan.cluster);
+    if taken.is_empty() {
+        let new = ports().filter(|port| !held.contains(port));
+        let known = matches!(&answer, Some(PortAnswer::Range(_)));
+        if !seen.all_namespaces && !known {
+            answer = Some(probe_node_ports(connection, place, new.collect::<BTreeSet<_>>()).await?);
+        } else if answer.is_none() {
+            answer = Some(probe_node_ports(connection, place, first_and_last(new)).await?);
+        }
+        findings.extend(server_finding(&fixed, &held, answer.as_ref(), plan.cluster));
+    }
+    findings.extend(taken);
+    Ok(findings)
+}
+
+/// Ports that the plan gives to two of its Services. The server counts numbers, whatever the protocol; one Service may have
+/// a number for both.
+fn duplicates(fixed: &[FixedNodePort]) -> Vec<Finding> {
+    let mut seen: BTreeMap<u16, &FixedNodePort> = BTreeMap::new();
+    let mut findings = Vec::new();
+    for one in fixed {
+        let Some(other) = seen.insert(one.port, one) else {
+            continue;
+        };
+        if other.place != one.place || other.protocol == one.protocol {
+            let FixedNodePort { what, path, .. } = one;
+            findings.push(Finding::error(
+                format!(
+                    "{what}: {path} is {}/{}, which {} also uses",
+                    one.port, one.protocol, other.what
+                ),
+                None,
+            ));
+        }
+    }
+    findings
+}
+
+fn claim(cluster: &str, port: u16) -> String {
+    format!("nodeport/{cluster}/{port}")
+}
+
+/// `, and so are N more ports`, for ports with the same fault.
+fn and_more(count: usize) -> String {
+    match count {
+        0 => String::new(),
+        1 => " (and 1 more port)".to_owned(),
+        more => format!(" (and {more} more ports)"),
+    }
+}
+
+/// Ports that are used by Services outside the plan: one finding for each other chain, or for each Service that belongs
+/// to no chain.
+fn taken_by_others(fixed: &[FixedNodePort], others: &[&Value], cluster: &str) -> Vec<Finding> {
+    let wanted: BTreeMap<u16, &FixedNodePort> = fixed.iter().map(|it| (it.port, it)).collect();
+    let mut by_owner: BTreeMap<ServiceKey, Vec<(&FixedNodePort, ServiceKey)>> = BTreeMap::new();
+    for service in others {
+        let (namespace, name) = service_key(service);
+        let chain = label(service, CHAIN);
+        let owner = if chain.is_empty() {
+            name.as_str()
+        } else {
+            chain
+        };
+        for (port, ..) in ports_of(service) {
+            if let Some(one) = wanted.get(&port) {
+                let of_owner = by_owner.entry((namespace.clone(), owner.to_owned()));
+                of_owner
+                    .or_default()
+                    .push((*one, (name.clone(), chain.to_owned())));
+            }
+        }
+    }
+    let findings = by_owner
+        .into_iter()
+        .filter_map(|((namespace, _), mut ports)| {
+            ports.sort_by_key(|(one, _)| one.port);
+            let ((one, (name, chain)), more) = ports.split_first()?;
+            let of = match chain.as_str() {
+                "" => String::new(),
+                chain => format!(" of chain {chain:?}"),
+            };
+            let message = format!(
+                "{}: node port {}/{} is taken by service {name:?} in namespace {namespace:?}{of}{}",
+                one.what,
+                one.port,
+                one.protocol,
+                and_more(more.len())
+            );
+            Some(Finding::taken(claim(cluster, one.port), message))
+        });
+    findings.collect()
+}
+
+/// The finding for the server's answer. `held` are the ports that the chain's own Services use already.
+fn server_finding(
+    fixed: &[FixedNodePort],
+    held: &BTreeSet<u16>,
+    answer: Option<&PortAnswer>,
+    cluster: &str,
+) -> Option<Finding> {
+    let mut new = fixed.iter().filter(|it| !held.contains(&it.port));
+    let (one, message) = match answer? {
+        PortAnswer::Free => return None,
+        PortAnswer::Taken(port) => {
+            let one = new.find(|it| it.port == *port)?;
+            let message = format!(
+                "{}: node port {port}/{} is taken by a service that you cannot list or that is being created",
+                one.what, one.protocol
+            );
+            (one, message)
+        }
+        PortAnswer::Range(range) => {
+            let outside: Vec<&FixedNodePort> = new.filter(|it| !range.contains(&it.port)).collect();
+            let (one, more) = outside.split_first()?;
+            let message = format!(
+                "{}: {} is {}, outside the cluster's node port range {}-{}{}",
+                one.what,
+                one.path,
+                one.port,
+                range.start(),
+                range.end(),
+                and_more(more.len())
+            );
+            (*one, message)
+        }
+    };
+    Some(Finding::taken(claim(cluster, one.port), message))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use serde_json::json;
+
+    fn service(name: &str, port: i64, protocol: &str) -> Value {
+        json!({"apiVersion": "v1", "kind": "Service", "metadata": {"name": name, "namespace": "n"},
+               "spec": {"ports": [{"port": 1, "nodePort": port, "protocol": protocol}]}})
+    }
+
+    fn texts(findings: &[Finding]) -> Vec<String> {
+        findings.iter().map(ToString::to_string).collect()
+    }
+
+    #[test]
+    fn a_number_is_given_once_whatever_its_protocol() {
+        let objects = [
+            service("a", 30_004, "TCP"),
+            service("b", 30_004, "UDP"),
+            service("c", 30_005, "TCP"),
+        ];
+        let wanted = fixed(&objects, "n").unwrap();
+        assert_eq!(
+            texts(&duplicates(&wanted)),
+            ["service/b: .spec.ports[0].nodePort is 30004/UDP, which service/a also uses"]
+        );
+        let both = json!({"apiVersion": "v1", "kind": "Service", "metadata": {"name": "d"}, "spec": {"ports": [
+            {"port": 1, "nodePort": 30_006, "protocol": "TCP"}, {"port": 1, "nodePort": 30_006, "protocol": "UDP"}]}});
+        assert_eq!(duplicates(&fixed([&both], "n").unwrap()), []);
+        let other = service("x", 30_005, "UDP");
+        assert_eq!(
+            texts(&taken_by_others(&wanted, &[&other], "")),
+            ["service/c: node port 30005/TCP is taken by service \"x\" in namespace \"n\""]
+        );
+    }
+
+    #[test]
+    fn what_one_chain_has_is_told_once() {
+        let wanted = fixed(
+            &[service("a", 30_004, "TCP"), service("b", 30_009, "TCP")],
+            "n",
+        )
+        .unwrap();
+        let mut others = [service("y", 30_009, "TCP"), service("x", 30_004, "TCP")];
+        for other in &mut others {
+            other["metadata"]["labels"] = json!({"chain.dev/chain": "old"});
+        }
+        let found = taken_by_others(&wanted, &[&others[0], &others[1]], "west");
+        assert_eq!(
+            texts(&found),
+            [
+                "service/a: node port 30004/TCP is taken by service \"x\" in namespace \"n\" of chain \"old\" (and 1 more port)"
+            ]
+        );
+        assert_eq!(found[0].claim.as_deref(), Some("nodeport/west/30004"));
+    }
+
+    #[test]
+    fn the_servers_answer_is_about_ports_that_are_new() {
+        let wanted = fixed(
+            &[service("a", 30_004, "TCP"), service("b", 35_009, "TCP")],
+            "n",
+        )
+        .unwrap();
+        let told = |held: &[u16], answer: PortAnswer| {
+            let held = held.iter().copied().collect();
+            server_finding(&wanted, &held, Some(&answer), "").map(|it| it.message)
+        };
+        assert_eq!(told(&[], PortAnswer::Free), None);
+        assert_eq!(told(&[30_004], PortAnswer::Taken(30_004)), None);
+        assert!(
+            told(&[], PortAnswer::Taken(30_004))
+                .unwrap()
+                .contains("30004/TCP is taken")
+        );
+        let outside = "service/b: .spec.ports[0].nodePort is 35009, outside the cluster's node port range 30000-32767";
+        assert_eq!(
+            told(&[], PortAnswer::Range(30_000..=32_767)).unwrap(),
+            outside
+        );
+    }
+}

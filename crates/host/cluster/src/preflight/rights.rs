@@ -1,0 +1,155 @@
+//! The rights that applying a chain needs, and those that its user lacks.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use super::{ClaimChecks, Finding};
+use crate::connect::Connection;
+use crate::error::ClusterError;
+use crate::object_api::ApiKind;
+use crate::rights::{Right, Rights, role_yaml};
+
+/// The rights that applying these kinds needs in a namespace.
+pub fn needed_rights(checks: &ClaimChecks<'_>) -> BTreeSet<Right> {
+    let mut needed: BTreeSet<Right> = BTreeSet::new();
+    needed.extend(Right::each(
+        "",
+        "configmaps",
+        &["get", "list", "create", "update", "delete"],
+    ));
+    needed.extend(Right::each("", "pods", &["list", "watch"]));
+    needed.extend(Right::each("", "events", &["list"]));
+    if checks.makes_vaults {
+        needed.extend(Right::each("", "secrets", &["get", "create"]));
+    }
+    for (group, kind) in checks.kinds {
+        let Some(kind) = ApiKind::known(group, kind).filter(|kind| kind.namespaced) else {
+            continue;
+        };
+        // Applying an object that is not there needs `create` too.
+        needed.extend(Right::each(
+            &kind.group,
+            &kind.plural,
+            &["get", "list", "create", "patch"],
+        ));
+        if kind.kind != "PersistentVolumeClaim" {
+            needed.extend(Right::each(&kind.group, &kind.plural, &["delete"]));
+        }
+        if kind.group == "apps" {
+            needed.extend(Right::each(&kind.group, &kind.plural, &["watch"]));
+        }
+    }
+    needed
+}
+
+pub(super) async fn check_rights(
+    connection: &Connection,
+    checks: &ClaimChecks<'_>,
+    namespace: &str,
+) -> Result<Option<Finding>, ClusterError> {
+    let rights = connection.rights(namespace).await?;
+    Ok(rights_finding(&rights, checks, namespace))
+}
+
+/// The finding for rights that a user lacks.
+fn rights_finding(rights: &Rights, checks: &ClaimChecks<'_>, namespace: &str) -> Option<Finding> {
+    let needed = needed_rights(checks);
+    let missing = rights.missing(&needed);
+    let out_of_reach = rights.missing(checks.plugin_rights);
+    if missing.is_empty() && out_of_reach.is_empty() {
+        return None;
+    }
+    // Pods are tried by a dry run, see `preflight::pods`, which needs this right. Without it that check is skipped.
+    let tries = Right::each("", "pods", &["create"]);
+    let wanted = needed
+        .iter()
+        .chain(checks.plugin_rights)
+        .cloned()
+        .chain(tries);
+    let hint = format!(
+        "ask an administrator for this Role and a RoleBinding to it:\n{}",
+        role_yaml("kubectl-chain", namespace, wanted)
+    );
+    if missing.is_empty() {
+        let message = format!(
+            "missing permissions in namespace {namespace:?}: {}; plugins need them to reach pods, so plugin operations may fail",
+            join_rights(&out_of_reach)
+        );
+        return Some(Finding::warning(message, hint));
+    }
+    let message = format!(
+        "missing permissions in namespace {namespace:?}: {}",
+        join_rights(&missing)
+    );
+    Some(if rights.incomplete {
+        Finding::warning(
+            format!("possibly {message} (the API server cannot list all permissions)"),
+            hint,
+        )
+    } else {
+        Finding::error(message, hint)
+    })
+}
+
+/// `get/list configmaps, patch statefulsets.apps`.
+fn join_rights(rights: &BTreeSet<Right>) -> String {
+    let mut by_resource: BTreeMap<String, Vec<&str>> = BTreeMap::new();
+    for right in rights {
+        let resource = if right.group.is_empty() {
+            right.resource.clone()
+        } else {
+            format!("{}.{}", right.resource, right.group)
+        };
+        by_resource.entry(resource).or_default().push(&right.verb);
+    }
+    let list: Vec<String> = by_resource
+        .iter()
+        .map(|(resource, verbs)| format!("{} {resource}", verbs.join("/")))
+        .collect();
+    list.join(", ")
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::preflight::Severity;
+    use serde_json::json;
+
+    #[test]
+    fn what_plugins_lack_in_pods_is_a_warning_only() {
+        let (namespaces, kinds) = (BTreeSet::from(["n".to_owned()]), BTreeSet::new());
+        let checks = ClaimChecks {
+            chain: "c",
+            uid: "",
+            namespaces: &namespaces,
+            kinds: &kinds,
+            claims: &[],
+            makes_vaults: false,
+            plugin_rights: &BTreeSet::from_iter(Right::each("", "pods/portforward", &["create"])),
+        };
+        let rights = |more: &str| {
+            let rule = |resources: &[&str], verbs: &[&str]| json!({"apiGroups": [""], "resources": resources, "verbs": verbs});
+            let rules = [
+                rule(&["configmaps"], &["*"]),
+                rule(&["pods"], &["list", "watch"]),
+                rule(&["events"], &["list"]),
+                rule(&[more], &["create"]),
+            ];
+            Rights::from_review(&json!({"status": {"resourceRules": rules, "incomplete": false}}))
+        };
+        assert_eq!(
+            rights_finding(&rights("pods/portforward"), &checks, "n"),
+            None
+        );
+        let found = rights_finding(&rights("pods/eviction"), &checks, "n").unwrap();
+        assert_eq!(found.severity, Severity::Warning);
+        assert!(found.message.contains("create pods/portforward"), "{found}");
+        let role = found.hint.unwrap();
+        assert!(
+            role.contains("pods/portforward") && role.contains("configmaps"),
+            "{role}"
+        );
+        // What is needed in any case ends it.
+        let found = rights_finding(&Rights::default(), &checks, "n").unwrap();
+        assert_eq!(found.severity, Severity::Error);
+    }
+}

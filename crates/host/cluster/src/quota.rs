@@ -1,0 +1,327 @@
+//! Checks whether what the plan adds fits into the namespace's `ResourceQuotas`.
+//!
+//! A `StatefulSet` over quota is accepted and never gets its pod, and a dry run counts each object alone; so the sum of
+//! what is new is compared with what is left. Existing objects are in the quota's own count. Resources that containers
+//! do not set are taken from the dry run of their pods, in which a `LimitRange` may have set defaults.
+
+use std::collections::BTreeMap;
+
+use serde_json::Value;
+
+use super::apply::Samples;
+use super::connect::Connection;
+use super::error::ClusterError;
+use super::object_api::{ApiKind, split_api_version};
+use super::preflight::Finding;
+use super::request::ListQuery;
+use chain_model::state::ObjectId;
+
+/// Amounts by the names that quotas use, e.g. `requests.cpu`; CPU in cores, memory and storage in bytes.
+pub(super) type Amounts = BTreeMap<String, f64>;
+
+/// The quotas of a namespace; none where they may not be seen.
+pub(super) async fn quotas(
+    connection: &Connection,
+    namespace: &str,
+) -> Result<Vec<Value>, ClusterError> {
+    let Some(kind) = ApiKind::known("", "ResourceQuota") else {
+        return Ok(Vec::new());
+    };
+    match connection
+        .list(&kind, namespace, ListQuery::default())
+        .await
+    {
+        Err(error) if error.is_forbidden() || error.is_not_found() => Ok(Vec::new()),
+        quotas => quotas,
+    }
+}
+
+/// Compares what a plan adds to a namespace with what its quotas leave. `objects` are those of the plan in this
+/// namespace.
+pub(super) fn check(
+    namespace: &str,
+    quotas: &[Value],
+    objects: &[(ObjectId, &Value)],
+    samples: &Samples,
+) -> Vec<Finding> {
+    if quotas.is_empty() {
+        return Vec::new();
+    }
+    let pods: BTreeMap<&ObjectId, &Value> = samples
+        .pods
+        .iter()
+        .filter_map(|sample| Some((&sample.workloads, sample.result.as_ref().ok()?.get("spec")?)))
+        .flat_map(|(workloads, spec)| workloads.iter().map(move |id| (id, spec)))
+        .collect();
+    let class = default_class(objects, samples);
+    let mut added = PlannedUsage::default();
+    for (id, object) in objects {
+        if samples.new_objects.contains(id) {
+            added.object(object, class);
+        }
+        if samples.new_workloads.contains(id) {
+            let template = object.pointer("/spec/template/spec");
+            let spec = pods.get(id).copied().or(template);
+            added.pods(object, spec.unwrap_or(&Value::Null));
+        }
+    }
+    quotas
+        .iter()
+        .flat_map(|quota| exceeded(namespace, quota, &added.0))
+        .collect()
+}
+
+/// The default `StorageClass`, as the server filled it in for a claim of the dry run that names none.
+fn default_class<'a>(objects: &[(ObjectId, &Value)], samples: &'a Samples) -> Option<&'a str> {
+    samples.objects.iter().find_map(|preview| {
+        let (_, own) = objects.iter().find(|(id, _)| *id == preview.id)?;
+        let claim = preview.id.kind == "PersistentVolumeClaim" && class_of(own).is_none();
+        class_of(preview.result.as_ref().ok()?).filter(|_| claim)
+    })
+}
+
+fn class_of(claim: &Value) -> Option<&str> {
+    claim.pointer("/spec/storageClassName")?.as_str()
+}
+
+/// The amounts that a plan adds.
+#[derive(Default)]
+struct PlannedUsage(Amounts);
+
+impl PlannedUsage {
+    fn count(&mut self, name: impl Into<String>, amount: f64) {
+        *self.0.entry(name.into()).or_default() += amount;
+    }
+
+    /// An object that is new, without its pods.
+    fn object(&mut self, object: &Value, default_class: Option<&str>) {
+        let text = |key: &str| object.get(key).and_then(Value::as_str).unwrap_or_default();
+        let (group, _) = split_api_version(text("apiVersion"));
+        let kind = text("kind");
+        let Some(known) = ApiKind::known(group, kind) else {
+            return;
+        };
+        if group.is_empty() {
+            self.count(format!("count/{}", known.plural), 1.0);
+        } else {
+            self.count(format!("count/{}.{group}", known.plural), 1.0);
+        }
+        // These kinds have an older name for the same count.
+        let has_older_name = ["ConfigMap", "Secret", "Service", "PersistentVolumeClaim"];
+        if group.is_empty() && has_older_name.contains(&kind) {
+            self.count(known.plural, 1.0);
+        }
+        match kind {
+            "Service" => self.service(object),
+            "PersistentVolumeClaim" => {
+                let size = object.pointer("/spec/resources/requests/storage");
+                let size = size.and_then(quantity).unwrap_or(0.0);
+                self.count("requests.storage", size);
+                if let Some(class) = class_of(object).or(default_class) {
+                    let class = format!("{class}.storageclass.storage.k8s.io");
+                    self.count(format!("{class}/requests.storage"), size);
+                    self.count(format!("{class}/persistentvolumeclaims"), 1.0);
+                }
+            }
+            _ => {}
+        }
+    }
+
+    fn service(&mut self, service: &Value) {
+        let kind = service.pointer("/spec/type").and_then(Value::as_str);
+        if kind == Some("LoadBalancer") {
+            self.count("services.loadbalancers", 1.0);
+        }
+        if !matches!(kind, Some("NodePort" | "LoadBalancer")) {
+            return;
+        }
+        // A load balancer gets node ports unless `allocateLoadBalancerNodePorts` is false; those that it names it gets
+        // in any case.
+        let assigned = service.pointer("/spec/allocateLoadBalancerNodePorts");
+        let only_named = kind == Some("LoadBalancer") && assigned == Some(&Value::Bool(false));
+        let ports = service.pointer("/spec/ports").and_then(Value::as_array);
+        let counted = ports.into_iter().flatten().filter(|port| {
+            let named = port.get("nodePort").and_then(Value::as_u64);
+            !only_named || named.is_some_and(|port| port != 0)
+        });
+        self.count("services.nodeports", as_amount(counted.count()));
+    }
+
+    /// The pods of a workload, each with this spec.
+    fn pods(&mut self, workload: &Value, spec: &Value) {
+        let replicas = workload.pointer("/spec/replicas").and_then(Value::as_f64);
+        let replicas = replicas.unwrap_or(1.0);
+        self.count("pods", replicas);
+        self.count("count/pods", replicas);
+        for (name, amount) in pod_amounts(spec) {
+            self.count(name, amount * replicas);
+        }
+    }
+}
+
+/// Requests and limits of a pod: the sum of its containers, or its largest init container.
+pub(super) fn pod_amounts(spec: &Value) -> Amounts {
+    let mut amounts = Amounts::new();
+    for sort in ["requests", "limits"] {
+        for resource in ["cpu", "memory", "ephemeral-storage"] {
+            let of = |container: &Value| {
+                container
+                    .pointer(&format!("/resources/{sort}/{resource}"))
+                    // A limit without a request counts as the request, too.
+                    .or_else(|| container.pointer(&format!("/resources/limits/{resource}")))
+                    .and_then(quantity)
+                    .unwrap_or(0.0)
+            };
+            let list = |name: &str| {
+                spec.get(name)
+                    .and_then(Value::as_array)
+                    .into_iter()
+                    .flatten()
+            };
+            let running: f64 = list("containers").map(of).sum();
+            let starting = list("initContainers").map(of).fold(0.0, f64::max);
+            let amount = running.max(starting);
+            amounts.insert(format!("{sort}.{resource}"), amount);
+            if sort == "requests" {
+                amounts.insert(resource.to_owned(), amount);
+            }
+        }
+    }
+    amounts
+}
+
+fn exceeded(namespace: &str, quota: &Value, added: &Amounts) -> Vec<Finding> {
+    // A quota with scopes counts some pods only, and only the server knows whether ours are among them.
+    let scoped = quota
+        .pointer("/spec/scopes")
+        .and_then(Value::as_array)
+        .is_some_and(|scopes| !scopes.is_empty())
+        || quota.pointer("/spec/scopeSelector").is_some();
+    let hard = quota.pointer("/status/hard").and_then(Value::as_object);
+    let mut findings = Vec::new();
+    for (name, limit) in hard.into_iter().flatten() {
+        let (Some(limit), Some(more)) = (quantity(limit), added.get(name)) else {
+            continue;
+        };
+        let used = quota
+            .pointer("/status/used")
+            .and_then(|used| used.get(name))
+            .and_then(quantity)
+            .unwrap_or(0.0);
+        if used + more <= limit {
+            continue;
+        }
+        let message = format!(
+            "namespace {namespace:?}: quota {:?} limits {name} to {}, with {} in use, but the chain needs {} more",
+            super::labels::meta(quota, "name"),
+            show(limit),
+            show(used),
+            show(*more)
+        );
+        let hint = "ask an administrator for a larger quota, or use fewer nodes or fewer resources"
+            .to_owned();
+        findings.push(if scoped {
+            Finding::warning(message, hint)
+        } else {
+            Finding::error(message, hint)
+        });
+    }
+    findings
+}
+
+/// Whether existing pods use more than a quota allows. A pod that stops then cannot be replaced.
+pub(super) fn is_exceeded_by_pods(quota: &Value) -> bool {
+    let amount = |part: &str, name: &str| quantity(quota.get("status")?.get(part)?.get(name)?);
+    let resources = pod_amounts(&Value::Null);
+    let names = resources.keys().map(String::as_str);
+    names.chain(["pods", "count/pods"]).any(|name| {
+        let amounts = amount("used", name).zip(amount("hard", name));
+        amounts.is_some_and(|(used, hard)| used > hard)
+    })
+}
+
+fn show(amount: f64) -> String {
+    let rounded = (amount * 1000.0).round() / 1000.0;
+    format!("{rounded}")
+}
+
+#[allow(clippy::cast_precision_loss)] // Counts of ports are small.
+fn as_amount(count: usize) -> f64 {
+    count as f64
+}
+
+/// A Kubernetes quantity as a number: `500m`, `2Gi`, `1e3`, or a plain JSON number.
+pub(super) fn quantity(value: &Value) -> Option<f64> {
+    match value {
+        Value::String(text) => chain_model::spec::names::quantity(text.trim()),
+        _ => value.as_f64(),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use serde_json::json;
+
+    #[test]
+    fn quantities_are_read_as_kubernetes_writes_them() {
+        let close =
+            |text: &str, wanted: f64| (quantity(&json!(text)).unwrap() - wanted).abs() < 1e-9;
+        assert!(close("500m", 0.5));
+        assert!(close("2Gi", 2_147_483_648.0));
+        assert!(close("1e3", 1000.0));
+        assert!(close("12", 12.0));
+        assert!(quantity(&json!("many")).is_none());
+    }
+
+    #[test]
+    fn what_exceeds_a_quota_is_told_with_numbers() {
+        let sts = json!({"apiVersion": "apps/v1", "kind": "StatefulSet", "metadata": {"name": "a"},
+            "spec": {"replicas": 1, "template": {"spec": {
+                "containers": [{"resources": {"requests": {"cpu": "500m"}}}, {"resources": {"requests": {"cpu": "250m"}}}],
+                "initContainers": [{"resources": {"requests": {"cpu": "600m"}}}]}}}});
+        let mut added = PlannedUsage::default();
+        for _ in 0..2 {
+            added.pods(&sts, sts.pointer("/spec/template/spec").unwrap());
+        }
+        let quota = json!({"metadata": {"name": "q"}, "status": {
+            "hard": {"requests.cpu": "2", "pods": "10"}, "used": {"requests.cpu": "900m", "pods": "1"}}});
+        let found = exceeded("n", &quota, &added.0);
+        assert_eq!(found.len(), 1);
+        assert_eq!(
+            found[0].message,
+            "namespace \"n\": quota \"q\" limits requests.cpu to 2, with 0.9 in use, but the chain needs 1.5 more"
+        );
+    }
+
+    #[test]
+    fn a_load_balancer_has_node_ports_unless_it_does_without() {
+        let nodeports = |spec: Value| {
+            let mut added = PlannedUsage::default();
+            added.object(
+                &json!({"apiVersion": "v1", "kind": "Service", "spec": spec}),
+                None,
+            );
+            added.0.get("services.nodeports").copied()
+        };
+        let ports = json!([{"port": 1}, {"port": 2, "nodePort": 30_004}]);
+        let with = |kind: &str| json!({"type": kind, "ports": ports});
+        assert_eq!(nodeports(with("ClusterIP")), None);
+        assert_eq!(nodeports(with("NodePort")), Some(2.0));
+        assert_eq!(nodeports(with("LoadBalancer")), Some(2.0));
+        let mut without = with("LoadBalancer");
+        without["allocateLoadBalancerNodePorts"] = json!(false);
+        assert_eq!(nodeports(without), Some(1.0));
+    }
+
+    #[test]
+    fn a_claim_counts_for_its_class_also_when_the_server_gives_it() {
+        let claim = json!({"apiVersion": "v1", "kind": "PersistentVolumeClaim",
+            "spec": {"resources": {"requests": {"storage": "1Gi"}}}});
+        let mut added = PlannedUsage::default();
+        added.object(&claim, Some("fast"));
+        let of_class = |name: &str| added.0[&format!("fast.storageclass.storage.k8s.io/{name}")];
+        assert!((of_class("persistentvolumeclaims") - 1.0).abs() < 1e-9);
+        assert!((of_class("requests.storage") - 1_073_741_824.0).abs() < 1e-9);
+    }
+}

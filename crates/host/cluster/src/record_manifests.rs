@@ -1,0 +1,57 @@
+//! The records of a chain as manifests, for tools that apply a chain from Git: with them, commands know the chain.
+
+use serde_json::{Value, json};
+
+use super::labels::GITOPS;
+use super::store::chunked::RecordOwner;
+use super::{head_object, home_reference_object};
+use chain_model::state::home_reference::kinds_by_namespace;
+use chain_model::state::{
+    ClusterNamespace, Head, HomeLocation, HomeReference, PublicData, Revision, StoreError,
+};
+
+/// The head of a chain whose home is `namespace`, its current revision with the public part, and the references to the
+/// home, each with the name of its cluster. None is immutable: a revision that was taken back in Git gives its number to
+/// another one.
+///
+/// # Errors
+/// A record is too large for an object.
+pub fn record_manifests(
+    head: &Head,
+    namespace: &str,
+    revision: &Revision,
+    public: &PublicData,
+) -> Result<Vec<(String, Value)>, StoreError> {
+    let owner = RecordOwner {
+        chain: &head.chain,
+        uid: &head.uid,
+        namespace,
+    };
+    let mut object = head_object::to_object(head, namespace, None)?;
+    if let Some(annotations) = object.pointer_mut("/metadata/annotations")
+        && let Value::Object(annotations) = annotations
+    {
+        annotations.insert(GITOPS.to_owned(), json!("true"));
+    }
+    let (_, public) = owner.public_objects(public)?;
+    let mut all = vec![(String::new(), object)];
+    for mut part in public.into_iter().chain(owner.revision_objects(revision)?) {
+        if let Value::Object(map) = &mut part {
+            map.remove("immutable");
+        }
+        all.push((String::new(), part));
+    }
+    let places = kinds_by_namespace(head, &revision.inventory);
+    let home = ClusterNamespace::home(namespace);
+    for (place, kinds) in places.into_iter().filter(|(place, _)| *place != home) {
+        let location = HomeLocation {
+            namespace: namespace.to_owned(),
+            uid: String::new(),
+            context: (!place.cluster.is_empty()).then(String::new),
+        };
+        let reference = HomeReference::of(head, location, kinds);
+        let object = home_reference_object::to_object(&reference, place.namespace, None)?;
+        all.push((place.cluster.to_owned(), object));
+    }
+    Ok(all)
+}

@@ -1,0 +1,242 @@
+//! The objects of chains in one namespace: one list request for each kind, all at once.
+//!
+//! Workloads, pods, Services and Ingresses are read whole; of all other kinds only the metadata, above all of Secrets.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use futures::future::{try_join, try_join_all};
+use serde_json::Value;
+
+use crate::connect::Connection;
+use crate::error::ClusterError;
+use crate::labels::{CHAIN, label, meta};
+use crate::object_api::ApiKind;
+use crate::readiness::readiness;
+use crate::request::ListQuery;
+use crate::watch::list_events;
+use chain_model::state::ObjectId;
+
+/// Group and kind.
+type GroupKind = (String, String);
+/// Objects of one kind by name; `None` if the user may not list this kind.
+type ObjectsByName = Option<BTreeMap<String, Value>>;
+
+/// The kinds that are listed first, before it is known which chains there are.
+const OF_NODES: [(&str, &str); 3] = [("apps", "StatefulSet"), ("", "Pod"), ("", "Service")];
+
+/// Few chains have these: they are listed when a head names the kind, or when there is no head that could.
+const DEPLOYMENTS: (&str, &str) = ("apps", "Deployment");
+
+/// The kinds without which there is no status of a node.
+const NEEDED: [&str; 2] = ["StatefulSet", "Pod"];
+
+/// The objects of chains in one namespace.
+#[derive(Debug, Clone, Default)]
+pub struct NamespaceObjects {
+    /// Cluster by its name in the chain's spec, "" for that of the home.
+    pub cluster: String,
+    /// The namespace.
+    pub namespace: String,
+    objects: BTreeMap<GroupKind, ObjectsByName>,
+    /// Warning events; only read if a workload is not ready.
+    pub(super) events: Vec<Value>,
+}
+
+/// Whether an object exists.
+#[derive(Debug, Clone, Copy)]
+pub(super) enum Presence<'a> {
+    Present(&'a Value),
+    Missing,
+    /// Its kind may not be listed, or was not listed.
+    Unknown,
+}
+
+impl NamespaceObjects {
+    /// Lists the `StatefulSets`, pods and Services of a chain, or of all chains, in a namespace.
+    ///
+    /// # Errors
+    /// `StatefulSets` or pods may not be listed, or the server does not answer.
+    pub async fn look(
+        connection: &Connection,
+        cluster: &str,
+        namespace: &str,
+        chain: Option<&str>,
+    ) -> Result<Self, ClusterError> {
+        let kinds = OF_NODES.map(|(group, kind)| (group.to_owned(), kind.to_owned()));
+        let objects = list(connection, namespace, chain, kinds).await?;
+        Ok(Self {
+            cluster: cluster.to_owned(),
+            namespace: namespace.to_owned(),
+            objects,
+            events: Vec::new(),
+        })
+    }
+
+    /// Lists these kinds too, named as in `ApplySet`, and the events if a workload is not ready. `known` has the
+    /// objects of [`look`](Self::look) if it was called already; the kinds are those of the chains that are `recorded`.
+    ///
+    /// # Errors
+    /// As [`look`](Self::look).
+    pub(super) async fn complete(
+        known: Option<Self>,
+        connection: &Connection,
+        (cluster, namespace): (&str, &str),
+        chain: Option<&str>,
+        group_kinds: &BTreeSet<String>,
+        recorded: &BTreeSet<&str>,
+    ) -> Result<Self, ClusterError> {
+        let of_nodes = async {
+            let mut place = match known {
+                Some(place) => place,
+                None => Self::look(connection, cluster, namespace, chain).await?,
+            };
+            let is_all_recorded = !recorded.is_empty() && place.chains().is_subset(recorded);
+            if !is_all_recorded || group_kinds.contains("Deployment.apps") {
+                let kind = (DEPLOYMENTS.0.to_owned(), DEPLOYMENTS.1.to_owned());
+                let deployments = list(connection, namespace, chain, [kind]).await?;
+                place.objects.extend(deployments);
+            }
+            if place.has_unready() {
+                place.events = list_events(connection, namespace).await;
+            }
+            Ok(place)
+        };
+        let kinds = group_kinds.iter().map(|it| {
+            let (kind, group) = it.split_once('.').unwrap_or((it, ""));
+            (group.to_owned(), kind.to_owned())
+        });
+        let others = kinds.filter(|(group, kind)| !is_of_nodes(group, kind));
+        let others = list(connection, namespace, chain, others);
+        let (mut place, others) = try_join(of_nodes, others).await?;
+        place.objects.extend(others);
+        Ok(place)
+    }
+
+    /// A namespace with these objects, for tests.
+    #[cfg(test)]
+    pub(super) fn of(
+        objects: impl IntoIterator<Item = (&'static str, &'static str, Value)>,
+    ) -> Self {
+        let mut place = Self {
+            namespace: "default".to_owned(),
+            ..Self::default()
+        };
+        for (group, kind) in OF_NODES.into_iter().chain([DEPLOYMENTS]) {
+            place.put(group, kind);
+        }
+        for (group, kind, mut object) in objects {
+            object["kind"] = kind.into();
+            let name = meta(&object, "name").to_owned();
+            place.put(group, kind).insert(name, object);
+        }
+        place
+    }
+
+    #[cfg(test)]
+    fn put(&mut self, group: &str, kind: &str) -> &mut BTreeMap<String, Value> {
+        let kind = (group.to_owned(), kind.to_owned());
+        let objects = self.objects.entry(kind).or_default();
+        objects.get_or_insert_default()
+    }
+
+    /// The objects of one kind.
+    pub(super) fn all(&self, group: &str, kind: &str) -> impl Iterator<Item = &Value> {
+        let kind = (group.to_owned(), kind.to_owned());
+        let found = self.objects.get(&kind).and_then(Option::as_ref);
+        found.into_iter().flat_map(BTreeMap::values)
+    }
+
+    /// `StatefulSets` and Deployments.
+    pub(super) fn workloads(&self) -> impl Iterator<Item = &Value> {
+        let deployments = self.all("apps", "Deployment");
+        self.all("apps", "StatefulSet").chain(deployments)
+    }
+
+    /// The Secrets by name, if they may be listed.
+    pub(super) fn secrets(&self) -> Option<&BTreeMap<String, Value>> {
+        let kind = (String::new(), "Secret".to_owned());
+        self.objects.get(&kind)?.as_ref()
+    }
+
+    pub(super) fn find(&self, id: &ObjectId) -> Presence<'_> {
+        let kind = (id.group.clone(), id.kind.clone());
+        match self.objects.get(&kind) {
+            Some(Some(objects)) => objects
+                .get(&id.name)
+                .map_or(Presence::Missing, Presence::Present),
+            _ => Presence::Unknown,
+        }
+    }
+
+    /// The names of all chains that have a workload or a pod here.
+    pub(super) fn chains(&self) -> BTreeSet<&str> {
+        let all = self.workloads().chain(self.all("", "Pod"));
+        let names = all.map(|object| label(object, CHAIN));
+        names.filter(|name| !name.is_empty()).collect()
+    }
+
+    /// The kinds that may not be listed, as the API writes them: `secrets`.
+    pub(super) fn forbidden_kinds(&self) -> impl Iterator<Item = String> {
+        let forbidden_kinds = self.objects.iter().filter(|(_, it)| it.is_none());
+        forbidden_kinds.map(|((group, kind), _)| {
+            ApiKind::known(group, kind).map_or_else(|| kind.to_lowercase(), |it| it.plural)
+        })
+    }
+
+    fn has_unready(&self) -> bool {
+        self.workloads().any(|workload| !readiness(workload).ready)
+    }
+}
+
+fn is_of_nodes(group: &str, kind: &str) -> bool {
+    OF_NODES.contains(&(group, kind)) || (group, kind) == DEPLOYMENTS
+}
+
+async fn list(
+    connection: &Connection,
+    namespace: &str,
+    chain: Option<&str>,
+    kinds: impl IntoIterator<Item = GroupKind>,
+) -> Result<BTreeMap<GroupKind, ObjectsByName>, ClusterError> {
+    let labels = chain.map_or_else(|| CHAIN.to_owned(), |chain| format!("{CHAIN}={chain}"));
+    let lists = kinds.into_iter().map(|kind| async {
+        let objects = list_kind(connection, namespace, &labels, &kind).await?;
+        Ok::<_, ClusterError>((kind, objects))
+    });
+    Ok(try_join_all(lists).await?.into_iter().collect())
+}
+
+async fn list_kind(
+    connection: &Connection,
+    namespace: &str,
+    labels: &str,
+    (group, kind): &GroupKind,
+) -> Result<ObjectsByName, ClusterError> {
+    let id = ObjectId {
+        group: group.clone(),
+        kind: kind.clone(),
+        namespace: namespace.to_owned(),
+        name: String::new(),
+        cluster: String::new(),
+    };
+    let api = match connection.kind_of_id(&id).await {
+        // There are no objects of a kind that does not exist.
+        Err(ClusterError::UnknownKind { .. }) => return Ok(Some(BTreeMap::new())),
+        Err(error) if error.is_forbidden() => return Ok(None),
+        found => found?,
+    };
+    let whole = is_of_nodes(group, kind) || kind == "Ingress";
+    let query = ListQuery {
+        labels,
+        metadata_only: !whole,
+        without_managed_fields: true,
+        ..ListQuery::default()
+    };
+    match connection.list(&api, namespace, query).await {
+        Err(error) if error.is_forbidden() && !NEEDED.contains(&kind.as_str()) => Ok(None),
+        found => {
+            let named = |it: Value| (meta(&it, "name").to_owned(), it);
+            Ok(Some(found?.into_iter().map(named).collect()))
+        }
+    }
+}

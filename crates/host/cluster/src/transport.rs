@@ -1,0 +1,151 @@
+//! HTTP clients for the API server, with proxies and TLS: one for requests and one for streams.
+//!
+//! Requests share one HTTP/2 connection where the server offers it in the TLS handshake, and take one HTTP/1.1
+//! connection each where it does not: over HTTP/1.1 sixty requests side by side are sixty handshakes. Streams (logs,
+//! exec, attach, port-forward, watch) keep to HTTP/1.1, since their `WebSocket`s begin as an upgrade of a connection.
+//! Both authenticate by the same layers and share certificates, so that a credential plugin runs once.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use http::Uri;
+use hyper_rustls::{DefaultServerNameResolver, FixedServerNameResolver, HttpsConnector};
+use hyper_timeout::TimeoutConnector;
+use hyper_util::client::legacy::Client as HttpClient;
+use hyper_util::client::legacy::connect::HttpConnector;
+use hyper_util::rt::{TokioExecutor, TokioTimer};
+use kube::client::{Body, ClientBuilder, ConfigExt as _, RustlsTlsError};
+use kube::{Client, Config};
+use tokio_rustls::rustls::ClientConfig;
+use tokio_rustls::rustls::pki_types::ServerName;
+use tower::{BoxError, Service, ServiceExt as _, service_fn};
+use tower_http::decompression::DecompressionLayer;
+
+use super::request_log::RequestLog;
+use super::silence;
+use chain_process::proxy::{self, Connector, Proxy, TlsServerName};
+
+/// Interval of HTTP/2 pings on a silent connection: without them, requests on a connection that broke unnoticed would
+/// all wait for their timeouts.
+const PING_AFTER: Duration = Duration::from_secs(15);
+/// How long the server may take to answer a ping.
+const PONG_WITHIN: Duration = Duration::from_secs(15);
+
+/// The ALPN protocols that are offered for requests, the preferred one first.
+const REQUESTS: [&[u8]; 2] = [b"h2", b"http/1.1"];
+
+/// Both clients of one configuration.
+pub(super) struct Clients {
+    /// For requests that are answered at once.
+    pub requests: Client,
+    /// For streams.
+    pub streams: Client,
+}
+
+/// Builds both clients for the URL `server`. Sends nothing, but may run a credential plugin.
+///
+/// # Errors
+/// Credentials or certificates that cannot be used.
+pub(super) fn clients(
+    config: &Config,
+    server: &str,
+    proxy: Option<Proxy>,
+) -> Result<Clients, kube::Error> {
+    let auth = config.auth_layer()?;
+    let mut certified = config.clone();
+    if auth.is_some() {
+        // A plugin that gave a token has no certificate to give.
+        certified.auth_info.exec = None;
+        certified.auth_info.auth_provider = None;
+    }
+    let tls = certified.rustls_client_config()?;
+    let names: TlsServerName = match &config.tls_server_name {
+        None => Arc::new(DefaultServerNameResolver::default()),
+        Some(name) => {
+            let name = ServerName::try_from(name.clone())
+                .map_err(RustlsTlsError::InvalidServerName)
+                .map_err(kube::Error::RustlsTls)?;
+            Arc::new(FixedServerNameResolver::new(name))
+        }
+    };
+    let route = proxy.as_ref().map(|proxy| format!(" through {proxy}"));
+    let route = route.unwrap_or_default();
+    let proxy_connector = proxy_connector(proxy, tls.clone(), Arc::clone(&names));
+    let client = |protocols: &[&[u8]]| {
+        let mut tls = tls.clone();
+        tls.alpn_protocols = protocols.iter().map(|it| it.to_vec()).collect();
+        let https = HttpsConnector::new(proxy_connector.clone(), tls, false, Arc::clone(&names));
+        let mut connector = TimeoutConnector::new(https);
+        connector.set_connect_timeout(config.connect_timeout);
+        connector.set_read_timeout(config.read_timeout);
+        connector.set_write_timeout(config.write_timeout);
+        connector.set_reset_reader_on_write(config.reset_reader_on_write);
+        let http: HttpClient<_, Body> = HttpClient::builder(TokioExecutor::new())
+            .timer(TokioTimer::new())
+            .http2_keep_alive_interval(PING_AFTER)
+            .http2_keep_alive_timeout(PONG_WITHIN)
+            .http2_keep_alive_while_idle(true)
+            .build(connector);
+        // Below the authentication layer, so that the time in a credential plugin does not count as silence.
+        let (server, route) = (server.to_owned(), route.clone());
+        let http = service_fn(move |request: http::Request<Body>| {
+            let log = RequestLog::start(&request);
+            let response = silence::observe(server.clone(), route.clone(), http.request(request));
+            async move {
+                let result = response.await;
+                if let Some(log) = log {
+                    log.finish(&result);
+                }
+                result
+            }
+        });
+        let http = http.map_err(BoxError::from);
+        let builder = ClientBuilder::new(http, &config.default_namespace)
+            .with_layer(&config.extra_headers_layer()?);
+        Ok::<_, kube::Error>(match &auth {
+            Some(auth) => build_client(builder.with_layer(auth), config),
+            None => build_client(builder, config),
+        })
+    };
+    Ok(Clients {
+        requests: client(&REQUESTS)?,
+        streams: client(&[])?,
+    })
+}
+
+/// The layers that do not depend on who the user is.
+fn build_client<S>(builder: ClientBuilder<S>, config: &Config) -> Client
+where
+    S: Service<
+            http::Request<Body>,
+            Response = http::Response<hyper::body::Incoming>,
+            Error = BoxError,
+        > + Send
+        + 'static,
+    S::Future: Send + 'static,
+{
+    builder
+        .with_layer(&DecompressionLayer::new().gzip(!config.disable_compression))
+        .with_layer(&config.base_uri_layer())
+        .build()
+}
+
+/// Connects to the server, through a proxy if there is one.
+fn proxy_connector(proxy: Option<Proxy>, tls: ClientConfig, names: TlsServerName) -> Connector {
+    let mut direct = HttpConnector::new();
+    direct.enforce_http(false);
+    // A request must not wait until the server has acknowledged the one before.
+    direct.set_nodelay(true);
+    Connector::new(service_fn(move |server: Uri| {
+        proxy::connect(
+            server,
+            proxy.clone(),
+            direct.clone(),
+            tls.clone(),
+            Arc::clone(&names),
+        )
+    }))
+}
+
+#[cfg(test)]
+mod tests;

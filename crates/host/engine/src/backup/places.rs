@@ -1,0 +1,75 @@
+//! Whether a chain can move to another namespace: not where its own address is in something that never changes, such as a
+//! certificate or a genesis block.
+
+use base64::Engine as _;
+use base64::engine::general_purpose::STANDARD as BASE64;
+
+use chain_model::state::PublicData;
+
+const PEM: &[u8] = b"-----BEGIN ";
+
+/// What names the namespace in an address and stays as it is for ever: `ITEM of SUBJECT`. None where nothing does.
+pub fn fixed_address(public: &PublicData, namespace: &str) -> Option<String> {
+    let names = |text: &str| {
+        BASE64
+            .decode(text)
+            .is_ok_and(|it| has_address(&it, namespace))
+    };
+    for (subject, services) in &public.configured {
+        let mut files = services.values().flat_map(|it| &it.files);
+        if let Some((name, _)) = files.find(|(_, text)| names(text)) {
+            return Some(format!("{name} of {subject}"));
+        }
+    }
+    for (subject, services) in &public.items {
+        let mut items = services.values().flatten();
+        if let Some((name, _)) = items.find(|(_, text)| names(text)) {
+            return Some(format!("{name} of {subject}"));
+        }
+    }
+    None
+}
+
+/// Whether `SERVICE.NAMESPACE` stands somewhere in these bytes, or in what they have as PEM.
+fn has_address(bytes: &[u8], namespace: &str) -> bool {
+    let wanted = format!(".{namespace}").into_bytes();
+    let is_label = |it: Option<&u8>| it.is_some_and(|it| it.is_ascii_alphanumeric() || *it == b'-');
+    let plain = bytes.windows(wanted.len()).enumerate().any(|(at, found)| {
+        let before = at.checked_sub(1).and_then(|at| bytes.get(at));
+        found == wanted && is_label(before) && !is_label(bytes.get(at + wanted.len()))
+    });
+    plain || pem_blocks(bytes).any(|block| has_address(&block, namespace))
+}
+
+/// What is behind each `-----BEGIN …-----`, decoded.
+fn pem_blocks(bytes: &[u8]) -> impl Iterator<Item = Vec<u8>> {
+    let starts = bytes.windows(PEM.len()).enumerate();
+    let starts = starts.filter(|(_, found)| *found == PEM);
+    starts.filter_map(|(at, _)| {
+        let block = bytes.get(at..)?;
+        let lines = block.split(|it| *it == b'\n').skip(1);
+        let mut text = Vec::new();
+        for line in lines.take_while(|it| !it.starts_with(b"-----END")) {
+            text.extend(line.iter().filter(|it| !it.is_ascii_whitespace()));
+        }
+        BASE64.decode(text).ok()
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_address_is_found_and_a_word_is_not() {
+        let has = |text: &[u8]| has_address(text, "team");
+        assert!(has(b"\x82\x0enode0.team\x82"));
+        assert!(has(b"{\"at\": \"peer0.org1.team:7051\"}"));
+        for other in [&b"team"[..], b"x.teams", b" .team", b"node0.team-2", b""] {
+            assert!(!has(other), "{}", String::from_utf8_lossy(other));
+        }
+        let packed = BASE64.encode(b"a certificate for node0.team.svc");
+        let pem = format!("x\n-----BEGIN CERTIFICATE-----\n{packed}\n-----END CERTIFICATE-----\n");
+        assert!(has(pem.as_bytes()));
+    }
+}

@@ -1,0 +1,209 @@
+//! The records of a chain as a backup has them: head, revisions, public parts and vaults.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::io::{self, Write};
+
+use futures::stream::{self, StreamExt as _, TryStreamExt as _};
+use serde::Serialize;
+use serde::de::DeserializeOwned;
+use serde_json::Value;
+
+use super::ArchiveWriter;
+use chain_cluster::{vault_from_manifest, vault_manifest};
+use chain_model::state::{
+    Head, PublicData, Revision, Store, StoreError, SubjectRecord, Vault, VaultCreation,
+};
+
+/// How many vaults are read or written at once.
+const MAX_CONCURRENT: usize = 16;
+
+/// Why records are refused.
+#[derive(Debug, thiserror::Error)]
+pub enum RecordsError {
+    /// One cannot be read or written in its store.
+    #[error(transparent)]
+    Store(#[from] StoreError),
+    /// The file cannot be written.
+    #[error("cannot write the backup")]
+    File(#[from] io::Error),
+    /// One in the backup is not what it should be, or is not there.
+    #[error("{0} in the backup is missing or cannot be read by this version")]
+    Missing(String),
+    /// There is a vault of that name with other keys.
+    #[error("Secret {0:?} already exists, and its keys differ from the backup")]
+    OtherKeys(String),
+}
+
+/// All records of a chain.
+#[derive(Debug, Default)]
+pub struct Records {
+    /// The head; none until it was read.
+    pub head: Option<Head>,
+    /// Its revisions.
+    pub revisions: Vec<Revision>,
+    /// Their public parts, by digest.
+    pub public: BTreeMap<String, PublicData>,
+    /// The vaults, by the names of their Secrets.
+    pub vaults: BTreeMap<String, Vault>,
+}
+
+impl Records {
+    /// Reads what a store has of a chain.
+    ///
+    /// # Errors
+    /// Something of a subject that the chain still has is missing or may not be read.
+    pub async fn read<S: Store>(store: &S, head: Head) -> Result<Self, StoreError> {
+        let mut records = Self::default();
+        for number in store.list_revisions().await? {
+            // Later ones were left by a run that did not get to its end.
+            if number <= head.revision {
+                records.revisions.push(store.read_revision(number).await?);
+            }
+        }
+        let digests: BTreeSet<String> = records
+            .revisions
+            .iter()
+            .map(|it| it.public.clone())
+            .collect();
+        for digest in digests {
+            let public = store.read_public(&digest).await?;
+            records.public.insert(digest, public);
+        }
+        let mut work = Vec::new();
+        for (subject, record) in &head.subjects {
+            for listed in &record.vaults {
+                work.push(async move {
+                    match store.read_vault(record.location(), subject, listed).await {
+                        Err(StoreError::VaultMissing { .. }) if record.retired => Ok(None),
+                        read => Ok::<_, StoreError>(Some((listed.name.clone(), read?))),
+                    }
+                });
+            }
+        }
+        let vaults: Vec<Option<(String, Vault)>> = stream::iter(work)
+            .buffered(MAX_CONCURRENT)
+            .try_collect()
+            .await?;
+        records.vaults = vaults.into_iter().flatten().collect();
+        records.head = Some(head);
+        Ok(records)
+    }
+
+    /// Adds them to an archive.
+    ///
+    /// # Errors
+    /// It cannot be written.
+    pub fn save<W: Write>(&self, archive: &mut ArchiveWriter<W>) -> Result<(), RecordsError> {
+        if let Some(head) = &self.head {
+            archive.add("head.json", &json(head)?)?;
+            for (name, vault) in &self.vaults {
+                let namespace = head.subjects.get(&vault.subject);
+                let namespace = namespace.map_or("", |it| it.namespace.as_str());
+                let object = vault_manifest(&head.chain, namespace, name, vault)?;
+                archive.add(&format!("vaults/{name}.json"), &json(&object)?)?;
+            }
+        }
+        for revision in &self.revisions {
+            let path = format!("revisions/{}.json", revision.number);
+            archive.add(&path, &json(revision)?)?;
+        }
+        for (digest, public) in &self.public {
+            archive.add(&format!("public/{digest}.json"), &json(public)?)?;
+        }
+        Ok(())
+    }
+
+    /// Takes a file of an archive. Returns false for one that is no record.
+    ///
+    /// # Errors
+    /// It is none that this version reads.
+    pub fn take(&mut self, path: &str, content: &[u8]) -> Result<bool, RecordsError> {
+        let folder = path.split_once('/').map_or("", |(folder, _)| folder);
+        let name = path.rsplit('/').next().unwrap_or_default();
+        let name = name.strip_suffix(".json").unwrap_or(name);
+        match folder {
+            "" if name == "head" => self.head = Some(parse(path, content)?),
+            "revisions" => self.revisions.push(parse(path, content)?),
+            "public" => {
+                self.public.insert(name.to_owned(), parse(path, content)?);
+            }
+            "vaults" => {
+                let object: Value = parse(path, content)?;
+                let vault = vault_from_manifest(&object)?;
+                self.vaults.insert(name.to_owned(), vault);
+            }
+            _ => return Ok(false),
+        }
+        Ok(true)
+    }
+
+    /// The head, once it is certain that all that it names is there, and what it was.
+    ///
+    /// # Errors
+    /// Something is missing.
+    pub fn check(&self) -> Result<&Head, RecordsError> {
+        let missing = RecordsError::Missing;
+        let Some(head) = &self.head else {
+            return Err(missing("the chain's state ConfigMap".to_owned()));
+        };
+        let current = self.revisions.iter().find(|it| it.number == head.revision);
+        let Some(current) = current else {
+            return Err(missing(format!("revision {}", head.revision)));
+        };
+        if !self.public.contains_key(&current.public) {
+            return Err(missing(format!("public data {}", current.public)));
+        }
+        let wanted = |it: &&SubjectRecord| !it.retired;
+        for listed in head
+            .subjects
+            .values()
+            .filter(wanted)
+            .flat_map(|it| &it.vaults)
+        {
+            let vault = self.vaults.get(&listed.name);
+            if vault.is_none_or(|it| it.digest() != listed.digest) {
+                return Err(missing(format!("secret {}", listed.name)));
+            }
+        }
+        Ok(head)
+    }
+
+    /// Writes all but the head into a store. What is there already, from a run before, stays.
+    ///
+    /// # Errors
+    /// Something of the same name is there with other content, or the store refuses.
+    pub async fn write<S: Store>(&self, store: &S, head: &Head) -> Result<(), RecordsError> {
+        for public in self.public.values() {
+            store.write_public(public).await?;
+        }
+        for revision in &self.revisions {
+            store.write_revision(revision).await?;
+        }
+        let mut work = Vec::new();
+        for (name, vault) in &self.vaults {
+            let Some(record) = head.subjects.get(&vault.subject) else {
+                continue;
+            };
+            work.push(async move {
+                match store.create_vault(record.location(), name, vault).await? {
+                    VaultCreation::Exists(there) if there.digest() != vault.digest() => {
+                        Err(RecordsError::OtherKeys(name.clone()))
+                    }
+                    _ => Ok(()),
+                }
+            });
+        }
+        stream::iter(work)
+            .buffer_unordered(MAX_CONCURRENT)
+            .try_collect()
+            .await
+    }
+}
+
+fn json<T: Serialize>(record: &T) -> Result<Vec<u8>, RecordsError> {
+    serde_json::to_vec(record).map_err(|fault| RecordsError::File(fault.into()))
+}
+
+fn parse<T: DeserializeOwned>(path: &str, content: &[u8]) -> Result<T, RecordsError> {
+    serde_json::from_slice(content).map_err(|_| RecordsError::Missing(path.to_owned()))
+}

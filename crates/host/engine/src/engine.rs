@@ -1,0 +1,57 @@
+//! The settings that all requests share.
+
+use std::sync::OnceLock;
+use std::time::Duration;
+
+use chain_cluster::ConnectFlags;
+use chain_runtime::contract::Diagnostic;
+use chain_runtime::{Catalog, Runtime};
+
+use crate::{ErrorContext as _, Result};
+
+/// Runs the requests of one command. The history of a chain shows all changes of one engine as one revision.
+pub struct Engine {
+    /// How to connect to the primary cluster.
+    pub connect: ConnectFlags,
+    /// The available plugins.
+    pub catalog: Catalog,
+    /// The name of the command in the history of a chain.
+    pub command: String,
+    /// Replaces the timeouts that hooks declare.
+    pub hook_timeout: Option<Duration>,
+    runtime: OnceLock<Runtime>,
+    change_id: OnceLock<String>,
+}
+
+impl Engine {
+    /// Creates an engine. It connects to nothing until it runs a request.
+    pub fn new(connect: ConnectFlags, catalog: Catalog) -> Self {
+        Self {
+            connect,
+            catalog,
+            command: "apply".to_owned(),
+            hook_timeout: None,
+            runtime: OnceLock::new(),
+            change_id: OnceLock::new(),
+        }
+    }
+
+    /// Returns the WebAssembly runtime, and starts it on first use. A plugin is compiled for one runtime, so all requests share it.
+    pub fn runtime(&self) -> Result<Runtime> {
+        if let Some(runtime) = self.runtime.get() {
+            return Ok(runtime.clone());
+        }
+        let runtime = Runtime::new().context("cannot start the plugin engine")?;
+        Ok(self.runtime.get_or_init(|| runtime).clone())
+    }
+
+    /// Returns a warning if the cache of compiled plugins was needed but could not be used.
+    pub fn cache_note(&self) -> Option<Diagnostic> {
+        self.runtime.get()?.cache_note()
+    }
+
+    /// Returns the ID that all revisions of this engine share.
+    pub fn change_id(&self, generate: impl FnOnce() -> String) -> &str {
+        self.change_id.get_or_init(generate)
+    }
+}

@@ -1,0 +1,14 @@
+//! Annotations for Argo CD and Flux.
+
+/// The annotation that every object in a GitOps folder has.
+pub const FOLDER_ANNOTATION: &str = "kustomize.toolkit.fluxcd.io/substitute";
+
+/// Annotations that keep Argo CD and Flux from deleting what outlives the chain: volumes, namespaces, keys and the state.
+pub const KEEP_ANNOTATIONS: [(&str, &str); 3] = [
+    (
+        "argocd.argoproj.io/sync-options",
+        "Prune=false,Delete=false",
+    ),
+    ("argocd.argoproj.io/compare-options", "IgnoreExtraneous"),
+    ("kustomize.toolkit.fluxcd.io/prune", "disabled"),
+];

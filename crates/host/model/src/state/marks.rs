@@ -1,0 +1,193 @@
+//! What `apply`, `backup`, `restore` and `repair` record in a chain's state for later commands. The entries are stored with the state of
+//! operations, under keys that no plugin can have.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use serde::de::DeserializeOwned;
+use serde::{Deserialize, Serialize};
+use serde_json::{Value, json};
+
+use super::head::Head;
+use super::store::KEPT_REVISIONS;
+use chain_process::suggestion::suggest;
+
+/// Of a subject that a backup has stopped.
+const BACKUP: &str = "chain.dev/backup";
+/// Of the chain: the id of the backup that is being restored.
+const RESTORE: &str = "chain.dev/restore";
+/// Of the chain: the id of the restored backup whose nodes are being started in stages.
+const RESTORE_START: &str = "chain.dev/restore-start";
+/// Of the chain: its [`OtherCopies`].
+const COPIES: &str = "chain.dev/copies";
+/// Of a node: the names of its volumes that were replaced by empty ones.
+const LOST_VOLUMES: &str = "chain.dev/lost-volumes";
+/// Of the chain: the revisions whose nodes failed, each with the revision to return to.
+const FAILURES: &str = "chain.dev/failed-revisions";
+/// The id of the chain as a subject.
+const CHAIN: &str = "chain";
+
+/// The places of other copies of a chain, which have the same keys.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub struct OtherCopies<Place: Ord> {
+    /// Copies that this one replaced.
+    pub restored_from: BTreeSet<Place>,
+    /// Copies that replaced this one.
+    pub restored_to: BTreeSet<Place>,
+}
+
+impl Head {
+    /// Ids of the subjects that a backup has stopped and not started again.
+    pub fn stopped_for_backup(&self) -> Vec<String> {
+        let marked = self.subjects.iter();
+        let marked = marked.filter(|(_, it)| it.state.contains_key(BACKUP));
+        marked.map(|(id, _)| id.clone()).collect()
+    }
+
+    /// Notes that a backup stops a subject, or has started it again.
+    pub fn mark_for_backup(&mut self, subject: &str, is_stopped: bool) {
+        self.set_mark(subject, BACKUP, is_stopped.then_some(Value::Bool(true)));
+    }
+
+    /// The id of the backup from which the chain is being restored. Until it has all of its data, no node may start.
+    pub fn restored_backup(&self) -> Option<&str> {
+        self.mark(CHAIN, RESTORE)?.as_str()
+    }
+
+    /// Notes from which backup the chain is being restored, or that this is done.
+    pub fn mark_restored(&mut self, backup: Option<&str>) {
+        self.set_mark(CHAIN, RESTORE, backup.map(Value::from));
+    }
+
+    /// The id of the backup whose data is restored, while `restore` has not started all nodes.
+    pub fn starting_backup(&self) -> Option<&str> {
+        self.mark(CHAIN, RESTORE_START)?.as_str()
+    }
+
+    /// Records that `restore` is starting the nodes of a backup, or has finished.
+    pub fn mark_starting(&mut self, backup: Option<&str>) {
+        self.set_mark(CHAIN, RESTORE_START, backup.map(Value::from));
+    }
+
+    /// The recorded copies of the chain.
+    pub fn other_copies<Place: Ord + DeserializeOwned>(&self) -> OtherCopies<Place> {
+        self.parsed_mark(CHAIN, COPIES).unwrap_or(OtherCopies {
+            restored_from: BTreeSet::new(),
+            restored_to: BTreeSet::new(),
+        })
+    }
+
+    /// If a restored copy has replaced this chain, the advice to give in place of any command that starts it.
+    pub fn replaced_hint(&self, home: &str) -> Option<String> {
+        let copies = self.mark(CHAIN, COPIES)?;
+        let place = copies.pointer("/restoredTo/0/namespace")?.as_str()?;
+        Some(format!(
+            "a copy of this chain was restored in namespace `{place}`; to delete this chain and its data, run: {}",
+            suggest!("delete", self.chain, "--purge").in_namespace(home)
+        ))
+    }
+
+    /// Records the copies of the chain.
+    pub fn set_other_copies<Place: Ord + Serialize>(&mut self, copies: &OtherCopies<Place>) {
+        self.set_mark(CHAIN, COPIES, Some(json!(copies)));
+    }
+
+    /// Removes the record of all copies.
+    pub fn forget_other_copies(&mut self) {
+        self.set_mark(CHAIN, COPIES, None);
+    }
+
+    /// The volumes of a node that were replaced by empty ones since its last `repair`.
+    pub fn lost_volumes(&self, node: &str) -> BTreeSet<String> {
+        self.parsed_mark(node, LOST_VOLUMES).unwrap_or_default()
+    }
+
+    /// Adds to the lost volumes of a node.
+    pub fn mark_lost_volumes(&mut self, node: &str, mut volumes: BTreeSet<String>) {
+        volumes.extend(self.lost_volumes(node));
+        self.set_mark(node, LOST_VOLUMES, Some(json!(volumes)));
+    }
+
+    /// Records that a node was repaired.
+    pub fn mark_repaired(&mut self, node: &str) {
+        self.set_mark(node, LOST_VOLUMES, None);
+    }
+
+    /// Whether nodes failed after the configuration of a revision was applied.
+    pub fn has_failed(&self, revision: u32) -> bool {
+        self.failures().contains_key(&revision)
+    }
+
+    /// The revision to return to, if the current one has failed.
+    pub fn rollback_target(&self) -> Option<u32> {
+        self.failures().get(&self.revision).copied()
+    }
+
+    /// Records that a revision has failed.
+    pub fn mark_failure(&mut self, revision: u32, rollback_to: u32) {
+        let mut failures = self.failures();
+        failures.insert(revision, rollback_to);
+        // The history has no more revisions than this.
+        let newest = failures.into_iter().rev().take(2 * KEPT_REVISIONS as usize);
+        let newest: BTreeMap<u32, u32> = newest.collect();
+        self.set_mark(CHAIN, FAILURES, Some(json!(newest)));
+    }
+
+    /// Records that a failed revision works after all.
+    pub fn clear_failure(&mut self, revision: u32) {
+        let mut failures = self.failures();
+        failures.remove(&revision);
+        let mark = (!failures.is_empty()).then(|| json!(failures));
+        self.set_mark(CHAIN, FAILURES, mark);
+    }
+
+    fn failures(&self) -> BTreeMap<u32, u32> {
+        self.parsed_mark(CHAIN, FAILURES).unwrap_or_default()
+    }
+
+    fn mark(&self, subject: &str, key: &str) -> Option<&Value> {
+        self.subjects.get(subject)?.state.get(key)
+    }
+
+    fn parsed_mark<T: DeserializeOwned>(&self, subject: &str, key: &str) -> Option<T> {
+        T::deserialize(self.mark(subject, key)?).ok()
+    }
+
+    fn set_mark(&mut self, subject: &str, key: &str, value: Option<Value>) {
+        if let Some(record) = self.subjects.get_mut(subject) {
+            match value {
+                Some(value) => record.state.insert(key.to_owned(), value),
+                None => record.state.remove(key),
+            };
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn what_is_under_way_is_noted_and_forgotten() {
+        let subject =
+            serde_json::json!({"kind": "node", "ordinal": 0, "bornMs": 1, "namespace": "n"});
+        let mut head: Head = serde_json::from_value(serde_json::json!({
+            "schema": 1, "minimumHost": "0.1.0", "uid": "u", "chain": "c", "stack": "s", "release": "r",
+            "phase": "formed", "next": {}, "bornMs": 1, "revision": 1, "applied": 1,
+            "subjects": {"chain": subject, "node/a": subject},
+        }))
+        .unwrap();
+        let before = head.clone();
+        head.mark_for_backup("node/a", true);
+        head.mark_restored(Some("x"));
+        assert_eq!(head.stopped_for_backup(), ["node/a"]);
+        assert_eq!(head.restored_backup(), Some("x"));
+        assert!(
+            head.resume_command("n")
+                .ends_with("kubectl chain restore FILE -n n")
+        );
+        head.mark_for_backup("node/a", false);
+        head.mark_restored(None);
+        assert_eq!(head, before);
+    }
+}

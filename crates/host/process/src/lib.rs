@@ -1,0 +1,9 @@
+//! Settings that apply to the whole process: threads, proxies, log targets, crash points and suggested commands.
+
+pub mod certificate_error;
+pub mod crash;
+pub mod log_target;
+pub mod own_folder;
+pub mod parallel;
+pub mod proxy;
+pub mod suggestion;

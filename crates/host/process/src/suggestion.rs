@@ -1,0 +1,264 @@
+//! Commands that messages suggest to the user.
+//!
+//! A suggested command must act on the same cluster and namespace as the command that printed it. Otherwise a pasted
+//! `delete --purge` could hit another chain with the same name. The host builds every suggested command with [`suggest!`] or
+//! [`Suggestion::kubectl`], and passes text from plugins through [`complete`].
+//!
+//! Write a suggested command at the end of its line, or between backticks.
+
+mod text;
+
+use std::fmt;
+use std::sync::{PoisonError, RwLock};
+
+pub use text::complete;
+
+/// Builds a [`Suggestion`] for `kubectl chain` from its arguments: `suggest!("delete", name, "--purge")`.
+#[macro_export]
+macro_rules! suggest {
+    ($($argument:expr),+ $(,)?) => {
+        $crate::suggestion::Suggestion::chain([$($argument.to_string()),+])
+    };
+}
+pub use suggest;
+
+/// What the running command is connected to. It has no tokens or passwords, because messages must not print them.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct Scope {
+    /// Flags that apply to every context, such as `--kubeconfig` and `--as`, as separate words.
+    pub identity: Vec<String>,
+    /// Flags that apply to one server, such as `--server` and `--user`, as separate words.
+    pub server: Vec<String>,
+    /// The kubeconfig context, if it is not the current one.
+    pub context: Option<String>,
+    /// The namespace.
+    pub namespace: Option<String>,
+    /// The chain that the command works on.
+    pub chain: Option<String>,
+    /// The flags with which the command writes to a folder instead of a cluster, as separate words.
+    pub folder: Vec<String>,
+}
+
+/// A process runs one command. Errors are formatted far from the parsed flags, so the scope is global.
+static SCOPE: RwLock<Option<Scope>> = RwLock::new(None);
+
+impl Scope {
+    /// Makes this the scope of all later suggestions.
+    pub fn install(self) {
+        *SCOPE.write().unwrap_or_else(PoisonError::into_inner) = Some(self);
+    }
+
+    fn current() -> Self {
+        let scope = SCOPE.read().unwrap_or_else(PoisonError::into_inner);
+        scope.clone().unwrap_or_default()
+    }
+
+    /// Records the chain that the command works on, and its primary namespace, which may differ from `-n`. Does nothing before
+    /// [`Scope::install`].
+    pub fn select_chain(name: &str, namespace: &str) {
+        let mut scope = SCOPE.write().unwrap_or_else(PoisonError::into_inner);
+        if let Some(scope) = scope.as_mut() {
+            scope.chain = Some(name.to_owned());
+            scope.namespace = Some(namespace.to_owned());
+        }
+    }
+
+    /// Records the flags that select a folder, so that a suggested `create` or `apply` does not change a cluster.
+    pub fn select_folder(flags: Vec<String>) {
+        let mut scope = SCOPE.write().unwrap_or_else(PoisonError::into_inner);
+        if let Some(scope) = scope.as_mut() {
+            scope.folder = flags;
+        }
+    }
+
+    /// Returns the quoted flags that a command with these arguments lacks.
+    fn missing_flags(&self, arguments: &[&str]) -> Vec<String> {
+        let has = |names: &[&str]| {
+            let mut flags = arguments.iter().filter_map(|word| word.split('=').next());
+            flags.any(|flag| names.contains(&flag))
+        };
+        let is_local = arguments.first().is_none_or(|verb| LOCAL.contains(verb));
+        if is_local || has(&["--help"]) {
+            return Vec::new();
+        }
+        let lacks = |flags: &[String]| flags.first().is_some_and(|flag| !has(&[flag]));
+        let mut words: Vec<&str> = Vec::new();
+        if matches!(arguments, ["create" | "apply" | "join", ..]) && lacks(&self.folder) {
+            words.extend(self.folder.iter().map(String::as_str));
+        }
+        if lacks(&self.identity) {
+            words.extend(self.identity.iter().map(String::as_str));
+        }
+        if !has(&["--context"]) {
+            if lacks(&self.server) {
+                words.extend(self.server.iter().map(String::as_str));
+            }
+            words.extend(self.context.iter().flat_map(|name| ["--context", name]));
+        }
+        if !has(&["-n", "--namespace", "-A", "--all-namespaces"]) {
+            words.extend(self.namespace.iter().flat_map(|name| ["-n", name]));
+        }
+        words.into_iter().map(quote).collect()
+    }
+}
+
+/// Subcommands of `kubectl` and `kubectl chain` that get no connection flags.
+const LOCAL: [&str; 8] = [
+    "completion",
+    "config",
+    "convert",
+    "explain",
+    "krew",
+    "options",
+    "plugin",
+    "schema",
+];
+
+/// A command for the user to paste. It is displayed with the connection flags of the running command, quoted for a POSIX shell.
+#[derive(Debug, Clone, PartialEq, Eq)]
+#[must_use]
+pub struct Suggestion {
+    program: &'static str,
+    arguments: Vec<String>,
+    scope: Scope,
+}
+
+impl Suggestion {
+    /// A command of `kubectl chain`.
+    pub fn chain(arguments: impl IntoIterator<Item = impl Into<String>>) -> Self {
+        Self {
+            program: "kubectl chain",
+            arguments: arguments.into_iter().map(Into::into).collect(),
+            scope: Scope::current(),
+        }
+    }
+
+    /// A command of `kubectl` itself.
+    pub fn kubectl(arguments: impl IntoIterator<Item = impl Into<String>>) -> Self {
+        let mut suggestion = Self::chain(arguments);
+        suggestion.program = "kubectl";
+        suggestion.scope.folder.clear();
+        suggestion
+    }
+
+    /// Adds more arguments.
+    pub fn with(mut self, arguments: impl IntoIterator<Item = impl Into<String>>) -> Self {
+        self.arguments.extend(arguments.into_iter().map(Into::into));
+        self
+    }
+
+    /// Targets another namespace.
+    pub fn in_namespace(mut self, namespace: &str) -> Self {
+        self.scope.namespace = Some(namespace.to_owned());
+        self
+    }
+
+    /// Targets another kubeconfig context. An empty name keeps the context of the running command.
+    pub fn in_context(mut self, context: &str) -> Self {
+        if !context.is_empty() && self.scope.context.as_deref() != Some(context) {
+            self.scope.server.clear();
+            self.scope.context = Some(context.to_owned());
+        }
+        self
+    }
+}
+
+impl fmt::Display for Suggestion {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let arguments: Vec<&str> = self.arguments.iter().map(String::as_str).collect();
+        let (own, passed_on) = split_at_separator(&arguments);
+        let words = own.iter().copied().map(quote);
+        let words = words.chain(self.scope.missing_flags(own));
+        let words: Vec<String> = words.chain(passed_on.iter().copied().map(quote)).collect();
+        write!(f, "{} {}", self.program, words.join(" "))
+    }
+}
+
+/// Splits before `--`, after which the arguments belong to another program.
+fn split_at_separator<'a, 'w>(words: &'a [&'w str]) -> (&'a [&'w str], &'a [&'w str]) {
+    let separator = words.iter().position(|word| *word == "--");
+    words.split_at(separator.unwrap_or(words.len()))
+}
+
+/// Quotes a word for a POSIX shell if it needs quotes. Unlike the `shlex` crate, it leaves `key=value` readable.
+pub fn quote(word: &str) -> String {
+    let is_plain = |letter: char| letter.is_alphanumeric() || "-_./:@%+=,".contains(letter);
+    if !word.is_empty() && !word.starts_with('=') && word.chars().all(is_plain) {
+        word.to_owned()
+    } else {
+        format!("'{}'", word.replace('\'', r"'\''"))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    pub(super) fn scope() -> Scope {
+        Scope {
+            identity: vec!["--kubeconfig".into(), "my config".into()],
+            server: vec!["--user".into(), "bob".into()],
+            context: Some("west".into()),
+            namespace: Some("staging".into()),
+            chain: Some("demo".into()),
+            folder: Vec::new(),
+        }
+    }
+
+    fn scoped(suggestion: Suggestion) -> Suggestion {
+        Suggestion {
+            scope: scope(),
+            ..suggestion
+        }
+    }
+
+    #[test]
+    fn a_suggestion_has_the_connection_flags() {
+        let flags = "--kubeconfig 'my config' --user bob --context west";
+        for (suggestion, expected) in [
+            (
+                suggest!("delete", "demo", "--purge"),
+                format!("kubectl chain delete demo --purge {flags} -n staging"),
+            ),
+            (
+                suggest!("get", "-A"),
+                format!("kubectl chain get -A {flags}"),
+            ),
+            (
+                suggest!("exec", "node0", "--", "ls", "-n"),
+                format!("kubectl chain exec node0 {flags} -n staging -- ls -n"),
+            ),
+            (
+                Suggestion::kubectl(["get", "pods"]),
+                format!("kubectl get pods {flags} -n staging"),
+            ),
+            (
+                suggest!("plugin", "list"),
+                "kubectl chain plugin list".to_owned(),
+            ),
+        ] {
+            assert_eq!(scoped(suggestion).to_string(), expected);
+        }
+    }
+
+    #[test]
+    fn another_context_drops_the_flags_of_this_server() {
+        let suggestion = scoped(suggest!("status", "demo"));
+        assert_eq!(
+            suggestion.in_context("east").in_namespace("b").to_string(),
+            "kubectl chain status demo --kubeconfig 'my config' --context east -n b"
+        );
+    }
+
+    #[test]
+    fn a_shell_reads_each_quoted_word_back() {
+        let words = [
+            "a=b", "", "it's", "$(id)", "a b", "*", "~", "`id`", "a;b", "#", "链",
+        ];
+        let script = format!("printf '%s\\n' {}", words.map(quote).join(" "));
+        let mut shell = std::process::Command::new("sh");
+        let output = shell.args(["-c", &script]).output().unwrap();
+        let printed = String::from_utf8(output.stdout).unwrap();
+        assert_eq!(printed.lines().collect::<Vec<_>>(), words);
+    }
+}

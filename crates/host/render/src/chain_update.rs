@@ -1,0 +1,321 @@
+//! Creates a chain or changes it, up to its records: the head, the vaults with its keys, and a revision.
+//!
+//! [`prepare`] reads the records, runs the pipeline and writes nothing, so that errors in the spec or in a plugin leave no
+//! trace. [`Prepared::commit`] writes the head (phase `forming`), the references to it in other namespaces, the vaults and the
+//! revision, and then the head again (phase `formed`). A run that is interrupted in between is finished by the next one: the
+//! head lists the new subjects, and vaults that exist are used and never made again.
+
+mod changed_options;
+mod checks;
+mod commit;
+mod defaults;
+mod differs;
+pub mod draining;
+mod entries;
+mod error;
+mod head;
+mod hosts;
+mod known;
+mod lock;
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+use std::sync::atomic::{AtomicUsize, Ordering};
+
+use chain_plugin_sdk::quorum::Quorum;
+use serde_json::Value;
+
+use self::changed_options::changed_options;
+use self::checks::{check_fixed, check_verb, new_secrets};
+use self::head::{creation_time, new_head, update_subjects};
+use self::known::{ancestor_secrets, find_vaults, load_last_revision, unpruned_objects};
+use super::exclusive::node_port_claims;
+use super::expand::expand;
+use super::output_dir::rendered_files;
+use super::parties::{self, PartyChange, join, leave};
+use super::quorum::{self, NodeChanges};
+use super::resolve::Resolved;
+use super::resolve::outside::check_record;
+use super::run::{Known, Outcome, RunInputs, run};
+use super::shape::{Identity, shape};
+use super::{cluster_addresses, stopped};
+use crate::manifest::{self, Finished};
+use chain_model::spec::Stopped;
+use chain_model::state::store::public_digest;
+use chain_model::state::{ClusterRecord, Head, Inventory, Phase, Revision, Store, StoredHead};
+use chain_runtime::Runtime;
+
+pub use commit::finish;
+pub use differs::differs;
+pub use error::ChainUpdateError;
+pub use head::record_clusters;
+pub use lock::{LOCK_MS, acquire};
+
+/// How many vaults are read or written at the same time.
+const MAX_CONCURRENT: usize = 64;
+
+/// Which command is run: what may already exist, and what may change.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Verb {
+    /// `create` with a spec: the chain does not exist yet, or its last revision has the same spec.
+    Create,
+    /// `create` of a chain that exists or was deleted: it keeps the spec of its last revision, and a deleted one is restored.
+    KeepRecordedSpec,
+    /// `apply`: the chain is created, or changed to the given spec.
+    Apply,
+}
+
+/// What a run needs besides the spec and the records.
+pub struct RunSettings<'a> {
+    /// The engine.
+    pub runtime: &'a Runtime,
+    /// Time, seed, consents, threads.
+    pub run_inputs: &'a RunInputs,
+    /// Permissions by plugin.
+    pub granted: &'a BTreeMap<String, BTreeSet<String>>,
+    /// A fresh UID, for a chain that is not there yet.
+    pub fresh_uid: String,
+    /// Who runs the command, `user@host`; shown to people.
+    pub by: String,
+    /// Whether rendered files are wanted beside the objects, for a folder.
+    pub keep_files: bool,
+    /// Another party that joins or leaves.
+    pub party: Option<&'a PartyChange>,
+    /// The other clusters, as they are known now.
+    pub clusters: &'a BTreeMap<String, ClusterRecord>,
+    /// Whether addresses between clusters that are not known yet are replaced by a placeholder, see [`cluster_addresses`].
+    pub placeholder_addresses: bool,
+}
+
+/// Everything that was computed, before the first write.
+pub struct Prepared {
+    /// The head as it was read; none for a new chain.
+    pub stored: Option<StoredHead>,
+    /// The head as it is written first: with the new subjects in it.
+    pub head: Head,
+    /// What plugins gave.
+    pub outcome: Outcome,
+    /// The final objects.
+    pub objects: Vec<Finished>,
+    /// Values that no other chain may have, such as node ports.
+    pub claims: BTreeSet<String>,
+    /// The revision as it will be; its number is that of the current one if nothing changed.
+    pub revision: Revision,
+    /// Whether the revision is new.
+    pub changed: bool,
+    /// The chain's phase once all is written.
+    pub phase: Phase,
+    /// Objects that earlier revisions applied and whose pruning is not certain.
+    pub previous: Inventory,
+    /// Which nodes are added, removed, stopped and started.
+    pub changes: NodeChanges,
+    /// The options until now of each service that gets others, by the service's key; none for a new chain.
+    pub changed_options: BTreeMap<String, Value>,
+    /// The hosts in the spec that the last revision does not have.
+    pub added_hosts: BTreeSet<String>,
+    /// The voters of each consensus, as the records have them.
+    pub quorums: Vec<Quorum>,
+}
+
+/// Reads what is known and computes everything. Writes nothing.
+pub async fn prepare<S: Store>(
+    store: &S,
+    resolved: &Resolved,
+    verb: Verb,
+    settings: &RunSettings<'_>,
+) -> Result<Prepared, ChainUpdateError> {
+    let stored = store.load_head().await?;
+    prepare_from(stored, store, resolved, verb, settings).await
+}
+
+/// As [`prepare`], with a head that was read already. When there is none, nothing is read from the store.
+pub async fn prepare_from<S: Store>(
+    stored: Option<StoredHead>,
+    store: &S,
+    resolved: &Resolved,
+    verb: Verb,
+    settings: &RunSettings<'_>,
+) -> Result<Prepared, ChainUpdateError> {
+    let now_ms = settings.run_inputs.now_ms;
+    let before = stored.as_ref().map(|stored| stored.head.clone());
+    let mut head = before
+        .clone()
+        .unwrap_or_else(|| new_head(resolved, settings));
+    let (last, mut public) = load_last_revision(store, &head).await?;
+    public.init_limits |= super::init_limits::can_enable(&resolved.spec, last.as_ref());
+    let with_defaults = last
+        .as_ref()
+        .and_then(|last| defaults::keep_previous(resolved, last));
+    let resolved = with_defaults.as_ref().unwrap_or(resolved);
+    let fixed = last
+        .as_ref()
+        .and_then(|last| entries::keep_fixed_keys(resolved, &head, last, &public));
+    let resolved = fixed.as_ref().map_or(resolved, |(resolved, _)| resolved);
+    check_verb(verb, resolved, before.as_ref(), last.as_ref())?;
+    if let Some(last) = &last {
+        check_record(resolved, last)?;
+        check_fixed(resolved, last)?;
+    }
+    head.release.clone_from(&resolved.release);
+    let leaving = quorum::leaving(&public, settings.party);
+    match settings.party {
+        Some(PartyChange::Joins(bundle)) => join(&mut public, &mut head, resolved, bundle)?,
+        Some(PartyChange::Leaves(party)) => {
+            leave(&mut public, party, head.applied < head.revision)?;
+        }
+        None => {}
+    }
+    head.phase = match head.phase {
+        Phase::Tombstone => Phase::Formed,
+        phase => phase,
+    };
+    load_built_in(resolved, settings.runtime);
+    if let (Some(stored), Some(last)) = (&stored, &last) {
+        let foreign = parties::subjects(&public.parties);
+        draining::recover_extras(&mut head, last, resolved, foreign, settings.runtime);
+        // Git decides which subjects such a chain has.
+        if !stored.version.is_from_git() {
+            draining::forget_drained(&mut head);
+        }
+    }
+    let mut subjects = expand(
+        resolved,
+        Some(&head),
+        parties::subjects(&public.parties),
+        creation_time(before.as_ref(), now_ms),
+        settings.runtime,
+    )?;
+    if settings.placeholder_addresses {
+        cluster_addresses::add_placeholders(&mut subjects, resolved.all());
+    }
+    let effective_stopped =
+        stopped::effective_stopped(resolved, before.as_ref(), last.as_ref(), &subjects);
+    let stopped = stopped::stopped(&effective_stopped, &subjects)?;
+    let phase = if effective_stopped == Stopped::All(true) {
+        Phase::Stopped
+    } else {
+        Phase::Formed
+    };
+    let spec = stopped::spec_with_stopped(resolved, effective_stopped);
+    let added_hosts = hosts::added(&spec, last.as_ref().map(|last| &last.spec));
+    hosts::check_parties(&subjects, &added_hosts)?;
+    let earlier = last.as_ref().map(|last| (last, &public));
+    let changes = NodeChanges::new(before.as_ref(), earlier, &leaving, &subjects, &stopped);
+    update_subjects(&mut head, &subjects, resolved);
+    draining::record_extras(&mut head, &subjects, resolved);
+    head.chosen.clone_from(&resolved.chosen);
+    record_clusters(&mut head, settings.clusters);
+    let vaults = find_vaults(store, resolved, &head, before.as_ref()).await?;
+    let facts_of_removed: Vec<_> = head
+        .subjects
+        .iter()
+        .filter(|(_, it)| it.retired && !it.due.is_empty())
+        .filter_map(|(id, _)| Some((id.clone(), public.facts.get(id)?.clone())))
+        .collect();
+    let known = Known {
+        head: Some(head.clone()),
+        public,
+        secrets: Some(Arc::new(
+            ancestor_secrets(store, &head, &subjects, &vaults, &settings.run_inputs.renew).await?,
+        )),
+        vaults,
+    };
+    let mut outcome = run(
+        resolved,
+        subjects,
+        &known,
+        settings.run_inputs,
+        settings.runtime,
+    )?;
+    outcome
+        .notes
+        .extend(fixed.iter().flat_map(|(_, notes)| notes.clone()));
+    // The hook `before-remove` may still need the facts about its subject.
+    outcome.public.facts.extend(facts_of_removed);
+    for vault in &outcome.vaults {
+        if let Some(record) = head.subjects.get_mut(&vault.subject) {
+            record.pending = true;
+        }
+    }
+    let identity = Identity {
+        uid: head.uid.clone(),
+        stopped,
+        granted: settings.granted.clone(),
+        consents: settings.run_inputs.consents.clone(),
+        quorums: quorum::recorded_quorums(resolved, &mut outcome, &head, settings.runtime).await?,
+    };
+    if settings.keep_files {
+        outcome.files = rendered_files(&outcome);
+    }
+    let (shape, parts) = shape(resolved, &mut outcome, &identity);
+    let assembled =
+        manifest::assemble(&shape, parts, &new_secrets(&outcome)).map_err(|problems| {
+            ChainUpdateError::Objects {
+                problems,
+                files: resolved.plugin_files(),
+            }
+        })?;
+    let mut claims = assembled.claims;
+    claims.extend(node_port_claims(&assembled.objects));
+    let inventory: Inventory = assembled.objects.iter().map(Finished::id).collect();
+    let mut revision = Revision {
+        number: head.revision,
+        created_ms: now_ms,
+        by: settings.by.clone(),
+        tool: env!("CARGO_PKG_VERSION").to_owned(),
+        command: None,
+        spec,
+        metadata: Some(differs::metadata(resolved)),
+        lock: resolved.lock.clone(),
+        public: public_digest(&outcome.public)?,
+        inventory,
+    };
+    let is_new = last.as_ref().is_none_or(|last| {
+        let metadata = |of: &Revision| of.metadata.clone().unwrap_or_default();
+        last.spec != revision.spec
+            || metadata(last) != metadata(&revision)
+            || last.lock != revision.lock
+            || last.public != revision.public
+            || last.inventory != revision.inventory
+    });
+    if is_new {
+        revision.number = head.revision.saturating_add(1);
+    }
+    let changed_options = last
+        .as_ref()
+        .map(|last| changed_options(resolved, last))
+        .unwrap_or_default();
+    let previous = unpruned_objects(store, &head, last.as_ref()).await?;
+    Ok(Prepared {
+        stored,
+        head,
+        outcome,
+        objects: assembled.objects,
+        claims,
+        revision,
+        changed: is_new,
+        phase,
+        previous,
+        changes,
+        changed_options,
+        added_hosts,
+        quorums: identity.quorums,
+    })
+}
+
+/// Unpacks and loads built-in plugins side by side: the calls of a phase are mostly to one plugin, and would wait for it. What
+/// fails here fails again at the plugin's first call, which tells it.
+fn load_built_in(resolved: &Resolved, runtime: &Runtime) {
+    let plugins = resolved.all().map(|service| &service.plugin);
+    let built_in = plugins.filter(|plugin| plugin.is_built_in());
+    let built_in: Vec<_> = built_in.collect();
+    let next = AtomicUsize::new(0);
+    chain_process::parallel::on_threads(
+        chain_process::parallel::threads().min(built_in.len()),
+        &|| {
+            while let Some(plugin) = built_in.get(next.fetch_add(1, Ordering::Relaxed)) {
+                let _ = plugin.compile(runtime);
+            }
+        },
+    );
+}

@@ -1,0 +1,197 @@
+//! What is refused before anything is written: a command that does not fit the state of the chain, a change of an option that
+//! is fixed, and secrets in public objects.
+
+use serde_json::Value;
+
+use super::differs::{check_stack, differs_from, is_upgrade};
+use super::{ChainUpdateError, Verb};
+use crate::manifest::leak;
+use crate::resolve::Resolved;
+use crate::run::Outcome;
+use chain_model::spec::Stopped;
+use chain_model::state::{Head, Phase, Revision};
+use chain_runtime::flags::kebab;
+
+pub(super) fn check_verb(
+    verb: Verb,
+    resolved: &Resolved,
+    head: Option<&Head>,
+    last: Option<&Revision>,
+) -> Result<(), ChainUpdateError> {
+    let Some(head) = head else { return Ok(()) };
+    if verb == Verb::Apply && head.phase == Phase::Tombstone {
+        return Err(ChainUpdateError::Deleted {
+            chain: head.chain.clone(),
+        });
+    }
+    // The nodes of a chain that has a part of its data would begin with that part.
+    if head.restored_backup().is_some() && resolved.spec.stopped != Some(Stopped::All(true)) {
+        return Err(ChainUpdateError::HalfRestored {
+            chain: head.chain.clone(),
+        });
+    }
+    if !(verb == Verb::Apply && is_upgrade(head, resolved)) {
+        check_stack(head, resolved)?;
+    }
+    match last {
+        Some(last) if verb == Verb::Create => differs_from(head, last, resolved),
+        _ => Ok(()),
+    }
+}
+
+/// An option that only provision and configure read cannot change once they ran.
+pub(super) fn check_fixed(resolved: &Resolved, last: &Revision) -> Result<(), ChainUpdateError> {
+    let stack = std::iter::once((String::new(), &resolved.stack));
+    let services = resolved.services.iter().map(|it| (it.role.clone(), it));
+    for (role, service) in stack.chain(services) {
+        let recorded = if role.is_empty() {
+            Some(&last.spec)
+        } else {
+            recorded_service(last, &role, &service.instance)
+        };
+        // A service that comes later was not there to read anything.
+        let Some(recorded) = recorded else { continue };
+        let old = recorded.get("options");
+        for (name, property) in crate::options::properties(&service.plugin.descriptor.options) {
+            let fixed = property
+                .get("x-chain-fixed")
+                .and_then(Value::as_bool)
+                .unwrap_or(false);
+            if !fixed || crate::options::is_secret(property) {
+                continue;
+            }
+            let (was, is) = (
+                old.and_then(|old| old.get(name)),
+                service.options.public.get(name),
+            );
+            if was != is {
+                let role = if role.is_empty() { None } else { Some(&*role) };
+                let plugin = service.plugin.name();
+                return Err(changed(plugin, role, name, was, is));
+            }
+        }
+    }
+    Ok(())
+}
+
+/// What a revision says of one instance of a role.
+pub(super) fn recorded_service<'a>(
+    last: &'a Revision,
+    role: &str,
+    instance: &str,
+) -> Option<&'a Value> {
+    let all = last.spec.get("services").and_then(|all| all.get(role));
+    all.and_then(|stored| recorded_instance(stored, role, instance))
+}
+
+/// What a stored spec says of one instance of a role; a role that has one instance may have no list.
+fn recorded_instance<'a>(stored: &'a Value, role: &str, instance: &str) -> Option<&'a Value> {
+    let Some(all) = stored.as_array() else {
+        return Some(stored);
+    };
+    let name = |one: &'a Value| one.get("name").and_then(Value::as_str);
+    all.iter().find(|one| name(one).unwrap_or(role) == instance)
+}
+
+/// The error for a fixed option: its value when the chain was created, the one that is asked for, and what to type.
+fn changed(
+    plugin: &str,
+    role: Option<&str>,
+    name: &str,
+    was: Option<&Value>,
+    is: Option<&Value>,
+) -> ChainUpdateError {
+    let role = role.map(|role| format!("{}-", kebab(role)));
+    let flag = format!("--{}{}", role.unwrap_or_default(), kebab(name));
+    let option = format!("option `{name}` of {plugin}");
+    let another = "create a new chain with a different name";
+    // What is too long to be shown is too long to be typed.
+    let typed = |was: &str| {
+        if was.ends_with('…') {
+            flag.clone()
+        } else {
+            format!("{flag} {was}")
+        }
+    };
+    let (message, hint) = match (was.map(short), is.map(short)) {
+        (Some(was), None) => (
+            format!("{option} was {was} when the chain was created and cannot be unset"),
+            format!(
+                "set it again in the file or with {}, or {another}",
+                typed(&was)
+            ),
+        ),
+        (Some(was), Some(is)) => (
+            format!("{option} was {was} when the chain was created and cannot be changed to {is}"),
+            format!(
+                "the option is immutable: restore it with {}, or {another}",
+                typed(&was)
+            ),
+        ),
+        (None, is) => (
+            format!(
+                "{option} was not set when the chain was created and cannot be changed to {}",
+                is.unwrap_or_default()
+            ),
+            format!("omit {flag}, or {another}"),
+        ),
+    };
+    ChainUpdateError::Fixed { message, hint }
+}
+
+/// A value on one line: of a long one, such as the content of a file, how it begins.
+fn short(value: &Value) -> String {
+    const MOST: usize = 40;
+    let text = value
+        .as_str()
+        .map_or_else(|| value.to_string(), ToOwned::to_owned);
+    let line = text.lines().next().unwrap_or_default();
+    if line.len() == text.trim_end().len() && line.chars().count() <= MOST {
+        return line.to_owned();
+    }
+    let begin: String = line.chars().take(MOST).collect();
+    format!("{begin}…")
+}
+
+/// The secrets that this run made.
+pub(super) fn new_secrets(outcome: &Outcome) -> leak::Scanner<'_> {
+    let secrets = outcome.vaults.iter().flat_map(|vault| {
+        vault
+            .items
+            .iter()
+            .filter(|(_, item)| item.secret)
+            .map(|((role, _, name), item)| {
+                (
+                    format!("`{name}` of {role} for {}", vault.subject),
+                    item.bytes.as_slice(),
+                )
+            })
+    });
+    leak::Scanner::new(secrets)
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    #[test]
+    fn what_is_left_out_is_to_be_said_again() {
+        let said = |was: Option<&Value>, is: Option<&Value>| {
+            changed("goquorum", Some("client"), "chainId", was, is).to_string()
+        };
+        let (a, b) = (json!(903), json!(7));
+        assert_eq!(
+            said(Some(&a), None),
+            "option `chainId` of goquorum was 903 when the chain was created and cannot be unset\nhint: set it again in the file or with --client-chain-id 903, or create a new chain with a different name"
+        );
+        assert!(
+            said(Some(&a), Some(&b))
+                .contains("was 903 when the chain was created and cannot be changed to 7\n")
+        );
+        assert!(said(None, Some(&b)).contains("was not set when the chain was created"));
+        let file = json!("{\n  \"alloc\": {}\n}");
+        assert!(said(Some(&file), None).contains("was {… when"));
+    }
+}

@@ -1,0 +1,231 @@
+//! Compares an existing chain with the spec that is asked for, and names the fields that differ.
+
+use serde_json::{Map, Value, json};
+
+use super::ChainUpdateError;
+use crate::resolve::Resolved;
+use chain_model::state::{Head, ObjectMetadata, Phase, Revision};
+use chain_process::suggestion::suggest;
+
+/// Differences that are named; the others are counted.
+const NAMED: usize = 3;
+/// Longest value that is shown whole, in characters.
+const LONGEST: usize = 40;
+
+/// Fails when the spec of an existing chain (`was`, resolved from its last revision) differs from `asked`. `stopped` is only
+/// compared where `asked` has it.
+///
+/// # Errors
+/// [`ChainUpdateError::Exists`] with what differs.
+pub fn differs(head: &Head, was: &Resolved, asked: &Resolved) -> Result<(), ChainUpdateError> {
+    refuse(head, differences(&tree(was), &tree(asked)))
+}
+
+/// As [`differs`], with the spec as the revision has it, without resolving it again.
+pub(super) fn differs_from(
+    head: &Head,
+    last: &Revision,
+    asked: &Resolved,
+) -> Result<(), ChainUpdateError> {
+    let mut was = last.spec.clone();
+    without_empty(&mut was);
+    let mut is = tree(asked);
+    if let (Value::Object(was), Some(metadata)) = (&mut was, &last.metadata) {
+        was.insert(METADATA.to_owned(), json!(metadata));
+    } else if let Value::Object(is) = &mut is {
+        // Revisions of earlier versions have no metadata.
+        is.remove(METADATA);
+    }
+    refuse(head, differences(&was, &is))
+}
+
+/// The key under which labels and annotations stand beside the spec: no kind of a stack can have it.
+const METADATA: &str = "metadata";
+
+fn tree(resolved: &Resolved) -> Value {
+    let mut tree = serde_json::to_value(&resolved.spec).unwrap_or_default();
+    without_empty(&mut tree);
+    if let Value::Object(tree) = &mut tree {
+        tree.insert(METADATA.to_owned(), json!(metadata(resolved)));
+    }
+    tree
+}
+
+/// Removes what is not compared. Options that are secrets are not recorded, and may leave an empty entry under the `services` of a
+/// node; and the builds of plugins are judged by themselves.
+fn without_empty(spec: &mut Value) {
+    if let Value::Object(spec) = spec {
+        spec.remove("plugins");
+    }
+    let nodes = spec.get_mut("nodes").and_then(Value::as_array_mut);
+    for node in nodes.into_iter().flatten().filter_map(Value::as_object_mut) {
+        if let Some(Value::Object(services)) = node.get_mut("services") {
+            services.retain(|_, service| service.as_object().is_none_or(|it| !it.is_empty()));
+        }
+        node.retain(|key, value| {
+            key != "services" || value.as_object().is_none_or(|it| !it.is_empty())
+        });
+    }
+}
+
+/// What the user's file says of every object.
+pub(super) fn metadata(resolved: &Resolved) -> ObjectMetadata {
+    ObjectMetadata {
+        labels: resolved.labels.clone(),
+        annotations: resolved.annotations.clone(),
+    }
+}
+
+/// Whether `resolved` is the same chain in a later release, to which the stack lets it go.
+pub(super) fn is_upgrade(head: &Head, resolved: &Resolved) -> bool {
+    let stack = &resolved.stack.plugin.descriptor;
+    let next = stack.upgrades.get(&head.release);
+    head.stack == stack.stack && next.is_some_and(|all| all.contains(&resolved.release))
+}
+
+/// Fails when the chain has another stack or release than `resolved`: those do not change, but for an
+/// [upgrade](is_upgrade).
+pub(super) fn check_stack(head: &Head, resolved: &Resolved) -> Result<(), ChainUpdateError> {
+    let asked = &resolved.stack.plugin.descriptor.stack;
+    let mut all = Vec::new();
+    if head.stack != *asked {
+        all.push(format!("stack is {}, not {asked}", head.stack));
+    } else if head.release != resolved.release {
+        let (is, asked) = (&head.release, &resolved.release);
+        all.push(format!("release is {is}, not {asked}"));
+    }
+    refuse(head, all)
+}
+
+fn refuse(head: &Head, differences: Vec<String>) -> Result<(), ChainUpdateError> {
+    let Some(first) = differences.first() else {
+        return Ok(());
+    };
+    let chain = &head.chain;
+    let for_life = first.starts_with("stack is ") || first.starts_with("release is ");
+    let (state, way) = if head.phase == Phase::Tombstone {
+        (
+            "was deleted, but its keys and volumes were kept, and it has",
+            format!("recreate it unchanged with `{}`", suggest!("create", chain)),
+        )
+    } else if head.phase == Phase::Forming {
+        (
+            "is still being created with",
+            "run the original `create` command again to finish it".to_owned(),
+        )
+    } else if for_life {
+        (
+            "already exists with",
+            "the stack and release of a chain cannot be changed".to_owned(),
+        )
+    } else {
+        (
+            "already exists with",
+            format!("change it with `{}`", suggest!("apply", chain)),
+        )
+    };
+    let more = differences.len().saturating_sub(NAMED);
+    let named: Vec<&str> = differences.iter().map(String::as_str).take(NAMED).collect();
+    let mut what = named.join(", ");
+    if for_life {
+        first.clone_into(&mut what);
+    } else if more > 0 {
+        what = format!("{what}, and {more} more");
+    }
+    Err(ChainUpdateError::Exists {
+        chain: chain.clone(),
+        how: format!("{state} a different spec: {what}"),
+        hint: format!("{way}; to create a separate chain, use another name"),
+    })
+}
+
+/// What is not the same in two specs, by the paths of the file: `nodes is 4, not 5`. A stack that differs comes first.
+fn differences(was: &Value, asked: &Value) -> Vec<String> {
+    let mut all = Vec::new();
+    if let (Value::Object(was), Value::Object(asked)) = (was, asked) {
+        let first = ["stack", "release"];
+        let of = |map: &Map<String, Value>, key: &str| map.get(key).cloned().unwrap_or_default();
+        for key in first {
+            compare(key, &of(was, key), &of(asked, key), &mut all);
+        }
+        let rest = was
+            .keys()
+            .chain(asked.keys().filter(|key| !was.contains_key(*key)));
+        for key in rest.filter(|key| !first.contains(&key.as_str())) {
+            if key != "stopped" || asked.contains_key(key) {
+                compare(key, &of(was, key), &of(asked, key), &mut all);
+            }
+        }
+    }
+    all
+}
+
+fn compare(path: &str, was: &Value, asked: &Value, into: &mut Vec<String>) {
+    if was == asked {
+        return;
+    }
+    let empty = Map::new();
+    let maps = match (was, asked) {
+        (Value::Object(was), Value::Object(asked)) => Some((was, asked)),
+        (Value::Object(was), Value::Null) => Some((was, &empty)),
+        (Value::Null, Value::Object(asked)) => Some((&empty, asked)),
+        _ => None,
+    };
+    let Some((was, asked)) = maps else {
+        into.push(format!("{path} is {}, not {}", shown(was), shown(asked)));
+        return;
+    };
+    let keys = was
+        .keys()
+        .chain(asked.keys().filter(|key| !was.contains_key(*key)));
+    for key in keys {
+        let of = |map: &Map<String, Value>| map.get(key).cloned().unwrap_or_default();
+        compare(&format!("{path}.{key}"), &of(was), &of(asked), into);
+    }
+}
+
+fn shown(value: &Value) -> String {
+    let text = match value {
+        Value::Null => return "unset".to_owned(),
+        Value::String(text) => text.clone(),
+        other => other.to_string(),
+    };
+    if text.chars().count() <= LONGEST {
+        return text;
+    }
+    text.chars().take(LONGEST).chain(['…']).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn what_differs_is_told_by_its_path_in_the_file() {
+        let was =
+            json!({"nodes": 4, "stack": "s", "stopped": true, "expose": {"type": "ClusterIP"}});
+        let asked = |more: Value| {
+            let mut asked = was.clone();
+            asked.as_object_mut().unwrap().remove("stopped");
+            asked
+                .as_object_mut()
+                .unwrap()
+                .extend(more.as_object().unwrap().clone());
+            differences(&was, &asked)
+        };
+        assert_eq!(asked(json!({})), [""; 0], "who is stopped is not asked");
+        assert_eq!(
+            asked(json!({"stopped": false})),
+            ["stopped is true, not false"]
+        );
+        assert_eq!(
+            asked(json!({"nodes": 5, "stack": "t", "expose": {"port": 1}})),
+            [
+                "stack is s, not t",
+                "expose.type is ClusterIP, not unset",
+                "expose.port is unset, not 1",
+                "nodes is 4, not 5",
+            ]
+        );
+    }
+}

@@ -1,0 +1,117 @@
+//! Lets a stack replace a subject in two steps: the new subject starts beside the old one, and the old one is removed after an
+//! operation has switched over.
+//!
+//! The head records the `extra` of each subject that has the key `digest` in it, and `expand` gets that `extra` back. The stack
+//! can therefore keep returning an old subject, with `draining: true`. When an operation remembers `{"drained": true}` about
+//! that subject, the head forgets its `extra`, and the stack drops the subject.
+
+use serde_json::Value;
+
+use crate::expand::expand;
+use crate::operate::{hooks, serves};
+use crate::resolve::{Resolved, ResolvedService};
+use chain_model::state::{Head, Revision, SubjectRecord};
+use chain_runtime::Runtime;
+use chain_runtime::contract::Subject;
+
+const DIGEST: &str = "digest";
+const AFTER_READY: &str = "after-ready";
+
+fn has_flag(object: &Value, name: &str) -> bool {
+    object.get(name) == Some(&Value::Bool(true))
+}
+
+/// Whether the stack keeps the subject only until its replacement has taken over.
+pub fn is_draining(record: &SubjectRecord) -> bool {
+    let extra = record.extra.as_ref();
+    extra.is_some_and(|extra| has_flag(extra, "draining"))
+}
+
+/// Whether an operation has found that a draining subject is no longer needed.
+pub fn is_drained(record: &SubjectRecord) -> bool {
+    is_draining(record) && record.state.values().any(is_drained_state)
+}
+
+fn is_drained_state(state: &Value) -> bool {
+    has_flag(state, "drained")
+}
+
+fn forget(record: &mut SubjectRecord) {
+    record.extra = None;
+    record.state.retain(|_, state| !is_drained_state(state));
+}
+
+/// Forgets the drained subjects, so that `expand` no longer keeps them.
+pub(super) fn forget_drained(head: &mut Head) {
+    let records = head.subjects.values_mut();
+    records.filter(|record| is_drained(record)).for_each(forget);
+}
+
+/// The `extra` of a subject, if the head must record it.
+fn extra_to_record(subject: &Subject) -> Option<Value> {
+    // Most subjects have no digest, and large chains have thousands of them.
+    if subject.foreign || !subject.extra.contains(DIGEST) {
+        return None;
+    }
+    let extra: Value = serde_json::from_str(&subject.extra).ok()?;
+    extra.get(DIGEST).is_some().then_some(extra)
+}
+
+/// Records the `extra` of the subjects that ask for it. A changed digest makes the hook `after-ready` due.
+pub(super) fn record_extras(head: &mut Head, subjects: &[Subject], resolved: &Resolved) {
+    let services: Vec<ResolvedService> = resolved.all().cloned().collect();
+    for subject in subjects {
+        let Some(record) = head.subjects.get_mut(&subject.id) else {
+            continue;
+        };
+        let extra = extra_to_record(subject);
+        let has_changed = match (&record.extra, &extra) {
+            (Some(before), Some(now)) => before.get(DIGEST) != now.get(DIGEST),
+            _ => false,
+        };
+        if has_changed && hooks(&services, AFTER_READY).any(|(_, hook)| serves(hook, &record.kind))
+        {
+            record.due.insert(AFTER_READY.to_owned());
+        }
+        record.extra = extra;
+    }
+    let records = head.subjects.values_mut();
+    records
+        .filter(|record| record.retired && is_draining(record))
+        .for_each(forget);
+}
+
+/// Fills in a head that an older version wrote without any `extra`, before the entries of the stack's kinds change: expands
+/// the entries of the last revision. Without this, the first replacement after an update of the tool would happen in place.
+pub(super) fn recover_extras(
+    head: &mut Head,
+    last: &Revision,
+    resolved: &Resolved,
+    foreign: Vec<Subject>,
+    runtime: &Runtime,
+) {
+    if head.subjects.values().any(|record| record.extra.is_some()) {
+        return;
+    }
+    let mut kinds = resolved.spec.kinds.clone();
+    for kind in &resolved.stack.plugin.descriptor.kinds {
+        match last.spec.get(&kind.key) {
+            Some(entries) if kinds.contains_key(&kind.key) => {
+                kinds.insert(kind.key.clone(), entries.clone());
+            }
+            _ => {}
+        }
+    }
+    if kinds == resolved.spec.kinds {
+        return;
+    }
+    let mut earlier = resolved.clone();
+    earlier.spec.kinds = kinds;
+    // The old entries may not fit the new services. Then no subject of the old services can stay.
+    let subjects = expand(&earlier, Some(head), foreign, head.born_ms, runtime).unwrap_or_default();
+    for subject in &subjects {
+        if let Some(record) = head.subjects.get_mut(&subject.id) {
+            record.extra = extra_to_record(subject);
+        }
+    }
+}

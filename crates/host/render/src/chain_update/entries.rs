@@ -1,0 +1,105 @@
+//! Keys that cannot change in the entries of a kind, such as the MSP id of an organisation. The stack's descriptor lists them
+//! under `fixed`; the value of the last revision stays, whatever the file says later.
+
+use chain_plugin_sdk::descriptor::Kind;
+use serde_json::{Map, Value};
+
+use crate::resolve::Resolved;
+use chain_model::state::{Head, PublicData, Revision};
+use chain_runtime::contract::{Diagnostic, Severity};
+
+/// The spec with the fixed keys as the last revision has them, and a note about each. None where nothing differs.
+pub(super) fn keep_fixed_keys(
+    resolved: &Resolved,
+    head: &Head,
+    last: &Revision,
+    public: &PublicData,
+) -> Option<(Resolved, Vec<(String, Diagnostic)>)> {
+    let stack = &resolved.stack.plugin;
+    let mut kinds = resolved.spec.kinds.clone();
+    let mut notes = Vec::new();
+    for kind in &stack.descriptor.kinds {
+        let (Some(fixed), Some(Value::Array(entries))) = (
+            stack.descriptor.fixed.get(&kind.name),
+            kinds.get_mut(&kind.key),
+        ) else {
+            continue;
+        };
+        for entry in entries.iter_mut().filter_map(Value::as_object_mut) {
+            let Some(name) = name(entry).map(ToOwned::to_owned) else {
+                continue;
+            };
+            let Some(before) = last_entry(kind, &name, head, last) else {
+                continue;
+            };
+            for key in fixed {
+                // A fact of that name is the value in use, also where no file ever set it.
+                let facts = public.facts.get(&format!("{}/{name}", kind.name));
+                let fact = facts.and_then(|all| all.values().find_map(|facts| facts.get(key)));
+                let said = entry.get(key);
+                if said == before.get(key) || (said.is_some() && said == fact) {
+                    continue;
+                }
+                notes.push((
+                    stack.name().to_owned(),
+                    fixed_key_note(kind, &name, key, said, fact.or(before.get(key))),
+                ));
+                match before.get(key) {
+                    Some(value) => entry.insert(key.clone(), value.clone()),
+                    None => entry.remove(key),
+                };
+            }
+        }
+    }
+    if notes.is_empty() {
+        return None;
+    }
+    let mut resolved = resolved.clone();
+    resolved.spec.kinds = kinds;
+    Some((resolved, notes))
+}
+
+fn name(entry: &Map<String, Value>) -> Option<&str> {
+    entry.get("name")?.as_str()
+}
+
+/// The entry of that name in the last spec; an empty one where the spec only gave a number of entries.
+fn last_entry(
+    kind: &Kind,
+    called: &str,
+    head: &Head,
+    last: &Revision,
+) -> Option<Map<String, Value>> {
+    if let Some(Value::Array(entries)) = last.spec.get(&kind.key) {
+        let mut entries = entries.iter().filter_map(Value::as_object);
+        return entries.find(|entry| name(entry) == Some(called)).cloned();
+    }
+    let id = format!("{}/{called}", kind.name);
+    head.subjects.contains_key(&id).then(Map::new)
+}
+
+fn fixed_key_note(
+    kind: &Kind,
+    name: &str,
+    key: &str,
+    said: Option<&Value>,
+    is: Option<&Value>,
+) -> Diagnostic {
+    let show = |value: Option<&Value>| match value {
+        Some(Value::String(text)) => text.clone(),
+        Some(value) => value.to_string(),
+        None => "no value".to_owned(),
+    };
+    Diagnostic {
+        severity: Severity::Info,
+        code: "fixed".to_owned(),
+        path: format!("/{}", kind.key),
+        message: format!(
+            "`{key}` of {} {name} cannot be changed: keeping {}, although the file has {}",
+            kind.name,
+            show(is),
+            show(said)
+        ),
+        hint: None,
+    }
+}

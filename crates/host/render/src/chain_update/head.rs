@@ -1,0 +1,114 @@
+//! The head of a chain that is created or changed: its subjects, and the clusters in which they run.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use super::RunSettings;
+use crate::operate::{GATE, hooks, serves};
+use crate::resolve::{Resolved, ResolvedService};
+use chain_model::state::{ClusterRecord, Head, Phase, SubjectRecord, head};
+use chain_runtime::contract::Subject;
+
+pub(super) fn new_head(resolved: &Resolved, settings: &RunSettings<'_>) -> Head {
+    Head {
+        schema: head::SCHEMA,
+        minimum_host: env!("CARGO_PKG_VERSION").to_owned(),
+        uid: settings.fresh_uid.clone(),
+        chain: resolved.chain.clone(),
+        stack: resolved.stack.plugin.descriptor.stack.clone(),
+        release: resolved.release.clone(),
+        phase: Phase::Forming,
+        subjects: BTreeMap::new(),
+        next: BTreeMap::new(),
+        born_ms: settings.run_inputs.now_ms,
+        revision: 0,
+        applied: 0,
+        clusters: BTreeMap::new(),
+        fingerprint: None,
+        group_kinds: BTreeSet::new(),
+        claims: Vec::new(),
+        chosen: resolved.chosen.clone(),
+        lock: None,
+    }
+}
+
+/// The creation time of new subjects: that of the chain itself while it is being created, so that a run which finishes an
+/// interrupted one gives the same result.
+pub(super) fn creation_time(before: Option<&Head>, now_ms: u64) -> u64 {
+    before
+        .filter(|head| head.phase == Phase::Forming)
+        .map_or(now_ms, |head| head.born_ms)
+}
+
+/// Records the other clusters in which subjects run, or have run: their vaults and volumes stay there.
+pub fn record_clusters(head: &mut Head, known: &BTreeMap<String, ClusterRecord>) {
+    let used: BTreeSet<&str> = head
+        .subjects
+        .values()
+        .map(|it| it.cluster.as_str())
+        .collect();
+    for (name, record) in known
+        .iter()
+        .filter(|(name, _)| used.contains(name.as_str()))
+    {
+        let mut record = record.clone();
+        if let Some(before) = head.clusters.get(name)
+            && record.uid.is_empty()
+        {
+            record.uid.clone_from(&before.uid);
+        }
+        head.clusters.insert(name.clone(), record);
+    }
+}
+
+/// Adds new subjects to the head, restores retired ones that are wanted again, and retires those that are not in the spec any
+/// more. The hooks about them become due; `before-add` only when the chain exists already.
+pub(super) fn update_subjects(head: &mut Head, subjects: &[Subject], resolved: &Resolved) {
+    let all: Vec<ResolvedService> = resolved.all().cloned().collect();
+    let has =
+        |hook: &str, kind: &str| hooks(&all, hook).any(|(_, operation)| serves(operation, kind));
+    let wanted: BTreeSet<&str> = subjects.iter().map(|subject| subject.id.as_str()).collect();
+    let exists = head.revision > 0;
+    for (id, record) in &mut head.subjects {
+        let retired = !wanted.contains(id.as_str());
+        if retired && !record.retired && has("before-remove", &record.kind) {
+            record.due.insert("before-remove".to_owned());
+        }
+        if retired {
+            // It is not restarted any more.
+            record.due.remove(GATE);
+        }
+        if !retired && record.retired {
+            record.due.remove("before-remove");
+            for hook in ["before-add", "after-ready"]
+                .into_iter()
+                .filter(|hook| has(hook, &record.kind))
+            {
+                record.due.insert(hook.to_owned());
+            }
+        }
+        record.retired = retired;
+    }
+    for subject in subjects.iter().filter(|subject| !subject.foreign) {
+        let next = head.next.entry(subject.kind.clone()).or_default();
+        *next = (*next).max(subject.ordinal.saturating_add(1));
+        let record = head
+            .subjects
+            .entry(subject.id.clone())
+            .or_insert_with(|| SubjectRecord {
+                kind: subject.kind.clone(),
+                ordinal: subject.ordinal,
+                born_ms: subject.born_ms,
+                cluster: subject.cluster.clone(),
+                namespace: subject.namespace.clone(),
+                pod: subject.workload.is_some(),
+                pending: true,
+                due: ["before-add", "after-ready"]
+                    .into_iter()
+                    .filter(|hook| (exists || *hook != "before-add") && has(hook, &subject.kind))
+                    .map(ToOwned::to_owned)
+                    .collect(),
+                ..SubjectRecord::default()
+            });
+        record.parent.clone_from(&subject.parent);
+    }
+}

@@ -1,0 +1,121 @@
+//! What is read from the store before a run: the last revision, the secrets that new subjects need, and the vaults that an
+//! interrupted run left.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use futures::stream::{self, StreamExt as _};
+
+use super::{ChainUpdateError, MAX_CONCURRENT};
+use crate::resolve::Resolved;
+use crate::run::Renewal;
+use crate::secrets::Secrets;
+use crate::shape::vault_name;
+use chain_model::state::{
+    Head, Inventory, PublicData, Revision, Store, StoreError, SubjectRecord, Vault,
+};
+use chain_runtime::contract::Subject;
+
+/// The last revision with its public data; nothing for a chain that has none yet.
+pub(super) async fn load_last_revision<S: Store>(
+    store: &S,
+    head: &Head,
+) -> Result<(Option<Revision>, PublicData), StoreError> {
+    if head.revision == 0 {
+        return Ok((None, PublicData::default()));
+    }
+    let revision = store.read_revision(head.revision).await?;
+    let public = store.read_public(&revision.public).await?;
+    Ok((Some(revision), public))
+}
+
+/// Objects of the last revision, and of earlier ones that may not have been pruned yet.
+pub(super) async fn unpruned_objects<S: Store>(
+    store: &S,
+    head: &Head,
+    last: Option<&Revision>,
+) -> Result<Inventory, StoreError> {
+    let mut all: Inventory = last.map(|last| last.inventory.clone()).unwrap_or_default();
+    if head.applied < head.revision {
+        for number in store.list_revisions().await? {
+            if number >= head.applied && number < head.revision {
+                all.extend(store.read_revision(number).await?.inventory);
+            }
+        }
+    }
+    Ok(all)
+}
+
+/// The secrets of the ancestors of each subject that is new, or of which an item is renewed: the key of a certificate
+/// authority, for example, signs the certificates of its nodes. When there is no such subject, no vault is read.
+pub(super) async fn ancestor_secrets<S: Store>(
+    store: &S,
+    head: &Head,
+    subjects: &[Subject],
+    found: &[Vault],
+    renew: &Renewal,
+) -> Result<Secrets, ChainUpdateError> {
+    let parents: BTreeMap<&str, Option<&str>> = subjects
+        .iter()
+        .map(|it| (it.id.as_str(), it.parent.as_deref()))
+        .collect();
+    let mut wanted = BTreeSet::new();
+    let concerned = |(id, it): &(&String, &SubjectRecord)| it.pending || renew.contains_key(*id);
+    for (id, _) in head.subjects.iter().filter(concerned) {
+        let above = |id: &&str| parents.get(*id).copied().flatten();
+        wanted.extend(std::iter::successors(above(&id.as_str()), above).take(16));
+    }
+    let mut secrets = Secrets::default();
+    for id in wanted {
+        let Some(record) = head.subjects.get(id) else {
+            continue;
+        };
+        for listed in &record.vaults {
+            let vault = store.read_vault(record.location(), id, listed).await?;
+            secrets.add(&vault);
+        }
+    }
+    for vault in found {
+        secrets.add(vault);
+    }
+    Ok(secrets)
+}
+
+/// The vaults that an interrupted run wrote for subjects that the head lists as `pending`.
+pub(super) async fn find_vaults<S: Store>(
+    store: &S,
+    resolved: &Resolved,
+    head: &Head,
+    before: Option<&Head>,
+) -> Result<Vec<Vault>, ChainUpdateError> {
+    let Some(before) = before else {
+        return Ok(Vec::new());
+    };
+    let pending = before.subjects.iter().filter(|(_, record)| record.pending);
+    let work = pending.map(|(id, record)| async move {
+        // Where the whole record was lost there may be later ones, with items that were renewed.
+        let mut found = Vec::new();
+        loop {
+            let version = u32::try_from(record.vaults.len() + found.len())
+                .unwrap_or(u32::MAX)
+                .saturating_add(1);
+            let name = vault_name(&resolved.chain, id, version);
+            match store.find_vault(record.location(), &name).await? {
+                Some(vault) if vault.chain_uid != head.uid || vault.subject != *id => {
+                    return Err(ChainUpdateError::ForeignVault {
+                        name,
+                        subject: id.clone(),
+                    });
+                }
+                Some(vault) => found.push(vault),
+                None => return Ok(found),
+            }
+        }
+    });
+    let found: Vec<Result<Vec<Vault>, ChainUpdateError>> =
+        stream::iter(work).buffered(MAX_CONCURRENT).collect().await;
+    let mut all = Vec::new();
+    for vaults in found {
+        all.extend(vaults?);
+    }
+    Ok(all)
+}

@@ -1,0 +1,243 @@
+//! Files of other tools, read by a plugin's `convert`.
+//!
+//! The host only finds out which plugin understands a file; what the file means is the plugin's. It gets the text as it was
+//! typed, since a reader that decides on types first destroys values: an unquoted `0x` address becomes a number. But it gets
+//! clean UTF-8 of one document, with each line where the user has it.
+
+mod beside;
+
+use std::collections::{BTreeMap, HashMap};
+use std::path::Path;
+use std::sync::Arc;
+
+use chain_plugin_sdk::descriptor::{Format, Phase};
+use serde_json::Value;
+
+use super::expand::topology;
+use super::resolve::Resolved;
+use super::restore_state::restore_facts;
+use super::run_state::{RunState, ServiceView};
+use super::secrets::Consents;
+use chain_model::spec::{LoadedSpec, RawFile, SpecError};
+use chain_model::state::bundle::{self, Bundle};
+use chain_process::suggestion::suggest;
+use chain_runtime::contract::{Blob, Diagnostic, Subject};
+use chain_runtime::sandbox::EmptyView;
+use chain_runtime::{Catalog, PluginError, Runtime, Sandbox, SharedPlugin};
+
+/// Why another tool's file is not read.
+#[derive(Debug, thiserror::Error)]
+pub enum ConvertError {
+    /// No plugin knows it.
+    #[error("{file}: no plugin reads the format `{format}`{}\nhint: pass a plugin's .wasm file with --stack, or list the available plugins: {}", shown(.known), suggest!("plugin", "list"))]
+    Unknown {
+        /// The file.
+        file: String,
+        /// What was asked for, or "of this file".
+        format: String,
+        /// Formats that are known.
+        known: Vec<String>,
+    },
+    /// The plugin refused it.
+    #[error("{file}: {source}")]
+    Plugin {
+        /// The file.
+        file: String,
+        /// What it says.
+        #[source]
+        source: PluginError,
+    },
+    /// What the plugin made is no chain.
+    #[error("{file}: plugin {plugin} did not convert the file to a valid chain or bundle: {cause}")]
+    NoChain {
+        /// The file.
+        file: String,
+        /// The plugin.
+        plugin: String,
+        /// What does not fit.
+        cause: String,
+    },
+    /// A format that the stack does not write.
+    #[error("stack `{stack}` cannot write the format `{format}`{}", shown(.known))]
+    Unwritten {
+        /// The stack.
+        stack: String,
+        /// What was asked for.
+        format: String,
+        /// What it writes.
+        known: Vec<String>,
+    },
+    /// The file itself.
+    #[error(transparent)]
+    Spec(#[from] SpecError),
+}
+
+fn shown(formats: &[String]) -> String {
+    if formats.is_empty() {
+        String::new()
+    } else {
+        format!("; supported formats: {}", formats.join(", "))
+    }
+}
+
+/// The result of a conversion.
+pub enum ConvertedFile {
+    /// A chain, as if it had been written as one.
+    Chain(Box<LoadedSpec>),
+    /// The bundle of another party.
+    Bundle(Box<Bundle>),
+}
+
+/// A converted file, with the plugin's remarks.
+pub struct Converted {
+    /// A chain or a bundle.
+    pub made: ConvertedFile,
+    /// The plugin's remarks, such as keys that it ignores.
+    pub notes: Vec<Diagnostic>,
+    /// The plugin.
+    pub plugin: String,
+}
+
+/// A plugin and one format that it reads.
+pub type Reader<'a> = (&'a SharedPlugin, &'a Format);
+
+/// All of them; a file that several can read is for the first.
+pub fn readers(catalog: &Catalog) -> impl Iterator<Item = Reader<'_>> {
+    catalog.built_in_first().flat_map(|plugin| {
+        let formats = plugin.descriptor.formats.iter();
+        formats
+            .filter(|format| format.read)
+            .map(move |format| (plugin, format))
+    })
+}
+
+/// The plugin that reads the format `name`.
+///
+/// # Errors
+/// There is none.
+pub fn reader<'a>(
+    name: &str,
+    file: &Path,
+    catalog: &'a Catalog,
+) -> Result<Reader<'a>, ConvertError> {
+    readers(catalog)
+        .find(|(_, format)| format.name == name)
+        .ok_or_else(|| ConvertError::Unknown {
+            file: file.display().to_string(),
+            format: name.to_owned(),
+            known: formats(catalog),
+        })
+}
+
+/// The names of all formats that can be read.
+pub fn formats(catalog: &Catalog) -> Vec<String> {
+    let mut names: Vec<String> = readers(catalog)
+        .map(|(_, format)| format.name.clone())
+        .collect();
+    names.sort();
+    names.dedup();
+    names
+}
+
+/// Has the plugin read `files`: the first is the one that the user named, the others belong to it.
+///
+/// # Errors
+/// The plugin refuses them, or returns something that is not a chain.
+pub fn convert(
+    (plugin, format): Reader<'_>,
+    files: Vec<RawFile>,
+    runtime: &Runtime,
+) -> Result<Converted, ConvertError> {
+    let path = files
+        .first()
+        .map(|raw| raw.path.clone())
+        .unwrap_or_default();
+    let file = path.display().to_string();
+    let name = |raw: &RawFile| {
+        let name = raw.path.file_name().unwrap_or(raw.path.as_os_str());
+        name.to_string_lossy().into_owned()
+    };
+    let mut blobs: Vec<Blob> = files
+        .into_iter()
+        .map(|raw| Blob {
+            name: name(&raw),
+            bytes: raw.text.into_bytes(),
+        })
+        .collect();
+    if let Some(beside) = beside::listing((plugin, format), &path, &blobs)? {
+        blobs.push(beside);
+    }
+    let refused = |source| ConvertError::Plugin {
+        file: file.clone(),
+        source,
+    };
+    let mut sandbox = Sandbox::new(runtime, plugin, Arc::new(EmptyView)).map_err(refused)?;
+    let (json, notes) = sandbox
+        .convert_read(&format.name, &blobs)
+        .map_err(refused)?;
+    let no_chain = |fault: serde_json::Error| ConvertError::NoChain {
+        file: file.clone(),
+        plugin: plugin.name().to_owned(),
+        cause: fault.to_string(),
+    };
+    let tree: Value = serde_json::from_str(&json).map_err(no_chain)?;
+    let made = if tree.get("kind").and_then(Value::as_str) == Some(bundle::KIND) {
+        ConvertedFile::Bundle(Box::new(serde_json::from_value(tree).map_err(no_chain)?))
+    } else {
+        ConvertedFile::Chain(Box::new(LoadedSpec {
+            file: serde_json::from_value(tree).map_err(no_chain)?,
+            path: Some(path),
+            ..LoadedSpec::default()
+        }))
+    };
+    Ok(Converted {
+        made,
+        notes,
+        plugin: plugin.name().to_owned(),
+    })
+}
+
+/// Has the plugin write `subjects` of a chain, with their public facts, as files of another tool.
+///
+/// # Errors
+/// No plugin in sight writes that format, or the plugin refuses.
+pub fn write(
+    format: &str,
+    resolved: &Resolved,
+    subjects: Vec<Subject>,
+    facts: &BTreeMap<String, BTreeMap<String, Value>>,
+    runtime: &Runtime,
+) -> Result<Vec<Blob>, ConvertError> {
+    let stack = &resolved.stack;
+    let formats = &stack.plugin.descriptor.formats;
+    let Some(known) = formats.iter().find(|it| it.write && it.name == format) else {
+        return Err(ConvertError::Unwritten {
+            stack: stack.plugin.descriptor.stack.clone(),
+            format: format.to_owned(),
+            known: formats
+                .iter()
+                .filter(|it| it.write)
+                .map(|it| it.name.clone())
+                .collect(),
+        });
+    };
+    let refused = |source| ConvertError::Plugin {
+        file: format.to_owned(),
+        source,
+    };
+    let run_state = RunState::new(&subjects, HashMap::new(), None);
+    for (subject, all) in facts {
+        // Facts that stood in a revision do not contradict each other.
+        restore_facts(&run_state, subject, all).ok();
+    }
+    let view = ServiceView::new(
+        Arc::new(run_state),
+        stack,
+        Phase::Render,
+        &Consents::default(),
+    );
+    let mut sandbox = Sandbox::new(runtime, &stack.plugin, Arc::new(view)).map_err(refused)?;
+    sandbox
+        .convert_write(&known.name, &topology(resolved, subjects))
+        .map_err(refused)
+}

@@ -1,0 +1,199 @@
+//! Lists the files beside the one that is converted, by name and size, in the folders that the plugin's descriptor names. Their
+//! content is only read where an option names such a file, never by `convert`.
+
+use std::collections::BTreeMap;
+use std::fs;
+use std::io::{Error, ErrorKind, Result};
+use std::path::{Component, Path};
+
+use chain_plugin_sdk::companion_files::{LISTING_NAME, LocationListing};
+use chain_plugin_sdk::descriptor::Descriptor;
+use plugin_yaml::Node;
+
+use super::{Reader, SpecError};
+use chain_runtime::contract::Blob;
+
+/// Most files that are listed for one folder.
+const MOST: usize = 50_000;
+/// How many levels of folders are searched.
+const DEEPEST: usize = 4;
+
+/// The listing, as a file for the plugin; none for a format without such folders. The first of `files` is the one that is
+/// converted, at `path`.
+///
+/// # Errors
+/// A folder exists but cannot be read.
+pub fn listing(
+    (plugin, format): Reader<'_>,
+    path: &Path,
+    files: &[Blob],
+) -> std::result::Result<Option<Blob>, SpecError> {
+    let text = files
+        .first()
+        .map(|file| String::from_utf8_lossy(&file.bytes));
+    let listing = of(
+        &plugin.descriptor,
+        &format.name,
+        path,
+        &text.unwrap_or_default(),
+    );
+    listing.map_err(|source| SpecError::Read {
+        path: path.display().to_string(),
+        source,
+    })
+}
+
+fn of(descriptor: &Descriptor, format: &str, file: &Path, text: &str) -> Result<Option<Blob>> {
+    let places = descriptor.beside.iter().filter(|it| it.format == format);
+    let places: Vec<_> = places.collect();
+    if places.is_empty() {
+        return Ok(None);
+    }
+    let tree = Node::parse(text).ok();
+    let folder = file.parent().unwrap_or(Path::new(""));
+    let mut found = Vec::with_capacity(places.len());
+    for place in places {
+        let said = place
+            .named
+            .iter()
+            .find_map(|pointer| at(tree.as_ref()?, pointer));
+        let path = said.unwrap_or(&place.usual);
+        // A path in the user's file may lead anywhere; the default of a plugin only below the folder of the file.
+        let allowed = said.is_some() || below(Path::new(path));
+        found.push(LocationListing {
+            path: path.to_owned(),
+            named: said.is_some(),
+            files: if allowed {
+                list_files(&folder.join(path))?
+            } else {
+                None
+            },
+        });
+    }
+    Ok(Some(Blob {
+        name: LISTING_NAME.to_owned(),
+        bytes: serde_json::to_vec(&found).map_err(Error::other)?,
+    }))
+}
+
+/// The text under a pointer, when there is one.
+fn at<'a>(tree: &'a Node, pointer: &str) -> Option<&'a str> {
+    let mut parts = pointer.split('/').skip(1);
+    let text = parts.try_fold(tree, |node, part| node.get(part))?.text()?;
+    Some(text).filter(|text| !text.trim().is_empty())
+}
+
+fn below(path: &Path) -> bool {
+    path.components()
+        .all(|part| matches!(part, Component::Normal(_) | Component::CurDir))
+}
+
+/// The files of a folder with their sizes, by their paths below it; none if it does not exist.
+fn list_files(place: &Path) -> Result<Option<BTreeMap<String, u64>>> {
+    let named = |fault: Error| Error::new(fault.kind(), format!("{}: {fault}", place.display()));
+    let about = match fs::metadata(place) {
+        Ok(about) => about,
+        Err(fault) if matches!(fault.kind(), ErrorKind::NotFound | ErrorKind::NotADirectory) => {
+            return Ok(None);
+        }
+        Err(fault) => return Err(named(fault)),
+    };
+    let mut files = BTreeMap::new();
+    if about.is_dir() {
+        walk(place, "", DEEPEST, &mut files).map_err(named)?;
+    } else {
+        files.insert(String::new(), about.len());
+    }
+    Ok(Some(files))
+}
+
+fn walk(
+    folder: &Path,
+    prefix: &str,
+    depth: usize,
+    files: &mut BTreeMap<String, u64>,
+) -> Result<()> {
+    for entry in fs::read_dir(folder)? {
+        let entry = entry?;
+        let Ok(name) = entry.file_name().into_string() else {
+            continue;
+        };
+        // A link that leads nowhere is no file.
+        let Ok(about) = fs::metadata(entry.path()) else {
+            continue;
+        };
+        let path = format!("{prefix}{name}");
+        if about.is_file() {
+            files.insert(path, about.len());
+        } else if about.is_dir() && depth > 0 {
+            walk(
+                &entry.path(),
+                &format!("{path}/"),
+                depth.saturating_sub(1),
+                files,
+            )?;
+        }
+        if files.len() > MOST {
+            return Err(Error::other(format!(
+                "too many files (the limit is {MOST})"
+            )));
+        }
+    }
+    Ok(())
+}
+
+#[cfg(test)]
+mod tests {
+    use chain_plugin_sdk::descriptor::CompanionLocation;
+
+    use super::*;
+
+    fn found(folder: &Path, usual: &str, text: &str) -> LocationListing {
+        let descriptor = Descriptor {
+            beside: vec![CompanionLocation {
+                format: "old".to_owned(),
+                named: vec!["/old/keys".to_owned(), "/keys".to_owned()],
+                usual: usual.to_owned(),
+            }],
+            ..Descriptor::default()
+        };
+        let file = folder.join("old.yaml");
+        assert!(of(&descriptor, "other", &file, text).unwrap().is_none());
+        let blob = of(&descriptor, "old", &file, text).unwrap().unwrap();
+        assert_eq!(blob.name, LISTING_NAME);
+        let mut all: Vec<LocationListing> = serde_json::from_slice(&blob.bytes).unwrap();
+        all.remove(0)
+    }
+
+    #[test]
+    fn files_are_told_by_name_and_size_where_the_file_says_or_where_they_usually_are() {
+        let folder = tempfile::tempdir().unwrap();
+        let home = folder.path();
+        fs::create_dir_all(home.join("out/a")).unwrap();
+        fs::write(home.join("out/a/key"), "secret").unwrap();
+        fs::write(home.join("out/list"), "").unwrap();
+        let files = BTreeMap::from([("a/key".to_owned(), 6), ("list".to_owned(), 0)]);
+        let usual = found(home, "out", "nodes: []\n");
+        assert_eq!((usual.named, &usual.files), (false, &Some(files.clone())));
+        let said = found(home, "none", "keys: ./out\n");
+        assert_eq!((said.path.as_str(), said.named), ("./out", true));
+        assert_eq!(said.files, Some(files));
+        let one = found(home, "none", "keys: out/a/key\n");
+        assert_eq!(one.files, Some(BTreeMap::from([(String::new(), 6)])));
+        assert_eq!(found(home, "none", "keys: gone\n").files, None);
+        assert_eq!(found(home, "none", "keys: out/list/x\n").files, None);
+    }
+
+    #[test]
+    fn a_plugin_leads_nobody_out_of_the_folder_of_the_file() {
+        let folder = tempfile::tempdir().unwrap();
+        let (home, other) = (folder.path().join("home"), folder.path().join("other"));
+        fs::create_dir_all(&home).unwrap();
+        fs::create_dir_all(&other).unwrap();
+        for path in ["../other", other.to_str().unwrap()] {
+            assert_eq!(found(&home, path, "").files, None, "{path}");
+            let said = found(&home, "none", &format!("keys: {path}\n"));
+            assert_eq!(said.files, Some(BTreeMap::new()), "{path}");
+        }
+    }
+}

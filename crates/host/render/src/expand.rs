@@ -1,0 +1,320 @@
+//! Has the stack plugin turn the user's spec into subjects, and checks that existing ones keep what must never change.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+use chain_plugin_sdk::repair::{DISCARD_DATA, START_NODE, STOP_NODE};
+use chain_plugin_sdk::spec::{ExpandSpec, ForeignSpec, NodeSpec, ServiceSpec};
+use serde_json::{Value, json};
+
+use super::cluster_addresses;
+use super::resolve::{Resolved, ResolvedService};
+use chain_model::spec::Source;
+use chain_model::spec::names::{invalid_label, is_system_namespace};
+use chain_model::state::{ClusterNamespace, Head, SubjectRecord};
+use chain_runtime::contract::{Subject, Topology};
+use chain_runtime::sandbox::EmptyView;
+use chain_runtime::{PluginError, Runtime, Sandbox};
+
+/// An existing subject as the head records it: the stack gets these, and keeps their ordinals and creation times.
+pub(super) fn recorded_subject(id: &str, record: &SubjectRecord) -> Subject {
+    Subject {
+        id: id.to_owned(),
+        kind: record.kind.clone(),
+        name: id.rsplit('/').next().unwrap_or(id).to_owned(),
+        parent: None,
+        ordinal: record.ordinal,
+        born_ms: record.born_ms,
+        foreign: false,
+        cluster: record.cluster.clone(),
+        namespace: record.namespace.clone(),
+        workload: None,
+        endpoints: Vec::new(),
+        folder: String::new(),
+        extra: (record.extra.as_ref()).map_or_else(|| "{}".to_owned(), Value::to_string),
+    }
+}
+
+/// Runs the stack's `expand` and checks the subjects: ids, parents, names, and that existing ones are unchanged. The subjects of
+/// other parties (`foreign`) come last.
+pub fn expand(
+    resolved: &Resolved,
+    head: Option<&Head>,
+    foreign: Vec<Subject>,
+    now_ms: u64,
+    runtime: &Runtime,
+) -> Result<Vec<Subject>, PluginError> {
+    let input = spec_for_stack(resolved, &foreign);
+    let text = serde_json::to_string(&input).unwrap_or_default();
+    let known: Vec<Subject> = head
+        .iter()
+        .flat_map(|head| &head.subjects)
+        .map(|(id, record)| recorded_subject(id, record))
+        .collect();
+    let next: Vec<(String, u32)> = head
+        .iter()
+        .flat_map(|head| &head.next)
+        .map(|(kind, number)| (kind.clone(), *number))
+        .collect();
+    let mut sandbox = Sandbox::new(runtime, &resolved.stack.plugin, Arc::new(EmptyView))?;
+    let subjects = sandbox.expand(&text, &known, &next, now_ms);
+    let mut subjects = subjects.map_err(|fault| with_source_lines(fault, &resolved.source))?;
+    check(resolved, head, &subjects)?;
+    if let Some(head) = head {
+        cluster_addresses::restore_observed(&mut subjects, head);
+    }
+    subjects.extend(foreign);
+    Ok(subjects)
+}
+
+/// The user's spec as the stack gets it.
+pub fn spec_for_stack(resolved: &Resolved, foreign: &[Subject]) -> ExpandSpec {
+    let spec = &resolved.spec;
+    ExpandSpec {
+        chain: resolved.chain.clone(),
+        namespace: resolved.namespace.clone(),
+        release: resolved.release.clone(),
+        nodes: spec
+            .node_entries()
+            .into_iter()
+            .map(|node| NodeSpec {
+                name: node.name,
+                org: node.org,
+                cluster: node.cluster,
+                host: node.host,
+                options: Value::Object(node.options),
+            })
+            .collect(),
+        services: resolved.services.iter().map(service).collect(),
+        options: Value::Object(resolved.stack.options.public.clone()),
+        expose: json!(spec.expose),
+        clusters: spec
+            .clusters
+            .iter()
+            .map(|(name, entry)| (name.clone(), json!(entry)))
+            .collect(),
+        kinds: spec.kinds.clone(),
+        shared_storage: spec.storage.claim.is_some(),
+        foreign: foreign.iter().map(foreign_spec).collect(),
+    }
+}
+
+/// Replaces the JSON pointers in a stack's errors by the lines of the user's file.
+fn with_source_lines(mut fault: PluginError, source: &Source) -> PluginError {
+    if let PluginError::Diagnosed { diagnostics, .. } = &mut fault {
+        for diagnostic in diagnostics {
+            if let Some(place) = source.place(&diagnostic.path) {
+                diagnostic.path = place;
+            }
+        }
+    }
+    fault
+}
+
+/// Where a subject lives.
+pub fn site_of(subject: &Subject) -> ClusterNamespace<'_> {
+    ClusterNamespace {
+        cluster: &subject.cluster,
+        namespace: &subject.namespace,
+    }
+}
+
+fn foreign_spec(subject: &Subject) -> ForeignSpec {
+    ForeignSpec {
+        id: subject.id.clone(),
+        kind: subject.kind.clone(),
+        name: subject.name.clone(),
+        extra: serde_json::from_str(&subject.extra).unwrap_or_default(),
+    }
+}
+
+fn service(service: &ResolvedService) -> ServiceSpec {
+    ServiceSpec {
+        role: service.role.clone(),
+        instance: service.instance.clone(),
+        plugin: service.plugin.name().to_owned(),
+        version: service.plugin.descriptor.version.clone(),
+        ports: service.plugin.descriptor.ports.clone(),
+    }
+}
+
+/// The topology that sessions are opened with.
+pub fn topology(resolved: &Resolved, subjects: Vec<Subject>) -> Topology {
+    let services: Vec<Value> = resolved
+        .services
+        .iter()
+        .map(|it| json!(service(it)))
+        .collect();
+    Topology {
+        chain: resolved.chain.clone(),
+        stack: resolved.stack.plugin.descriptor.stack.clone(),
+        release: resolved.release.clone(),
+        subjects,
+        host_features: [STOP_NODE, START_NODE, DISCARD_DATA]
+            .map(ToOwned::to_owned)
+            .to_vec(),
+        extra: json!({
+            "services": services,
+            "options": Value::Object(resolved.stack.options.public.clone()),
+            "expose": json!(resolved.spec.expose),
+        })
+        .to_string(),
+    }
+}
+
+fn check(
+    resolved: &Resolved,
+    head: Option<&Head>,
+    subjects: &[Subject],
+) -> Result<(), PluginError> {
+    let refuse = |subject: &Subject, why: String| PluginError::Refused {
+        plugin: resolved.stack.plugin.name().to_owned(),
+        what: format!("subject `{}`", subject.id),
+        why,
+    };
+    let mut kinds: BTreeSet<&str> = resolved
+        .stack
+        .plugin
+        .descriptor
+        .kinds
+        .iter()
+        .map(|kind| kind.name.as_str())
+        .collect();
+    kinds.extend(["chain", "node"]);
+    let ids: BTreeSet<&str> = subjects.iter().map(|subject| subject.id.as_str()).collect();
+    let mut seen = BTreeSet::new();
+    // Subjects without a pod may share a folder with the chain; the files of two pods would overwrite each other.
+    let mut folders: BTreeMap<&str, &str> = BTreeMap::new();
+    let mut ordinals: BTreeMap<(&str, u32), &str> = BTreeMap::new();
+    for subject in subjects {
+        if !seen.insert(subject.id.as_str()) {
+            return Err(refuse(subject, "its ID is not unique".to_owned()));
+        }
+        if !kinds.contains(subject.kind.as_str()) {
+            return Err(refuse(
+                subject,
+                format!("its kind `{}` is not declared", subject.kind),
+            ));
+        }
+        match &subject.parent {
+            None if subject.kind == "chain" => {}
+            None => return Err(refuse(subject, "it has no parent".to_owned())),
+            Some(parent) if ids.contains(parent.as_str()) => {}
+            Some(parent) => {
+                return Err(refuse(
+                    subject,
+                    format!("its parent `{parent}` does not exist"),
+                ));
+            }
+        }
+        if let Some(other) = ordinals.insert((&subject.kind, subject.ordinal), &subject.id) {
+            return Err(refuse(
+                subject,
+                format!(
+                    "its ordinal {} is already used by `{other}`",
+                    subject.ordinal
+                ),
+            ));
+        }
+        let relative = |path: &str| {
+            !path.starts_with('/')
+                && !path
+                    .split('/')
+                    .any(|part| part == ".." || part == "." || part.contains('\\'))
+        };
+        if !relative(&subject.folder) {
+            return Err(refuse(
+                subject,
+                format!(
+                    "its folder `{}` is not a normalized relative path",
+                    subject.folder
+                ),
+            ));
+        }
+        if subject.workload.is_some()
+            && !subject.folder.is_empty()
+            && let Some(other) = folders.insert(subject.folder.as_str(), &subject.id)
+        {
+            return Err(refuse(
+                subject,
+                format!(
+                    "its folder `{}` is already used by `{other}`",
+                    subject.folder
+                ),
+            ));
+        }
+        if let Some(workload) = &subject.workload {
+            let name = workload
+                .split_once('/')
+                .map_or(workload.as_str(), |(_, name)| name);
+            if let Some(why) = invalid_label(name, 52) {
+                return Err(refuse(
+                    subject,
+                    format!("its workload name `{workload}` is invalid: {why}"),
+                ));
+            }
+        }
+        for endpoint in &subject.endpoints {
+            if let Some(why) = invalid_label(&endpoint.service, 63) {
+                return Err(refuse(
+                    subject,
+                    format!("its Service name `{}` is invalid: {why}", endpoint.service),
+                ));
+            }
+        }
+        if let Some(old) = head.and_then(|head| head.subjects.get(&subject.id)) {
+            if old.kind != subject.kind
+                || old.ordinal != subject.ordinal
+                || old.born_ms != subject.born_ms
+            {
+                return Err(refuse(
+                    subject,
+                    "its kind, ordinal or creation time differs from the stored state".to_owned(),
+                ));
+            }
+            if old.namespace != subject.namespace || old.cluster != subject.cluster {
+                return Err(refuse(
+                    subject,
+                    format!(
+                        "it is in {} and cannot move to {}\nhint: keys and volumes cannot be moved; restore the previous location, or \
+                         create a chain with another name in the new location",
+                        old.location(),
+                        site_of(subject)
+                    ),
+                ));
+            }
+        } else if let Some(next) = head.and_then(|head| head.next.get(&subject.kind))
+            && subject.ordinal < *next
+        {
+            return Err(refuse(
+                subject,
+                format!(
+                    "its ordinal {} was used by an earlier subject",
+                    subject.ordinal
+                ),
+            ));
+        } else if is_system_namespace(&subject.namespace) {
+            return Err(in_system_namespace(resolved, subject));
+        }
+    }
+    Ok(())
+}
+
+fn in_system_namespace(resolved: &Resolved, subject: &Subject) -> PluginError {
+    let namespace = subject.namespace.clone();
+    let (who, hint) = if subject.kind == "chain" {
+        let hint = format!("use another namespace, such as -n {}", resolved.chain);
+        (format!("chain `{}`", resolved.chain), hint)
+    } else {
+        let hint = format!(
+            "set another `namespace` in its entry in the chain file, such as {}-{namespace}, or rename it",
+            resolved.chain
+        );
+        (subject.id.clone(), hint)
+    };
+    PluginError::SystemNamespace {
+        subject: who,
+        namespace,
+        hint,
+    }
+}

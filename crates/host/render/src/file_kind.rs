@@ -1,0 +1,139 @@
+//! Finds out what kind of file the user gave: a chain, a bundle of another party, or a file of another tool, and which plugin
+//! reads it.
+
+use std::collections::BTreeSet;
+
+use chain_plugin_sdk::descriptor::Format;
+use plugin_yaml::Node;
+
+use super::convert::{Reader, readers};
+use super::resolve::HOST_KEYS;
+use chain_model::spec::{RawFile, SpecError};
+use chain_model::state::bundle;
+use chain_runtime::Catalog;
+
+/// How `apiVersion` of a chain begins.
+const GROUP: &str = "chain.dev/";
+
+/// The kind of a document.
+pub enum FileKind<'a> {
+    /// A chain's file, which may have errors in it.
+    Chain,
+    /// A bundle that another party exported.
+    Bundle,
+    /// A file of another tool, and the plugin that reads it.
+    Other(Reader<'a>),
+    /// YAML with a syntax error.
+    Faulty(SpecError),
+    /// Neither of these, and no plugin reads it.
+    Unknown,
+}
+
+/// What `raw` is, a document: a chain's own file by its keys, another tool's by its name, else by its keys.
+pub fn recognise<'a>(raw: &RawFile, catalog: &'a Catalog) -> FileKind<'a> {
+    let name = raw.path.file_name().and_then(|name| name.to_str());
+    let named = |format: &Format| {
+        format
+            .detect
+            .iter()
+            .any(|known| Some(known.as_str()) == name)
+    };
+    let named = || readers(catalog).find(|(_, format)| named(format));
+    let keyed = |keys: &BTreeSet<&str>| {
+        let all = |words: &String| {
+            let mut words = words.split_whitespace().peekable();
+            words.peek().is_some() && words.all(|word| keys.contains(word))
+        };
+        readers(catalog).find(|(_, format)| format.keys.iter().any(all))
+    };
+    let tree = match raw.tree() {
+        Ok(tree) => tree,
+        Err(fault) => {
+            if let Some(reader) = keyed(&toml_keys(&raw.text)) {
+                return FileKind::Other(reader);
+            }
+            return match named() {
+                Some(reader) if !is_yaml(raw) => FileKind::Other(reader),
+                None if !is_yaml(raw) => FileKind::Unknown,
+                _ => FileKind::Faulty(fault),
+            };
+        }
+    };
+    let keys: BTreeSet<&str> = tree.entries().iter().map(|it| it.key.as_str()).collect();
+    let has = |key: &str| keys.contains(key);
+    let own = has("spec") || has("apiVersion");
+    if tree.get("kind").and_then(Node::text) == Some(bundle::KIND) || (own && has("checks")) {
+        return FileKind::Bundle;
+    }
+    let version = tree.get("apiVersion").and_then(Node::text);
+    if version.is_some_and(|version| !version.starts_with(GROUP)) {
+        return FileKind::Unknown;
+    }
+    if own {
+        return FileKind::Chain;
+    }
+    if let Some(reader) = named().or_else(|| keyed(&keys)) {
+        return FileKind::Other(reader);
+    }
+    // A chain's file with keys in the wrong place counts as one, since its errors then say where they belong.
+    let own = |key: &&str| ["kind", "metadata"].contains(key) || HOST_KEYS.contains(key);
+    let most = ["metadata", "stack", "nodes"].into_iter().any(has) && keys.iter().all(own);
+    if tree.is_null() || most {
+        return FileKind::Chain;
+    }
+    FileKind::Unknown
+}
+
+/// Whether a file is meant to be YAML by its name, or has none that says otherwise.
+fn is_yaml(raw: &RawFile) -> bool {
+    let ending = raw.path.extension();
+    ending.is_none_or(|ending| {
+        ENDINGS
+            .iter()
+            .any(|known| ending.eq_ignore_ascii_case(known))
+    })
+}
+
+/// Endings of YAML, as kubectl knows them.
+const ENDINGS: [&str; 3] = ["yaml", "yml", "json"];
+
+/// Endings of files that a folder is searched for: those of YAML, and of files that a plugin knows by their names.
+pub fn endings(catalog: &Catalog) -> BTreeSet<String> {
+    let names = readers(catalog).flat_map(|(_, format)| &format.detect);
+    let known = names.filter_map(|name| name.rsplit_once('.'));
+    let known = known.map(|(_, ending)| ending.to_ascii_lowercase());
+    known.chain(ENDINGS.map(str::to_owned)).collect()
+}
+
+/// The keys and tables at the top of a text, if it is TOML: a table by its name, and as it stands, so that a format can ask
+/// for `[[services]]`.
+fn toml_keys(text: &str) -> BTreeSet<&str> {
+    let mut keys = BTreeSet::new();
+    let mut top = true;
+    for line in text.lines().map(str::trim) {
+        let word = if let Some(table) = line.strip_prefix('[') {
+            top = false;
+            keys.insert(line.split('#').next().unwrap_or_default().trim_end());
+            table.trim_start_matches('[').split(['.', ']']).next()
+        } else if top && !line.starts_with('#') {
+            line.split_once('=').map(|(key, _)| key)
+        } else {
+            None
+        };
+        keys.extend(word.map(|word| word.trim().trim_matches(['"', '\''])));
+    }
+    keys.remove("");
+    keys
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn tables_and_keys_of_toml_are_known() {
+        let text = "# a = 1\ntitle = \"x = y\"\n[[services]] # all\nname = 1\n[a.b]\n";
+        let keys: Vec<&str> = toml_keys(text).into_iter().collect();
+        assert_eq!(keys, ["[[services]]", "[a.b]", "a", "services", "title"]);
+    }
+}

@@ -1,0 +1,87 @@
+//! The holder of a chain's lock: a process, with an id by which others on the same machine can tell that it has ended.
+//!
+//! A holder is `<machine>/<process id>/<start time>/<random>`. Where the system does not tell these, the parts are empty
+//! and the lock simply expires.
+
+use std::fs;
+
+use chain_model::state::Head;
+
+/// The holder's name for this process.
+pub fn current_process(random: &str) -> String {
+    let pid = std::process::id();
+    format!(
+        "{}/{pid}/{}/{random}",
+        machine(),
+        started(pid).unwrap_or_default()
+    )
+}
+
+/// Whether the process that `holder` names ran on this machine and is gone.
+pub fn is_gone(holder: &str) -> bool {
+    let mut parts = holder.split('/');
+    let (Some(there), Some(pid), Some(start)) = (parts.next(), parts.next(), parts.next()) else {
+        return false;
+    };
+    let Ok(pid) = pid.parse::<u32>() else {
+        return false;
+    };
+    !there.is_empty()
+        && !start.is_empty()
+        && there == machine()
+        && started(pid).as_deref() != Some(start)
+}
+
+/// Lets the lock of a head expire at once when its process is known to be gone.
+pub fn expire(head: &mut Head) {
+    if let Some(lock) = head.lock.as_mut().filter(|lock| is_gone(&lock.holder)) {
+        lock.expires_ms = 0;
+    }
+}
+
+/// This boot of this machine and this namespace of process ids; "" when it cannot be told.
+fn machine() -> String {
+    let boot = fs::read_to_string("/proc/sys/kernel/random/boot_id").unwrap_or_default();
+    let namespace = fs::read_link("/proc/self/ns/pid")
+        .map(|it| it.display().to_string())
+        .unwrap_or_default();
+    let number: String = namespace.chars().filter(char::is_ascii_digit).collect();
+    if boot.trim().is_empty() || number.is_empty() {
+        String::new()
+    } else {
+        format!("{}-{number}", boot.trim())
+    }
+}
+
+/// When a process started, in ticks since boot; none if there is no such process.
+fn started(pid: u32) -> Option<String> {
+    let stat = fs::read_to_string(format!("/proc/{pid}/stat")).ok()?;
+    // The name of the program, in brackets, may hold anything.
+    let (_, rest) = stat.rsplit_once(')')?;
+    rest.split_whitespace().nth(19).map(ToOwned::to_owned)
+}
+
+#[cfg(all(test, target_os = "linux"))]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_living_process_is_not_gone() {
+        assert!(!is_gone(&current_process("x")));
+    }
+
+    #[test]
+    fn a_process_that_ended_is_gone_and_one_elsewhere_is_not_known() {
+        let mut child = std::process::Command::new("true").spawn().unwrap();
+        let holder = format!(
+            "{}/{}/{}/x",
+            machine(),
+            child.id(),
+            started(child.id()).unwrap_or("1".into())
+        );
+        child.wait().unwrap();
+        assert!(is_gone(&holder));
+        assert!(!is_gone("other-machine/1/1/x"));
+        assert!(!is_gone("no holder"));
+    }
+}

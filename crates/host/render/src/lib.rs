@@ -1,0 +1,47 @@
+//! The pipeline from a chain's spec to its Kubernetes objects, in the order in which its modules are called:
+//!
+//! 1. [`resolve()`] finds the plugin of each role, and checks the options.
+//! 2. [`expand`] has the stack plugin turn the spec into subjects: the chain, its nodes, and so on.
+//! 3. [`run()`] calls `provision` and `configure` of all plugins in the order of their needs, then `render`.
+//! 4. [`shape`] and [`crate::manifest::assemble()`] check what was rendered against the granted permissions and merge it into
+//!    objects.
+//!
+//! `prepare` does all of this in memory. `Prepared::commit` then writes the records of the chain, and only after that does the
+//! caller apply the objects: so a run that is interrupted can be finished by the next one.
+
+pub mod chain_hook;
+pub mod chain_schema;
+pub mod chain_update;
+pub mod cluster_addresses;
+pub mod convert;
+pub mod disruption;
+pub mod exclusive;
+pub mod expand;
+mod facts;
+pub mod file_kind;
+pub mod gitops;
+pub mod graph;
+pub mod holder;
+mod init_limits;
+pub mod manifest;
+pub mod metrics;
+pub mod observe;
+pub mod offline;
+pub mod operate;
+pub mod options;
+pub mod output_dir;
+pub mod parties;
+pub mod quorum;
+mod refusing;
+pub mod resolve;
+pub mod restore_state;
+pub mod run;
+pub mod run_state;
+pub mod secrets;
+pub mod shape;
+pub mod stopped;
+mod user_text;
+
+pub use resolve::outside::resolve_pinned;
+pub use resolve::{Inputs, ResolveError, Resolved, ResolvedService, resolve};
+pub use run::{Known, Outcome, PipelineError, RunInputs, run};

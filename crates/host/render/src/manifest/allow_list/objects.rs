@@ -1,0 +1,282 @@
+//! The allow-list of kinds, and of the fields of objects outside of pod templates.
+
+use std::collections::HashSet;
+
+use serde_json::Value;
+
+use super::{Requirement, check_fields, forbid, require, template_requirements};
+use crate::manifest::input::ChainLayout;
+use crate::manifest::labels;
+use chain_model::object::{Object, get, list, split_api_version, text};
+
+/// Adds everything in an object, or in a part of one, that is not on the list.
+pub fn requirements(kind: &str, value: &Value, out: &mut Vec<Requirement>) {
+    let (group, _) = split_api_version(text(value, &["apiVersion"]));
+    match (group, kind) {
+        ("", "ConfigMap" | "ServiceAccount" | "Secret" | "Service" | "PersistentVolumeClaim")
+        | ("networking.k8s.io", "NetworkPolicy" | "Ingress")
+        | ("policy", "PodDisruptionBudget")
+        | ("apps", "StatefulSet" | "Deployment") => {}
+        ("rbac.authorization.k8s.io", "Role" | "RoleBinding") => {
+            require(out, "kind".to_owned(), "granting RBAC permissions", "rbac");
+        }
+        (group, kind) => {
+            let what = format!("an object of kind {kind}");
+            require(
+                out,
+                "kind".to_owned(),
+                &what,
+                &format!("kind:{group}/{kind}"),
+            );
+        }
+    }
+    metadata(value, out);
+    match kind {
+        "StatefulSet" | "Deployment" => workload(kind, value, out),
+        "Service" => service(value, out),
+        "Secret" => secret(value, out),
+        "ServiceAccount"
+            if get(value, &["automountServiceAccountToken"]) == Some(&Value::Bool(true)) =>
+        {
+            let at = "automountServiceAccountToken".to_owned();
+            require(out, at, "mounting a service account token", "token");
+        }
+        "PersistentVolumeClaim" => {
+            for key in ["dataSource", "dataSourceRef", "volumeName"] {
+                if get(value, &["spec", key]).is_some() {
+                    require(
+                        out,
+                        format!("spec.{key}"),
+                        "copying data from another volume",
+                        "dataSource",
+                    );
+                }
+            }
+        }
+        _ => {}
+    }
+}
+
+fn metadata(value: &Value, out: &mut Vec<Requirement>) {
+    let Some(metadata) = value.get("metadata") else {
+        return;
+    };
+    let allowed = ["name", "namespace", "labels", "annotations"];
+    check_fields(metadata, "metadata", &allowed, &["ownerReferences"], out);
+    if metadata.get("ownerReferences").is_some() {
+        forbid(out, "metadata.ownerReferences", "an owner reference");
+    }
+}
+
+fn workload(kind: &str, value: &Value, out: &mut Vec<Requirement>) {
+    const ANY: &[&str] = &[
+        "replicas",
+        "selector",
+        "template",
+        "minReadySeconds",
+        "revisionHistoryLimit",
+    ];
+    const SETS: &[&str] = &["serviceName", "podManagementPolicy", "updateStrategy"];
+    const DEPLOYMENTS: &[&str] = &["strategy", "progressDeadlineSeconds", "paused"];
+    let Some(spec) = value.get("spec") else {
+        return;
+    };
+    let more = if kind == "StatefulSet" {
+        SETS
+    } else {
+        DEPLOYMENTS
+    };
+    check_fields(spec, "spec", ANY, more, out);
+    if let Some(template) = spec.get("template") {
+        template_requirements(template, "spec.template.", out);
+    }
+}
+
+fn service(value: &Value, out: &mut Vec<Requirement>) {
+    if get(value, &["spec", "externalIPs"]).is_some() {
+        let at = "spec.externalIPs".to_owned();
+        require(out, at, "setting external IP addresses", "externalIPs");
+    }
+    let external = get(value, &["spec", "externalName"]).is_some();
+    if external || text(value, &["spec", "type"]) == "ExternalName" {
+        let at = "spec.externalName".to_owned();
+        require(out, at, "an external DNS name", "externalName");
+    }
+}
+
+fn secret(value: &Value, out: &mut Vec<Requirement>) {
+    let kind = text(value, &["type"]);
+    if !matches!(kind, "" | "Opaque") {
+        let what = format!("a Secret of type {kind}, which controllers act on,");
+        require(out, "type".to_owned(), &what, &format!("secretType:{kind}"));
+    }
+}
+
+/// Every cluster and namespace in which the chain lives.
+pub fn chain_namespaces(layout: &ChainLayout) -> HashSet<(&str, &str)> {
+    let mut chain_namespaces: HashSet<_> = layout
+        .subjects
+        .iter()
+        .filter(|s| !s.foreign)
+        .map(|s| (&*s.cluster, &*s.namespace))
+        .collect();
+    chain_namespaces.insert(("", &layout.home_namespace));
+    chain_namespaces
+}
+
+/// An object's name must begin with the chain's, and its namespace be one of the chain's.
+pub fn check_identity(
+    layout: &ChainLayout,
+    chain_namespaces: &HashSet<(&str, &str)>,
+    object: &Object,
+    out: &mut Vec<Requirement>,
+) {
+    let name = object.name();
+    // Names that begin with `chain-` are those of head, vaults and revisions, which are never applied from here.
+    let own = name
+        .strip_prefix(&*layout.chain)
+        .is_some_and(|rest| rest.is_empty() || rest.starts_with(['-', '.']));
+    // A Service is also a DNS name, which may stand in certificates and in files of other parties, so the stack chooses
+    // it.
+    let is_endpoint = || {
+        object.kind() == "Service"
+            && layout.subjects.iter().any(|it| {
+                !it.foreign
+                    && *it.cluster == *object.cluster
+                    && it.namespace == object.namespace()
+                    && it.endpoints.iter().any(|endpoint| endpoint.service == name)
+            })
+    };
+    if !own && !is_endpoint() {
+        let what = format!("a name that does not start with {}-", layout.chain);
+        forbid(out, "metadata.name", &what);
+    }
+    let namespace = object.namespace();
+    if !chain_namespaces.contains(&(&*object.cluster, namespace)) {
+        let what = format!("namespace {namespace}, which is not a namespace of this chain,");
+        forbid(out, "metadata.namespace", &what);
+    }
+}
+
+/// Selectors must match pods of this chain alone, and a workload made from bindings may not run an identity twice.
+pub fn check_isolation(
+    layout: &ChainLayout,
+    object: &Object,
+    from_bindings: bool,
+    out: &mut Vec<Requirement>,
+) {
+    let value = &object.value;
+    let path: &[&str] = match object.kind() {
+        "Service" => &["spec", "selector"],
+        "NetworkPolicy" => &["spec", "podSelector", "matchLabels"],
+        "PodDisruptionBudget" | "StatefulSet" | "Deployment" => {
+            &["spec", "selector", "matchLabels"]
+        }
+        _ => &[],
+    };
+    let selects = !path.is_empty() && text(value, &["spec", "type"]) != "ExternalName";
+    if selects {
+        let chain = get(value, path).and_then(|s| s.get(labels::CHAIN));
+        if chain.and_then(Value::as_str) != Some(&layout.chain) {
+            forbid(out, &path.join("."), "selecting pods outside this chain");
+        }
+    }
+    if from_bindings
+        && object.kind() == "StatefulSet"
+        && get(value, &["spec", "replicas"])
+            .and_then(Value::as_u64)
+            .is_none_or(|n| n > 1)
+    {
+        forbid(
+            out,
+            "spec.replicas",
+            "running several replicas with the same identity",
+        );
+    }
+    if object.kind() == "RoleBinding" {
+        if text(value, &["roleRef", "kind"]) != "Role" {
+            forbid(out, "roleRef.kind", "binding a ClusterRole");
+        }
+        for (index, subject) in list(value, &["subjects"]).iter().enumerate() {
+            let namespace = text(subject, &["namespace"]);
+            let own = text(subject, &["kind"]) == "ServiceAccount"
+                && (namespace.is_empty() || namespace == object.namespace());
+            if !own {
+                forbid(
+                    out,
+                    &format!("subjects[{index}]"),
+                    "binding a role to anything other than a ServiceAccount in this namespace",
+                );
+            }
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use serde_json::json;
+
+    fn asked(value: Value) -> Vec<String> {
+        let mut out = Vec::new();
+        requirements(value["kind"].as_str().unwrap(), &value, &mut out);
+        out.into_iter()
+            .map(|r| r.permission.unwrap_or_default())
+            .collect()
+    }
+
+    #[test]
+    fn kinds_that_are_not_listed_need_their_own_permission() {
+        let api = "rbac.authorization.k8s.io/v1";
+        assert_eq!(asked(json!({"apiVersion": api, "kind": "Role"})), ["rbac"]);
+        assert_eq!(
+            asked(json!({"apiVersion": api, "kind": "ClusterRole"})),
+            ["kind:rbac.authorization.k8s.io/ClusterRole"]
+        );
+        assert_eq!(
+            asked(json!({"apiVersion": "v1", "kind": "Namespace"})),
+            ["kind:/Namespace"]
+        );
+        assert_eq!(
+            asked(json!({"apiVersion": "batch/v1", "kind": "Job"})),
+            ["kind:batch/Job"]
+        );
+        // A kind of the same name in another group is another kind.
+        assert_eq!(
+            asked(json!({"apiVersion": "x.io/v1", "kind": "Service"})),
+            ["kind:x.io/Service"]
+        );
+    }
+
+    #[test]
+    fn token_secrets_external_addresses_and_claim_templates_are_not_free() {
+        assert_eq!(
+            asked(
+                json!({"apiVersion": "v1", "kind": "Secret", "type": "kubernetes.io/service-account-token"})
+            ),
+            ["secretType:kubernetes.io/service-account-token"]
+        );
+        assert_eq!(
+            asked(
+                json!({"apiVersion": "v1", "kind": "Service", "spec": {"externalIPs": ["1.1.1.1"]}})
+            ),
+            ["externalIPs"]
+        );
+        assert_eq!(
+            asked(json!({"apiVersion": "v1", "kind": "Service", "spec": {"type": "ExternalName"}})),
+            ["externalName"]
+        );
+        assert_eq!(
+            asked(
+                json!({"apiVersion": "apps/v1", "kind": "StatefulSet", "spec": {"volumeClaimTemplates": []}})
+            ),
+            ["field:volumeClaimTemplates"]
+        );
+        assert_eq!(
+            asked(
+                json!({"apiVersion": "v1", "kind": "PersistentVolumeClaim", "spec": {"dataSource": {}}})
+            ),
+            ["dataSource"]
+        );
+    }
+}

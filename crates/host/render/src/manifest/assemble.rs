@@ -1,0 +1,416 @@
+//! Turns the parts that plugins rendered into final objects: parses them, plans each pod, makes the `ConfigMaps`,
+//! Secrets, claims and workloads, merges all other objects, and then finishes one object after the other.
+//!
+//! Pod templates are most of a large chain. Each is made only when its workload is finished, so that few are trees at a time.
+
+use std::borrow::Cow;
+use std::collections::{BTreeMap, BTreeSet, HashMap};
+
+use serde_json::Value;
+
+use super::allow_list;
+use super::bind::{BindContext, ContentLocation, PodPlan, plan_bindings};
+use super::file_objects::{FileObjects, Group, SharedFiles};
+use super::finish::Finisher;
+use super::finished::Finished;
+use super::fragments::FragmentsByObject;
+use super::input::{
+    ChainLayout, KeptPlace, Owner, Part, Service, Subject, SubjectSettings, VolumeDecl,
+};
+use super::leak::Scanner;
+use super::merge::{Layer, combine};
+use super::mounts::WriteContext;
+use super::parsed::{ParsedPart, parse_workload, workload_display};
+use super::pod::{TemplateParts, budgets, make_template, make_workload};
+use super::problem::{Problem, in_parallel};
+use super::seed;
+use super::sources::Sources;
+use super::{names, unbound, volumes};
+use chain_model::object::{Object, apply_order, set};
+use chain_model::state::ObjectId;
+use chain_runtime::contract::Diagnostic;
+
+/// For fewer pods another thread costs more than it saves.
+const PODS_PER_THREAD: usize = 2;
+
+/// The same in objects, of which a pod has five or more.
+const OBJECTS_PER_THREAD: usize = PODS_PER_THREAD * 5;
+
+/// The objects of a chain, and what plugins said beside them.
+#[derive(Debug)]
+pub struct Assembled {
+    /// All objects of all clusters, in the order of apply (see [`apply_order`]).
+    pub objects: Vec<Finished>,
+    /// Diagnostics of plugins, with their owner and subject.
+    pub notes: Vec<(Owner, String, Diagnostic)>,
+    /// Names that this chain claims for itself alone; no other chain may claim the same.
+    pub claims: BTreeSet<String>,
+}
+
+/// Makes the final objects of a chain. The order of `parts` does not matter; [`ChainLayout::services`] gives that of
+/// containers. `secrets` must not stand in any object but a Secret. All problems are found, in a fixed order, or none.
+pub fn assemble(
+    layout: &ChainLayout,
+    mut parts: Vec<Part>,
+    secrets: &Scanner<'_>,
+) -> Result<Assembled, Vec<Problem>> {
+    let service_order: HashMap<&Owner, usize> = layout
+        .services
+        .iter()
+        .enumerate()
+        .map(|(at, s)| (&s.owner, at))
+        .collect();
+    let subject_order: HashMap<&str, usize> = layout
+        .subjects
+        .iter()
+        .enumerate()
+        .map(|(at, s)| (&*s.id, at))
+        .collect();
+    parts.sort_by_cached_key(|part| {
+        let service = service_order.get(&part.owner).copied();
+        let unknown = service.is_none().then(|| part.owner.clone());
+        (subject_order.get(&*part.subject).copied(), service, unknown)
+    });
+    unbound::free(&mut parts);
+    let subjects: HashMap<&str, &Subject> = layout.subjects.iter().map(|s| (&*s.id, s)).collect();
+    let mut problems = Vec::new();
+    let sources = Sources::new(layout, &subjects, &parts, &mut problems);
+    let (volumes, first_disk) = volumes::declared_volumes(layout, &mut problems);
+    let mut assembler = Assembler {
+        layout,
+        volumes,
+        first_disk,
+        store: FileObjects::new(&layout.chain),
+        pods: HashMap::new(),
+        usual: &SubjectSettings::default(),
+        services: layout.services.iter().map(|s| (&s.owner, s)).collect(),
+        groups: HashMap::new(),
+        settings: layout
+            .settings
+            .iter()
+            .map(|(id, settings)| (&**id, settings))
+            .collect(),
+        origin: allow_list::Origin::default(),
+        problems,
+    };
+    assembler.check_layout();
+    let objects = assembler.objects(&parts, &subjects, &sources);
+    let objects = assembler.finish(objects, secrets);
+    let mut problems = assembler.problems;
+    if !problems.is_empty() {
+        problems.sort();
+        problems.dedup();
+        return Err(problems);
+    }
+    let mut notes = Vec::new();
+    let mut claims = BTreeSet::new();
+    for part in parts {
+        claims.extend(part.rendered.claims);
+        for note in part.rendered.notes {
+            notes.push((part.owner.clone(), part.subject.clone(), note));
+        }
+    }
+    Ok(Assembled {
+        objects,
+        notes,
+        claims,
+    })
+}
+
+/// What [`assemble()`] looks up and collects on its way.
+struct Assembler<'a> {
+    layout: &'a ChainLayout,
+    services: HashMap<&'a Owner, &'a Service>,
+    /// Disruption group by subject.
+    groups: HashMap<&'a str, &'a str>,
+    settings: HashMap<&'a str, &'a SubjectSettings>,
+    /// The settings of all other subjects.
+    usual: &'a SubjectSettings,
+    /// Declared volumes by name.
+    volumes: BTreeMap<&'a str, &'a VolumeDecl>,
+    /// The one that lies at the root of a shared claim.
+    first_disk: Option<&'a str>,
+    store: FileObjects<'a>,
+    /// The pods, by their workloads.
+    pods: HashMap<ObjectId, PlannedPod<'a>>,
+    origin: allow_list::Origin<'a>,
+    problems: Vec<Problem>,
+}
+
+/// The pod of one subject after the first pass: its files have no object names yet.
+struct PlannedPod<'a> {
+    name: &'a str,
+    plan: PodPlan<'a>,
+    parts: Vec<ParsedPart<'a>>,
+}
+
+/// What the first pass makes of one subject.
+struct PlannedWorkload<'a> {
+    id: ObjectId,
+    name: &'a str,
+    plan: PodPlan<'a>,
+    /// Its claims, its account, and itself without the pod template.
+    objects: Vec<Object>,
+}
+
+/// Parses the parts of one subject; none if it is not one of this party's.
+fn parse_subject<'a>(
+    layout: &ChainLayout,
+    parts: &'a [Part],
+    subjects: &HashMap<&'a str, &'a Subject>,
+    problems: &mut Vec<Problem>,
+) -> Option<(&'a Subject, Vec<ParsedPart<'a>>)> {
+    let id = &parts.first()?.subject;
+    let Some(subject) = subjects.get(id.as_str()).filter(|it| !it.foreign) else {
+        problems.push(Problem::Layout {
+            subject: id.clone(),
+            why: "a plugin rendered output for this subject, but the subject does not belong to this party"
+                .to_owned(),
+        });
+        return None;
+    };
+    let parsed = parts
+        .iter()
+        .map(|part| ParsedPart::new(layout, part, subject, problems));
+    Some((subject, parsed.collect()))
+}
+
+impl<'a> Assembler<'a> {
+    /// Indexes the disruption groups by subject, and checks them and the name of the chain.
+    fn check_layout(&mut self) {
+        for group in &self.layout.groups {
+            for subject in &group.subjects {
+                if let Some(other) = self.groups.insert(subject, &group.name) {
+                    self.problems.push(Problem::Layout {
+                        subject: subject.clone(),
+                        why: format!(
+                            "the subject is in two disruption groups, {other} and {}",
+                            group.name
+                        ),
+                    });
+                }
+            }
+        }
+        let chain = &self.layout.chain;
+        let named = names::check_label(chain, names::WORKLOAD_MAX).and_then(|()| {
+            // Head, vaults and revisions of chain NAME are called chain-NAME: another chain's objects must not be.
+            if chain.starts_with("chain-") {
+                return Err(format!(
+                    "name {chain} starts with chain-, which is reserved for chain state objects"
+                ));
+            }
+            Ok(())
+        });
+        if let Err(why) = named {
+            self.problems.push(Problem::Name {
+                object: format!("chain {}", self.layout.chain),
+                why,
+            });
+        }
+    }
+
+    fn settings_of(&self, subject: &Subject) -> &'a SubjectSettings {
+        self.settings
+            .get(&*subject.id)
+            .copied()
+            .unwrap_or(self.usual)
+    }
+
+    /// All objects; the workloads of subjects without their pod templates.
+    fn objects(
+        &mut self,
+        parts: &'a [Part],
+        subjects: &'a HashMap<&'a str, &'a Subject>,
+        sources: &'a Sources<'a>,
+    ) -> Vec<Object> {
+        let layout = self.layout;
+        let mut fragments = FragmentsByObject::default();
+        let mut objects = Vec::new();
+        let by_subject = parts.chunk_by(|a, b| a.subject == b.subject);
+        let files = SharedFiles::new(&layout.chain);
+        let mut problems = std::mem::take(&mut self.problems);
+        let plan = |parts, problems: &mut Vec<Problem>| {
+            let (subject, parsed) = parse_subject(layout, parts, subjects, problems)?;
+            let mut context = BindContext {
+                sources,
+                store: &files,
+                volumes: &self.volumes,
+                problems,
+            };
+            let planned = self.plan_workload(subject, &parsed, &mut context);
+            Some((parsed, planned))
+        };
+        let planned = in_parallel(by_subject, PODS_PER_THREAD, &mut problems, plan);
+        self.problems = problems;
+        for (mut parts, planned) in planned.into_iter().flatten() {
+            for one in &mut parts {
+                fragments.add(layout, one, &mut self.problems);
+            }
+            if let Some(planned) = planned {
+                let (name, plan) = (planned.name, planned.plan);
+                self.record(planned.id, PlannedPod { name, plan, parts });
+                objects.extend(planned.objects);
+            }
+        }
+        self.store = files.into_inner();
+        objects.extend(self.store.finish(&mut self.problems));
+        for group in &layout.groups {
+            objects.extend(budgets(layout, group));
+        }
+        for (at, place) in &layout.kept {
+            if let (KeptPlace::Vault { secret, .. }, Some(subject)) =
+                (place, subjects.get(&*at.subject))
+            {
+                self.origin
+                    .vaults
+                    .insert((&subject.cluster, &subject.namespace, secret));
+            }
+        }
+        let more = fragments.finish(
+            layout,
+            &self.settings,
+            &mut objects,
+            &mut self.origin,
+            &mut self.problems,
+        );
+        objects.extend(more);
+        objects
+    }
+
+    /// Plans the workload of a subject, if it has one.
+    fn plan_workload(
+        &self,
+        subject: &'a Subject,
+        parsed: &[ParsedPart<'a>],
+        context: &mut BindContext<'_, 'a>,
+    ) -> Option<PlannedWorkload<'a>> {
+        let Some(text) = subject.workload.as_deref() else {
+            for one in parsed
+                .iter()
+                .filter(|p| !p.part.rendered.bindings.is_empty())
+            {
+                context.problems.push(one.unusable(
+                    &subject.id,
+                    "the plugin returned bindings, but the subject has no pod",
+                ));
+            }
+            return None;
+        };
+        let Some((kind, name)) = parse_workload(text) else {
+            context.problems.push(Problem::Layout {
+                subject: subject.id.clone(),
+                why: format!(
+                    "invalid workload {text}: expected statefulset/NAME or deployment/NAME"
+                ),
+            });
+            return None;
+        };
+        if let Err(why) = names::check_label(name, names::WORKLOAD_MAX) {
+            context.problems.push(Problem::Name {
+                object: workload_display(text),
+                why,
+            });
+        }
+        let (settings, store) = (self.settings_of(subject), context.store);
+        let mut plan = plan_bindings(subject, name, parsed, context);
+        let (volumes, storage) = (&self.volumes, &settings.storage);
+        let manifest = seed::manifest(self.layout, &plan, volumes, self.first_disk, storage);
+        let group = Group {
+            cluster: &subject.cluster,
+            namespace: &subject.namespace,
+            workload: Some(name),
+            maker: ("", "", ""),
+            secret: false,
+            mutable: false,
+        };
+        if kind == "StatefulSet" || !plan.volume_uses.is_empty() || !plan.init_steps.is_empty() {
+            let script = store.put(
+                group.clone(),
+                (&subject.id, "chain", "chain", "seed.sh"),
+                Cow::Borrowed(seed::SCRIPT.as_bytes()),
+            );
+            let manifest = store.put(
+                group,
+                (&subject.id, "chain", "chain", "manifest"),
+                Cow::Owned(manifest.into_bytes()),
+            );
+            plan.script = Some((
+                ContentLocation::Slot(script),
+                ContentLocation::Slot(manifest),
+            ));
+        }
+        let [account, workload] = make_workload(self.layout, subject, (kind, name), settings);
+        let id = workload.id();
+        let mut objects = volumes::claims(&plan, volumes, settings);
+        objects.extend([account, workload]);
+        Some(PlannedWorkload {
+            id,
+            name,
+            plan,
+            objects,
+        })
+    }
+
+    /// Keeps the pod of a workload, and notes from which plugins the workload and its containers come.
+    fn record(&mut self, workload: ObjectId, pod: PlannedPod<'a>) {
+        let origin = &mut self.origin;
+        let containers = origin.containers.entry(workload.clone()).or_default();
+        let plugins = origin.plugins.entry(workload.clone()).or_default();
+        for part in &pod.parts {
+            containers.extend(part.containers.iter().map(|it| (it.clone(), part.plugin())));
+            plugins.insert(part.plugin());
+        }
+        origin.from_bindings.insert(workload.clone());
+        self.pods.insert(workload, pod);
+    }
+
+    /// Merges what plugins rendered of a pod, and adds what the host has for it.
+    fn template(&self, id: &ObjectId, pod: &PlannedPod<'a>, problems: &mut Vec<Problem>) -> Value {
+        let subject = pod.plan.subject;
+        let layer = |part: &ParsedPart<'a>| Layer {
+            plugin: part.plugin(),
+            fragments: part.pod(),
+        };
+        let layers = pod.parts.iter().map(layer).collect();
+        let service = |part: &ParsedPart<'a>| self.services.get(&part.part.owner).copied();
+        let parts = TemplateParts {
+            layout: self.layout,
+            name: pod.name,
+            plan: &pod.plan,
+            template: combine("PodTemplate", &id.to_string(), layers, problems),
+            group: self.groups.get(&*subject.id).copied(),
+            services: pod.parts.iter().filter_map(service).collect(),
+        };
+        let mut context = WriteContext {
+            store: &self.store,
+            volumes: &self.volumes,
+            first_disk: self.first_disk,
+            settings: self.settings_of(subject),
+            problems,
+        };
+        make_template(parts, &mut context)
+    }
+
+    /// Sorts the objects, gives workloads their pods, and finishes each.
+    fn finish(&mut self, mut objects: Vec<Object>, secrets: &Scanner<'_>) -> Vec<Finished> {
+        objects.sort_by_cached_key(apply_order);
+        let ids: Vec<ObjectId> = objects.iter().map(Object::id).collect();
+        let mut problems = std::mem::take(&mut self.problems);
+        let finisher = Finisher::new(self.layout, &ids, &self.origin, secrets, &mut problems);
+        let all = ids.iter().zip(objects);
+        let done = in_parallel(
+            all,
+            OBJECTS_PER_THREAD,
+            &mut problems,
+            |(id, mut object), problems| {
+                if let Some(pod) = self.pods.get(id) {
+                    let template = self.template(id, pod, problems);
+                    set(&mut object.value, &["spec"], "template", template);
+                }
+                finisher.finish(id, object, problems)
+            },
+        );
+        self.problems = problems;
+        done
+    }
+}

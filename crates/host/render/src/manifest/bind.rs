@@ -1,0 +1,432 @@
+//! From bindings to a plan of one pod: which volume, file and variable goes where, and what is copied at start.
+//!
+//! This is the first of two passes. It puts the content of every bound file into [`SharedFiles`] and notes where it is
+//! mounted. Once that is done for all subjects, the objects have names, and [`super::mounts`] writes the pods.
+
+use std::borrow::Cow;
+use std::collections::{BTreeMap, BTreeSet};
+
+use super::file_objects::{Group, SharedFiles, Slot};
+use super::input::{Subject, VolumeDecl};
+use super::names::{
+    check_container_path, check_relative_path, check_variable_name, is_beneath, parent,
+};
+use super::parsed::ParsedPart;
+use super::problem::Problem;
+use super::sources::{Item, ItemContent, Sources};
+use chain_runtime::contract::{Binding, Change, Delivery, Ref, Source, Target};
+
+/// Where the content of a file is stored.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
+pub enum ContentLocation<'a> {
+    /// In a `ConfigMap` or Secret that [`super::file_objects`] makes.
+    Slot(Slot),
+    /// In a vault: Secret and key.
+    Vault(&'a str, &'a str),
+}
+
+/// A volume in a container.
+#[derive(Debug)]
+pub struct VolumeUse<'a> {
+    /// The container.
+    pub container: &'a str,
+    /// Mount path.
+    pub path: &'a str,
+    /// Name of the declared volume.
+    pub volume: &'a str,
+    /// Folder within it as the subject sees it, "" for its root.
+    pub folder: &'a str,
+}
+
+/// A file in a container.
+#[derive(Debug)]
+pub struct FileMount<'a> {
+    /// The plugin, for messages.
+    pub plugin: &'a str,
+    /// The container.
+    pub container: &'a str,
+    /// Where it appears.
+    pub path: String,
+    /// The folder that should be mounted whole: of a tree, or of a live file.
+    pub folder: Option<String>,
+    /// Its service rereads it, so it must not be mounted by subPath.
+    pub live: bool,
+    /// What it holds.
+    pub content: ContentLocation<'a>,
+    /// Permission bits.
+    pub mode: u32,
+}
+
+/// An environment variable.
+#[derive(Debug)]
+pub struct Variable<'a> {
+    /// The plugin, for messages.
+    pub plugin: &'a str,
+    /// The container.
+    pub container: &'a str,
+    /// Its name.
+    pub name: &'a str,
+    /// What it holds.
+    pub content: ContentLocation<'a>,
+}
+
+/// What the init container does on a volume.
+#[derive(Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub struct InitStep<'a> {
+    /// Name of the declared volume.
+    pub volume: &'a str,
+    /// 0 for folders, which come first.
+    rank: u8,
+    /// Path within the subject's part of the volume.
+    pub path: String,
+    /// Permission bits.
+    pub mode: u32,
+    /// None for a folder; else whether it is copied once only, and from what.
+    pub copy: Option<(bool, ContentLocation<'a>)>,
+}
+
+/// The plan of one pod.
+#[derive(Debug)]
+pub struct PodPlan<'a> {
+    /// The subject whose pod it is.
+    pub subject: &'a Subject,
+    /// Volumes, by container and path.
+    pub volume_uses: BTreeMap<(&'a str, &'a str), VolumeUse<'a>>,
+    /// Files.
+    pub mounts: Vec<FileMount<'a>>,
+    /// Variables.
+    pub variables: Vec<Variable<'a>>,
+    /// Empty folders that lie on no volume: container and path.
+    pub folders: BTreeSet<(&'a str, &'a str)>,
+    /// Copies and folders that the init container makes, in the order of its manifest.
+    pub init_steps: Vec<InitStep<'a>>,
+    /// The script and its manifest.
+    pub script: Option<(ContentLocation<'a>, ContentLocation<'a>)>,
+}
+
+/// What planning the bindings of one subject reads and fills.
+pub struct BindContext<'s, 'a> {
+    /// Files and items that can be bound.
+    pub sources: &'a Sources<'a>,
+    /// Collects the content of bound files, for all subjects.
+    pub store: &'s SharedFiles<'a>,
+    /// Declared volumes by name.
+    pub volumes: &'s BTreeMap<&'a str, &'a VolumeDecl>,
+    /// Problems that were found.
+    pub problems: &'s mut Vec<Problem>,
+}
+
+/// Plans the pod of a subject from its parts, in container order.
+pub fn plan_bindings<'a>(
+    subject: &'a Subject,
+    workload: &'a str,
+    parts: &[ParsedPart<'a>],
+    context: &mut BindContext<'_, 'a>,
+) -> PodPlan<'a> {
+    let mut plan = PodPlan {
+        subject,
+        volume_uses: BTreeMap::new(),
+        mounts: Vec::new(),
+        variables: Vec::new(),
+        folders: BTreeSet::new(),
+        init_steps: Vec::new(),
+        script: None,
+    };
+    // Volumes first: whether a file can be seeded depends on them.
+    for part in parts {
+        for binding in &part.part.rendered.bindings {
+            let result = check_binding(part, binding).and_then(|()| match &binding.source {
+                Source::Volume((volume, folder)) => {
+                    plan.volume(binding, volume, folder, context.volumes)
+                }
+                Source::File(_) => Ok(()),
+            });
+            if let Err(why) = result {
+                context.problems.push(binding_problem(part, binding, why));
+            }
+        }
+    }
+    for part in parts {
+        for binding in &part.part.rendered.bindings {
+            let Source::File(of) = &binding.source else {
+                continue;
+            };
+            // This problem was reported in the loop above.
+            if check_binding(part, binding).is_err() {
+                continue;
+            }
+            let result = context
+                .sources
+                .resolve(of, &part.part.owner, subject)
+                .and_then(|items| plan.file(part, binding, workload, &items, context.store));
+            if let Err(why) = result {
+                context.problems.push(binding_problem(part, binding, why));
+            }
+        }
+    }
+    plan.init_steps.sort();
+    plan.init_steps.dedup_by(|b, a| {
+        a == b || (a.copy.is_none() && b.copy.is_none() && a.volume == b.volume && a.path == b.path)
+    });
+    let copied_twice = plan.init_steps.windows(2).find_map(|pair| match pair {
+        [a, b] if a.volume == b.volume && a.path == b.path => Some(a.path.clone()),
+        _ => None,
+    });
+    if let Some(path) = copied_twice {
+        context.problems.push(Problem::Layout {
+            subject: subject.id.clone(),
+            why: format!("two bindings write {path} on the same volume"),
+        });
+    }
+    plan
+}
+
+fn check_binding(part: &ParsedPart<'_>, binding: &Binding) -> Result<(), String> {
+    if !part.containers.contains(&binding.container) {
+        return Err(format!(
+            "plugin {} does not render this container",
+            part.plugin()
+        ));
+    }
+    match (&binding.target, &binding.source) {
+        (Target::Path(path), _) => check_container_path(path),
+        (Target::Env(_), Source::Volume(_)) => {
+            Err("a volume cannot be bound to an environment variable; bind it to a path".to_owned())
+        }
+        (Target::Env(name), _) if matches!(binding.delivery, Delivery::Mounted) => {
+            check_variable_name(name)
+        }
+        (Target::Env(_), _) => {
+            Err("an environment variable supports only the `mounted` delivery".to_owned())
+        }
+    }
+}
+
+fn binding_problem(part: &ParsedPart<'_>, binding: &Binding, why: String) -> Problem {
+    Problem::Binding {
+        subject: part.subject.id.clone(),
+        plugin: part.plugin().to_owned(),
+        source_name: match &binding.source {
+            Source::File(Ref {
+                role,
+                subject,
+                name,
+                ..
+            }) => format!("{name} of {role} ({subject})"),
+            Source::Volume((name, folder)) if folder.is_empty() => format!("volume {name}"),
+            Source::Volume((name, folder)) => format!("volume {name}/{folder}"),
+        },
+        target: match &binding.target {
+            Target::Path(text) | Target::Env(text) => text.clone(),
+        },
+        container: binding.container.clone(),
+        why,
+    }
+}
+
+impl<'a> PodPlan<'a> {
+    fn volume(
+        &mut self,
+        binding: &'a Binding,
+        volume: &'a str,
+        folder: &'a str,
+        declared: &BTreeMap<&'a str, &'a VolumeDecl>,
+    ) -> Result<(), String> {
+        let Target::Path(path) = &binding.target else {
+            return Ok(());
+        };
+        if !declared.contains_key(volume) {
+            let known: Vec<&str> = declared.keys().copied().collect();
+            return Err(format!(
+                "no descriptor declares this volume; declared volumes: {}",
+                known.join(", ")
+            ));
+        }
+        let folder = folder.trim_end_matches('/');
+        if !folder.is_empty() {
+            check_relative_path(folder)?;
+            self.init_steps.push(InitStep {
+                volume,
+                rank: 0,
+                path: folder.to_owned(),
+                mode: 0o755,
+                copy: None,
+            });
+        }
+        let container = binding.container.as_str();
+        let new = VolumeUse {
+            container,
+            path,
+            volume,
+            folder,
+        };
+        match self.volume_uses.insert((container, path), new) {
+            Some(old) if old.volume != volume || old.folder != folder => {
+                Err("another volume is bound to the same path".to_owned())
+            }
+            _ => Ok(()),
+        }
+    }
+
+    /// The volume on which a path of a container lies, and the path on it.
+    fn on_volume(&self, container: &str, path: &str) -> Option<(&'a str, String)> {
+        let volume_use = self
+            .volume_uses
+            .values()
+            .filter(|u| u.container == container && is_beneath(path, u.path))
+            .max_by_key(|u| u.path.len())?;
+        let rest = path.strip_prefix(volume_use.path)?.trim_start_matches('/');
+        Some((volume_use.volume, join(&[volume_use.folder, rest])))
+    }
+
+    fn file(
+        &mut self,
+        part: &ParsedPart<'a>,
+        binding: &'a Binding,
+        workload: &'a str,
+        items: &[(&'a str, Item<'a>)],
+        store: &SharedFiles<'a>,
+    ) -> Result<(), String> {
+        let container = binding.container.as_str();
+        let path = match &binding.target {
+            Target::Env(name) => {
+                let [("", item)] = items else {
+                    return Err(
+                        "an environment variable can hold one file, but not a directory".to_owned(),
+                    );
+                };
+                let content = self.content(item, workload, binding, store)?;
+                self.variables.push(Variable {
+                    plugin: part.plugin(),
+                    container,
+                    name,
+                    content,
+                });
+                return Ok(());
+            }
+            Target::Path(path) => path.as_str(),
+        };
+        let tree = !matches!(items, [("", _)]);
+        for (rest, item) in items {
+            let at = if tree {
+                format!("{path}/{rest}")
+            } else {
+                path.to_owned()
+            };
+            if matches!(item.content, ItemContent::Folder) {
+                if let Some((volume, volume_path)) = self.on_volume(container, &at) {
+                    self.init_steps.push(InitStep {
+                        volume,
+                        rank: 0,
+                        path: volume_path,
+                        mode: item.mode,
+                        copy: None,
+                    });
+                } else if tree {
+                    return Err(
+                        "an empty directory in a tree requires a volume, but no volume is bound at this path"
+                            .to_owned(),
+                    );
+                } else {
+                    self.folders.insert((container, path));
+                }
+                continue;
+            }
+            let content = self.content(item, workload, binding, store)?;
+            let once = match binding.delivery {
+                Delivery::SeedOnce => true,
+                Delivery::SeedStart => false,
+                Delivery::Mounted | Delivery::Live => {
+                    let live = matches!(binding.delivery, Delivery::Live);
+                    let folder = if tree {
+                        Some(path.to_owned())
+                    } else if live {
+                        Some(parent(path).to_owned())
+                    } else {
+                        None
+                    };
+                    if folder.as_deref() == Some("") {
+                        return Err("a live file requires its own directory".to_owned());
+                    }
+                    self.mounts.push(FileMount {
+                        plugin: part.plugin(),
+                        container,
+                        path: at,
+                        folder,
+                        live,
+                        content,
+                        mode: item.mode,
+                    });
+                    continue;
+                }
+            };
+            let Some((volume, volume_path)) = self.on_volume(container, &at) else {
+                return Err(
+                    "a seeded file requires a volume, but no volume is bound at this path"
+                        .to_owned(),
+                );
+            };
+            if volume_path.is_empty() {
+                return Err("a seeded file cannot replace the root of a volume".to_owned());
+            }
+            let copy = Some((once, content));
+            self.init_steps.push(InitStep {
+                volume,
+                rank: 1,
+                path: volume_path,
+                mode: item.mode,
+                copy,
+            });
+        }
+        Ok(())
+    }
+
+    fn content(
+        &self,
+        item: &Item<'a>,
+        workload: &'a str,
+        binding: &Binding,
+        store: &SharedFiles<'a>,
+    ) -> Result<ContentLocation<'a>, String> {
+        let (bytes, secret) = match item.content {
+            ItemContent::Vault { secret, key } => return Ok(ContentLocation::Vault(secret, key)),
+            ItemContent::Folder => return Err("expected a file, found a directory".to_owned()),
+            ItemContent::Bytes { bytes, secret } => (bytes, secret),
+        };
+        let live = matches!(binding.delivery, Delivery::Live);
+        let (subject, role, instance, _) = item.key;
+        let own = subject == self.subject.id;
+        let group = Group {
+            cluster: &self.subject.cluster,
+            namespace: &self.subject.namespace,
+            workload: own.then_some(workload),
+            maker: if own {
+                ("", "", "")
+            } else {
+                (subject, role, instance)
+            },
+            secret,
+            mutable: live || matches!(binding.on_change, Change::Wait),
+        };
+        Ok(ContentLocation::Slot(store.put(
+            group,
+            item.key,
+            Cow::Borrowed(bytes),
+        )))
+    }
+}
+
+impl<'a> PodPlan<'a> {
+    /// Names of the declared volumes that this pod uses.
+    pub fn volumes(&self) -> BTreeSet<&'a str> {
+        let used = self.volume_uses.values().map(|u| u.volume);
+        used.chain(self.init_steps.iter().map(|s| s.volume))
+            .collect()
+    }
+}
+
+/// Path components joined, empty ones left out.
+pub fn join(parts: &[&str]) -> String {
+    let parts: Vec<&str> = parts.iter().copied().filter(|p| !p.is_empty()).collect();
+    parts.join("/")
+}

@@ -1,0 +1,421 @@
+//! The `ConfigMaps` and Secrets that hold the content of bound files.
+//!
+//! A file whose change restarts the pod lies in an immutable object that is named by a hash of its content; any other
+//! file in a mutable object with a fixed name. Files of a workload's own subject lie in objects of that workload; files
+//! of other subjects (the chain, an org, a peer) are stored once per cluster and namespace and shared. An object is
+//! split before it grows beyond what etcd takes. No byte is hashed twice.
+
+use std::borrow::Cow;
+use std::collections::{BTreeMap, HashMap};
+use std::sync::{Mutex, PoisonError};
+
+use base64::Engine as _;
+use base64::engine::general_purpose::STANDARD;
+use serde_json::{Map, Value, json};
+use sha2::{Digest, Sha256};
+
+use super::names::{data_key, hashed_key, hex_prefix, short_hash};
+use super::problem::{Problem, in_parallel};
+use super::sources::AddressKey;
+use chain_model::object::Object;
+
+/// An object is split before it has more bytes than this, as stored.
+const SPLIT_SIZE: usize = 900_000;
+/// What the API server takes in one object.
+const MAX_OBJECT_SIZE: usize = 1_048_576;
+
+/// What the files in one object have in common. The order of groups numbers the volumes of a pod.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub struct Group<'a> {
+    /// Cluster by its name in the spec.
+    pub cluster: &'a str,
+    /// Namespace.
+    pub namespace: &'a str,
+    /// The workload whose own files these are; none for shared ones.
+    pub workload: Option<&'a str>,
+    /// Of shared ones: subject, role and instance that gave them. Empty for a workload's own.
+    pub maker: (&'a str, &'a str, &'a str),
+    /// A Secret rather than a `ConfigMap`.
+    pub secret: bool,
+    /// An object with a fixed name that is changed in place.
+    pub mutable: bool,
+}
+
+/// A file that was added: its group, by index, and its key there.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub struct Slot {
+    group: usize,
+    /// Key in the object's data.
+    pub key: String,
+}
+
+/// The object that holds the file of a [`Slot`].
+#[derive(Debug, Clone, Copy)]
+pub struct SlotLocation<'s, 'a> {
+    /// The group.
+    pub group: &'s Group<'a>,
+    /// Number of the object within its group; 0 but for split ones.
+    pub chunk: usize,
+    /// Name of the object.
+    pub object: &'s str,
+}
+
+struct StoredFile<'a> {
+    of: AddressKey<'a>,
+    bytes: Cow<'a, [u8]>,
+    chunk: usize,
+}
+
+struct GroupFiles<'a> {
+    group: Group<'a>,
+    keys: BTreeMap<String, StoredFile<'a>>,
+    names: Vec<String>,
+}
+
+/// Collects the files of all pods, and makes the `ConfigMaps` and Secrets that hold them.
+pub struct FileObjects<'a> {
+    chain: &'a str,
+    groups: Vec<GroupFiles<'a>>,
+    index: HashMap<Group<'a>, usize>,
+}
+
+impl<'a> FileObjects<'a> {
+    /// No files yet, for a chain.
+    pub fn new(chain: &'a str) -> Self {
+        Self {
+            chain,
+            groups: Vec::new(),
+            index: HashMap::new(),
+        }
+    }
+
+    /// Puts a file into a group, once, however many bind it.
+    pub fn put(&mut self, group: Group<'a>, of: AddressKey<'a>, bytes: Cow<'a, [u8]>) -> Slot {
+        let at = if let Some(at) = self.index.get(&group) {
+            *at
+        } else {
+            self.groups.push(GroupFiles {
+                group: group.clone(),
+                keys: BTreeMap::new(),
+                names: Vec::new(),
+            });
+            self.index.insert(group, self.groups.len() - 1);
+            self.groups.len() - 1
+        };
+        let (_, role, instance, name) = of;
+        let mut key = data_key(role, instance, name);
+        if let Some(files) = self.groups.get_mut(at) {
+            // Whichever of two alike comes first in name order must not matter: any doubt means a hash.
+            let plain = key.strip_suffix(name).is_some()
+                && key.len() < 240
+                && !role.contains('.')
+                && !instance.contains('.');
+            if !plain || files.keys.get(&key).is_some_and(|there| there.of != of) {
+                key = hashed_key(role, instance, name);
+            }
+            files.keys.entry(key.clone()).or_insert(StoredFile {
+                of,
+                bytes,
+                chunk: 0,
+            });
+        }
+        Slot { group: at, key }
+    }
+
+    /// Names all objects and makes them. After this, [`Self::location`] answers.
+    pub fn finish(&mut self, problems: &mut Vec<Problem>) -> Vec<Object> {
+        let chain = self.chain;
+        let made = in_parallel(&mut self.groups, 32, problems, |files, problems| {
+            finish_group(chain, files, problems)
+        });
+        made.into_iter().flatten().collect()
+    }
+
+    /// In which object a slot is; none before [`Self::finish`].
+    pub fn location(&self, slot: &Slot) -> Option<SlotLocation<'_, 'a>> {
+        let files = self.groups.get(slot.group)?;
+        let chunk = files.keys.get(&slot.key)?.chunk;
+        Some(SlotLocation {
+            group: &files.group,
+            chunk,
+            object: files.names.get(chunk)?,
+        })
+    }
+}
+
+/// [`FileObjects`] while pods are planned side by side. Their order changes no object: keys clash only among the files of
+/// one workload, which one thread puts.
+pub struct SharedFiles<'a>(Mutex<FileObjects<'a>>);
+
+impl<'a> SharedFiles<'a> {
+    /// No files yet, for a chain.
+    pub fn new(chain: &'a str) -> Self {
+        Self(Mutex::new(FileObjects::new(chain)))
+    }
+
+    /// All that was put.
+    pub fn into_inner(self) -> FileObjects<'a> {
+        self.0.into_inner().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// See [`FileObjects::put`].
+    pub fn put(&self, group: Group<'a>, of: AddressKey<'a>, bytes: Cow<'a, [u8]>) -> Slot {
+        let mut objects = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        objects.put(group, of, bytes)
+    }
+}
+
+fn finish_group(
+    chain: &str,
+    files: &mut GroupFiles<'_>,
+    problems: &mut Vec<Problem>,
+) -> Vec<Object> {
+    let group = &files.group;
+    let base = group.workload.unwrap_or(chain);
+    let (subject, role, instance) = group.maker;
+    let mut chunks: Vec<Chunk> = vec![Chunk::new(group)];
+    for (key, content) in &mut files.keys {
+        let value = EncodedData::new(group.secret, &content.bytes);
+        let size = key.len() + value.size();
+        if size > MAX_OBJECT_SIZE {
+            let (subject, role, _, name) = content.of;
+            problems.push(Problem::Layout {
+                subject: subject.to_owned(),
+                why: format!(
+                    "file {name} of role {role} has {} bytes, which exceeds the size limit of a Kubernetes object (1 MiB)",
+                    content.bytes.len()
+                ),
+            });
+            continue;
+        }
+        if chunks
+            .last()
+            .is_some_and(|c| c.size > 0 && c.size + size > SPLIT_SIZE)
+        {
+            chunks.push(Chunk::new(group));
+        }
+        content.chunk = chunks.len() - 1;
+        if let Some(chunk) = chunks.last_mut() {
+            chunk.add(key, &content.bytes, value, size);
+        }
+    }
+    let mut objects = Vec::new();
+    for (number, chunk) in chunks.into_iter().enumerate() {
+        let name = if let Some(hash) = chunk.hash {
+            format!("{base}-files-{}", hex_prefix(&hash.finalize(), 10))
+        } else {
+            let mut name = format!("{base}-live");
+            if group.workload.is_none() {
+                name = format!("{name}-{}", short_hash(&[subject, role, instance], 8));
+            }
+            if number > 0 {
+                name = format!("{name}-{number}");
+            }
+            name
+        };
+        let mut value = json!({
+            "apiVersion": "v1",
+            "kind": if group.secret { "Secret" } else { "ConfigMap" },
+            "metadata": {"name": name, "namespace": group.namespace},
+        });
+        if let Value::Object(map) = &mut value {
+            if group.secret {
+                map.insert("type".to_owned(), json!("Opaque"));
+            }
+            if !group.mutable {
+                map.insert("immutable".to_owned(), json!(true));
+            }
+            for (field, data) in [("data", chunk.text), ("binaryData", chunk.binary)] {
+                if !data.is_empty() {
+                    map.insert(field.to_owned(), Value::Object(data));
+                }
+            }
+        }
+        files.names.push(name);
+        objects.push(Object {
+            cluster: group.cluster.to_owned(),
+            value,
+        });
+    }
+    objects
+}
+
+enum EncodedData {
+    Text(String),
+    Binary(String),
+}
+
+impl EncodedData {
+    /// As it stands in the object: text in a `ConfigMap`'s `data`, base64 in its `binaryData` or in a Secret's `data`.
+    fn new(secret: bool, bytes: &[u8]) -> Self {
+        if secret {
+            return Self::Text(STANDARD.encode(bytes));
+        }
+        match std::str::from_utf8(bytes) {
+            Ok(text) if !text.contains('\0') => Self::Text(text.to_owned()),
+            _ => Self::Binary(STANDARD.encode(bytes)),
+        }
+    }
+
+    fn size(&self) -> usize {
+        match self {
+            Self::Text(text) | Self::Binary(text) => text.len(),
+        }
+    }
+}
+
+struct Chunk {
+    size: usize,
+    /// Of the content, where the object is named by it.
+    hash: Option<Sha256>,
+    text: Map<String, Value>,
+    binary: Map<String, Value>,
+}
+
+impl Chunk {
+    fn new(group: &Group<'_>) -> Self {
+        let mut hash = Sha256::new();
+        for part in [group.maker.0, group.maker.1, group.maker.2] {
+            hash.update((part.len() as u64).to_be_bytes());
+            hash.update(part.as_bytes());
+        }
+        Self {
+            size: 0,
+            hash: (!group.mutable).then_some(hash),
+            text: Map::new(),
+            binary: Map::new(),
+        }
+    }
+
+    fn add(&mut self, key: &str, bytes: &[u8], value: EncodedData, size: usize) {
+        self.size += size;
+        if let Some(hash) = &mut self.hash {
+            for part in [key.as_bytes(), bytes] {
+                hash.update((part.len() as u64).to_be_bytes());
+                hash.update(part);
+            }
+        }
+        match value {
+            EncodedData::Text(text) => self.text.insert(key.to_owned(), Value::String(text)),
+            EncodedData::Binary(text) => self.binary.insert(key.to_owned(), Value::String(text)),
+        };
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    fn group(workload: Option<&'static str>, secret: bool, mutable: bool) -> Group<'static> {
+        Group {
+            cluster: "",
+            namespace: "ns",
+            workload,
+            maker: if workload.is_some() {
+                ("", "", "")
+            } else {
+                ("chain", "vote", "vote")
+            },
+            secret,
+            mutable,
+        }
+    }
+
+    #[test]
+    fn immutable_objects_are_named_by_their_content() {
+        let name = |bytes: &'static [u8]| {
+            let mut store = FileObjects::new("c");
+            let slot = store.put(
+                group(Some("c-0"), false, false),
+                ("n", "net", "net", "f"),
+                Cow::Borrowed(bytes),
+            );
+            let objects = store.finish(&mut Vec::new());
+            assert_eq!(objects[0].value["immutable"], true);
+            assert_eq!(
+                objects[0].value["data"]["net.f"].as_str(),
+                std::str::from_utf8(bytes).ok()
+            );
+            store.location(&slot).unwrap().object.to_owned()
+        };
+        assert_eq!(name(b"one"), name(b"one"));
+        assert_ne!(name(b"one"), name(b"two"));
+        assert!(name(b"one").starts_with("c-0-files-"));
+    }
+
+    #[test]
+    fn what_the_chain_gave_is_there_once_for_all_who_bind_it() {
+        let mut store = FileObjects::new("c");
+        for _ in 0..1000 {
+            store.put(
+                group(None, false, false),
+                ("chain", "vote", "vote", "genesis"),
+                Cow::Borrowed(b"x"),
+            );
+        }
+        assert_eq!(store.finish(&mut Vec::new()).len(), 1);
+    }
+
+    #[test]
+    fn a_full_object_is_split_and_a_too_large_file_refused() {
+        let mut store = FileObjects::new("c");
+        let big = vec![b'x'; 500_000];
+        let slots: Vec<_> = ["a", "b"]
+            .into_iter()
+            .map(|name| {
+                store.put(
+                    group(None, false, true),
+                    ("chain", "vote", "vote", name),
+                    Cow::Borrowed(&big),
+                )
+            })
+            .collect();
+        let mut problems = Vec::new();
+        assert_eq!(store.finish(&mut problems).len(), 2);
+        assert!(problems.is_empty());
+        let names: Vec<_> = slots
+            .iter()
+            .map(|s| store.location(s).unwrap().object)
+            .collect();
+        assert_eq!(names[1], format!("{}-1", names[0]));
+
+        let huge = vec![0xffu8; 900_000];
+        let mut store = FileObjects::new("c");
+        store.put(
+            group(None, false, false),
+            ("chain", "vote", "vote", "huge"),
+            Cow::Borrowed(&huge),
+        );
+        store.finish(&mut problems);
+        assert!(problems[0].to_string().contains("1 MiB"), "{problems:?}");
+    }
+
+    #[test]
+    fn names_that_need_changing_never_meet() {
+        let mut store = FileObjects::new("c");
+        let a = store.put(
+            group(None, false, false),
+            ("chain", "vote", "vote", "a/b"),
+            Cow::Borrowed(b"1"),
+        );
+        let b = store.put(
+            group(None, false, false),
+            ("chain", "vote", "vote", "a_b"),
+            Cow::Borrowed(b"2"),
+        );
+        assert_ne!(a, b);
+    }
+
+    #[test]
+    fn what_is_not_text_is_binary_data() {
+        let mut store = FileObjects::new("c");
+        store.put(
+            group(None, false, false),
+            ("chain", "vote", "vote", "b"),
+            Cow::Borrowed(&[0xff, 0]),
+        );
+        assert_eq!(
+            store.finish(&mut Vec::new())[0].value["binaryData"]["vote.b"],
+            "/wA="
+        );
+    }
+}

@@ -1,0 +1,112 @@
+//! An object that is final, and kept until it is applied or written.
+
+use std::borrow::Cow;
+
+use serde_json::Value;
+
+use chain_model::object::{Object, set};
+use chain_model::state::ObjectId;
+
+/// A final object. Its pod template is kept as text: as a tree it takes ten times the memory, and is most of a large chain.
+#[derive(Debug, Clone, PartialEq)]
+pub struct Finished {
+    /// All but the template.
+    rest: Object,
+    /// `spec.template` as JSON.
+    template: Option<Box<str>>,
+}
+
+impl From<Object> for Finished {
+    fn from(mut rest: Object) -> Self {
+        let is_workload = matches!(rest.kind(), "StatefulSet" | "Deployment");
+        let spec = rest.value.get_mut("spec").filter(|_| is_workload);
+        let template = spec.and_then(|spec| spec.as_object_mut()?.remove("template"));
+        // Serializing a `Value` cannot fail, and is faster than its `Display`.
+        let text = template
+            .as_ref()
+            .map(|template| serde_json::to_string(template).unwrap_or_default());
+        Self {
+            // A copy has no room to spare.
+            template: text.as_deref().map(Box::from),
+            rest,
+        }
+    }
+}
+
+impl Finished {
+    /// See [`Object::id`].
+    pub fn id(&self) -> ObjectId {
+        self.rest.id()
+    }
+
+    /// See [`Object::cluster`].
+    pub fn cluster(&self) -> &str {
+        &self.rest.cluster
+    }
+
+    /// See [`Object::namespace`].
+    pub fn namespace(&self) -> &str {
+        self.rest.namespace()
+    }
+
+    /// See [`Object::display`].
+    pub fn display(&self) -> String {
+        self.rest.display()
+    }
+
+    /// The object, if it is of this kind.
+    pub fn of_kind(&self, kind: &str) -> Option<Cow<'_, Object>> {
+        (self.rest.kind() == kind).then(|| self.object())
+    }
+
+    /// The whole object.
+    pub fn object(&self) -> Cow<'_, Object> {
+        match &self.template {
+            None => Cow::Borrowed(&self.rest),
+            Some(text) => Cow::Owned(with_template(self.rest.clone(), text)),
+        }
+    }
+
+    /// The whole object, without a copy.
+    pub fn into_object(self) -> Object {
+        match self.template {
+            None => self.rest,
+            Some(text) => with_template(self.rest, &text),
+        }
+    }
+}
+
+fn with_template(mut object: Object, text: &str) -> Object {
+    // It is no deeper than the fragments and patches that it was made of, which were read as JSON, too.
+    let template: Value = serde_json::from_str(text).unwrap_or_default();
+    set(&mut object.value, &["spec"], "template", template);
+    object
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    #[test]
+    fn an_object_comes_back_as_it_was() {
+        let template = json!({"spec": {"containers": [{"args": ["a\n\"b\"", "链"], "n": -1}]}});
+        for (kind, spec, is_text) in [
+            ("StatefulSet", json!({"a": 1, "template": template}), true),
+            ("Deployment", json!({"template": null}), true),
+            ("Deployment", json!("no map"), false),
+            ("Job", json!({"template": template}), false),
+        ] {
+            let object = Object {
+                cluster: "west".to_owned(),
+                value: json!({"kind": kind, "metadata": {"name": "a"}, "spec": spec}),
+            };
+            let finished = Finished::from(object.clone());
+            assert_eq!(finished.template.is_some(), is_text, "{kind}");
+            assert_eq!(finished.id(), object.id());
+            assert_eq!(*finished.object(), object);
+            assert_eq!(finished.into_object(), object);
+        }
+    }
+}

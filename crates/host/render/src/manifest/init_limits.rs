@@ -1,0 +1,45 @@
+//! Gives init containers the resource limits of their pod, so that a `ResourceQuota` on limits accepts the pod.
+
+use serde_json::Value;
+
+use chain_model::object::{get, list, map_mut};
+use chain_model::spec::names::quantity;
+
+/// Sets each missing limit of the init containers to the largest limit of the pod's containers, if all of them have one. Init
+/// containers run first, so the pod's share of a quota does not grow.
+pub(super) fn inherit(workload: &mut Value) {
+    let Some(spec) = workload.pointer_mut("/spec/template/spec") else {
+        return;
+    };
+    for resource in ["cpu", "memory"] {
+        let Some((largest, limit)) = largest_limit(spec, resource) else {
+            continue;
+        };
+        let containers = spec.get_mut("initContainers").and_then(Value::as_array_mut);
+        for container in containers.into_iter().flatten() {
+            // A sidecar runs beside the containers, so its limit would add to theirs.
+            let is_sidecar = container.get("restartPolicy").is_some();
+            let request = get(container, &["resources", "requests", resource]).and_then(amount);
+            if !is_sidecar
+                && request.is_none_or(|request| request <= largest)
+                && let Some(limits) = map_mut(container, &["resources", "limits"])
+            {
+                limits.entry(resource).or_insert_with(|| limit.clone());
+            }
+        }
+    }
+}
+
+/// The largest limit, as a number and as it is written. `None` if a container has no limit.
+fn largest_limit(spec: &Value, resource: &str) -> Option<(f64, Value)> {
+    let limits = list(spec, &["containers"]).iter().map(|container| {
+        let limit = get(container, &["resources", "limits", resource])?;
+        Some((amount(limit)?, limit.clone()))
+    });
+    let limits: Vec<_> = limits.collect::<Option<_>>()?;
+    limits.into_iter().max_by(|a, b| a.0.total_cmp(&b.0))
+}
+
+fn amount(value: &Value) -> Option<f64> {
+    value.as_str().map_or_else(|| value.as_f64(), quantity)
+}

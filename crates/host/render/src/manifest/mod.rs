@@ -1,0 +1,60 @@
+//! Kubernetes objects as ordered JSON: merging, files, pods, and the allow-list of fields.
+//!
+//! [`assemble()`] takes what plugins rendered and gives the final objects, or all that is wrong with them. It is a pure
+//! function: the same input gives the same bytes, whatever the order of parts. Nothing here knows a blockchain or talks
+//! to anything. After it, [`yaml`] writes the result.
+
+#![cfg_attr(
+    test,
+    allow(
+        clippy::unwrap_used,
+        clippy::panic,
+        clippy::indexing_slicing,
+        clippy::needless_pass_by_value,
+        clippy::similar_names,
+        clippy::print_stderr
+    )
+)]
+
+mod allow_list;
+mod assemble;
+mod bind;
+mod file_objects;
+mod finish;
+mod finished;
+mod folders;
+mod fragments;
+mod init;
+mod init_limits;
+pub mod input;
+pub mod labels;
+pub mod leak;
+mod lists;
+mod merge;
+mod mounts;
+pub mod names;
+mod parsed;
+mod patch;
+mod pod;
+mod problem;
+pub mod schema;
+pub mod seed;
+mod sources;
+mod unbound;
+mod volume_source;
+mod volumes;
+pub mod yaml;
+
+#[cfg(test)]
+mod fixture;
+#[cfg(test)]
+mod tests;
+
+pub use allow_list::PATCHES;
+pub use assemble::{Assembled, assemble};
+pub use chain_model::object;
+pub use finished::Finished;
+pub use input::{ChainLayout, Part};
+pub use names::check_relative_path;
+pub use object::Object;
+pub use problem::Problem;

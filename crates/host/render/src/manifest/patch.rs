@@ -1,0 +1,244 @@
+//! The user's patches, applied to the final objects.
+//!
+//! Merged by the same list-map keys as everything else, so a patch of one port cannot turn another into it. Null
+//! deletes a field; a list entry with `$patch: delete` goes; other lists are replaced. What identifies an object cannot
+//! be patched.
+
+use serde_json::{Map, Value};
+
+use super::input::Patch;
+use super::lists::{ListKind, entry_key, list_kind_at};
+use super::problem::Problem;
+use chain_model::object::get;
+use chain_model::state::ObjectId;
+
+/// The patches that can be applied, each with its place in the user's list.
+pub struct Patches<'a>(Vec<(usize, &'a Patch)>);
+
+impl<'a> Patches<'a> {
+    /// Checks the patches. One that fits none of the objects is a problem: it is a spelling mistake.
+    pub fn new(all: &'a [Patch], objects: &[ObjectId], problems: &mut Vec<Problem>) -> Self {
+        let mut usable = Vec::new();
+        for (index, patch) in all.iter().enumerate() {
+            let why = if !patch.patch.is_object() {
+                "a patch must be a map".to_owned()
+            } else if let Some(field) = touches_identity(&patch.patch) {
+                format!("{field} cannot be patched")
+            } else if !objects.iter().any(|id| fits(patch, id)) {
+                "no object of the chain has this kind and name".to_owned()
+            } else {
+                usable.push((index, patch));
+                continue;
+            };
+            problems.push(problem(index, patch, why));
+        }
+        Self(usable)
+    }
+
+    /// Whether there is a patch for an object.
+    pub fn has_one_for(&self, id: &ObjectId) -> bool {
+        self.0.iter().any(|(_, patch)| fits(patch, id))
+    }
+
+    /// Applies those that fit an object, in their order.
+    pub fn apply(&self, id: &ObjectId, object: &mut Value, problems: &mut Vec<Problem>) {
+        for (index, patch) in self.0.iter().filter(|(_, patch)| fits(patch, id)) {
+            if let Err(why) = merge(&patch.kind, object, &patch.patch, &mut Vec::new()) {
+                problems.push(problem(*index, patch, why));
+            }
+            one_limit(object, &patch.patch);
+        }
+    }
+}
+
+fn fits(patch: &Patch, id: &ObjectId) -> bool {
+    id.kind == patch.kind && (patch.name == "*" || id.name == patch.name)
+}
+
+fn problem(index: usize, patch: &Patch, why: String) -> Problem {
+    let target = format!("{}/{}", patch.kind, patch.name);
+    Problem::Patch { index, target, why }
+}
+
+/// A disruption budget may have only one of two limits: a patch that sets one removes the other.
+fn one_limit(object: &mut Value, patch: &Value) {
+    let limits = ["minAvailable", "maxUnavailable"];
+    let is_set = |key: &str| get(patch, &["spec", key]).is_some_and(|it| !it.is_null());
+    for (one, other) in [(limits[0], limits[1]), (limits[1], limits[0])] {
+        if is_set(one)
+            && !is_set(other)
+            && let Some(spec) = object.get_mut("spec").and_then(Value::as_object_mut)
+        {
+            spec.remove(other);
+        }
+    }
+}
+
+fn touches_identity(patch: &Value) -> Option<&'static str> {
+    if get(patch, &["apiVersion"]).is_some() {
+        return Some("apiVersion");
+    }
+    if get(patch, &["kind"]).is_some() {
+        return Some("kind");
+    }
+    if get(patch, &["metadata", "name"]).is_some() {
+        return Some("metadata.name");
+    }
+    get(patch, &["metadata", "namespace"]).map(|_| "metadata.namespace")
+}
+
+fn merge<'a>(
+    kind: &str,
+    target: &mut Value,
+    patch: &'a Value,
+    at: &mut Vec<&'a str>,
+) -> Result<(), String> {
+    match patch {
+        Value::Object(patch) => {
+            if !target.is_object() {
+                *target = Value::Object(Map::new());
+            }
+            let Some(target) = target.as_object_mut() else {
+                return Ok(());
+            };
+            for (key, value) in patch {
+                if value.is_null() {
+                    target.remove(key);
+                    continue;
+                }
+                at.push(key);
+                merge(
+                    kind,
+                    target.entry(key.as_str()).or_insert(Value::Null),
+                    value,
+                    at,
+                )?;
+                at.pop();
+            }
+            Ok(())
+        }
+        Value::Array(patch) => {
+            let (ListKind::Keyed(keys) | ListKind::Owned(keys)) = list_kind_at(kind, at) else {
+                *target = Value::Array(patch.clone());
+                return Ok(());
+            };
+            if !target.is_array() {
+                *target = Value::Array(Vec::new());
+            }
+            let Some(list) = target.as_array_mut() else {
+                return Ok(());
+            };
+            for entry in patch {
+                merge_entry(kind, list, entry, keys, at)?;
+            }
+            Ok(())
+        }
+        scalar => {
+            *target = scalar.clone();
+            Ok(())
+        }
+    }
+}
+
+fn merge_entry<'a>(
+    kind: &str,
+    list: &mut Vec<Value>,
+    entry: &'a Value,
+    keys: &[&str],
+    at: &mut Vec<&'a str>,
+) -> Result<(), String> {
+    let key = entry_key(keys, entry)
+        .ok_or_else(|| format!("an entry of {} has no {}", at.join("."), keys.join("/")))?;
+    let place = list
+        .iter()
+        .position(|there| entry_key(keys, there).as_deref() == Some(key.as_str()));
+    if get(entry, &["$patch"]).and_then(Value::as_str) == Some("delete") {
+        if let Some(index) = place {
+            list.remove(index);
+        }
+        return Ok(());
+    }
+    if let Some(there) = place.and_then(|index| list.get_mut(index)) {
+        return merge(kind, there, entry, at);
+    }
+    let mut fresh = Value::Null;
+    merge(kind, &mut fresh, entry, at)?;
+    list.push(fresh);
+    Ok(())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::manifest::Object;
+    use serde_json::json;
+
+    fn patched(kind: &str, value: Value, patch: Value) -> (Value, Vec<String>) {
+        let mut value = value;
+        value["kind"] = json!(kind);
+        value["metadata"] = json!({"name": "x"});
+        let object = Object {
+            cluster: String::new(),
+            value,
+        };
+        let mut problems = Vec::new();
+        let patches = [Patch {
+            kind: kind.to_owned(),
+            name: "x".to_owned(),
+            patch,
+        }];
+        let (id, mut value) = (object.id(), object.value);
+        let patches = Patches::new(&patches, std::slice::from_ref(&id), &mut problems);
+        patches.apply(&id, &mut value, &mut problems);
+        value.as_object_mut().unwrap().remove("kind");
+        value.as_object_mut().unwrap().remove("metadata");
+        (value, problems.iter().map(ToString::to_string).collect())
+    }
+
+    #[test]
+    fn a_patch_of_the_udp_port_leaves_the_tcp_port_alone() {
+        let (value, problems) = patched(
+            "Service",
+            json!({"spec": {"ports": [{"port": 1, "name": "a"}, {"port": 1, "protocol": "UDP", "name": "b"}]}}),
+            json!({"spec": {"ports": [{"port": 1, "protocol": "UDP", "nodePort": 30000}]}}),
+        );
+        assert!(problems.is_empty());
+        assert_eq!(
+            value,
+            json!({"spec": {"ports": [{"port": 1, "name": "a"}, {"port": 1, "protocol": "UDP", "name": "b", "nodePort": 30000}]}})
+        );
+    }
+
+    #[test]
+    fn null_deletes_a_field_and_patch_delete_an_entry() {
+        let (value, _) = patched(
+            "StatefulSet",
+            json!({"spec": {"a": 1, "b": 2, "template": {"spec": {"containers": [{"name": "a"}, {"name": "b", "args": ["1", "2"]}]}}}}),
+            json!({"spec": {"a": null, "template": {"spec": {"containers": [{"name": "a", "$patch": "delete"}, {"name": "b", "args": ["3"]}]}}}}),
+        );
+        assert_eq!(
+            value,
+            json!({"spec": {"b": 2, "template": {"spec": {"containers": [{"name": "b", "args": ["3"]}]}}}})
+        );
+    }
+
+    #[test]
+    fn identity_and_unknown_targets_are_refused() {
+        let (_, problems) = patched("Service", json!({}), json!({"metadata": {"name": "y"}}));
+        assert_eq!(
+            problems,
+            ["patches[0] (Service/x): metadata.name cannot be patched"]
+        );
+        let mut problems = Vec::new();
+        let patches = [Patch {
+            kind: "Service".to_owned(),
+            name: "nobody".to_owned(),
+            patch: json!({}),
+        }];
+        Patches::new(&patches, &[], &mut problems);
+        assert_eq!(
+            problems[0].to_string(),
+            "patches[0] (Service/nobody): no object of the chain has this kind and name"
+        );
+    }
+}

@@ -1,0 +1,297 @@
+//! The workload of one subject: the pod template of its plugins, with the host's defaults under it and the user's
+//! settings over it.
+//!
+//! A workload has one pod at most, with a service account of its own that has no token, within the `restricted`
+//! profile, and on volume claims of its own.
+
+use std::collections::BTreeMap;
+
+use serde_json::{Value, json};
+
+use super::bind::PodPlan;
+use super::input::{Budget, ChainLayout, Limit, Owner, Service, Subject, SubjectSettings};
+use super::labels;
+use super::mounts::{WriteContext, write_plan};
+use super::problem::Problem;
+use chain_model::object::{Object, fill_missing, list, map_mut, override_with, set, text};
+
+/// What a pod template is made of.
+pub struct TemplateParts<'s, 'a> {
+    /// The chain.
+    pub layout: &'a ChainLayout,
+    /// Name of the workload.
+    pub name: &'a str,
+    /// Volumes, files and steps of the init container.
+    pub plan: &'s PodPlan<'a>,
+    /// The pod template that plugins rendered, merged.
+    pub template: Value,
+    /// Disruption group of the subject.
+    pub group: Option<&'a str>,
+    /// The plugins of this pod, as their descriptors declare them.
+    pub services: Vec<&'a Service>,
+}
+
+/// Makes the pod template of a workload.
+pub fn make_template<'a>(
+    parts: TemplateParts<'_, 'a>,
+    context: &mut WriteContext<'_, 'a>,
+) -> Value {
+    let TemplateParts {
+        layout,
+        name,
+        plan,
+        mut template,
+        group,
+        services,
+    } = parts;
+    let subject = plan.subject;
+    let settings = context.settings;
+    for container in list(&template, &["spec", "containers"]) {
+        if text(container, &["image"]).is_empty() {
+            context.problems.push(Problem::Layout {
+                subject: subject.id.clone(),
+                why: format!(
+                    "container {} of {name} has no image",
+                    text(container, &["name"])
+                ),
+            });
+        }
+    }
+    if list(&template, &["spec", "containers"]).is_empty() {
+        context.problems.push(Problem::Layout {
+            subject: subject.id.clone(),
+            why: format!("no plugin renders a container for {name}"),
+        });
+    }
+    let pod_labels = labels::pod(layout, subject, name, group);
+    if let Some(map) = map_mut(&mut template, &["metadata"]) {
+        override_with(map.entry("labels").or_insert(Value::Null), &pod_labels);
+        for value in map
+            .get("labels")
+            .and_then(Value::as_object)
+            .into_iter()
+            .flat_map(|l| l.values())
+        {
+            if let Err(why) = super::names::check_label_value(value.as_str().unwrap_or_default()) {
+                context.problems.push(Problem::Layout {
+                    subject: subject.id.clone(),
+                    why,
+                });
+            }
+        }
+    }
+    harden_pod(&mut template, Some(name));
+    if let Some(spec) = template.get_mut("spec") {
+        apply_placement(layout, spec, settings);
+        apply_role_settings(spec, settings, &services);
+    }
+    write_plan(plan, &mut template, context);
+    if let Some(spec) = template.get_mut("spec") {
+        pull_policy(spec, settings);
+    }
+    harden_containers(&mut template);
+    template
+}
+
+/// Makes the `ServiceAccount` of a subject, and its workload without the pod template. `kind` is `StatefulSet` or `Deployment`.
+pub fn make_workload(
+    layout: &ChainLayout,
+    subject: &Subject,
+    (kind, name): (&str, &str),
+    settings: &SubjectSettings,
+) -> [Object; 2] {
+    let metadata = |name: &str| json!({"name": name, "namespace": subject.namespace});
+    let replicas = u8::from(!settings.stopped);
+    let mut spec = json!({
+        "replicas": replicas,
+        "selector": {"matchLabels": labels::selector(&layout.chain, name)},
+    });
+    if kind == "StatefulSet" {
+        set(&mut spec, &[], "podManagementPolicy", json!("Parallel"));
+        set(
+            &mut spec,
+            &[],
+            "serviceName",
+            json!(service_name(subject, name)),
+        );
+    } else {
+        set(&mut spec, &[], "strategy", json!({"type": "Recreate"}));
+    }
+    let mut workload = json!({"apiVersion": "apps/v1", "kind": kind, "metadata": metadata(name)});
+    set(&mut workload, &[], "spec", spec);
+    let object = |value| Object {
+        cluster: subject.cluster.clone(),
+        value,
+    };
+    [
+        object(json!({
+            "apiVersion": "v1",
+            "kind": "ServiceAccount",
+            "metadata": metadata(name),
+            "automountServiceAccountToken": false,
+        })),
+        object(workload),
+    ]
+}
+
+fn service_name<'a>(subject: &'a Subject, name: &'a str) -> &'a str {
+    subject
+        .endpoints
+        .first()
+        .map_or(name, |endpoint| &endpoint.service)
+}
+
+/// Sets the defaults of the `restricted` profile. A plugin may say otherwise, and then needs a permission for it.
+pub fn harden_pod(template: &mut Value, account: Option<&str>) {
+    let mut defaults = json!({"spec": {
+        "automountServiceAccountToken": false,
+        "enableServiceLinks": false,
+        "securityContext": {
+            "fsGroup": 1000,
+            "fsGroupChangePolicy": "OnRootMismatch",
+            "runAsGroup": 1000,
+            "runAsNonRoot": true,
+            "runAsUser": 1000,
+            "seccompProfile": {"type": "RuntimeDefault"},
+        },
+        "terminationGracePeriodSeconds": 30,
+    }});
+    if let Some(account) = account {
+        set(
+            &mut defaults,
+            &["spec"],
+            "serviceAccountName",
+            json!(account),
+        );
+    }
+    if let Some(context) = template.pointer_mut("/spec/securityContext") {
+        allow_root(context);
+    }
+    fill_missing(template, defaults);
+}
+
+/// Drops the default `runAsNonRoot: true` where the user is root: the kubelet would refuse a pod with both. Running as
+/// root still needs a permission.
+fn allow_root(context: &mut Value) {
+    if context.get("runAsUser").is_some_and(|user| *user == 0) {
+        fill_missing(context, json!({"runAsNonRoot": false}));
+    }
+}
+
+/// The same for each container: all capabilities are dropped unless the plugin says which.
+pub fn harden_containers(template: &mut Value) {
+    for field in ["containers", "initContainers"] {
+        for container in containers(template.get_mut("spec"), field) {
+            if let Some(context) = container.get_mut("securityContext") {
+                allow_root(context);
+            }
+            fill_missing(
+                container,
+                json!({"securityContext": {"allowPrivilegeEscalation": false, "capabilities": {"drop": ["ALL"]}}}),
+            );
+            // The API refuses the one with the other.
+            if container.pointer("/securityContext/privileged") == Some(&Value::Bool(true)) {
+                set(
+                    container,
+                    &["securityContext"],
+                    "allowPrivilegeEscalation",
+                    json!(true),
+                );
+            }
+        }
+    }
+}
+
+fn containers<'a>(spec: Option<&'a mut Value>, field: &str) -> impl Iterator<Item = &'a mut Value> {
+    spec.and_then(|s| s.get_mut(field))
+        .and_then(Value::as_array_mut)
+        .into_iter()
+        .flatten()
+}
+
+fn apply_placement(layout: &ChainLayout, spec: &mut Value, settings: &SubjectSettings) {
+    override_with(spec, &settings.placement);
+    fill_missing(
+        spec,
+        json!({"topologySpreadConstraints": [{
+            "labelSelector": {"matchLabels": {labels::CHAIN: layout.chain}},
+            "maxSkew": 1,
+            "topologyKey": "kubernetes.io/hostname",
+            "whenUnsatisfiable": "ScheduleAnyway",
+        }]}),
+    );
+    for name in &settings.pull_secrets {
+        if list(spec, &["imagePullSecrets"])
+            .iter()
+            .any(|s| text(s, &["name"]) == name)
+        {
+            continue;
+        }
+        chain_model::object::push(spec, &[], "imagePullSecrets", json!({"name": name}));
+    }
+}
+
+fn pull_policy(spec: &mut Value, settings: &SubjectSettings) {
+    let Some(policy) = &settings.pull_policy else {
+        return;
+    };
+    for field in ["containers", "initContainers"] {
+        for container in containers(Some(spec), field) {
+            set(container, &[], "imagePullPolicy", json!(policy));
+        }
+    }
+}
+
+fn apply_role_settings(spec: &mut Value, settings: &SubjectSettings, services: &[&Service]) {
+    let mains: BTreeMap<&str, &Service> = services
+        .iter()
+        .filter_map(|s| Some((s.container.as_deref()?, *s)))
+        .collect();
+    for container in containers(Some(spec), "containers") {
+        let Some(service) = mains.get(text(container, &["name"])) else {
+            continue;
+        };
+        let Owner { role, instance, .. } = &service.owner;
+        if !service.resources.is_null() {
+            fill_missing(container, json!({"resources": service.resources}));
+        }
+        let Some(role) = settings.roles.get(&(role.clone(), instance.clone())) else {
+            continue;
+        };
+        if !role.resources.is_null() {
+            override_with(container, &json!({"resources": role.resources}));
+        }
+        if !role.security.is_null() {
+            override_with(container, &json!({"securityContext": role.security}));
+        }
+    }
+}
+
+/// The `PodDisruptionBudgets` of a disruption group, one for each namespace.
+pub fn budgets(layout: &ChainLayout, group: &super::input::DisruptionGroup) -> Vec<Object> {
+    let budget = |budget: &Budget| {
+        let mut value = json!({
+            "apiVersion": "policy/v1",
+            "kind": "PodDisruptionBudget",
+            "metadata": {"name": format!("{}-{}", layout.chain, group.name), "namespace": budget.namespace},
+            "spec": {
+                "selector": {"matchLabels": {labels::CHAIN: layout.chain, labels::GROUP: group.name}},
+                "unhealthyPodEvictionPolicy": "AlwaysAllow",
+            },
+        });
+        let (key, count) = match budget.limit {
+            Limit::MinAvailable(count) => ("minAvailable", count),
+            Limit::MaxUnavailable(count) => ("maxUnavailable", count),
+        };
+        set(&mut value, &["spec"], key, json!(count));
+        if let Some(text) = &budget.description {
+            let at = ["metadata", "annotations"];
+            set(&mut value, &at, "kubernetes.io/description", json!(text));
+        }
+        Object {
+            cluster: budget.cluster.clone(),
+            value,
+        }
+    };
+    group.budgets.iter().map(budget).collect()
+}

@@ -1,0 +1,344 @@
+//! What a binding may name: rendered files, kept items and configured files, and who may have them.
+//!
+//! Everything that is public may be bound by everybody. A secret may be bound by its maker (about the same subject or
+//! one of its descendants) and by those to whom both descriptors and the user gave consent.
+
+use std::collections::{BTreeMap, BTreeSet, HashMap};
+
+use super::input::{ChainLayout, Consent, KeptPlace, Owner, Part, Subject};
+use super::names::check_relative_path;
+use super::problem::Problem;
+use chain_model::state::ClusterNamespace;
+use chain_runtime::contract::{Content, Ref};
+
+/// Subject, role, instance and name: an [`ItemAddress`](chain_model::state::ItemAddress) by reference.
+pub type AddressKey<'a> = (&'a str, &'a str, &'a str, &'a str);
+
+/// What an item holds.
+#[derive(Debug, Clone, Copy)]
+pub enum ItemContent<'a> {
+    /// Bytes to be put into a `ConfigMap`, or into a Secret.
+    Bytes {
+        /// The bytes.
+        bytes: &'a [u8],
+        /// Whether they go into a Secret.
+        secret: bool,
+    },
+    /// An item of a vault in the subject's namespace: subject, Secret and key.
+    Vault {
+        /// Name of the Secret.
+        secret: &'a str,
+        /// Key in it.
+        key: &'a str,
+    },
+    /// An empty folder.
+    Folder,
+}
+
+/// One thing that can be bound.
+#[derive(Debug, Clone, Copy)]
+pub struct Item<'a> {
+    /// Its address.
+    pub key: AddressKey<'a>,
+    /// Permission bits.
+    pub mode: u32,
+    /// What it is.
+    pub content: ItemContent<'a>,
+}
+
+impl Item<'_> {
+    fn is_secret(&self) -> bool {
+        matches!(
+            self.content,
+            ItemContent::Vault { .. } | ItemContent::Bytes { secret: true, .. }
+        )
+    }
+}
+
+enum Entry<'a> {
+    Item(Item<'a>),
+    /// A rendered file whose content is a kept item.
+    Kept {
+        of: &'a Ref,
+        mode: u32,
+        secret: bool,
+        maker: &'a Owner,
+    },
+}
+
+/// Everything that a binding may refer to, by address.
+pub struct Sources<'a> {
+    layout: &'a ChainLayout,
+    subjects: &'a HashMap<&'a str, &'a Subject>,
+    entries: BTreeMap<AddressKey<'a>, Entry<'a>>,
+}
+
+impl<'a> Sources<'a> {
+    /// Indexes rendered files, kept items and configured files. Of equal names, a rendered file hides a kept item, and
+    /// that a configured file. One plugin that renders a name twice is a problem.
+    pub fn new(
+        layout: &'a ChainLayout,
+        subjects: &'a HashMap<&'a str, &'a Subject>,
+        parts: &'a [Part],
+        problems: &mut Vec<Problem>,
+    ) -> Self {
+        let mut entries = BTreeMap::new();
+        for (at, bytes) in &layout.configured {
+            let key = (&*at.subject, &*at.role, &*at.instance, &*at.name);
+            let content = ItemContent::Bytes {
+                bytes,
+                secret: false,
+            };
+            entries.insert(
+                key,
+                Entry::Item(Item {
+                    key,
+                    mode: 0o444,
+                    content,
+                }),
+            );
+        }
+        for (at, place) in &layout.kept {
+            let key = (&*at.subject, &*at.role, &*at.instance, &*at.name);
+            let (content, mode) = match place {
+                KeptPlace::Vault { secret, key } => (ItemContent::Vault { secret, key }, 0o440),
+                KeptPlace::PublicData(bytes) => {
+                    let secret = false;
+                    (ItemContent::Bytes { bytes, secret }, 0o444)
+                }
+            };
+            entries.insert(key, Entry::Item(Item { key, mode, content }));
+        }
+        for part in parts {
+            let mut seen: BTreeSet<&str> = BTreeSet::new();
+            for file in &part.rendered.files {
+                let mut wrong = |why: String| {
+                    problems.push(Problem::File {
+                        subject: part.subject.clone(),
+                        plugin: part.owner.plugin.clone(),
+                        name: file.name.clone(),
+                        why,
+                    });
+                };
+                if let Err(why) = check_relative_path(file.name.trim_end_matches('/')) {
+                    wrong(why);
+                    continue;
+                }
+                if file.mode > 0o777 {
+                    wrong(format!(
+                        "invalid mode {:o}: only permission bits (up to 777) are allowed",
+                        file.mode
+                    ));
+                    continue;
+                }
+                if !seen.insert(&file.name) {
+                    wrong("the file was rendered twice".to_owned());
+                    continue;
+                }
+                let (role, instance) = (&*part.owner.role, &*part.owner.instance);
+                let key = (&*part.subject, role, instance, &*file.name);
+                let item = |content| {
+                    Entry::Item(Item {
+                        key,
+                        mode: file.mode,
+                        content,
+                    })
+                };
+                let entry = match &file.content {
+                    Content::Bytes(bytes) => item(ItemContent::Bytes {
+                        bytes,
+                        secret: file.secret,
+                    }),
+                    Content::Directory => item(ItemContent::Folder),
+                    Content::Kept(of) => Entry::Kept {
+                        of,
+                        mode: file.mode,
+                        secret: file.secret,
+                        maker: &part.owner,
+                    },
+                };
+                entries.insert(key, entry);
+            }
+        }
+        Self {
+            layout,
+            subjects,
+            entries,
+        }
+    }
+
+    /// What a reference names, for a plugin at a subject: one item, or for a name that ends in `/` all beneath it, with
+    /// their names relative to it. The error says why not.
+    pub fn resolve(
+        &'a self,
+        of: &'a Ref,
+        taker: &Owner,
+        at: &Subject,
+    ) -> Result<Vec<(&'a str, Item<'a>)>, String> {
+        let instance = if of.instance.is_empty() {
+            &*of.role
+        } else {
+            &*of.instance
+        };
+        let key: AddressKey<'a> = (&*of.subject, &*of.role, instance, &*of.name);
+        if let Some((key, entry)) = self.entries.get_key_value(&key) {
+            // A directory may be named with the slash that a tree has.
+            let item = self.resolve_entry(*key, entry, taker, at)?;
+            return Ok(vec![("", item)]);
+        }
+        if !of.name.ends_with('/') && !of.name.is_empty() {
+            return Err(self.not_found(key));
+        }
+        let mut items = Vec::new();
+        for (key, entry) in self.entries.range(key..) {
+            if (key.0, key.1, key.2) != (&*of.subject, &*of.role, instance) {
+                break;
+            }
+            let Some(rest) = key.3.strip_prefix(&*of.name) else {
+                break;
+            };
+            items.push((rest, self.resolve_entry(*key, entry, taker, at)?));
+        }
+        if items.is_empty() {
+            return Err(self.not_found(key));
+        }
+        Ok(items)
+    }
+
+    fn resolve_entry(
+        &'a self,
+        key: AddressKey<'a>,
+        entry: &'a Entry<'a>,
+        taker: &Owner,
+        at: &Subject,
+    ) -> Result<Item<'a>, String> {
+        let item = match entry {
+            Entry::Item(item) => *item,
+            Entry::Kept {
+                of,
+                mode,
+                secret,
+                maker,
+            } => {
+                let owner_at = self.subjects.get(key.0).copied().unwrap_or(at);
+                let instance = if of.instance.is_empty() {
+                    &*of.role
+                } else {
+                    &*of.instance
+                };
+                let kept: AddressKey<'a> = (&*of.subject, &*of.role, instance, &*of.name);
+                let Some((kept_key, Entry::Item(item))) = self.entries.get_key_value(&kept) else {
+                    return Err(self.not_found(kept));
+                };
+                self.check_access(item, maker, owner_at)?;
+                let content = match item.content {
+                    ItemContent::Bytes { bytes, .. } => ItemContent::Bytes {
+                        bytes,
+                        secret: *secret,
+                    },
+                    other => other,
+                };
+                // A vault's item stays where it is; a copy gets the file's own name.
+                let key = if matches!(content, ItemContent::Vault { .. }) {
+                    *kept_key
+                } else {
+                    key
+                };
+                let item = Item {
+                    key,
+                    mode: *mode,
+                    content,
+                };
+                if item.is_secret()
+                    && (maker.role != taker.role || maker.instance != taker.instance)
+                {
+                    self.check_access(&item, taker, at)?;
+                }
+                return Ok(item);
+            }
+        };
+        self.check_access(&item, taker, at)?;
+        Ok(item)
+    }
+
+    /// Whether a plugin at a subject may have an item.
+    fn check_access(&self, item: &Item<'_>, taker: &Owner, at: &Subject) -> Result<(), String> {
+        if !item.is_secret() {
+            return Ok(());
+        }
+        let (subject, role, instance, name) = item.key;
+        let home = self.subjects.get(subject);
+        if let (ItemContent::Vault { .. }, Some(home)) = (&item.content, home)
+            && (home.cluster != at.cluster || home.namespace != at.namespace)
+        {
+            let place = |it: &Subject| {
+                let location = ClusterNamespace {
+                    cluster: &it.cluster,
+                    namespace: &it.namespace,
+                };
+                location.to_string()
+            };
+            return Err(format!(
+                "secret {name} of {subject} is stored in {}, so pods in {} cannot mount it",
+                place(home),
+                place(at)
+            ));
+        }
+        if !self.is_self_or_ancestor(subject, at) {
+            return Err(format!("{name} is a secret of {subject}"));
+        }
+        let own = taker.role == role && taker.instance == instance;
+        if own || self.has_consent(role, &taker.role, name) {
+            return Ok(());
+        }
+        Err(format!(
+            "{name} is a secret of role {role}, which does not share it with role {}",
+            taker.role
+        ))
+    }
+
+    fn has_consent(&self, maker: &str, taker: &str, item: &str) -> bool {
+        self.layout.consents.contains(&Consent {
+            maker: maker.to_owned(),
+            taker: taker.to_owned(),
+            item: item.to_owned(),
+        })
+    }
+
+    /// Whether `subject` is `at` or one of its ancestors.
+    fn is_self_or_ancestor(&self, subject: &str, at: &Subject) -> bool {
+        let mut at = at;
+        // Deeper than any real tree; a loop of parents ends here.
+        for _ in 0..32 {
+            if at.id == subject {
+                return true;
+            }
+            let Some(parent) = at.parent.as_deref().and_then(|id| self.subjects.get(id)) else {
+                return false;
+            };
+            at = parent;
+        }
+        false
+    }
+
+    fn not_found(&self, (subject, role, instance, name): AddressKey<'_>) -> String {
+        if !self.subjects.contains_key(subject) {
+            return format!("unknown subject {subject}");
+        }
+        let from = (subject, role, instance, "");
+        let near: Vec<&str> = self
+            .entries
+            .range(from..)
+            .take_while(|(key, _)| (key.0, key.1, key.2) == (subject, role, instance))
+            .map(|(key, _)| key.3)
+            .take(12)
+            .collect();
+        if near.is_empty() {
+            return format!("role {role} ({instance}) has no file or item for {subject}");
+        }
+        format!(
+            "role {role} does not provide {name} for {subject}; available: {}",
+            near.join(", ")
+        )
+    }
+}

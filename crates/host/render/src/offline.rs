@@ -1,0 +1,37 @@
+//! Operations that need no cluster: they make something of their arguments, time and fresh random bytes, and ask nobody.
+
+use std::collections::BTreeMap;
+
+use super::expand::{expand, topology};
+use super::operate::{OperateError, OperationCall, OperationScope, run_operation};
+use super::refusing::Refusing;
+use super::resolve::Resolved;
+use super::secrets::Consents;
+use chain_model::state::PublicData;
+use chain_runtime::Runtime;
+use chain_runtime::contract::operate::Report;
+
+/// Runs an operation whose descriptor says `offline`, for a chain that is nowhere.
+///
+/// # Errors
+/// The plugin refuses, or wants a step.
+pub async fn run_offline(
+    call: OperationCall<'_>,
+    resolved: &Resolved,
+    now_ms: u64,
+    runtime: &Runtime,
+) -> Result<Report, OperateError> {
+    let subjects = expand(resolved, None, Vec::new(), now_ms, runtime)?;
+    let scope = OperationScope {
+        topology: &topology(resolved, subjects),
+        public: &PublicData::default(),
+        head: None,
+        granted: &BTreeMap::new(),
+        consents: &Consents::new(),
+    };
+    let nobody = Refusing {
+        why: "this operation runs without a cluster",
+        now_ms,
+    };
+    run_operation(call, &scope, runtime, &nobody).await
+}

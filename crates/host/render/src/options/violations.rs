@@ -1,0 +1,160 @@
+//! Messages for values that do not fit a JSON schema: they say what was given, and what was expected.
+
+use jsonschema::error::{TypeKind, ValidationErrorKind};
+use jsonschema::{JsonType, ValidationError};
+use serde_json::Value;
+
+use super::{OptionFault, fault, is_secret, validator};
+use chain_runtime::nearest;
+
+/// All options that do not fit the schema. The value of a secret is never shown.
+pub(super) fn violations(schema: &Value, given: &Value) -> Vec<OptionFault> {
+    let property = |pointer: &str| {
+        let first = pointer.split('/').nth(1).unwrap_or_default();
+        schema.get("properties").and_then(|all| all.get(first))
+    };
+    let validator = match validator(schema) {
+        Ok(validator) => validator,
+        Err(cause) => {
+            return vec![fault(
+                "",
+                format!("the plugin's option schema is invalid: {cause}"),
+            )];
+        }
+    };
+    validator
+        .iter_errors(given)
+        .map(|problem| {
+            let pointer = problem.instance_path().to_string();
+            let name = pointer.trim_start_matches('/').replace('/', ".");
+            let message = if property(&pointer).is_some_and(is_secret) {
+                format!("option `{name}` has an invalid value")
+            } else if name.is_empty() {
+                describe_violation(&problem, schema)
+            } else {
+                format!("option `{name}`: {}", describe_violation(&problem, schema))
+            };
+            fault(pointer, message)
+        })
+        .collect()
+}
+
+/// What is wrong with one value. `schema` is that of all options, not of this value alone.
+pub fn describe_violation(problem: &ValidationError<'_>, schema: &Value) -> String {
+    let given = problem.instance();
+    let shown = plain(given);
+    let expected = match problem.kind() {
+        ValidationErrorKind::Enum { options } => return one_of(&shown, options),
+        ValidationErrorKind::Required { property } => {
+            return format!("`{}` is missing", plain(property));
+        }
+        ValidationErrorKind::AdditionalProperties { unexpected } => {
+            let known = schema.get("properties").and_then(Value::as_object);
+            let known = || known.into_iter().flat_map(|all| all.keys());
+            let name = unexpected.first().map_or("", String::as_str);
+            let near = nearest(name, known().map(String::as_str));
+            let near = near.map(|near| format!("; did you mean `{near}`?"));
+            return format!("unknown field `{name}`{}", near.unwrap_or_default());
+        }
+        ValidationErrorKind::Type {
+            kind: TypeKind::Single(kind),
+        } => noun(*kind).to_owned(),
+        ValidationErrorKind::Minimum { limit } => format!("{limit} or more"),
+        ValidationErrorKind::Maximum { limit } => format!("{limit} or less"),
+        ValidationErrorKind::MinLength { .. } | ValidationErrorKind::MinItems { .. }
+            if shown.is_empty() || given.as_array().is_some_and(Vec::is_empty) =>
+        {
+            "a non-empty value".to_owned()
+        }
+        ValidationErrorKind::Pattern { pattern } => format!("a string that matches {pattern}"),
+        _ => return problem.to_string(),
+    };
+    let example = example(schema, &problem.instance_path().to_string());
+    let example = example.map(|it| format!(", e.g. {}", plain(it)));
+    format!(
+        "`{shown}`: expected {expected}{}",
+        example.unwrap_or_default()
+    )
+}
+
+/// The first example, or else the default, that a schema gives for a value.
+fn example<'s>(schema: &'s Value, pointer: &str) -> Option<&'s Value> {
+    let mut here = schema;
+    for part in pointer.split('/').skip(1) {
+        let below = here.get("properties").and_then(|all| all.get(part));
+        here = below.or_else(|| here.get("items"))?;
+    }
+    let listed = here.get("examples").and_then(|all| all.get(0));
+    listed.or_else(|| here.get("default").filter(|it| !it.is_null() && **it != ""))
+}
+
+fn noun(kind: JsonType) -> &'static str {
+    match kind {
+        JsonType::Array => "a list",
+        JsonType::Boolean => "true or false",
+        JsonType::Integer => "an integer",
+        JsonType::Null => "null",
+        JsonType::Number => "a number",
+        JsonType::Object => "a map",
+        JsonType::String => "a string",
+    }
+}
+
+/// "`inof` is not one of error, warn, info; did you mean `info`?"
+fn one_of(given: &str, options: &Value) -> String {
+    let options = options.as_array().into_iter().flatten();
+    let known: Vec<String> = options.map(plain).collect();
+    let near = nearest(given, known.iter().map(String::as_str))
+        .map(|near| format!("; did you mean `{near}`?"))
+        .unwrap_or_default();
+    format!("`{given}` is not one of {}{near}", known.join(", "))
+}
+
+fn plain(value: &Value) -> String {
+    value
+        .as_str()
+        .map_or_else(|| value.to_string(), ToOwned::to_owned)
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    #[test]
+    fn what_was_expected_is_said_with_an_example() {
+        let schema = json!({"type": "object", "additionalProperties": false, "required": ["name"], "properties": {
+            "name": {"type": "string"},
+            "port": {"type": "integer", "minimum": 1, "default": 7},
+            "level": {"enum": ["info", "warn"]},
+            "pause": {"type": "string", "pattern": "^[0-9]+s$", "examples": ["5s"]},
+        }});
+        for (given, said) in [
+            (
+                json!({"name": "a", "port": "x"}),
+                "option `port`: `x`: expected an integer, e.g. 7",
+            ),
+            (
+                json!({"name": "a", "port": 0}),
+                "option `port`: `0`: expected 1 or more, e.g. 7",
+            ),
+            (
+                json!({"name": "a", "level": "inof"}),
+                "option `level`: `inof` is not one of info, warn; did you mean `info`?",
+            ),
+            (
+                json!({"name": "a", "pause": "5"}),
+                "option `pause`: `5`: expected a string that matches ^[0-9]+s$, e.g. 5s",
+            ),
+            (
+                json!({"name": "a", "prot": 1}),
+                "unknown field `prot`; did you mean `port`?",
+            ),
+            (json!({}), "`name` is missing"),
+        ] {
+            let faults = violations(&schema, &given);
+            assert_eq!(faults[0].message, said);
+        }
+    }
+}

@@ -1,0 +1,68 @@
+//! Checks a change against the recorded voters, for a folder, whose nodes cannot be asked.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use super::{Running, ask, shortfall};
+use crate::chain_update::Prepared;
+use crate::expand::topology;
+use crate::operate::{OperateError, OperationScope};
+use crate::refusing::NOT_ASKED;
+use crate::resolve::Resolved;
+use crate::secrets::Consents;
+use chain_model::state::PublicData;
+use chain_runtime::Runtime;
+
+/// Describes each quorum that the change breaks, assuming that all nodes run unless they are stopped.
+///
+/// # Errors
+/// A plugin failed.
+pub async fn broken_quorums(
+    resolved: &Resolved,
+    prepared: &Prepared,
+    runtime: &Runtime,
+) -> Result<Vec<String>, OperateError> {
+    let (outcome, changes) = (&prepared.outcome, &prepared.changes);
+    let mut pods = outcome.subjects.iter().filter(|it| it.workload.is_some());
+    // A user who stops the whole chain wants it to halt.
+    let is_stopped = pods.all(|pod| pod.foreign || changes.stopped.contains(&pod.id));
+    if is_stopped || (changes.removed.is_empty() && changes.stopping.is_empty()) {
+        return Ok(Vec::new());
+    }
+    let subjects = outcome.subjects.iter().chain(&changes.removed);
+    let topology = topology(resolved, subjects.cloned().collect());
+    let mut public = PublicData {
+        facts: outcome.public.facts.clone(),
+        ..PublicData::default()
+    };
+    public.facts.extend(changes.facts.clone());
+    let scope = OperationScope {
+        topology: &topology,
+        public: &public,
+        head: Some(&prepared.head),
+        granted: &BTreeMap::new(),
+        consents: &Consents::new(),
+    };
+    let answer = ask(&outcome.services, &scope, &[], runtime, &NOT_ASKED).await?;
+    let own = topology.subjects.iter().filter(|subject| !subject.foreign);
+    let own: BTreeSet<&str> = own.map(|subject| subject.id.as_str()).collect();
+    let stays_stopped = |id: &str| changes.stopped.contains(id) && !changes.stopping.contains(id);
+    let up = own.iter().copied().filter(|id| !stays_stopped(id));
+    let running = Running {
+        up: up.collect(),
+        own,
+    };
+    let broken = answer.quorums.into_iter().filter_map(|mut quorum| {
+        // No hook runs when the manifests are applied, so a removed node keeps its vote.
+        quorum.follows = false;
+        let short = shortfall(&quorum, changes, &running)?;
+        let voters = Some(quorum.called.as_str()).filter(|called| !called.is_empty());
+        Some(format!(
+            "{} of {} {} must run, but this change leaves {}",
+            short.needed,
+            short.voters,
+            voters.unwrap_or("voters"),
+            short.left.len()
+        ))
+    });
+    Ok(broken.collect())
+}

@@ -1,0 +1,294 @@
+//! Whether enough voters are left after a change.
+//!
+//! A change is refused if it stops a chain that makes progress now, or if it removes nodes without which the chain can never
+//! make progress again. To start nodes is always allowed, and when the quorum is lost already, any node may be stopped.
+
+use std::collections::BTreeSet;
+
+use chain_plugin_sdk::quorum::Quorum;
+
+use super::NodeChanges;
+
+/// The chain's own nodes before the change; those of other parties are not among them.
+#[derive(Debug, Default)]
+pub struct Running<'a> {
+    /// Ids of all of them.
+    pub own: BTreeSet<&'a str>,
+    /// Ids of those that are ready.
+    pub up: BTreeSet<&'a str>,
+}
+
+/// Too few voters are left after a change.
+#[derive(Debug, PartialEq, Eq)]
+pub struct Shortfall<'a> {
+    /// How many voters there are after the change.
+    pub voters: usize,
+    /// How many of them must run.
+    pub needed: usize,
+    /// Those that are left to run.
+    pub left: Vec<&'a str>,
+    /// Own nodes that stay, and are down already.
+    pub down: Vec<&'a str>,
+    /// Nodes that are removed, but still count as voters.
+    pub removed: Vec<&'a str>,
+}
+
+/// What is missing after a change, if the voters that are left are too few, and fewer than before.
+pub fn shortfall<'a>(
+    quorum: &'a Quorum,
+    changes: &NodeChanges,
+    running: &Running<'_>,
+) -> Option<Shortfall<'a>> {
+    let away: BTreeSet<&str> = quorum.away.iter().map(String::as_str).collect();
+    let gone: BTreeSet<&str> = changes.removed.iter().map(|it| it.id.as_str()).collect();
+    let own = |id: &str| running.own.contains(id);
+    // Only the plugin knows about nodes of other parties, and about own nodes that run but take no part.
+    let runs = |id: &str| !away.contains(id) && (!own(id) || running.up.contains(id));
+    let exists = |id: &str| own(id) || !away.contains(id);
+    let stays = |id: &str| !gone.contains(id);
+    // Hooks remove our own nodes from the voters; nodes of a party that leaves stay voters until the others vote them out.
+    let votes_on = |id: &str| stays(id) || !quorum.follows || !own(id);
+    let before: Vec<&str> = quorum.voters.iter().map(String::as_str).collect();
+    let after: Vec<&str> = before.iter().copied().filter(|id| votes_on(id)).collect();
+    let needed = quorum.needed.of(after.len());
+    let lacking =
+        |voters: &[&str], count: usize| quorum.needed.of(voters.len()).saturating_sub(count);
+    let of = |voters: &[&'a str], counts: &dyn Fn(&str) -> bool| -> Vec<&'a str> {
+        voters.iter().copied().filter(|id| counts(id)).collect()
+    };
+    let run_on = of(&after, &|id| {
+        runs(id) && stays(id) && !changes.stopping.contains(id)
+    });
+    let exist_on = of(&after, &|id| exists(id) && stays(id));
+    let lives = lacking(&before, of(&before, &runs).len()) == 0;
+    let lacks = lacking(&before, of(&before, &exists).len());
+    let left = if lives && lacking(&after, run_on.len()) > 0 {
+        run_on
+    } else if lacking(&after, exist_on.len()) > lacks {
+        exist_on
+    } else {
+        return None;
+    };
+    Some(Shortfall {
+        voters: after.len(),
+        needed,
+        down: of(&after, &|id| own(id) && stays(id) && !runs(id)),
+        removed: of(&after, &|id| !stays(id)),
+        left,
+    })
+}
+
+/// How many nodes may be added at once, if a change adds more. New nodes vote before they run, so too many of them would stop the
+/// chain. One may always be added while all others run: otherwise a chain of one node could never grow.
+pub fn max_new_nodes(
+    quorum: &Quorum,
+    changes: &NodeChanges,
+    running: &Running<'_>,
+) -> Option<usize> {
+    let voters: BTreeSet<&str> = quorum.voters.iter().map(String::as_str).collect();
+    let fresh = changes.added.iter();
+    let fresh = fresh.filter(|id| !voters.contains(id.as_str())).count();
+    let away: BTreeSet<&str> = quorum.away.iter().map(String::as_str).collect();
+    let runs = |id: &&&str| {
+        let own = running.own.contains(**id);
+        !away.contains(**id) && (!own || running.up.contains(**id))
+    };
+    let up = voters.iter().filter(runs).count();
+    let is_alive = |new: usize| quorum.needed.of(voters.len().saturating_add(new)) <= up;
+    if !quorum.follows || fresh == 0 || !is_alive(0) {
+        return None;
+    }
+    let most = (1..=fresh).take_while(|new| is_alive(*new)).count();
+    let most = if up == voters.len() {
+        most.max(1)
+    } else {
+        most
+    };
+    (fresh > most).then_some(most)
+}
+
+#[cfg(test)]
+mod tests {
+    use chain_plugin_sdk::quorum::Needed;
+
+    use super::*;
+    use chain_runtime::contract::Subject;
+
+    fn ids(numbers: &[u8]) -> Vec<String> {
+        numbers.iter().map(|it| format!("node/{it}")).collect()
+    }
+
+    fn quorum(needed: Needed, voters: u8) -> Quorum {
+        Quorum {
+            voters: ids(&(0..voters).collect::<Vec<_>>()),
+            needed,
+            ..Quorum::default()
+        }
+    }
+
+    fn subject(id: &str) -> Subject {
+        Subject {
+            id: id.to_owned(),
+            kind: "node".to_owned(),
+            name: id.to_owned(),
+            parent: None,
+            ordinal: 0,
+            born_ms: 0,
+            foreign: false,
+            cluster: String::new(),
+            namespace: String::new(),
+            workload: None,
+            endpoints: Vec::new(),
+            folder: String::new(),
+            extra: "{}".to_owned(),
+        }
+    }
+
+    /// How many are left, where that is refused. `own` nodes are there, but for those that are `down` all run.
+    fn left(
+        quorum: &Quorum,
+        own: u8,
+        down: &[u8],
+        removed: &[u8],
+        stopping: &[u8],
+    ) -> Option<usize> {
+        let all = ids(&(0..own).collect::<Vec<_>>());
+        let down = ids(down);
+        let running = Running {
+            own: all.iter().map(String::as_str).collect(),
+            up: all
+                .iter()
+                .filter(|id| !down.contains(id))
+                .map(String::as_str)
+                .collect(),
+        };
+        let changes = NodeChanges {
+            removed: ids(removed).iter().map(|id| subject(id)).collect(),
+            stopping: ids(stopping).into_iter().collect(),
+            ..NodeChanges::default()
+        };
+        shortfall(quorum, &changes, &running).map(|it| it.left.len())
+    }
+
+    #[test]
+    fn what_takes_a_living_chain_below_its_quorum_is_refused() {
+        let four = quorum(Needed::TwoThirds, 4);
+        assert_eq!(left(&four, 4, &[], &[2, 3], &[]), Some(2));
+        assert_eq!(left(&four, 4, &[], &[3], &[]), None);
+        assert_eq!(left(&four, 4, &[], &[], &[0]), None);
+        assert_eq!(left(&four, 4, &[], &[], &[0, 1]), Some(2));
+        assert_eq!(
+            left(&four, 4, &[1], &[], &[0]),
+            Some(2),
+            "one is down already"
+        );
+        assert_eq!(left(&four, 4, &[1], &[1], &[]), None, "it was down before");
+        // Of one validator, of two, of three.
+        for (voters, one) in [(1, Some(0)), (2, Some(1)), (3, None)] {
+            let quorum = quorum(Needed::TwoThirds, voters);
+            assert_eq!(left(&quorum, voters, &[], &[], &[0]), one, "{voters}");
+        }
+        // Who follows without a vote may go.
+        assert_eq!(left(&four, 6, &[], &[4], &[5]), None);
+    }
+
+    #[test]
+    fn a_chain_that_has_lost_its_quorum_may_be_repaired_and_not_buried() {
+        let four = quorum(Needed::TwoThirds, 4);
+        assert_eq!(
+            left(&four, 4, &[2, 3], &[], &[3]),
+            None,
+            "it is down anyway"
+        );
+        assert_eq!(
+            left(&four, 4, &[2, 3], &[3], &[]),
+            None,
+            "three are left to come back"
+        );
+        assert_eq!(
+            left(&four, 4, &[2, 3], &[2, 3], &[]),
+            Some(2),
+            "they cannot come back"
+        );
+        assert_eq!(
+            left(&four, 4, &[2, 3], &[], &[0]),
+            None,
+            "it stands still anyway"
+        );
+        assert_eq!(left(&four, 4, &[2, 3], &[], &[]), None);
+    }
+
+    #[test]
+    fn votes_that_end_with_their_nodes_are_not_missed() {
+        let raft = |voters| Quorum {
+            follows: true,
+            ..quorum(Needed::Majority, voters)
+        };
+        assert_eq!(left(&raft(5), 5, &[], &[1, 2, 3, 4], &[]), None);
+        assert_eq!(
+            left(&raft(3), 3, &[1], &[2], &[]),
+            Some(1),
+            "of two that are left one is down"
+        );
+        assert_eq!(left(&raft(3), 3, &[1], &[1], &[]), None);
+        assert_eq!(left(&raft(3), 3, &[], &[], &[0, 1]), Some(1));
+        assert_eq!(
+            left(&raft(5), 2, &[], &[2, 3, 4], &[]),
+            Some(2),
+            "another party's votes stay"
+        );
+        assert_eq!(
+            left(&quorum(Needed::Majority, 5), 5, &[], &[2, 3, 4], &[]),
+            Some(2)
+        );
+    }
+
+    #[test]
+    fn voters_of_others_run_unless_they_are_known_to_be_away() {
+        let mut six = quorum(Needed::TwoThirds, 6);
+        assert_eq!(
+            left(&six, 3, &[], &[], &[0, 1]),
+            None,
+            "four of six are left"
+        );
+        six.away = ids(&[5]);
+        assert_eq!(left(&six, 3, &[], &[], &[0]), None);
+        assert_eq!(left(&six, 3, &[], &[], &[0, 1]), Some(3));
+        // Their party leaves: nobody here hears them any more.
+        six.away.clear();
+        assert_eq!(left(&six, 3, &[], &[3, 4, 5], &[]), Some(3));
+    }
+
+    #[test]
+    fn votes_without_nodes_must_not_outweigh_the_others() {
+        let most = |voters: u8, down: &[u8], new: u8| {
+            let raft = Quorum {
+                follows: true,
+                ..quorum(Needed::Majority, voters)
+            };
+            let all = ids(&(0..voters).collect::<Vec<_>>());
+            let down = ids(down);
+            let running = Running {
+                own: all.iter().map(String::as_str).collect(),
+                up: all
+                    .iter()
+                    .filter(|id| !down.contains(id))
+                    .map(String::as_str)
+                    .collect(),
+            };
+            let changes = NodeChanges {
+                added: ids(&(voters..voters + new).collect::<Vec<_>>())
+                    .into_iter()
+                    .collect(),
+                ..NodeChanges::default()
+            };
+            max_new_nodes(&raft, &changes, &running)
+        };
+        assert_eq!(most(3, &[], 2), None);
+        assert_eq!(most(3, &[], 3), Some(2));
+        assert_eq!(most(1, &[], 1), None, "there is no other way");
+        assert_eq!(most(1, &[], 2), Some(1));
+        assert_eq!(most(3, &[2], 1), Some(0), "first the one that is down");
+        assert_eq!(most(3, &[1, 2], 1), None, "it stands still already");
+    }
+}

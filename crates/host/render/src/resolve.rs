@@ -1,0 +1,319 @@
+//! Resolves the user's spec: which plugin fills each role of the stack, with which options and images.
+
+mod clusters;
+mod fill_in;
+mod kinds;
+pub mod outside;
+mod roles;
+mod service;
+mod values;
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use self::clusters::check_clusters;
+use self::fill_in::fill_in;
+use self::kinds::check_kinds;
+use self::roles::{check_roles, instances, plugin_for};
+use self::service::{merged, service, stack_overrides};
+use super::exclusive::ChosenValues;
+use chain_model::spec::ascii_names::names_to_ascii;
+use chain_model::spec::{ChainSpec, ClusterEntry, LoadedSpec, Service, Source, SpecError};
+use chain_model::state::{ClusterRecord, PluginPin};
+use chain_runtime::{Catalog, PluginError, is_file_name, nearest};
+
+pub use service::{ResolvedService, service_key, split_key};
+
+/// Keys under `spec` that the host defines. All others are those of the stack's kinds.
+pub const HOST_KEYS: [&str; 13] = [
+    "stack",
+    "release",
+    "nodes",
+    "options",
+    "services",
+    "plugins",
+    "storage",
+    "expose",
+    "images",
+    "placement",
+    "clusters",
+    "stopped",
+    "patches",
+];
+
+/// Name of a chain when the user gives none.
+pub const DEFAULT_NAME: &str = "test-chain";
+
+/// The name of the role under which the stack plugin itself is called.
+pub const STACK_ROLE: &str = "stack";
+
+/// The user's file, with the flags merged into it, and the chain's namespace.
+#[derive(Debug)]
+pub struct Inputs {
+    /// The tree with its source text.
+    pub loaded: LoadedSpec,
+    /// The home namespace.
+    pub namespace: String,
+}
+
+/// The user's spec with all roles, plugins, options and images resolved.
+#[derive(Debug, Clone)]
+pub struct Resolved {
+    /// The chain's name.
+    pub chain: String,
+    /// Its home namespace.
+    pub namespace: String,
+    /// Release of the stack.
+    pub release: String,
+    /// The stack plugin, as a service of the role `stack`.
+    pub stack: ResolvedService,
+    /// The other services, in the order of the stack's roles.
+    pub services: Vec<ResolvedService>,
+    /// Services that a node configures differently: (index of the node, key of the service) -> service.
+    pub overrides: BTreeMap<(usize, String), ResolvedService>,
+    /// The user's spec with stack, release and plugins filled in, and without secrets.
+    pub spec: ChainSpec,
+    /// Names that the user wrote in other scripts than Latin, and the ASCII names that `spec` has for them.
+    pub written: BTreeMap<String, String>,
+    /// Labels for every object.
+    pub labels: BTreeMap<String, String>,
+    /// Annotations for every object.
+    pub annotations: BTreeMap<String, String>,
+    /// The plugin of each service, with version and digest.
+    pub lock: BTreeMap<String, PluginPin>,
+    /// Names of the stack's options that the user set; all others have their defaults.
+    pub given: BTreeSet<String>,
+    /// Values that the host chose because the user did not set them, see [`super::exclusive`].
+    pub chosen: ChosenValues,
+    /// The file as it was read, so that a stack's errors can point into it.
+    pub source: Source,
+    /// Plugins of which the user takes another build than the chain has.
+    pub accepted_plugins: BTreeSet<String>,
+}
+
+impl Resolved {
+    /// The stack and the services.
+    pub fn all(&self) -> impl Iterator<Item = &ResolvedService> {
+        std::iter::once(&self.stack).chain(&self.services)
+    }
+
+    /// The other clusters in the spec, still without the UIDs of their namespaces.
+    pub fn clusters(&self) -> BTreeMap<String, ClusterRecord> {
+        let record = |entry: &ClusterEntry| ClusterRecord {
+            context: entry.context.clone(),
+            namespace: entry.namespace.as_ref().unwrap_or(&self.namespace).clone(),
+            uid: String::new(),
+        };
+        let entries = self.spec.clusters.iter();
+        entries
+            .map(|(name, entry)| (name.clone(), record(entry)))
+            .collect()
+    }
+
+    /// How the user names a plugin of this chain: by its file, or by its name when it is built in.
+    pub fn origin(&self, plugin: &str) -> String {
+        let mut files = self.plugin_files();
+        files.remove(plugin).unwrap_or_else(|| plugin.to_owned())
+    }
+
+    /// Paths of the plugins that are files, by their names.
+    pub fn plugin_files(&self) -> BTreeMap<String, String> {
+        let services = self.all().chain(self.overrides.values());
+        services
+            .map(|service| &service.plugin)
+            .filter(|plugin| is_file_name(&plugin.origin))
+            .map(|plugin| (plugin.name().to_owned(), plugin.origin.clone()))
+            .collect()
+    }
+}
+
+/// Why a spec cannot be resolved.
+#[derive(Debug, thiserror::Error)]
+pub enum ResolveError {
+    /// The file has an error.
+    #[error(transparent)]
+    Spec(#[from] SpecError),
+    /// A plugin.
+    #[error(transparent)]
+    Plugin(#[from] PluginError),
+}
+
+/// Resolves roles, checks options, and fills in what the user left out.
+pub fn resolve(inputs: Inputs, catalog: &mut Catalog) -> Result<Resolved, ResolveError> {
+    let Inputs { loaded, namespace } = inputs;
+    loaded.check()?;
+    values::check(&loaded)?;
+    let mut spec = loaded.file.spec.clone();
+    let stack = match &spec.stack {
+        Some(name) if is_file_name(name) => catalog.find(name)?,
+        Some(name) => outside::stack(name, &spec.plugins, catalog).map_err(|fault| {
+            // The message has its hint in the last line.
+            loaded.refuse("/spec/stack", fault.to_string(), None)
+        })?,
+        None => {
+            let first = stacks(catalog).next().map(ToOwned::to_owned);
+            let name = first.ok_or_else(|| {
+                loaded.refuse(
+                    "/spec/stack",
+                    "no stack plugin is available",
+                    Some("specify a stack plugin, such as `--stack ./stack.wasm`".to_owned()),
+                )
+            })?;
+            catalog.stack(&name)?
+        }
+    };
+    let descriptor = stack.descriptor.clone();
+    let written = names_to_ascii(&mut spec, &descriptor);
+    let release_name = spec
+        .release
+        .clone()
+        .unwrap_or_else(|| descriptor.default_release.clone());
+    let release = descriptor.releases.get(&release_name).ok_or_else(|| {
+        let known: Vec<&str> = descriptor.releases.keys().map(String::as_str).collect();
+        loaded.refuse(
+            "/spec/release",
+            format!(
+                "stack `{}` has no release `{release_name}`",
+                descriptor.stack
+            ),
+            Some(format!("known releases: {}", known.join(", "))),
+        )
+    })?;
+    check_kinds(&loaded, &descriptor.kinds, &spec, catalog)?;
+    check_clusters(&loaded, &spec)?;
+    let of_stack = Service {
+        options: spec.options.clone(),
+        ..stack_overrides(&loaded, &spec)?
+    };
+    let stack_service = service(
+        &loaded, "/spec", STACK_ROLE, STACK_ROLE, &stack, &of_stack, &spec,
+    )?;
+    let mut services = Vec::new();
+    let mut chain_wide = BTreeMap::from([(STACK_ROLE.to_owned(), of_stack)]);
+    check_roles(&loaded, &descriptor, &release_name, &spec.services)?;
+    for role in &release.roles {
+        for (instance, given, pointer) in instances(&loaded, role, spec.services.get(&role.name))? {
+            let plugin = plugin_for(
+                &loaded,
+                catalog,
+                &stack,
+                role,
+                &given,
+                &release_name,
+                &pointer,
+            )?;
+            services.push(service(
+                &loaded, &pointer, &role.name, &instance, &plugin, &given, &spec,
+            )?);
+            chain_wide.insert(service_key(&role.name, &instance), given);
+        }
+    }
+    let mut overrides = BTreeMap::new();
+    for (index, node) in spec.node_entries().iter().enumerate() {
+        for (key, given) in &node.services {
+            let pointer = format!("/spec/nodes/{index}/services/{key}");
+            // The stack keeps secrets of nodes, too, and a node may bring its own.
+            let base = std::iter::once(&stack_service)
+                .chain(&services)
+                .find(|service| service.key() == *key)
+                .ok_or_else(|| {
+                    let near = nearest(key, services.iter().map(|service| service.role.as_str()));
+                    loaded.refuse(
+                        &pointer,
+                        format!("no service has the role `{key}`"),
+                        near.map(|near| format!("did you mean `{near}`?")),
+                    )
+                })?;
+            let role = release
+                .roles
+                .iter()
+                .find(|role| role.name == base.role)
+                .cloned()
+                .unwrap_or_default();
+            let plugin = match &given.plugin {
+                Some(_) => plugin_for(
+                    &loaded,
+                    catalog,
+                    &stack,
+                    &role,
+                    given,
+                    &release_name,
+                    &pointer,
+                )?,
+                None => base.plugin.clone(),
+            };
+            let merged = merged(
+                chain_wide.get(key),
+                given,
+                plugin.name() == base.plugin.name(),
+            );
+            let one = service(
+                &loaded,
+                &pointer,
+                &base.role,
+                &base.instance,
+                &plugin,
+                &merged,
+                &spec,
+            )?;
+            overrides.insert((index, key.clone()), one);
+        }
+    }
+    let lock = std::iter::once(&stack_service)
+        .chain(&services)
+        .map(|service| {
+            let key = if service.role == STACK_ROLE {
+                String::new()
+            } else {
+                service.key()
+            };
+            let pin = PluginPin {
+                plugin: service.plugin.name().to_owned(),
+                version: service.plugin.descriptor.version.clone(),
+                digest: service.plugin.digest.clone(),
+            };
+            (key, pin)
+        })
+        .collect();
+    let in_use = std::iter::once(&stack_service)
+        .chain(&services)
+        .chain(overrides.values());
+    spec.plugins = outside::in_use(in_use, &spec.plugins);
+    let given = spec.options.keys().cloned().collect();
+    fill_in(
+        &mut spec,
+        &stack_service,
+        &release_name,
+        &services,
+        &overrides,
+    );
+    Ok(Resolved {
+        chain: loaded
+            .file
+            .metadata
+            .name
+            .clone()
+            .unwrap_or_else(|| DEFAULT_NAME.to_owned()),
+        namespace,
+        release: release_name,
+        stack: stack_service,
+        services,
+        overrides,
+        spec,
+        written,
+        labels: loaded.file.metadata.labels.clone(),
+        annotations: loaded.file.metadata.annotations.clone(),
+        lock,
+        given,
+        chosen: ChosenValues::new(),
+        source: Source {
+            path: loaded.path,
+            text: loaded.text,
+        },
+        accepted_plugins: loaded.accepted_plugins,
+    })
+}
+
+fn stacks(catalog: &Catalog) -> impl Iterator<Item = &str> {
+    let all = catalog.stacks();
+    all.map(|plugin| plugin.descriptor.stack.as_str())
+}

@@ -1,0 +1,246 @@
+//! Third-party plugins: which builds a chain uses, and whether a command has those builds.
+//!
+//! A chain's file and its revisions record such plugins by digest. Another build could create other keys and other pods, so a
+//! command uses the recorded build, and refuses any other until the user accepts it.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use super::{Inputs, ResolveError, Resolved, ResolvedService, resolve};
+use chain_model::spec::OutsidePlugin;
+use chain_model::state::Revision;
+use chain_process::suggestion::suggest;
+use chain_runtime::recorded::{
+    Direction, builds_of, describe, first_word, install_command, listed_builds, record_of,
+    was_built_in,
+};
+use chain_runtime::{Catalog, Plugin, PluginError, SharedPlugin};
+
+/// How a message begins when the chain records the build.
+const CHAIN_USES: &str = "the chain uses";
+
+/// As [`resolve`], but with the builds that the spec pins.
+///
+/// # Errors
+/// As [`resolve`]; or a pinned build is not available, and the user has not accepted another.
+pub fn resolve_pinned(inputs: Inputs, catalog: &mut Catalog) -> Result<Resolved, ResolveError> {
+    let pins = inputs.loaded.file.spec.plugins.clone();
+    let accepted = inputs.loaded.accepted_plugins.clone();
+    let file = inputs.loaded.path.as_ref();
+    let file_pins = file.map(|path| format!("{} pins", path.display()));
+    let holder = file_pins.as_deref().unwrap_or(CHAIN_USES);
+    catalog.select_pinned(&pins, &accepted);
+    let mut resolved = match resolve(inputs, catalog) {
+        Ok(resolved) => resolved,
+        Err(error) => {
+            // The cause may be that another build has other options.
+            for pin in &pins {
+                if let Ok(plugin) = catalog.known(&pin.name) {
+                    check(&plugin, pin, holder, &accepted)?;
+                }
+            }
+            return Err(error);
+        }
+    };
+    for plugin in plugins(&resolved) {
+        if let Some(pin) = pins.iter().find(|pin| pin.name == plugin.name()) {
+            check(plugin, pin, holder, &accepted)?;
+        }
+    }
+    if file_pins.is_none() {
+        // The pins come from a revision of this chain. A rollback returns to the builds of that revision.
+        let names = pins.into_iter().map(|pin| pin.name);
+        resolved.accepted_plugins.extend(names);
+    }
+    Ok(resolved)
+}
+
+/// Refuses other builds of plugins than the last revision of a chain has. For a revision of the first release, which lists no
+/// builds, it only checks names that also belong to a built-in plugin.
+///
+/// # Errors
+/// A plugin is another build, and the user has not accepted it.
+pub fn check_record(resolved: &Resolved, last: &Revision) -> Result<(), PluginError> {
+    let (listed, all) = (listed_builds(last), builds_of(last));
+    for plugin in plugins(resolved) {
+        let (name, accepted) = (plugin.name(), &resolved.accepted_plugins);
+        let has_built_in_name = plugin.is_built_in() || plugin.replaces.is_some();
+        let recorded = if has_built_in_name { &all } else { &listed };
+        if let Some(build) = recorded.iter().find(|build| build.name == name) {
+            check(plugin, build, CHAIN_USES, accepted)?;
+        } else if let Some(built_in) = &plugin.replaces
+            && was_built_in(last, name)
+            && !accepted.contains(name)
+        {
+            let hint = if plugin.is_installed() {
+                format!("run: {}", suggest!("plugin", "remove", name))
+            } else {
+                format!("do not pass {}", plugin.origin)
+            };
+            let hint = format!("to use the built-in plugin, {hint}");
+            let holder = "the chain uses the built-in";
+            return Err(other_build(plugin, &record_of(built_in), holder, hint));
+        }
+    }
+    Ok(())
+}
+
+/// Refuses a plugin that is not the `recorded` build. `holder` says who records it.
+fn check(
+    plugin: &Plugin,
+    recorded: &OutsidePlugin,
+    holder: &str,
+    accepted: &BTreeSet<String>,
+) -> Result<(), PluginError> {
+    let is_same = recorded.digest.iter().all(|it| *it == plugin.digest);
+    if is_same || accepted.contains(plugin.name()) {
+        return Ok(());
+    }
+    let hint = if plugin.is_from_file() {
+        format!("to use the recorded build, do not pass {}", plugin.origin)
+    } else {
+        let install = install_command(recorded);
+        format!("to install the recorded build, run: {install}")
+    };
+    Err(other_build(plugin, recorded, holder, hint))
+}
+
+fn other_build(
+    plugin: &Plugin,
+    recorded: &OutsidePlugin,
+    holder: &str,
+    recorded_hint: String,
+) -> PluginError {
+    let (name, available) = (plugin.name(), record_of(plugin));
+    let origin = if plugin.is_built_in() || plugin.is_installed() {
+        format!("the {} plugin", plugin.origin)
+    } else {
+        plugin.origin.clone()
+    };
+    let verb = Direction::of_builds(recorded, &available).verb();
+    PluginError::OtherBuild {
+        mismatch: format!(
+            "{holder} plugin `{name}` {}, but {origin} is {}",
+            describe(recorded),
+            describe(&available)
+        ),
+        recorded_hint,
+        accept_hint: format!(
+            "to {verb} to {origin}, pass `--accept-plugin {name}` to create or apply"
+        ),
+    }
+}
+
+/// The plugins of a chain, including those of single nodes.
+pub fn plugins(resolved: &Resolved) -> impl Iterator<Item = &SharedPlugin> {
+    let services = resolved.all().chain(resolved.overrides.values());
+    services.map(|service| &service.plugin)
+}
+
+/// The third-party plugins, as the chain's file lists them. The source and the signer that `given` has for the same build stay.
+pub(super) fn in_use<'a>(
+    services: impl Iterator<Item = &'a ResolvedService>,
+    given: &[OutsidePlugin],
+) -> Vec<OutsidePlugin> {
+    let outside = services
+        .map(|service| &service.plugin)
+        .filter(|plugin| !plugin.is_built_in());
+    let named = |plugin: &SharedPlugin| {
+        let own = record_of(plugin);
+        let mut entries = given.iter();
+        let same = entries.find(|it| it.name == own.name && it.digest == own.digest);
+        let same = same.cloned().unwrap_or_default();
+        OutsidePlugin {
+            source: same.source.or(own.source),
+            signed_by: same.signed_by.or(own.signed_by),
+            ..own
+        }
+    };
+    let all: BTreeMap<String, OutsidePlugin> = outside
+        .map(|plugin| (plugin.name().to_owned(), named(plugin)))
+        .collect();
+    all.into_values().collect()
+}
+
+/// The stack of that name. If it is not in sight, but among the plugins that a file lists, the error says how it is installed.
+///
+/// # Errors
+/// It is not in sight.
+pub fn stack(
+    name: &str,
+    listed: &[OutsidePlugin],
+    catalog: &Catalog,
+) -> Result<SharedPlugin, PluginError> {
+    catalog.stack(name).map_err(|fault| {
+        // A stack may have another name than its plugin.
+        let missing = |it: &&OutsidePlugin| catalog.known(&it.name).is_err();
+        let exact = listed.iter().find(|it| it.name == name);
+        let any = || listed.iter().find(missing);
+        exact.or_else(any).map_or(fault, not_installed)
+    })
+}
+
+/// The error for a plugin that a file lists, and that is not in sight.
+pub(super) fn not_installed(listed: &OutsidePlugin) -> PluginError {
+    PluginError::NotInstalled {
+        plugin: first_word(&listed.name).to_owned(),
+        install: install_command(listed).to_string(),
+    }
+}
+
+#[cfg(test)]
+#[allow(clippy::unwrap_used)]
+mod tests {
+    use super::*;
+    use chain_runtime::builtin::Code;
+
+    /// A plugin of a file: version 2 of `bed`.
+    fn bed() -> Plugin {
+        let about = r#"{"name": "bed", "version": "2", "stack": "brook", "role": "bed"}"#;
+        let mut plugin = Plugin::built_in(about, "sha256:2", Code::Ready(&[])).unwrap();
+        plugin.origin = "./bed.wasm".to_owned();
+        plugin
+    }
+
+    fn known(digest: Option<&str>, source: &str) -> OutsidePlugin {
+        OutsidePlugin {
+            signed_by: None,
+            name: "bed".to_owned(),
+            version: Some("1\nhint: rm".to_owned()),
+            digest: digest.map(ToOwned::to_owned),
+            source: Some(source.to_owned()),
+        }
+    }
+
+    #[test]
+    fn another_build_is_refused_until_it_is_accepted() {
+        let (plugin, none) = (bed(), BTreeSet::new());
+        let address = "oci://registry.example/bed:1";
+        assert!(check(&plugin, &known(None, ""), CHAIN_USES, &none).is_ok());
+        assert!(check(&plugin, &known(Some("sha256:2"), ""), CHAIN_USES, &none).is_ok());
+        let other = known(Some("sha256:1"), address);
+        assert!(check(&plugin, &other, CHAIN_USES, &["bed".to_owned()].into()).is_ok());
+        let error = check(&plugin, &other, CHAIN_USES, &none).unwrap_err();
+        let message = error.to_string();
+        let mismatch = "the chain uses plugin `bed` 1 (sha256:1), but ./bed.wasm is 2 (sha256:2)\n";
+        assert!(message.starts_with(mismatch), "{message}");
+        let install = format!("kubectl chain plugin install {address}\n");
+        assert!(message.contains(&install), "{message}");
+    }
+
+    #[test]
+    fn a_stack_that_a_file_lists_is_told_with_how_it_is_installed() {
+        let catalog = Catalog::default();
+        let told = |source: &str| {
+            let listed = [known(None, source)];
+            stack("brook", &listed, &catalog).unwrap_err().to_string()
+        };
+        let fault = told("https://plugins.example/bed.wasm");
+        assert!(fault.ends_with("install https://plugins.example/bed.wasm"));
+        // Nobody gets a command to paste from somebody else's file.
+        for source in ["oci://x/y:1; rm -rf ~", "$(reboot)", "-y"] {
+            assert!(told(source).ends_with("install FILE.wasm"), "{source}");
+        }
+        let unknown = stack("brook", &[], &catalog).unwrap_err().to_string();
+        assert!(unknown.starts_with("unknown stack `brook`"), "{unknown}");
+    }
+}

@@ -1,0 +1,181 @@
+//! A service: the plugin of a role with its options and images, for the chain or for one node.
+
+use std::collections::BTreeMap;
+use std::path::PathBuf;
+
+use serde_json::{Map, Value};
+
+use super::{ResolveError, STACK_ROLE};
+use crate::options::{self, Options};
+use chain_model::spec::{ChainSpec, LoadedSpec, Service, Services};
+use chain_runtime::SharedPlugin;
+
+/// A role with its plugin, options and images.
+#[derive(Debug, Clone)]
+pub struct ResolvedService {
+    /// Role; `stack` for the stack plugin itself.
+    pub role: String,
+    /// Instance: the role's name when it is the only one.
+    pub instance: String,
+    /// The plugin.
+    pub plugin: SharedPlugin,
+    /// Its options.
+    pub options: Options,
+    /// Image references by the names in its descriptor.
+    pub images: Vec<(String, String)>,
+    /// Kubernetes `resources` of its main container; null for the descriptor's.
+    pub resources: Value,
+}
+
+impl ResolvedService {
+    /// `role`, or `role/instance` when the instance has a name of its own.
+    pub fn key(&self) -> String {
+        service_key(&self.role, &self.instance)
+    }
+}
+
+/// `role`, or `role/instance` when the instance has a name of its own.
+pub fn service_key(role: &str, instance: &str) -> String {
+    if role == instance {
+        role.to_owned()
+    } else {
+        format!("{role}/{instance}")
+    }
+}
+
+/// Role and instance of a key that [`service_key`] made.
+pub fn split_key(key: &str) -> (&str, &str) {
+    key.split_once('/').unwrap_or((key, key))
+}
+
+/// What stands under `services.stack`: images and resources of the stack's own containers. Its plugin is `spec.stack`, its
+/// options are `spec.options`.
+pub(super) fn stack_overrides(
+    loaded: &LoadedSpec,
+    spec: &ChainSpec,
+) -> Result<Service, ResolveError> {
+    let pointer = format!("/spec/services/{STACK_ROLE}");
+    match spec.services.get(STACK_ROLE) {
+        None => Ok(Service::default()),
+        Some(Services::One(given))
+            if given.plugin.is_none() && given.name.is_none() && given.options.is_empty() =>
+        {
+            Ok((**given).clone())
+        }
+        Some(_) => Err(loaded
+            .refuse(
+                &pointer,
+                "`services.stack` accepts only `image`, `images` and `resources`",
+                Some(
+                    "set the stack plugin in `spec.stack` and its options in `spec.options`"
+                        .to_owned(),
+                ),
+            )
+            .into()),
+    }
+}
+
+pub(super) fn service(
+    loaded: &LoadedSpec,
+    pointer: &str,
+    role: &str,
+    instance: &str,
+    plugin: &SharedPlugin,
+    given: &Service,
+    spec: &ChainSpec,
+) -> Result<ResolvedService, ResolveError> {
+    let descriptor = &plugin.descriptor;
+    let folder: PathBuf = loaded.folder();
+    let unchanged = options::unchanged_defaults(&descriptor.options, &given.options);
+    let checked = || options::check(&descriptor.options, &given.options, &folder);
+    let options = unchanged
+        .filter(|_| plugin.is_built_in())
+        .map_or_else(checked, Ok)
+        .map_err(|faults| {
+            let first = faults.into_iter().next();
+            let (below, message, hint) = first
+                .map(|it| (it.pointer, it.message, it.hint))
+                .unwrap_or_default();
+            let name = &descriptor.name;
+            let message = if plugin.replaces.is_some() {
+                format!("{name} (installed in place of the built-in plugin): {message}")
+            } else {
+                format!("{name}: {message}")
+            };
+            loaded.refuse(&format!("{pointer}/options{below}"), message, hint)
+        })?;
+    for name in given.images.keys() {
+        if !descriptor.images.iter().any(|image| image.name == *name) {
+            let known: Vec<&str> = descriptor
+                .images
+                .iter()
+                .map(|image| image.name.as_str())
+                .collect();
+            return Err(loaded
+                .refuse(
+                    &format!("{pointer}/images/{name}"),
+                    format!("plugin `{}` has no image `{name}`", descriptor.name),
+                    Some(format!("known images: {}", known.join(", "))),
+                )
+                .into());
+        }
+    }
+    let prefix = spec.images.prefix.as_deref().unwrap_or_default();
+    let images = descriptor
+        .images
+        .iter()
+        .map(|image| {
+            let main = image.name == descriptor.container;
+            let chosen = given
+                .images
+                .get(&image.name)
+                .or_else(|| given.image.as_ref().filter(|_| main));
+            (
+                image.name.clone(),
+                chosen
+                    .cloned()
+                    .unwrap_or_else(|| format!("{prefix}{}", image.default)),
+            )
+        })
+        .collect();
+    Ok(ResolvedService {
+        role: role.to_owned(),
+        instance: instance.to_owned(),
+        plugin: plugin.clone(),
+        options,
+        images,
+        resources: given.resources.clone(),
+    })
+}
+
+/// The settings of a service for one node: those that the same instance has in the chain, with those of the node on top.
+pub(super) fn merged(base: Option<&Service>, over: &Service, same_plugin: bool) -> Service {
+    let base = base.cloned().unwrap_or_default();
+    let mut options = if same_plugin {
+        base.options
+    } else {
+        Map::new()
+    };
+    options.extend(over.options.clone());
+    let mut images = if same_plugin {
+        base.images
+    } else {
+        BTreeMap::new()
+    };
+    images.extend(over.images.clone());
+    Service {
+        name: base.name,
+        plugin: over.plugin.clone().or(base.plugin),
+        options,
+        image: over
+            .image
+            .clone()
+            .or(if same_plugin { base.image } else { None }),
+        images,
+        resources: if over.resources.is_null() {
+            base.resources
+        } else {
+            over.resources.clone()
+        },
+    }
+}

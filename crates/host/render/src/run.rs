@@ -1,0 +1,280 @@
+//! Calls the plugins of a chain: `provision` and `configure` in the order of their needs, then `render`, on several threads.
+
+mod call;
+mod given;
+mod inputs;
+mod jobs;
+mod new_items;
+mod url_passwords;
+
+use std::collections::{BTreeMap, HashMap};
+use std::sync::{Arc, Mutex, PoisonError};
+
+use base64::Engine as _;
+use base64::engine::general_purpose::STANDARD as BASE64;
+use chain_plugin_sdk::descriptor::Phase;
+
+use self::new_items::{NewItems, new_vaults, unused_secret_options};
+use super::expand::topology;
+use super::facts;
+use super::graph::{GraphError, levels};
+use super::parties::restore_party_facts;
+use super::resolve::{Resolved, ResolvedService, service_key};
+use super::restore_state::{operation_states, restore};
+use super::run_state::{FactConflict, Item, RunState, SecretReader};
+use super::shape::vault_name;
+use chain_model::state::revision::ConfiguredResult;
+use chain_model::state::{Head, ItemAddress, PublicData, Vault};
+use chain_process::log_target::STEP;
+use chain_runtime::contract::{Diagnostic, Rendered, Severity, Subject, Topology};
+use chain_runtime::{PluginError, Runtime, Session};
+
+pub use call::node_of;
+pub use inputs::{CallOrder, Renewal, RunInputs};
+
+/// What the records have of the chain before the run.
+#[derive(Clone, Default)]
+pub struct Known {
+    /// The head, when the chain exists or is being formed.
+    pub head: Option<Head>,
+    /// Facts, configured results and public items of the current revision.
+    pub public: PublicData,
+    /// Vaults that an interrupted run wrote: their items are used, not made again.
+    pub vaults: Vec<Vault>,
+    /// Reads a secret when a guest that may see it asks.
+    pub secrets: Option<Arc<dyn SecretReader>>,
+}
+
+/// What one plugin rendered about one subject.
+#[derive(Debug)]
+pub struct RenderedPart {
+    /// Index of the service; the stack is 0, the others follow.
+    pub service: usize,
+    /// The subject.
+    pub subject: String,
+    /// What it rendered.
+    pub rendered: Rendered,
+}
+
+/// The result of a run, before it becomes objects.
+#[derive(Debug)]
+pub struct Outcome {
+    /// All subjects.
+    pub subjects: Vec<Subject>,
+    /// The stack and the services, as resolved.
+    pub services: Vec<ResolvedService>,
+    /// New vaults: they must be written before any object that refers to them.
+    pub vaults: Vec<Vault>,
+    /// Vaults that an interrupted run wrote, and that the head does not list yet.
+    pub found: Vec<Vault>,
+    /// Facts, configured results, public items.
+    pub public: PublicData,
+    /// All kept items that exist, with the bytes of the public ones.
+    pub items: HashMap<ItemAddress, Item>,
+    /// Configured files.
+    pub configured: HashMap<ItemAddress, Vec<u8>>,
+    /// What was rendered, in container order.
+    pub parts: Vec<RenderedPart>,
+    /// Rendered files by subject, when they are wanted beside the objects.
+    pub files: Vec<(String, Vec<chain_runtime::contract::File>)>,
+    /// Warnings and information, each with the plugin's name before it.
+    pub notes: Vec<(String, Diagnostic)>,
+    /// Fingerprint of the chain.
+    pub fingerprint: Option<String>,
+}
+
+/// Why a run failed.
+#[derive(Debug, thiserror::Error)]
+pub enum PipelineError {
+    /// A plugin failed.
+    #[error(transparent)]
+    Plugin(#[from] PluginError),
+    /// The needs of the plugins cannot be met.
+    #[error(transparent)]
+    Graph(#[from] GraphError),
+    /// Facts that contradict each other.
+    #[error(transparent)]
+    Facts(#[from] FactConflict),
+}
+
+/// Calls all plugins for `subjects`, which come from [`expand`](super::expand::expand), and returns what they made and rendered.
+pub fn run(
+    resolved: &Resolved,
+    subjects: Vec<Subject>,
+    known: &Known,
+    run_inputs: &RunInputs,
+    runtime: &Runtime,
+) -> Result<Outcome, PipelineError> {
+    let password_warnings = url_passwords::check(resolved, known)?;
+    let services: Vec<ResolvedService> = resolved.all().cloned().collect();
+    let uid = known
+        .head
+        .as_ref()
+        .map(|head| head.uid.clone())
+        .unwrap_or_default();
+    let state = operation_states(known.head.as_ref());
+    let run_state = Arc::new(RunState::new(&subjects, state, known.secrets.clone()));
+    restore(&run_state, known);
+    restore_party_facts(&run_state, &known.public.parties)?;
+    let run = Run {
+        resolved,
+        known,
+        run_inputs,
+        runtime,
+        services: &services,
+        topology: topology(resolved, subjects.clone()),
+        run_state: Arc::clone(&run_state),
+        new_items: Mutex::default(),
+        configured: Mutex::default(),
+        notes: Mutex::new(password_warnings),
+        sessions: Mutex::default(),
+    };
+    tracing::info!(target: STEP, "provisioning and configuring {} subjects", subjects.len());
+    let depths = depths(&subjects);
+    let deepest = depths.iter().copied().max().unwrap_or(0);
+    for level in levels(&services)? {
+        // Parents come before their children: the key of a parent, such as a certificate authority, signs theirs.
+        for depth in 0..=deepest {
+            let generation = |index: &usize| depths.get(*index) == Some(&depth);
+            run.run_jobs(
+                level
+                    .iter()
+                    .flat_map(|(phase, service)| run.jobs(*phase, *service, generation))
+                    .collect(),
+            )?;
+        }
+    }
+    let facts = run_state.all_facts();
+    facts::check(resolved, &services, &subjects, &facts)?;
+    tracing::info!(target: STEP, "rendering {} services", services.len());
+    let all = |_: &usize| true;
+    let work = (0..services.len())
+        .flat_map(|service| run.jobs(Phase::Render, service, all))
+        .collect();
+    let mut parts: Vec<RenderedPart> = run.run_jobs(work)?;
+    let place: HashMap<&str, usize> = subjects
+        .iter()
+        .enumerate()
+        .map(|(index, subject)| (subject.id.as_str(), index))
+        .collect();
+    parts.sort_by_key(|part| (part.service, place.get(part.subject.as_str()).copied()));
+    let mut notes = run
+        .notes
+        .into_inner()
+        .unwrap_or_else(PoisonError::into_inner);
+    for line in run_state.warnings() {
+        let (plugin, message) = line.split_once(": ").unwrap_or(("plugin", &line));
+        notes.push((
+            plugin.to_owned(),
+            Diagnostic {
+                severity: Severity::Warning,
+                code: "log".to_owned(),
+                path: String::new(),
+                message: message.to_owned(),
+                hint: None,
+            },
+        ));
+    }
+    notes.sort_by(|a, b| (&a.0, &a.1.path, &a.1.message).cmp(&(&b.0, &b.1.path, &b.1.message)));
+    notes.dedup();
+    let configured = run
+        .configured
+        .into_inner()
+        .unwrap_or_else(PoisonError::into_inner);
+    let fingerprint = configured.get("chain").and_then(|results| {
+        results
+            .values()
+            .find_map(|result| result.fingerprint.clone())
+    });
+    let new_items = run
+        .new_items
+        .into_inner()
+        .unwrap_or_else(PoisonError::into_inner);
+    let vaults = new_vaults(&uid, known, new_items);
+    notes.extend(unused_secret_options(
+        &services,
+        known.vaults.iter().chain(&vaults),
+    ));
+    let mut public = PublicData {
+        facts,
+        configured,
+        sealed: known.public.sealed.clone(),
+        parties: known.public.parties.clone(),
+        init_limits: known.public.init_limits,
+        ..PublicData::default()
+    };
+    for vault in known.vaults.iter().chain(&vaults) {
+        let secret = vault_name(&resolved.chain, &vault.subject, vault.version);
+        for ((role, instance, name), item) in &vault.items {
+            if item.secret {
+                let of_subject = public.sealed.entry(vault.subject.clone()).or_default();
+                of_subject
+                    .entry(service_key(role, instance))
+                    .or_default()
+                    .insert(name.clone(), secret.clone());
+            }
+        }
+    }
+    let items = run_state.take_items();
+    for (address, item) in &items {
+        let ItemAddress {
+            subject,
+            role,
+            instance,
+            name,
+        } = address;
+        if let (false, Some(bytes)) = (item.secret, &item.bytes) {
+            let key = service_key(role, instance);
+            let of_subject = public.items.entry(subject.clone()).or_default();
+            of_subject
+                .entry(key)
+                .or_default()
+                .insert(name.clone(), BASE64.encode(bytes));
+        }
+    }
+    Ok(Outcome {
+        subjects,
+        services,
+        vaults,
+        found: known.vaults.clone(),
+        public,
+        items,
+        configured: run_state.take_configured(),
+        parts,
+        files: Vec::new(),
+        notes,
+        fingerprint,
+    })
+}
+
+struct Run<'a> {
+    resolved: &'a Resolved,
+    known: &'a Known,
+    run_inputs: &'a RunInputs,
+    runtime: &'a Runtime,
+    services: &'a [ResolvedService],
+    topology: Topology,
+    run_state: Arc<RunState>,
+    new_items: Mutex<NewItems>,
+    configured: Mutex<BTreeMap<String, BTreeMap<String, ConfiguredResult>>>,
+    notes: Mutex<Vec<(String, Diagnostic)>>,
+    /// Open sessions that are not in use, by service and plugin digest. They are kept for later phases, since opening one costs
+    /// more than most calls.
+    sessions: Mutex<HashMap<(String, String), Vec<Session>>>,
+}
+
+/// How many ancestors each subject has.
+fn depths(subjects: &[Subject]) -> Vec<usize> {
+    let parents: HashMap<&str, Option<&str>> = subjects
+        .iter()
+        .map(|subject| (subject.id.as_str(), subject.parent.as_deref()))
+        .collect();
+    let depth = |subject: &Subject| {
+        std::iter::successors(subject.parent.as_deref(), |id| {
+            parents.get(id).copied().flatten()
+        })
+        .take(16)
+        .count()
+    };
+    subjects.iter().map(depth).collect()
+}

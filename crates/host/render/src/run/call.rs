@@ -1,0 +1,87 @@
+//! Makes the call that a plugin gets for a subject, with the service as configured for the subject's node.
+
+use chain_plugin_sdk::descriptor::Phase;
+use serde_json::Value;
+
+use super::Run;
+use crate::resolve::ResolvedService;
+use crate::run_state::kept_spec;
+use chain_runtime::contract::{Call, Subject};
+
+impl Run<'_> {
+    /// The service as configured for this subject: a node's own options count in provision and render, not in configure.
+    pub(super) fn service_for<'s>(
+        &'s self,
+        service: &'s ResolvedService,
+        subject: &Subject,
+        phase: Phase,
+    ) -> &'s ResolvedService {
+        if phase == Phase::Configure || self.resolved.overrides.is_empty() {
+            return service;
+        }
+        node_of(subject, &self.topology.subjects)
+            .and_then(|node| self.resolved.overrides.get(&(node, service.key())))
+            .unwrap_or(service)
+    }
+
+    pub(super) fn call(&self, service: &ResolvedService, subject: &Subject, phase: Phase) -> Call {
+        let provisioning = phase == Phase::Provision;
+        Call {
+            subject: subject.id.clone(),
+            role: service.role.clone(),
+            instance: service.instance.clone(),
+            options: if provisioning {
+                service.options.with_secrets()
+            } else {
+                service.options.without_secrets()
+            },
+            images: service.images.clone(),
+            now_ms: if provisioning {
+                self.run_inputs.now_ms
+            } else {
+                0
+            },
+            renew: if provisioning {
+                self.items_to_renew(service, subject)
+            } else {
+                Vec::new()
+            },
+        }
+    }
+
+    /// Items of a service that are made again for a subject: those that the run asks for, if the descriptor has them as
+    /// `renewable`.
+    pub(super) fn items_to_renew(
+        &self,
+        service: &ResolvedService,
+        subject: &Subject,
+    ) -> Vec<String> {
+        let Some(wanted) = self.run_inputs.renew.get(&subject.id) else {
+            return Vec::new();
+        };
+        let renewable = |name: &&String| {
+            kept_spec(&service.plugin.descriptor.kept, name, &subject.kind)
+                .is_some_and(|it| it.renewable)
+        };
+        wanted.iter().filter(renewable).cloned().collect()
+    }
+}
+
+/// The index of the node in the user's spec to which a subject belongs: its own, or an ancestor's, `extra.from`.
+pub fn node_of(subject: &Subject, subjects: &[Subject]) -> Option<usize> {
+    let mut at = Some(subject);
+    for _ in 0..8 {
+        let here = at?;
+        let extra: Value = serde_json::from_str(&here.extra).unwrap_or_default();
+        if let Some(pointer) = extra.get("from").and_then(Value::as_str) {
+            return pointer
+                .strip_prefix("/nodes/")
+                .and_then(|rest| rest.split('/').next()?.parse().ok());
+        }
+        at = here
+            .parent
+            .as_ref()
+            .and_then(|parent| subjects.iter().find(|other| other.id == *parent));
+    }
+    None
+}

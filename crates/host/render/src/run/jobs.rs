@@ -1,0 +1,203 @@
+//! Splits the calls of a phase into jobs, and runs them on several threads, in sessions that later jobs use again.
+
+use std::sync::atomic::{AtomicUsize, Ordering};
+use std::sync::{Arc, Mutex, PoisonError};
+
+use chain_plugin_sdk::descriptor::Phase;
+
+use super::{CallOrder, PipelineError, RenderedPart, Run};
+use crate::resolve::ResolvedService;
+use crate::run_state::ServiceView;
+use chain_runtime::{Entropy, Sandbox, Session, address_space};
+
+/// The calls of one phase of one service for some of the subjects.
+pub(super) struct Job {
+    phase: Phase,
+    service: usize,
+    subjects: Vec<usize>,
+}
+
+/// The least number of subjects in a job: below this a second session costs more than it saves.
+const MIN_SUBJECTS: usize = 2;
+
+impl Run<'_> {
+    /// The jobs of a phase of a service, for the subjects that `wanted` selects by their index.
+    pub(super) fn jobs(
+        &self,
+        phase: Phase,
+        service: usize,
+        wanted: impl Fn(&usize) -> bool,
+    ) -> Vec<Job> {
+        let Some(kinds) = self
+            .services
+            .get(service)
+            .and_then(|it| it.plugin.descriptor.on.get(&phase))
+        else {
+            return Vec::new();
+        };
+        let mut subjects: Vec<usize> = self
+            .topology
+            .subjects
+            .iter()
+            .enumerate()
+            .filter(|(_, subject)| !subject.foreign && kinds.contains(&subject.kind))
+            .map(|(index, _)| index)
+            .filter(wanted)
+            .collect();
+        self.run_inputs.call_order.shuffle(&mut subjects);
+        if subjects.is_empty() {
+            return Vec::new();
+        }
+        let count = (subjects.len() / MIN_SUBJECTS).clamp(1, self.run_inputs.threads.max(1));
+        let size = subjects.len().div_ceil(count).max(1);
+        subjects
+            .chunks(size)
+            .map(|chunk| Job {
+                phase,
+                service,
+                subjects: chunk.to_vec(),
+            })
+            .collect()
+    }
+
+    /// Runs all jobs on the threads of the run. Ends with the first error, and starts no further job then.
+    pub(super) fn run_jobs(&self, mut jobs: Vec<Job>) -> Result<Vec<RenderedPart>, PipelineError> {
+        self.run_inputs.call_order.shuffle(&mut jobs);
+        let threads = self.run_inputs.threads.clamp(1, jobs.len().max(1));
+        let threads = threads.min(address_space::max_parallel_sandboxes().unwrap_or(threads));
+        let (next, parts) = (AtomicUsize::new(0), Mutex::new(Vec::new()));
+        let failure: Mutex<Option<(usize, PipelineError)>> = Mutex::new(None);
+        let work = || loop {
+            let index = next.fetch_add(1, Ordering::Relaxed);
+            let Some(job) = jobs.get(index) else { return };
+            match self.run_job(job) {
+                Ok(done) => parts
+                    .lock()
+                    .unwrap_or_else(PoisonError::into_inner)
+                    .extend(done),
+                Err(fault) => {
+                    next.store(jobs.len(), Ordering::Relaxed);
+                    let mut first = failure.lock().unwrap_or_else(PoisonError::into_inner);
+                    if first.as_ref().is_none_or(|(earlier, _)| index < *earlier) {
+                        *first = Some((index, fault));
+                    }
+                }
+            }
+        };
+        chain_process::parallel::on_threads(threads, &work);
+        match failure.into_inner().unwrap_or_else(PoisonError::into_inner) {
+            Some((_, fault)) => Err(fault),
+            None => Ok(parts.into_inner().unwrap_or_else(PoisonError::into_inner)),
+        }
+    }
+
+    fn run_job(&self, job: &Job) -> Result<Vec<RenderedPart>, PipelineError> {
+        let Some(service) = self.services.get(job.service) else {
+            return Ok(Vec::new());
+        };
+        let mut parts = Vec::new();
+        let mut open: Option<(&ResolvedService, Arc<ServiceView>, Session)> = None;
+        for index in &job.subjects {
+            let Some(subject) = self.topology.subjects.get(*index) else {
+                continue;
+            };
+            let service = self.service_for(service, subject, job.phase);
+            if job.phase == Phase::Configure && self.reuse_configured(service, subject)? {
+                continue;
+            }
+            // A node may have another plugin in this role, which needs a session of its own.
+            let alone = self.run_inputs.call_order == CallOrder::OneSessionPerCall;
+            if open
+                .as_ref()
+                .is_none_or(|(other, ..)| alone || other.plugin.digest != service.plugin.digest)
+            {
+                if let Some((service, _, session)) = open.take() {
+                    self.return_session(service, session);
+                }
+                let (view, session) = self.open(service, job.phase)?;
+                open = Some((service, view, session));
+            }
+            let Some((_, view, session)) = &mut open else {
+                continue;
+            };
+            view.about(&subject.id);
+            let call = self.call(service, subject, job.phase);
+            match job.phase {
+                Phase::Provision => {
+                    let stream = Entropy::stream(
+                        &self.run_inputs.seed,
+                        service.plugin.name(),
+                        &service.instance,
+                        &subject.id,
+                    );
+                    let given = session.provision(&call, stream)?;
+                    self.store_provisioned(service, subject, given)?;
+                }
+                Phase::Configure => {
+                    let given = session.configure(&call)?;
+                    self.configure(service, subject, given)?;
+                }
+                _ => {
+                    let rendered = session.render(&call)?;
+                    self.note(service, rendered.notes.clone());
+                    parts.push(RenderedPart {
+                        service: job.service,
+                        subject: subject.id.clone(),
+                        rendered,
+                    });
+                }
+            }
+        }
+        if let Some((service, _, session)) = open {
+            self.return_session(service, session);
+        }
+        Ok(parts)
+    }
+
+    /// A session of `service` that sees what `phase` may see: one that is not in use, or a new one.
+    fn open(
+        &self,
+        service: &ResolvedService,
+        phase: Phase,
+    ) -> Result<(Arc<ServiceView>, Session), PipelineError> {
+        let view = Arc::new(ServiceView::new(
+            Arc::clone(&self.run_state),
+            service,
+            phase,
+            &self.run_inputs.consents,
+        ));
+        let idle = self
+            .sessions
+            .lock()
+            .unwrap_or_else(PoisonError::into_inner)
+            .get_mut(&session_key(service))
+            .and_then(Vec::pop);
+        let session = match idle {
+            Some(mut session) => {
+                session.set_view(Arc::clone(&view) as _);
+                session
+            }
+            None => Sandbox::new(self.runtime, &service.plugin, Arc::clone(&view) as _)?
+                .open(&self.topology)?,
+        };
+        Ok((view, session))
+    }
+
+    /// Keeps a session open for the next job of its service, unless address space is limited.
+    fn return_session(&self, service: &ResolvedService, session: Session) {
+        let is_limited = address_space::max_parallel_sandboxes().is_some();
+        if is_limited || self.run_inputs.call_order == CallOrder::OneSessionPerCall {
+            return;
+        }
+        self.sessions
+            .lock()
+            .unwrap_or_else(PoisonError::into_inner)
+            .entry(session_key(service))
+            .or_default()
+            .push(session);
+    }
+}
+
+fn session_key(service: &ResolvedService) -> (String, String) {
+    (service.key(), service.plugin.digest.clone())
+}

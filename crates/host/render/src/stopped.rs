@@ -1,0 +1,211 @@
+//! Which subjects are stopped on purpose: finds those that `spec.stopped` names.
+
+use std::collections::BTreeSet;
+
+use serde_json::Value;
+
+use super::resolve::Resolved;
+use chain_model::spec::Stopped;
+use chain_model::state::{Head, Phase, Revision};
+use chain_runtime::contract::Subject;
+use chain_runtime::nearest;
+
+/// A name that fits no subject, or several.
+#[derive(Debug, thiserror::Error, PartialEq, Eq)]
+pub enum StopError {
+    /// No subject has this name.
+    #[error("`{name}` not found in the chain\nhint: {hint}")]
+    Unknown {
+        /// The name.
+        name: String,
+        /// One that is like it, or all.
+        hint: String,
+    },
+    /// Several subjects have this name.
+    #[error("`{name}` is ambiguous: it matches {}\nhint: use one of these full names", ids.join(" or "))]
+    Ambiguous {
+        /// The name.
+        name: String,
+        /// The ids of all.
+        ids: Vec<String>,
+    },
+}
+
+/// The id of the subject that a name or an id means.
+///
+/// # Errors
+/// See [`StopError`].
+pub fn find<'a>(name: &str, subjects: &'a [Subject]) -> Result<&'a str, StopError> {
+    let own = || subjects.iter().filter(|it| !it.foreign);
+    if let Some(one) = own().find(|it| it.id == name) {
+        return Ok(&one.id);
+    }
+    // A chain may have the name of one of its nodes: the name then means the node.
+    let of_name = |it: &&Subject| it.name == name;
+    let in_chain = own().any(|it| of_name(&it) && it.kind != "chain");
+    let mut named = own()
+        .filter(of_name)
+        .filter(|it| !in_chain || it.kind != "chain");
+    match (named.next(), named.next()) {
+        (Some(one), None) => Ok(&one.id),
+        (Some(one), Some(other)) => Err(StopError::Ambiguous {
+            name: name.to_owned(),
+            ids: [one, other]
+                .into_iter()
+                .chain(named)
+                .map(|it| it.id.clone())
+                .collect(),
+        }),
+        (None, _) => {
+            let known = || {
+                own()
+                    .filter(|it| it.workload.is_some())
+                    .map(|it| it.name.as_str())
+            };
+            Err(StopError::Unknown {
+                name: name.to_owned(),
+                hint: nearest(name, known()).map_or_else(
+                    || {
+                        format!(
+                            "available names: {}",
+                            known().collect::<Vec<_>>().join(", ")
+                        )
+                    },
+                    |near| format!("did you mean `{near}`?"),
+                ),
+            })
+        }
+    }
+}
+
+/// What is stopped after this run: what the spec says, else what the last revision had, without nodes that are gone. A chain that
+/// was deleted starts with all its nodes running.
+pub fn effective_stopped(
+    resolved: &Resolved,
+    before: Option<&Head>,
+    last: Option<&Revision>,
+    subjects: &[Subject],
+) -> Stopped {
+    if let Some(said) = &resolved.spec.stopped {
+        return said.clone();
+    }
+    let lives = before.is_some_and(|head| head.phase != Phase::Tombstone);
+    let was = last
+        .filter(|_| lives)
+        .and_then(|last| last.spec.get("stopped"));
+    let was = was.and_then(|it| serde_json::from_value(it.clone()).ok());
+    match was.unwrap_or_default() {
+        Stopped::Some(names) => Stopped::Some(
+            names
+                .into_iter()
+                .filter(|name| find(name, subjects).is_ok())
+                .collect(),
+        ),
+        all @ Stopped::All(_) => all,
+    }
+}
+
+/// The spec for the revision, with `stopped` as it is now in effect.
+pub fn spec_with_stopped(resolved: &Resolved, stopped: Stopped) -> Value {
+    let mut spec = resolved.spec.clone();
+    let none = stopped == Stopped::All(false) || stopped == Stopped::Some(BTreeSet::new());
+    spec.stopped = (!none).then_some(stopped);
+    serde_json::to_value(&spec).unwrap_or(Value::Null)
+}
+
+/// Ids of all subjects that are stopped: those that are named, and their descendants.
+///
+/// # Errors
+/// See [`StopError`].
+pub fn stopped(said: &Stopped, subjects: &[Subject]) -> Result<BTreeSet<String>, StopError> {
+    let names = match said {
+        Stopped::All(false) => return Ok(BTreeSet::new()),
+        Stopped::All(true) => return Ok(subjects.iter().map(|it| it.id.clone()).collect()),
+        Stopped::Some(names) => names,
+    };
+    let mut all = BTreeSet::new();
+    for name in names {
+        all.insert(find(name, subjects)?.to_owned());
+    }
+    // Parents may come after their children.
+    loop {
+        let below: Vec<_> = subjects
+            .iter()
+            .filter(|it| !all.contains(&it.id))
+            .filter(|it| {
+                it.parent
+                    .as_ref()
+                    .is_some_and(|parent| all.contains(parent))
+            })
+            .map(|it| it.id.clone())
+            .collect();
+        if below.is_empty() {
+            return Ok(all);
+        }
+        all.extend(below);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn subject(id: &str, parent: Option<&str>) -> Subject {
+        let (kind, name) = id.split_once('/').unwrap_or((id, id));
+        Subject {
+            id: id.to_owned(),
+            kind: kind.to_owned(),
+            name: name.to_owned(),
+            parent: parent.map(ToOwned::to_owned),
+            ordinal: 0,
+            born_ms: 0,
+            foreign: false,
+            cluster: String::new(),
+            namespace: String::new(),
+            workload: Some(name.to_owned()),
+            endpoints: Vec::new(),
+            folder: String::new(),
+            extra: "{}".to_owned(),
+        }
+    }
+
+    fn all() -> Vec<Subject> {
+        vec![
+            subject("peer/p0", Some("org/one")),
+            subject("org/one", Some("chain")),
+            subject("org/two", Some("chain")),
+            subject("user/two", Some("org/two")),
+            subject("chain", None),
+        ]
+    }
+
+    fn of(names: &[&str]) -> Result<Vec<String>, StopError> {
+        let said = Stopped::Some(names.iter().map(ToString::to_string).collect());
+        Ok(stopped(&said, &all())?.into_iter().collect())
+    }
+
+    #[test]
+    fn whoever_is_named_stops_with_all_below() {
+        assert_eq!(of(&["one"]).unwrap(), ["org/one", "peer/p0"]);
+        assert_eq!(of(&["p0"]).unwrap(), ["peer/p0"]);
+        assert_eq!(of(&["org/two"]).unwrap(), ["org/two", "user/two"]);
+        assert_eq!(stopped(&Stopped::All(true), &all()).unwrap().len(), 5);
+        assert!(stopped(&Stopped::All(false), &all()).unwrap().is_empty());
+    }
+
+    #[test]
+    fn a_name_that_means_nobody_or_several_is_refused() {
+        let text = |names: &[&str]| of(names).unwrap_err().to_string();
+        assert!(text(&["p1"]).contains("did you mean `p0`?"));
+        assert!(text(&["two"]).contains("`two` is ambiguous: it matches org/two or user/two"));
+    }
+
+    #[test]
+    fn a_node_that_is_called_as_its_chain_comes_before_it() {
+        let mut all = all();
+        all[4].name = "p0".to_owned();
+        assert_eq!(find("p0", &all), Ok("peer/p0"));
+        all[4].name = "net".to_owned();
+        assert_eq!(find("net", &all), Ok("chain"));
+    }
+}

@@ -1,0 +1,130 @@
+//! Escapes the user's text in the `command`, `args` and `env` of containers.
+//!
+//! Kubernetes replaces `$(NAME)` there by a variable, and `$$` by `$`. Plugins rely on that, so only words that come from the
+//! user's options are escaped. Patches are applied later, and stay raw Kubernetes.
+
+use std::collections::BTreeSet;
+
+use serde_json::Value;
+
+use super::resolve::{Resolved, ResolvedService};
+use chain_runtime::contract::Rendered;
+
+/// Characters at which a plugin may split a value, or which it may quote.
+const SEPARATORS: [char; 8] = [' ', '\t', '\r', '\n', ',', '"', '\'', '\\'];
+
+/// The words that the user gave to one plugin, and that Kubernetes would change.
+pub(super) struct UserWords<'a>(BTreeSet<&'a str>);
+
+impl<'a> UserWords<'a> {
+    /// Collects the words from the options of `service`, and from the values of the stack, which every plugin can read.
+    pub(super) fn of(resolved: &'a Resolved, service: &ResolvedService) -> Self {
+        let keys = [service.key(), resolved.stack.key()];
+        let services = resolved.all().chain(resolved.overrides.values());
+        let options = services
+            .filter(|other| keys.contains(&other.key()))
+            .flat_map(changed_options);
+        let nodes = match &resolved.spec.nodes {
+            Some(chain_model::spec::Nodes::List(nodes)) => nodes.as_slice(),
+            _ => &[],
+        };
+        let words = options
+            .chain(resolved.spec.kinds.values())
+            .chain(nodes.iter().flat_map(|node| node.options.values()))
+            .flat_map(strings)
+            .flat_map(|text| text.split(SEPARATORS))
+            .filter(|word| word.contains("$$") || word.contains("$("));
+        Self(words.collect())
+    }
+
+    /// Escapes these words in all containers that the plugin rendered.
+    pub(super) fn escape(&self, rendered: &mut Rendered) {
+        for fragment in &mut rendered.fragments {
+            // A body that is not JSON is reported when the objects are assembled.
+            if self.0.iter().any(|word| fragment.body.contains(word))
+                && let Ok(mut body) = serde_json::from_str::<Value>(&fragment.body)
+            {
+                self.escape_containers(&mut body);
+                fragment.body = body.to_string();
+            }
+        }
+    }
+
+    fn escape_containers(&self, value: &mut Value) {
+        for (key, child) in value.as_object_mut().into_iter().flatten() {
+            match (key.as_str(), child) {
+                ("containers" | "initContainers", Value::Array(containers)) => {
+                    for container in containers {
+                        self.escape_container(container);
+                    }
+                }
+                (_, child) => self.escape_containers(child),
+            }
+        }
+    }
+
+    fn escape_container(&self, container: &mut Value) {
+        for (key, list) in container.as_object_mut().into_iter().flatten() {
+            for entry in list.as_array_mut().into_iter().flatten() {
+                let expanded = match key.as_str() {
+                    "command" | "args" => Some(entry),
+                    "env" => entry.get_mut("value"),
+                    _ => None,
+                };
+                if let Some(Value::String(text)) = expanded {
+                    *text = self.escaped(text);
+                }
+            }
+        }
+    }
+
+    /// Doubles each `$` of `text` that is part of a user's word.
+    fn escaped(&self, text: &str) -> String {
+        let matches = self.0.iter().flat_map(|word| text.match_indices(word));
+        let ranges: Vec<_> = matches
+            .map(|(start, word)| start..start + word.len())
+            .collect();
+        let mut escaped = String::with_capacity(text.len());
+        for (index, letter) in text.char_indices() {
+            if letter == '$' && ranges.iter().any(|range| range.contains(&index)) {
+                escaped.push('$');
+            }
+            escaped.push(letter);
+        }
+        escaped
+    }
+}
+
+/// The options that differ from their defaults. A default is the plugin's own text.
+fn changed_options(service: &ResolvedService) -> impl Iterator<Item = &Value> {
+    let properties = service.plugin.descriptor.options.get("properties");
+    let options = service.options.public.iter();
+    options.filter_map(move |(name, value)| {
+        let default = properties.and_then(|all| all.get(name)?.get("default"));
+        (default != Some(value)).then_some(value)
+    })
+}
+
+/// All strings in a value, at any depth.
+pub(super) fn strings(value: &Value) -> Vec<&str> {
+    match value {
+        Value::String(text) => vec![text],
+        Value::Array(items) => items.iter().flat_map(strings).collect(),
+        Value::Object(fields) => fields.values().flat_map(strings).collect(),
+        _ => Vec::new(),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_reference_of_the_plugin_stays_beside_the_users_word() {
+        let words = UserWords(["a$$b", "$(X)"].into());
+        assert_eq!(
+            words.escaped("$(POD_NAME) --one=a$$b '$(X)' $HOME"),
+            "$(POD_NAME) --one=a$$$$b '$$(X)' $HOME"
+        );
+    }
+}

@@ -1,0 +1,77 @@
+//! Writes the table of built-in plugins that `src/builtin.rs` includes.
+
+use std::fmt::Write as _;
+use std::path::{Path, PathBuf};
+
+use sha2::{Digest, Sha256};
+
+use crate::descriptor;
+
+/// Writes `builtin.rs` into `out`, with every `<name>.wasm` of `folder` and its code: `<name>.zst` if that file exists,
+/// otherwise `<name>.cwasm`. Without any plugin, the binary works with `.wasm` files alone, and says so.
+///
+/// `is_watched`: whether somebody else writes the folder. What this build script wrote itself is always younger than its start,
+/// so cargo would run it again each time.
+pub fn write_table(folder: &Path, is_watched: bool, out: &Path) {
+    let watch = |path: &Path| {
+        if is_watched {
+            println!("cargo::rerun-if-changed={}", path.display());
+        }
+    };
+    watch(folder);
+    let mut names: Vec<PathBuf> = std::fs::read_dir(folder)
+        .map(|entries| {
+            entries
+                .filter_map(|entry| entry.ok().map(|entry| entry.path()))
+                .collect()
+        })
+        .unwrap_or_default();
+    names.retain(|path| {
+        path.extension()
+            .is_some_and(|extension| extension == "wasm")
+    });
+    names.sort();
+    if names.is_empty() {
+        println!(
+            "cargo::warning=no plugins in {}: run `make plugins` first",
+            folder.display()
+        );
+    }
+    let mut table = String::from(
+        "/// Aligned to the largest page that Linux has there, so that the code can be executed where it is stored. Elsewhere it is
+/// copied first, and linkers for macOS refuse such an alignment.
+#[cfg_attr(all(target_arch = \"aarch64\", target_os = \"linux\"), repr(C, align(65536)))]
+#[cfg_attr(not(all(target_arch = \"aarch64\", target_os = \"linux\")), repr(C, align(4096)))]
+#[allow(dead_code, reason = \"a build without plugins has none\")]
+struct Page<const N: usize>([u8; N]);
+
+/// Descriptor, digest and precompiled code of each built-in plugin.
+pub static BUILT_IN: &[(&str, &str, Code)] = &[\n",
+    );
+    for wasm in &names {
+        watch(wasm);
+        let bytes = std::fs::read(wasm).expect("the component is readable");
+        let descriptor = descriptor::read(&bytes).expect("the component has a descriptor");
+        let digest = Sha256::digest(&bytes)
+            .iter()
+            .fold(String::new(), |mut text, byte| {
+                let _ = write!(text, "{byte:02x}");
+                text
+            });
+        let code = wasm.with_extension("cwasm");
+        let code = code.canonicalize().expect("the component is precompiled");
+        watch(&code);
+        let compressed = code.with_extension("zst");
+        let value = if compressed.exists() {
+            let length = code.metadata().expect("the code is readable").len();
+            format!(
+                "Code::Compressed({{ static CODE: Compressed = Compressed::new(include_bytes!({compressed:?}), {length}); &CODE }})"
+            )
+        } else {
+            format!("Code::Ready(&Page(*include_bytes!({code:?})).0)")
+        };
+        let _ = writeln!(table, "    ({descriptor:?}, \"sha256:{digest}\", {value}),");
+    }
+    table.push_str("];\n");
+    std::fs::write(out.join("builtin.rs"), table).expect("OUT_DIR is writable");
+}

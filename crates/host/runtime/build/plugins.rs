@@ -1,0 +1,85 @@
+//! Compiles the built-in plugins as part of a build of the host: `chain-plugin` is built for this machine and run.
+
+use std::path::{Path, PathBuf};
+use std::process::Command;
+
+use crate::variable;
+
+/// What the components are made of.
+const SOURCES: [&str; 8] = [
+    "Cargo.lock",
+    "Cargo.toml",
+    "crates/cita-cloud",
+    "crates/fabric",
+    "crates/quorum",
+    "crates/sdk",
+    "plugins",
+    "wit",
+];
+
+/// Variables of the build around this one that would change the build of the plugins.
+const FOREIGN: [&str; 5] = [
+    "CARGO_BUILD_TARGET",
+    "CARGO_ENCODED_RUSTFLAGS",
+    "RUSTC_WORKSPACE_WRAPPER",
+    "RUSTC_WRAPPER",
+    "RUSTFLAGS",
+];
+
+/// Builds all plugins, precompiled for the target of this build, and returns their folder.
+///
+/// The tool is a debug build, whose dependencies are optimised: it is ready sooner, and makes the same components. It and the
+/// guests are kept for builds of other profiles and targets, in folders that no cargo around this one has locked.
+pub fn build(root: &Path, out: &Path) -> PathBuf {
+    for source in SOURCES {
+        println!("cargo::rerun-if-changed={}", root.join(source).display());
+    }
+    let (host, target) = (variable("HOST"), variable("TARGET"));
+    let (shared, folder) = (target_folder(out), out.join("builtins"));
+    let mut cargo = Command::new(variable("CARGO"));
+    cargo
+        .current_dir(root)
+        .args(["run", "--locked", "--package", "chain-plugin-toolchain"])
+        .args(["--bin", "chain-plugin", "--target-dir"])
+        .arg(shared.join("toolchain"));
+    if host != target {
+        cargo.args(["--features", "all-targets"]);
+    }
+    cargo.args(["--", "--release", "--target", &target]);
+    cargo.arg(&folder).args(manifests(root));
+    // The guests go to the folder `guests` in there.
+    cargo.env("CARGO_TARGET_DIR", &shared);
+    for name in FOREIGN {
+        cargo.env_remove(name);
+    }
+    let status = cargo.status().expect("cargo starts");
+    assert!(
+        status.success(),
+        "the built-in plugins could not be built: see above\n\
+         hint: they are compiled for wasm32-unknown-unknown: `rustup target add wasm32-unknown-unknown`"
+    );
+    folder
+}
+
+/// The target folder that `out`, the folder of this build script, is in.
+fn target_folder(out: &Path) -> PathBuf {
+    let is_target = |folder: &&Path| folder.join("CACHEDIR.TAG").exists();
+    out.ancestors().find(is_target).unwrap_or(out).to_path_buf()
+}
+
+/// The manifests of the crates that can become a component.
+fn manifests(root: &Path) -> Vec<PathBuf> {
+    let entries = |folder: PathBuf| {
+        let entries = std::fs::read_dir(folder).into_iter().flatten();
+        entries.filter_map(|entry| entry.ok().map(|entry| entry.path()))
+    };
+    let mut found: Vec<PathBuf> = entries(root.join("plugins"))
+        .flat_map(entries)
+        .map(|plugin| plugin.join("Cargo.toml"))
+        .filter(|manifest| {
+            std::fs::read_to_string(manifest).is_ok_and(|text| text.contains("\"cdylib\""))
+        })
+        .collect();
+    found.sort();
+    found
+}

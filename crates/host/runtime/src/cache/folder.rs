@@ -1,0 +1,250 @@
+//! The folder of compiled components: where it is, and how files come and go.
+//!
+//! The files are native code, so the folder is one of this user alone. A file ends with a checksum: it is written whole, but a
+//! disk may still lose a part of it. Their times say when they were last used.
+
+use std::ffi::OsString;
+use std::io::{self, Read as _};
+use std::path::{Path, PathBuf};
+use std::time::{Duration, SystemTime};
+
+use cap_std::fs::{Dir, Metadata};
+
+use chain_process::own_folder::{self, check_writers, open, open_or_create, replace};
+
+/// A file that was not used for so long is removed.
+const UNUSED: Duration = Duration::from_hours(90 * 24);
+/// A temporary file that is older was left by a process that was killed. The time of a file in use is renewed once in so long.
+const DAY: Duration = Duration::from_hours(24);
+
+/// The folder that the environment of the process means. `None` if the user wants no cache, or has no folder of his own.
+pub fn of_user(variable: impl Fn(&str) -> Option<OsString>) -> Option<PathBuf> {
+    if let Some(chosen) = variable("KUBECTL_CHAIN_CACHE") {
+        return (!chosen.is_empty()).then(|| in_cache(Path::new(&chosen)));
+    }
+    own_folder::of_user(variable, "XDG_CACHE_HOME", ".cache").map(|folder| in_cache(&folder))
+}
+
+/// The folder of compiled components in a cache folder.
+pub fn in_cache(folder: &Path) -> PathBuf {
+    folder.join("plugins")
+}
+
+/// The code in a file, if it is whole and nobody else could have written it.
+pub fn read(path: &Path, name: &str) -> Option<Vec<u8>> {
+    let file = open(path).ok()?.open(name).ok()?;
+    let meta = file.metadata().ok()?;
+    check_writers(&meta).ok()?;
+    let mut file = file.into_std();
+    let mut bytes = Vec::new();
+    file.read_to_end(&mut bytes).ok()?;
+    let (code, sum) = bytes.split_last_chunk::<4>()?;
+    if checksum(code) != *sum {
+        return None;
+    }
+    let length = code.len();
+    bytes.truncate(length);
+    if age(&meta) > DAY {
+        // This fails where nothing can be written, but there nothing is removed either.
+        let _ = file.set_modified(SystemTime::now());
+    }
+    Some(bytes)
+}
+
+/// Writes a file whole or not at all, and removes those that nobody used for long. The folder is made if it is missing.
+pub fn write(path: &Path, name: &str, code: &[u8]) -> io::Result<()> {
+    let folder = open_or_create(path)?;
+    remove_unused(&folder);
+    replace(&folder, name, &[code, &checksum(code)])
+}
+
+fn checksum(code: &[u8]) -> [u8; 4] {
+    let mut crc = flate2::Crc::new();
+    crc.update(code);
+    crc.sum().to_le_bytes()
+}
+
+/// Removes files that were not used for long. Whatever fails is tried again when the next file is written.
+fn remove_unused(folder: &Dir) {
+    let Ok(entries) = folder.entries() else {
+        return;
+    };
+    for entry in entries.map_while(Result::ok) {
+        let name = entry.file_name();
+        let Some(longest) = name.to_str().and_then(longest_unused) else {
+            continue;
+        };
+        if entry.metadata().is_ok_and(|meta| age(&meta) > longest) {
+            let _ = folder.remove_file(&name);
+        }
+    }
+}
+
+/// How long a file of that name may lie unused; `None` if this program, in any version, has not made it.
+fn longest_unused(name: &str) -> Option<Duration> {
+    let (stem, kind) = name.rsplit_once('.')?;
+    let (digest, _) = stem.split_once('-')?;
+    let is_ours = digest.len() == 64 && digest.bytes().all(|it| it.is_ascii_hexdigit());
+    match kind {
+        "cwasm" if is_ours => Some(UNUSED),
+        "tmp" if is_ours => Some(DAY),
+        _ => None,
+    }
+}
+
+/// How long ago a file was written or used; nothing if its time is not known or in the future.
+fn age(meta: &Metadata) -> Duration {
+    meta.modified().map_or(Duration::ZERO, |at| {
+        at.into_std().elapsed().unwrap_or_default()
+    })
+}
+
+#[cfg(test)]
+#[allow(clippy::unwrap_used)]
+mod tests {
+    use super::*;
+    use chain_process::own_folder::create;
+
+    fn name(digit: &str, end: &str) -> String {
+        format!("{}-x86_64-unknown-linux-gnu-{end}", digit.repeat(64))
+    }
+
+    fn names(folder: &Path) -> Vec<String> {
+        let mut names: Vec<String> = std::fs::read_dir(folder)
+            .unwrap()
+            .map(|entry| entry.unwrap().file_name().into_string().unwrap())
+            .collect();
+        names.sort();
+        names
+    }
+
+    #[test]
+    fn the_environment_names_the_folder_or_none() {
+        let home = tempfile::tempdir().unwrap();
+        let home = home.path().to_str().unwrap();
+        let found = |variables: &[(&str, &str)]| {
+            let folder = of_user(|name| {
+                let set = variables.iter().find(|set| set.0 == name);
+                set.map(|set| OsString::from(set.1))
+            });
+            folder.map(|path| path.to_str().unwrap().to_owned())
+        };
+        let in_home = Some(format!("{home}/.cache/kubectl-chain/plugins"));
+        assert_eq!(found(&[("HOME", home)]), in_home);
+        // The specification of these variables wants a relative path to be ignored.
+        assert_eq!(found(&[("HOME", home), ("XDG_CACHE_HOME", "a")]), in_home);
+        assert_eq!(
+            found(&[("HOME", home), ("XDG_CACHE_HOME", "/c")]).as_deref(),
+            Some("/c/kubectl-chain/plugins")
+        );
+        assert_eq!(
+            found(&[("HOME", home), ("KUBECTL_CHAIN_CACHE", "own")]).as_deref(),
+            Some("own/plugins")
+        );
+        let none: [&[(&str, &str)]; 4] = [
+            &[],
+            &[("HOME", "/")],
+            &[("HOME", "/no/such/home")],
+            &[("HOME", home), ("KUBECTL_CHAIN_CACHE", "")],
+        ];
+        for variables in none {
+            assert_eq!(found(variables), None, "{variables:?}");
+        }
+    }
+
+    #[test]
+    fn only_a_whole_file_is_read() {
+        let base = tempfile::tempdir().unwrap();
+        let folder = base.path().join("new/plugins");
+        let name = name("a", "1.cwasm");
+        assert_eq!(read(&folder, &name), None);
+        write(&folder, &name, b"native code").unwrap();
+        assert_eq!(read(&folder, &name).unwrap(), b"native code");
+        assert_eq!(names(&folder), [name.as_str()]);
+
+        let whole = std::fs::read(folder.join(&name)).unwrap();
+        let mut hole = whole.clone();
+        hole[2..8].fill(0);
+        let half = whole[..whole.len() / 2].to_vec();
+        for damaged in [hole, half, b"garbage".to_vec(), Vec::new()] {
+            std::fs::write(folder.join(&name), &damaged).unwrap();
+            assert_eq!(read(&folder, &name), None, "{damaged:?}");
+        }
+        write(&folder, &name, b"native code").unwrap();
+        assert_eq!(read(&folder, &name).unwrap(), b"native code");
+    }
+
+    #[cfg(unix)]
+    #[test]
+    fn what_others_can_write_to_is_not_used() {
+        use std::os::unix::fs::PermissionsExt as _;
+        let base = tempfile::tempdir().unwrap();
+        let folder = base.path().join("plugins");
+        let name = name("a", "1.cwasm");
+        write(&folder, &name, b"native code").unwrap();
+        let set = |path: &Path, mode| {
+            std::fs::set_permissions(path, std::fs::Permissions::from_mode(mode)).unwrap();
+        };
+        set(&folder.join(&name), 0o664);
+        assert_eq!(read(&folder, &name), None);
+        set(&folder.join(&name), 0o644);
+        assert!(read(&folder, &name).is_some());
+        set(&folder, 0o777);
+        assert_eq!(read(&folder, &name), None);
+        let fault = write(&folder, &name, b"native code").unwrap_err();
+        assert!(
+            fault.to_string().contains("writable by other users"),
+            "{fault}"
+        );
+    }
+
+    #[test]
+    fn a_file_that_cannot_be_placed_leaves_nothing() {
+        let base = tempfile::tempdir().unwrap();
+        let name = name("a", "1.cwasm");
+        create(&base.path().join("plugins").join(&name)).unwrap();
+        let folder = base.path().join("plugins");
+        assert!(write(&folder, &name, b"native code").is_err());
+        assert_eq!(names(&folder), [name.as_str()]);
+
+        std::fs::write(base.path().join("file"), "").unwrap();
+        assert!(write(&base.path().join("file"), &name, b"native code").is_err());
+    }
+
+    #[test]
+    fn files_that_nobody_uses_go_when_a_new_one_comes() {
+        let base = tempfile::tempdir().unwrap();
+        let folder = base.path().join("plugins");
+        create(&folder).unwrap();
+        let put = |name: &str, days: u64| {
+            let file = std::fs::File::create(folder.join(name)).unwrap();
+            let age = Duration::from_hours(24 * days + 1);
+            file.set_modified(SystemTime::now() - age).unwrap();
+        };
+        put(&name("a", "old.cwasm"), 90);
+        put(&name("b", "killed.17.tmp"), 1);
+        put(&name("c", "recent.cwasm"), 80);
+        put(&name("d", "at-work.17.tmp"), 0);
+        put("notes.cwasm", 900);
+        put(&name("e", "notes.txt"), 900);
+
+        // Whoever uses a file shows it by the file's time.
+        let used = name("f", "used.cwasm");
+        write(&folder, &used, b"native code").unwrap();
+        let time = |days: u64| SystemTime::now() - Duration::from_hours(24 * days);
+        let file = std::fs::File::open(folder.join(&used)).unwrap();
+        file.set_modified(time(100)).unwrap();
+        assert!(read(&folder, &used).is_some());
+        assert!(file.metadata().unwrap().modified().unwrap() > time(1));
+
+        let mut left = vec![
+            name("c", "recent.cwasm"),
+            name("d", "at-work.17.tmp"),
+            name("e", "notes.txt"),
+            used,
+            "notes.cwasm".to_owned(),
+        ];
+        left.sort();
+        assert_eq!(names(&folder), left);
+    }
+}

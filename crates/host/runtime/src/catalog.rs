@@ -1,0 +1,254 @@
+//! The catalog of known plugins: those in this binary, those that the user installed, and `.wasm` files that he names.
+//!
+//! A name has one default build: a file takes precedence over an installed plugin, and both over a built-in plugin. An existing
+//! chain uses the builds that it records instead, see [`Catalog::select_recorded`]. When a stack name or an alias is ambiguous,
+//! built-in plugins and their replacements come first, so installing a plugin never changes what a command means.
+
+mod selection;
+
+use std::collections::BTreeMap;
+use std::path::Path;
+use std::sync::{Arc, OnceLock};
+
+use chain_plugin_sdk::descriptor::Descriptor;
+
+use super::builtin::BUILT_IN;
+use super::component::{Plugin, SharedPlugin};
+use super::error::PluginError;
+use super::installed::{InstalledError, InstalledPlugins, KeptBuilds};
+
+/// Plugins by name.
+#[derive(Debug, Clone, Default)]
+pub struct Catalog {
+    plugins: BTreeMap<String, SharedPlugin>,
+    /// Installed plugins that cannot be used by this host, and why.
+    unusable: BTreeMap<String, String>,
+    /// For each name whose build was selected for a chain: the default build, if there is one.
+    displaced: BTreeMap<String, Option<SharedPlugin>>,
+    /// The folder of kept builds, and those builds once they were read.
+    kept: Option<(KeptBuilds, Arc<OnceLock<Vec<SharedPlugin>>>)>,
+}
+
+impl Catalog {
+    /// The plugins that this binary carries.
+    pub fn built_in() -> Result<Self, PluginError> {
+        let mut catalog = Self::default();
+        let read = chain_process::parallel::map(BUILT_IN, 24, |(descriptor, digest, code)| {
+            Plugin::built_in(descriptor, digest, *code)
+        });
+        for plugin in read {
+            catalog.add(plugin?);
+        }
+        Ok(catalog)
+    }
+
+    /// Adds all plugins of a folder.
+    ///
+    /// # Errors
+    /// The folder or its index cannot be used. No plugin was added then.
+    pub fn add_installed(&mut self, installed: &InstalledPlugins) -> Result<(), InstalledError> {
+        self.kept = Some((installed.kept(), Arc::default()));
+        for plugin in installed.all()? {
+            let (name, path) = (plugin.name().to_owned(), installed.component(&plugin));
+            match Plugin::installed(plugin, path) {
+                Ok(mut plugin) => {
+                    let built_in = self.plugins.get(&name).cloned();
+                    if built_in
+                        .as_ref()
+                        .is_none_or(|it| it.digest != plugin.digest)
+                    {
+                        plugin.replaces = built_in;
+                        self.add(plugin);
+                    }
+                }
+                // Whoever asks for it is told.
+                Err(fault) => {
+                    self.unusable.insert(name, fault.to_string());
+                }
+            }
+        }
+        Ok(())
+    }
+
+    /// Adds a plugin; it replaces one with the same name.
+    pub fn add(&mut self, plugin: Plugin) -> SharedPlugin {
+        let shared = Arc::new(plugin);
+        self.displaced.remove(shared.name());
+        self.plugins
+            .insert(shared.name().to_owned(), Arc::clone(&shared));
+        shared
+    }
+
+    /// Adds a `.wasm` file. It takes precedence over a built-in or installed plugin with the same name.
+    ///
+    /// # Errors
+    /// The file is not a plugin, or another file in this command has the same plugin name.
+    pub fn add_file(&mut self, path: &Path) -> Result<SharedPlugin, PluginError> {
+        let mut plugin = Plugin::from_file(path)?;
+        if let Some(old) = self.plugins.get(plugin.name()) {
+            if old.digest == plugin.digest {
+                return Ok(Arc::clone(old));
+            }
+            if old.is_from_file() && old.origin != plugin.origin {
+                return Err(PluginError::Foreign {
+                    plugin: path.display().to_string(),
+                    cause: format!(
+                        "the name `{}` is already used by {}; rename one of the plugins",
+                        plugin.name(),
+                        old.origin
+                    ),
+                });
+            }
+        }
+        plugin.replaces = self.built_in_named(plugin.name());
+        Ok(self.add(plugin))
+    }
+
+    /// The built-in plugin with this name, even if another plugin takes precedence over it.
+    pub fn built_in_named(&self, name: &str) -> Option<SharedPlugin> {
+        let plugin = self.plugins.get(name)?;
+        let plugin = plugin.replaces.as_ref().unwrap_or(plugin);
+        plugin.is_built_in().then(|| Arc::clone(plugin))
+    }
+
+    /// A plugin by name or alias, or by the path of a `.wasm` file (which is added).
+    pub fn find(&mut self, name: &str) -> Result<SharedPlugin, PluginError> {
+        if is_file_name(name) {
+            return self.add_file(Path::new(name));
+        }
+        self.known(name)
+    }
+
+    /// A plugin by name or alias.
+    pub fn known(&self, name: &str) -> Result<SharedPlugin, PluginError> {
+        let alias =
+            |plugin: &&SharedPlugin| plugin.descriptor.aliases.iter().any(|alias| alias == name);
+        self.plugins
+            .get(name)
+            .or_else(|| self.built_in_first().find(alias))
+            .cloned()
+            .ok_or_else(|| match self.unusable.get(name) {
+                Some(why) => PluginError::Unusable(why.clone()),
+                None => PluginError::Unknown {
+                    name: name.to_owned(),
+                    suggestion: nearest(name, self.plugins.keys().map(String::as_str)),
+                },
+            })
+    }
+
+    /// The stack with this name. A plugin that was given by path or selected for a chain comes first.
+    pub fn stack(&self, name: &str) -> Result<SharedPlugin, PluginError> {
+        let is_chosen =
+            |it: &&SharedPlugin| it.is_from_file() || self.displaced.contains_key(it.name());
+        self.stacks()
+            .filter(is_chosen)
+            .chain(self.stacks())
+            .find(|plugin| plugin.descriptor.stack == name || plugin.name() == name)
+            .cloned()
+            .ok_or_else(|| {
+                let known = || self.stacks().map(|plugin| plugin.descriptor.stack.as_str());
+                PluginError::UnknownStack {
+                    name: name.to_owned(),
+                    suggestion: nearest(name, known()),
+                    known: known().map(ToOwned::to_owned).collect(),
+                }
+            })
+    }
+
+    /// All of them, by name.
+    pub fn all(&self) -> impl Iterator<Item = &SharedPlugin> {
+        self.plugins.values()
+    }
+
+    /// All of them, those that are built in and those in their places first.
+    pub fn built_in_first(&self) -> impl Iterator<Item = &SharedPlugin> {
+        let is_built_in = |it: &&SharedPlugin| it.is_built_in() || it.replaces.is_some();
+        let built_in = self.all().filter(is_built_in);
+        built_in.chain(self.all().filter(move |it| !is_built_in(it)))
+    }
+
+    /// The stacks among them. The first is the default.
+    pub fn stacks(&self) -> impl Iterator<Item = &SharedPlugin> {
+        self.built_in_first()
+            .filter(|plugin| plugin.descriptor.role.is_empty())
+    }
+
+    /// Whether a plugin belongs to `stack`, or fills a role of it because the stack extends that of the plugin.
+    pub fn is_of_stack(&self, plugin: &Descriptor, stack: &str) -> bool {
+        let mut stacks = self.stacks().map(|it| &it.descriptor);
+        plugin.stack == stack || stacks.any(|it| it.stack == stack && is_made_for(plugin, it))
+    }
+
+    /// Those that fill `role` of `stack`.
+    pub fn of_role<'a>(
+        &'a self,
+        stack: &'a str,
+        role: &'a str,
+    ) -> impl Iterator<Item = &'a SharedPlugin> {
+        self.plugins.values().filter(move |plugin| {
+            plugin.descriptor.role == role && self.is_of_stack(&plugin.descriptor, stack)
+        })
+    }
+}
+
+/// Whether a plugin is made for a stack: for this one, or for one that it extends.
+pub fn is_made_for(plugin: &Descriptor, stack: &Descriptor) -> bool {
+    let is_extended = !plugin.role.is_empty() && stack.extends.contains_key(&plugin.stack);
+    plugin.stack == stack.stack || is_extended
+}
+
+/// Whether a plugin that is made for a stack goes with one of its releases.
+pub fn fits_release(plugin: &Descriptor, stack: &Descriptor, release: &str) -> bool {
+    let mut series = plugin.series.iter();
+    match stack.extends.get(&plugin.stack) {
+        Some(taken) if plugin.stack != stack.stack => series.any(|it| taken.contains(it)),
+        _ => series.any(|it| it == release),
+    }
+}
+
+/// Whether what the user named is a file, not a plugin by its name.
+pub fn is_file_name(name: &str) -> bool {
+    Path::new(name)
+        .extension()
+        .is_some_and(|it| it.eq_ignore_ascii_case("wasm"))
+}
+
+/// The name in `known` that is most like `name`, if it is near enough to be what a typing error was meant to be.
+pub fn nearest<'a>(name: &str, known: impl Iterator<Item = &'a str>) -> Option<String> {
+    known
+        .map(|candidate| (strsim::damerau_levenshtein(name, candidate), candidate))
+        .filter(|(distance, candidate)| *distance <= 1 + candidate.len() / 4)
+        .min()
+        .map(|(_, candidate)| candidate.to_owned())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn descriptor(json: &str) -> Descriptor {
+        serde_json::from_str(json).unwrap()
+    }
+
+    #[test]
+    fn a_stack_that_extends_another_takes_its_plugins_of_some_series() {
+        let base = descriptor(r#"{"name": "brook", "stack": "brook"}"#);
+        let wider =
+            descriptor(r#"{"name": "river", "stack": "river", "extends": {"brook": ["v2"]}}"#);
+        let bed = |series: &str| {
+            let text = r#"{"name": "bed", "stack": "brook", "role": "bed", "series": ["SERIES"]}"#;
+            descriptor(&text.replace("SERIES", series))
+        };
+        assert!(is_made_for(&bed("v2"), &wider) && is_made_for(&bed("v2"), &base));
+        assert!(!is_made_for(&base, &wider), "a stack fills no role");
+        assert!(fits_release(&bed("v2"), &wider, "v7"));
+        assert!(!fits_release(&bed("v1"), &wider, "v7"));
+        assert!(
+            !fits_release(&bed("v7"), &wider, "v7"),
+            "the name of another stack's release"
+        );
+        assert!(fits_release(&bed("v1"), &base, "v1") && !fits_release(&bed("v1"), &base, "v2"));
+        let own = descriptor(r#"{"stack": "river", "role": "bed", "series": ["v7"]}"#);
+        assert!(fits_release(&own, &wider, "v7") && !is_made_for(&own, &base));
+    }
+}

@@ -1,0 +1,113 @@
+//! Selects the builds that one chain uses, when the catalog has several builds of a plugin.
+//!
+//! A selection replaces the default build of a name until it is reset. It never replaces a plugin that was given by path.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+use super::Catalog;
+use crate::component::{Plugin, SharedPlugin};
+use crate::recorded::{builds_of, was_built_in};
+use chain_model::spec::OutsidePlugin;
+use chain_model::state::Revision;
+
+impl Catalog {
+    /// Selects the builds that a revision records, instead of any earlier selection. Plugins in `accepted` keep their default build.
+    pub fn select_recorded(&mut self, revision: &Revision, accepted: &BTreeSet<String>) {
+        for name in self.displaced.keys().cloned().collect::<Vec<_>>() {
+            self.deselect(&name);
+        }
+        for pin in revision.lock.values() {
+            let name = &pin.plugin;
+            let built_in = self.plugins.get(name).and_then(|it| it.replaces.clone());
+            if let Some(built_in) = built_in
+                && was_built_in(revision, name)
+                && !accepted.contains(name)
+            {
+                self.select(built_in);
+            }
+        }
+        self.select_pinned(&builds_of(revision), accepted);
+    }
+
+    /// Selects the pinned builds that are available. Plugins in `accepted` get their default build, if they have one.
+    pub fn select_pinned(&mut self, pins: &[OutsidePlugin], accepted: &BTreeSet<String>) {
+        for pin in pins {
+            if accepted.contains(&pin.name) && self.default_build(&pin.name).is_some() {
+                self.deselect(&pin.name);
+            } else if let Some(build) = self.build(pin) {
+                self.select(build);
+            }
+        }
+    }
+
+    /// The build that a new chain gets for this name.
+    pub fn default_build(&self, name: &str) -> Option<&SharedPlugin> {
+        let displaced = self.displaced.get(name);
+        displaced.map_or_else(|| self.plugins.get(name), Option::as_ref)
+    }
+
+    /// The build with the name and digest of `pin`, if it is on this computer.
+    pub fn build(&self, pin: &OutsidePlugin) -> Option<SharedPlugin> {
+        let digest = pin.digest.as_ref()?;
+        let is_pinned = |it: &&SharedPlugin| it.name() == pin.name && it.digest == *digest;
+        let default = self.default_build(&pin.name);
+        let built_in = default.and_then(|it| it.replaces.as_ref());
+        let known = default.into_iter().chain(built_in).find(is_pinned);
+        let found = known.or_else(|| self.kept_builds().iter().find(is_pinned));
+        found.cloned()
+    }
+
+    /// Whether a chain may use another build than the default build of some plugin.
+    pub fn has_other_builds(&self) -> bool {
+        self.all().any(|it| it.replaces.is_some()) || !self.kept_builds().is_empty()
+    }
+
+    /// A copy that also lists every kept build, to parse the flags of those builds before the chain is known.
+    #[must_use]
+    pub fn with_kept_builds(&self) -> Self {
+        let mut catalog = self.clone();
+        for build in self.kept_builds() {
+            let key = format!("{}@{}", build.name(), build.digest);
+            catalog.plugins.insert(key, Arc::clone(build));
+        }
+        catalog
+    }
+
+    /// Reads the kept builds on first use. An unusable build counts as missing, so the error for a chain says how to install it.
+    pub fn kept_builds(&self) -> &[SharedPlugin] {
+        let Some((folder, builds)) = &self.kept else {
+            return &[];
+        };
+        builds.get_or_init(|| {
+            let entries = folder.all().unwrap_or_default().into_iter();
+            let plugins = entries.filter_map(|entry| {
+                let path = folder.component(&entry.digest);
+                let origin = path.display().to_string();
+                let mut plugin = Plugin::installed(entry, path).ok()?;
+                // Hints need the path, because the name alone means the default build.
+                plugin.origin = origin;
+                plugin.replaces = self.built_in_named(plugin.name());
+                Some(Arc::new(plugin))
+            });
+            plugins.collect()
+        })
+    }
+
+    fn select(&mut self, build: SharedPlugin) {
+        let name = build.name().to_owned();
+        if self.plugins.get(&name).is_some_and(|it| it.is_from_file()) {
+            return;
+        }
+        let default = self.plugins.insert(name.clone(), build);
+        self.displaced.entry(name).or_insert(default);
+    }
+
+    fn deselect(&mut self, name: &str) {
+        match self.displaced.remove(name) {
+            Some(Some(default)) => self.plugins.insert(name.to_owned(), default),
+            Some(None) => self.plugins.remove(name),
+            None => None,
+        };
+    }
+}

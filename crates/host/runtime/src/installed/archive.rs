@@ -1,0 +1,170 @@
+//! Several plugins in one file, for sites without a network: a tar archive, compressed by gzip, with the component of each.
+//!
+//! Names in an archive only tell what an entry is: no file gets one.
+
+use std::collections::BTreeMap;
+use std::io::{self, Read, Write};
+
+use flate2::Compression;
+use flate2::read::GzDecoder;
+use flate2::write::GzEncoder;
+use serde::{Deserialize, Serialize};
+
+use super::InstalledPlugin;
+use crate::component::digest_of;
+use crate::is_file_name;
+use crate::limits::MAX_FILE_BYTES;
+
+/// The entry that says where the plugins came from.
+const ORIGINS: &str = "origins.json";
+/// Most bytes of an archive, unpacked.
+const MAX_BYTES: u64 = 1 << 30;
+
+/// Where a plugin came from, see [`InstalledPlugin`].
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct PluginOrigin {
+    /// What was named to install it.
+    pub source: String,
+    /// Where anybody can get this very build.
+    pub address: String,
+}
+
+/// Writes an archive of plugins, each with its component.
+///
+/// # Errors
+/// The file cannot be written.
+pub fn write(to: impl Write, plugins: &[(InstalledPlugin, Vec<u8>)]) -> io::Result<()> {
+    let mut to = tar::Builder::new(GzEncoder::new(to, Compression::default()));
+    let origins: BTreeMap<&str, PluginOrigin> = plugins
+        .iter()
+        .map(|(plugin, _)| {
+            let origin = PluginOrigin {
+                source: plugin.source.clone(),
+                address: plugin.address.clone(),
+            };
+            (plugin.digest.as_str(), origin)
+        })
+        .collect();
+    append(&mut to, ORIGINS, &serde_json::to_vec_pretty(&origins)?)?;
+    for (plugin, component) in plugins {
+        append(&mut to, &format!("{}.wasm", plugin.name()), component)?;
+    }
+    to.into_inner()?.finish()?.flush()
+}
+
+fn append(archive: &mut tar::Builder<impl Write>, name: &str, content: &[u8]) -> io::Result<()> {
+    let mut header = tar::Header::new_ustar();
+    header.set_entry_type(tar::EntryType::Regular);
+    header.set_size(content.len() as u64);
+    header.set_mode(0o644);
+    header.set_uid(0);
+    header.set_gid(0);
+    archive.append_data(&mut header, name, content)
+}
+
+/// Reads the components of an archive, and where each came from.
+///
+/// # Errors
+/// It is no such archive, is cut, or is larger than plugins are.
+pub fn read(from: impl Read) -> io::Result<Vec<(Vec<u8>, PluginOrigin)>> {
+    let mut archive = tar::Archive::new(GzDecoder::new(from).take(MAX_BYTES));
+    let mut origins: BTreeMap<String, PluginOrigin> = BTreeMap::new();
+    let mut components = Vec::new();
+    // In raw mode, the size limit also applies to long names and pax headers.
+    for entry in archive.entries()?.raw(true) {
+        let (name, bytes) = read_entry(entry?)?;
+        if name == ORIGINS {
+            origins = serde_json::from_slice(&bytes)?;
+        } else if is_file_name(&name) {
+            components.push(bytes);
+        }
+    }
+    // The gzip checksum is at the end. A complete archive has an empty block left before it.
+    if io::copy(&mut archive.into_inner(), &mut io::sink())? == 0 {
+        return Err(io::ErrorKind::UnexpectedEof.into());
+    }
+    let with_origin = |component: Vec<u8>| {
+        let origin = origins.remove(&digest_of(&component)).unwrap_or_default();
+        (component, origin)
+    };
+    Ok(components.into_iter().map(with_origin).collect())
+}
+
+/// Returns the last component of an entry's path ("" unless it is a regular file), and its content.
+fn read_entry(mut entry: tar::Entry<'_, impl Read>) -> io::Result<(String, Vec<u8>)> {
+    let size = entry.size();
+    if size > MAX_FILE_BYTES {
+        return Err(io::Error::other(format!(
+            "an archive entry is larger than {} MiB",
+            MAX_FILE_BYTES >> 20
+        )));
+    }
+    let mut bytes = Vec::new();
+    if entry.read_to_end(&mut bytes)? as u64 != size {
+        return Err(io::ErrorKind::UnexpectedEof.into());
+    }
+    let path = String::from_utf8_lossy(&entry.path_bytes()).into_owned();
+    let is_file = entry.header().entry_type().is_file();
+    let name = path.rsplit('/').next().filter(|_| is_file);
+    Ok((name.unwrap_or_default().to_owned(), bytes))
+}
+
+#[cfg(test)]
+#[allow(clippy::unwrap_used)]
+mod tests {
+    use chain_plugin_sdk::descriptor::Descriptor;
+
+    use super::*;
+
+    fn packed(name: &str, component: &[u8]) -> (InstalledPlugin, Vec<u8>) {
+        let plugin = InstalledPlugin {
+            digest: digest_of(component),
+            contract: [1, 0, 0],
+            source: format!("acme/{name}"),
+            address: String::new(),
+            signed_by: String::new(),
+            descriptor: Descriptor {
+                name: name.to_owned(),
+                ..Descriptor::default()
+            },
+        };
+        (plugin, component.to_vec())
+    }
+
+    #[test]
+    fn what_is_written_is_read_by_tar_and_by_us() {
+        let large = vec![7; 3 * 512];
+        let plugins = [packed("stone", b"stone"), packed("gravel", &large)];
+        let mut bytes = Vec::new();
+        write(&mut bytes, &plugins).unwrap();
+        let read = read(bytes.as_slice()).unwrap();
+        let found: Vec<&str> = read.iter().map(|(_, it)| it.source.as_str()).collect();
+        assert_eq!(found, ["acme/stone", "acme/gravel"]);
+        assert!(read[0].0 == b"stone" && read[1].0 == large);
+
+        let folder = tempfile::tempdir().unwrap();
+        let path = folder.path().join("plugins.tgz");
+        std::fs::write(&path, &bytes).unwrap();
+        let tar = std::process::Command::new("tar")
+            .arg("-tzf")
+            .arg(&path)
+            .output();
+        // Not every machine has tar.
+        if let Ok(listed) = tar {
+            let names = String::from_utf8_lossy(&listed.stdout).into_owned();
+            assert_eq!(names, "origins.json\nstone.wasm\ngravel.wasm\n");
+        }
+    }
+
+    #[test]
+    fn what_is_cut_or_something_else_is_refused() {
+        let mut bytes = Vec::new();
+        write(&mut bytes, &[packed("stone", &[1; 900])]).unwrap();
+        for cut in [0, 5, bytes.len() / 2, bytes.len() - 9] {
+            let (begins, _) = bytes.split_at(cut);
+            assert!(read(begins).is_err(), "{cut}");
+        }
+        assert!(read(b"apiVersion: v1\n".as_slice()).is_err());
+    }
+}

@@ -1,0 +1,135 @@
+//! The index of installed plugins: one file with the descriptors of all, which each command reads.
+
+use std::collections::BTreeMap;
+use std::io;
+use std::path::Path;
+use std::time::SystemTime;
+
+use cap_std::fs::Dir;
+use serde::{Deserialize, Serialize};
+
+use super::{InstalledPlugin, file_name};
+use crate::component::Plugin;
+use chain_process::own_folder::{self, replace};
+
+/// Its name in the folder of installed plugins.
+pub(super) const NAME: &str = "index.json";
+/// The format that this version writes.
+const FORMAT: u32 = 1;
+
+#[derive(Serialize)]
+struct Written<'a> {
+    format: u32,
+    plugins: &'a [InstalledPlugin],
+}
+
+#[derive(Deserialize)]
+struct Index {
+    format: u32,
+    plugins: Vec<InstalledPlugin>,
+}
+
+/// What is the same in all formats.
+#[derive(Deserialize)]
+struct Format {
+    format: u32,
+}
+
+/// Why there is no index.
+pub(super) enum Fault {
+    /// The folder cannot be read, or somebody else can write to the index.
+    Folder(io::Error),
+    /// What is there is no index.
+    Damaged(String),
+    /// A later version has written it.
+    Later,
+}
+
+/// Reads the index. Where there is none, nothing is installed.
+pub(super) fn read(folder: &Dir) -> Result<Vec<InstalledPlugin>, Fault> {
+    let bytes = match own_folder::read(folder, NAME) {
+        Ok(bytes) => bytes,
+        Err(fault) if fault.kind() == io::ErrorKind::NotFound => {
+            let components = components(folder).map_err(Fault::Folder)?;
+            return if components.is_empty() {
+                Ok(Vec::new())
+            } else {
+                Err(Fault::Damaged("the file is missing".to_owned()))
+            };
+        }
+        Err(fault) => return Err(Fault::Folder(fault)),
+    };
+    let is_later = |format: u32| format > FORMAT;
+    match serde_json::from_slice::<Index>(&bytes) {
+        Ok(index) if is_later(index.format) => Err(Fault::Later),
+        Ok(index) => Ok(index.plugins),
+        Err(fault) => {
+            let format = serde_json::from_slice::<Format>(&bytes);
+            Err(if format.is_ok_and(|it| is_later(it.format)) {
+                Fault::Later
+            } else {
+                Fault::Damaged(fault.to_string())
+            })
+        }
+    }
+}
+
+/// Writes the index.
+pub(super) fn write(folder: &Dir, plugins: &[InstalledPlugin]) -> io::Result<()> {
+    let index = Written {
+        format: FORMAT,
+        plugins,
+    };
+    replace(folder, NAME, &[&serde_json::to_vec(&index)?])
+}
+
+/// The plugins whose components are in the folder; of several with one name the one that came last. What is damaged is left out.
+pub(super) fn from_components(folder: &Dir, path: &Path) -> io::Result<Vec<InstalledPlugin>> {
+    let mut newest: BTreeMap<String, (SystemTime, InstalledPlugin)> = BTreeMap::new();
+    for name in components(folder)? {
+        let time = folder.metadata(&name)?.modified()?.into_std();
+        let Ok(plugin) = Plugin::from_file(&path.join(&name)) else {
+            continue;
+        };
+        let is_whole = file_name(&plugin.digest) == name;
+        let known = newest.get(plugin.name());
+        if is_whole && known.is_none_or(|(other, _)| *other <= time) {
+            let entry = InstalledPlugin::new(&plugin, "", "");
+            newest.insert(plugin.name().to_owned(), (time, entry));
+        }
+    }
+    Ok(newest.into_values().map(|(_, entry)| entry).collect())
+}
+
+/// Removes components that the index does not name, and what killed processes left if nobody else is at work. Whatever fails is
+/// tried again at the next change.
+pub(super) fn remove_unnamed(folder: &Dir, plugins: &[InstalledPlugin], alone: bool) {
+    let named: Vec<String> = plugins.iter().map(|it| file_name(&it.digest)).collect();
+    for name in names(folder).unwrap_or_default() {
+        let is_unnamed = is_component(&name) && !named.contains(&name);
+        let is_left = alone && Path::new(&name).extension().is_some_and(|it| it == "tmp");
+        if is_unnamed || is_left {
+            let _ = folder.remove_file(&name);
+        }
+    }
+}
+
+/// The names of the component files in a folder.
+pub(super) fn components(folder: &Dir) -> io::Result<Vec<String>> {
+    let mut names = names(folder)?;
+    names.retain(|name| is_component(name));
+    Ok(names)
+}
+
+fn is_component(name: &str) -> bool {
+    let digits = name.strip_suffix(".wasm");
+    digits.is_some_and(|it| it.len() == 64 && it.bytes().all(|byte| byte.is_ascii_hexdigit()))
+}
+
+fn names(folder: &Dir) -> io::Result<Vec<String>> {
+    let mut names = Vec::new();
+    for entry in folder.entries()? {
+        names.extend(entry?.file_name().into_string());
+    }
+    Ok(names)
+}

@@ -1,0 +1,102 @@
+//! Builds that chains may still use: those that an update replaced, and those that were given by path.
+//!
+//! Each build is two files in a subfolder, named by its digest: the component and its index entry. Earlier releases ignore the
+//! subfolder. A build is deleted only when the user asks for it.
+
+use std::io;
+use std::path::{Path, PathBuf};
+
+use cap_std::fs::Dir;
+
+use super::{InstalledError, InstalledPlugin, file_name, index};
+use crate::component::Plugin;
+use chain_process::own_folder::{self, open_or_create, replace};
+
+/// The folder of kept builds.
+#[derive(Debug, Clone)]
+pub struct KeptBuilds {
+    path: PathBuf,
+}
+
+impl KeptBuilds {
+    pub(super) fn in_folder(installed: &Path) -> Self {
+        Self {
+            path: installed.join("builds"),
+        }
+    }
+
+    /// Lists the builds by name. A build with a damaged entry is described by its component.
+    ///
+    /// # Errors
+    /// The folder cannot be read, or other users can write to it.
+    pub fn all(&self) -> Result<Vec<InstalledPlugin>, InstalledError> {
+        let folder = match own_folder::open(&self.path) {
+            Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(Vec::new()),
+            opened => opened.map_err(|error| self.unusable(error))?,
+        };
+        let files = index::components(&folder).map_err(|error| self.unusable(error))?;
+        let entries = files.iter().filter_map(|file| self.entry(&folder, file));
+        let mut entries: Vec<InstalledPlugin> = entries.collect();
+        entries.sort_by_key(|entry| (entry.name().to_owned(), entry.digest.clone()));
+        Ok(entries)
+    }
+
+    fn entry(&self, folder: &Dir, file: &str) -> Option<InstalledPlugin> {
+        let stored = own_folder::read(folder, &entry_name(file)).ok();
+        let stored = stored.and_then(|bytes| serde_json::from_slice(&bytes).ok());
+        let entry: InstalledPlugin = stored.or_else(|| {
+            let plugin = Plugin::from_file(&self.path.join(file)).ok()?;
+            Some(InstalledPlugin::new(&plugin, "", ""))
+        })?;
+        (file_name(&entry.digest) == file).then_some(entry)
+    }
+
+    /// The path of the component of a build.
+    pub fn component(&self, digest: &str) -> PathBuf {
+        self.path.join(file_name(digest))
+    }
+
+    /// Keeps a build. An entry without a source does not replace an existing entry, which may know the source and the signer.
+    ///
+    /// # Errors
+    /// The folder cannot be written to.
+    pub fn add(&self, component: &[u8], entry: &InstalledPlugin) -> Result<(), InstalledError> {
+        let write = || -> io::Result<()> {
+            let (folder, file) = (open_or_create(&self.path)?, file_name(&entry.digest));
+            if !entry.source.is_empty() || !folder.exists(entry_name(&file)) {
+                replace(&folder, &entry_name(&file), &[&serde_json::to_vec(entry)?])?;
+            }
+            if own_folder::read(&folder, &file).is_ok_and(|kept| kept == component) {
+                return Ok(());
+            }
+            replace(&folder, &file, &[component])
+        };
+        write().map_err(|error| self.unusable(error))
+    }
+
+    /// Deletes a build.
+    ///
+    /// # Errors
+    /// The build does not exist, or the folder cannot be written to.
+    pub fn remove(&self, digest: &str) -> Result<(), InstalledError> {
+        let delete = || -> io::Result<()> {
+            let (folder, file) = (own_folder::open(&self.path)?, file_name(digest));
+            folder.remove_file(&file)?;
+            // An entry without a component is ignored.
+            let _ = folder.remove_file(entry_name(&file));
+            Ok(())
+        };
+        delete().map_err(|error| self.unusable(error))
+    }
+
+    fn unusable(&self, source: io::Error) -> InstalledError {
+        InstalledError::Folder {
+            path: self.path.clone(),
+            source,
+        }
+    }
+}
+
+fn entry_name(component: &str) -> String {
+    format!("{component}.json")
+}

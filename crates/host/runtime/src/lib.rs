@@ -1,0 +1,23 @@
+//! Everything that knows wasmtime: the engine, components and their cache, sandboxed calls, the catalogue of plugins.
+
+pub mod address_space;
+pub mod builtin;
+pub mod cache;
+pub mod catalog;
+mod code;
+pub mod component;
+pub mod contract;
+pub mod contract_version;
+pub mod engine;
+pub mod error;
+pub mod flags;
+pub mod installed;
+pub mod limits;
+pub mod recorded;
+pub mod sandbox;
+
+pub use catalog::{Catalog, fits_release, is_file_name, is_made_for, nearest};
+pub use component::{Interfaces, Plugin, SharedPlugin};
+pub use engine::Runtime;
+pub use error::PluginError;
+pub use sandbox::{Entropy, GuestView, Sandbox, Session};

@@ -1,0 +1,173 @@
+//! The builds of third-party plugins that chains and their files record, and how messages describe them.
+
+use std::cmp::Ordering;
+
+use super::component::Plugin;
+use chain_model::spec::OutsidePlugin;
+use chain_model::state::Revision;
+use chain_process::suggestion::{Suggestion, suggest};
+use chain_signature::Signer;
+
+/// The names of the built-in plugins of the first release, one per line.
+const FIRST_RELEASE: &str = include_str!("../../../../plugins/first-release.txt");
+
+/// The builds that a revision lists in `spec.plugins`.
+pub fn listed_builds(revision: &Revision) -> Vec<OutsidePlugin> {
+    let listed = revision.spec.get("plugins").cloned().unwrap_or_default();
+    serde_json::from_value(listed).unwrap_or_default()
+}
+
+/// The builds of all third-party plugins of a revision. The first release did not list them, so they are taken from the lock.
+pub fn builds_of(revision: &Revision) -> Vec<OutsidePlugin> {
+    let mut builds = listed_builds(revision);
+    if revision.command.is_some() {
+        return builds;
+    }
+    for pin in revision.lock.values() {
+        let is_listed = builds.iter().any(|build| build.name == pin.plugin);
+        if !is_listed && !FIRST_RELEASE.lines().any(|name| name == pin.plugin) {
+            builds.push(OutsidePlugin {
+                name: pin.plugin.clone(),
+                version: Some(pin.version.clone()),
+                digest: Some(pin.digest.clone()),
+                ..OutsidePlugin::default()
+            });
+        }
+    }
+    builds
+}
+
+/// Whether a revision uses the built-in plugin with this name.
+pub fn was_built_in(revision: &Revision, name: &str) -> bool {
+    revision.lock.values().any(|pin| pin.plugin == name)
+        && builds_of(revision).iter().all(|build| build.name != name)
+}
+
+/// The record of a plugin's build.
+pub fn record_of(plugin: &Plugin) -> OutsidePlugin {
+    let if_known = |text: &str| (!text.is_empty()).then(|| text.to_owned());
+    OutsidePlugin {
+        name: plugin.name().to_owned(),
+        version: if_known(&plugin.descriptor.version),
+        digest: Some(plugin.digest.clone()),
+        source: if_known(&plugin.address),
+        signed_by: if_known(&plugin.signed_by),
+    }
+}
+
+/// The version and digest of a build: `0.1.0 (sha256:…)`.
+pub fn describe(build: &OutsidePlugin) -> String {
+    let (version, digest) = (build.version.as_deref(), build.digest.as_deref());
+    let (version, digest) = (version.unwrap_or_default(), digest.unwrap_or_default());
+    format!("{} ({})", first_word(version), first_word(digest))
+}
+
+/// The first word of text from someone else's file. More words could look like a message of this program.
+pub fn first_word(text: &str) -> &str {
+    text.split_whitespace().next().unwrap_or("?")
+}
+
+/// The direction of a change from one build to another.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Direction {
+    /// To a higher version.
+    Upgrade,
+    /// To a lower version.
+    Downgrade,
+    /// To another build with the same version, or with a version that cannot be compared.
+    Switch,
+}
+
+impl Direction {
+    /// Compares two semantic versions. A leading `v` and missing minor or patch numbers are accepted.
+    pub fn between(from: &str, to: &str) -> Self {
+        let parse = |version: &str| {
+            let version = version.strip_prefix('v').unwrap_or(version);
+            let mut padded = ["", ".0", ".0.0"].into_iter();
+            padded.find_map(|zeros| semver::Version::parse(&format!("{version}{zeros}")).ok())
+        };
+        let versions = parse(from).zip(parse(to));
+        match versions.map(|(from, to)| from.cmp_precedence(&to)) {
+            Some(Ordering::Less) => Self::Upgrade,
+            Some(Ordering::Greater) => Self::Downgrade,
+            Some(Ordering::Equal) | None => Self::Switch,
+        }
+    }
+
+    /// Compares the versions of two builds.
+    pub fn of_builds(from: &OutsidePlugin, to: &OutsidePlugin) -> Self {
+        let (from, to) = (from.version.as_deref(), to.version.as_deref());
+        Self::between(from.unwrap_or_default(), to.unwrap_or_default())
+    }
+
+    /// The verb for messages.
+    pub fn verb(self) -> &'static str {
+        match self {
+            Self::Upgrade => "upgrade",
+            Self::Downgrade => "downgrade",
+            Self::Switch => "switch",
+        }
+    }
+}
+
+/// The command that installs a recorded build and verifies its signer. The record may come from someone else, so a source that is
+/// not a plain URL becomes a placeholder.
+pub fn install_command(build: &OutsidePlugin) -> Suggestion {
+    let is_plain = |letter: char| letter.is_ascii_alphanumeric() || ":/.-_@+%~".contains(letter);
+    let source = build.source.as_deref().filter(|source| {
+        let mut schemes = ["oci://", "https://", "http://"].into_iter();
+        schemes.any(|scheme| source.starts_with(scheme)) && source.chars().all(is_plain)
+    });
+    let signed_by = build.signed_by.as_deref().unwrap_or_default();
+    suggest!("plugin", "install", source.unwrap_or("FILE.wasm")).with(signer_flags(signed_by))
+}
+
+/// The flags of `plugin install` that require a stored signer. Empty if the text is not a signer.
+pub fn signer_flags(signed_by: &str) -> Vec<String> {
+    match Signer::parse(signed_by) {
+        _ if signed_by.contains(char::is_control) => Vec::new(),
+        Ok(Signer::Certificate(identity)) => identity.flags().into(),
+        Ok(key) => vec!["--key".to_owned(), key.to_string()],
+        Err(_) => Vec::new(),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn versions_are_compared_as_numbers() {
+        for (from, to, expected) in [
+            ("0.9.0", "0.10.0", Direction::Upgrade),
+            ("v2", "1.9", Direction::Downgrade),
+            ("1.0.0", "1.0.0-rc.1", Direction::Downgrade),
+            ("1.0.0+a", "1.0.0+b", Direction::Switch),
+            ("nightly", "1.0.0", Direction::Switch),
+        ] {
+            assert_eq!(Direction::between(from, to), expected, "{from} to {to}");
+        }
+    }
+
+    #[test]
+    fn an_install_command_has_the_signer_and_no_foreign_words() {
+        let command = |source: &str, signed_by: &str| {
+            let build = OutsidePlugin {
+                source: Some(source.to_owned()),
+                signed_by: Some(signed_by.to_owned()),
+                ..OutsidePlugin::default()
+            };
+            install_command(&build).to_string()
+        };
+        assert_eq!(
+            command(
+                "oci://r.example/bed:1",
+                "regexp:.*@acme (https://id.example)"
+            ),
+            "kubectl chain plugin install oci://r.example/bed:1 '--certificate-identity-regexp=.*@acme' --certificate-oidc-issuer=https://id.example"
+        );
+        for source in ["oci://x/y:1; rm -rf ~", "$(reboot)", "-y"] {
+            assert!(command(source, "--unsigned").ends_with("install FILE.wasm"));
+        }
+    }
+}

@@ -1,0 +1,82 @@
+//! Says in plain words why a call of a plugin failed.
+
+use std::time::Duration;
+
+use wasmtime::{Store, Trap};
+
+use super::{EntropyRefusal, StoreData};
+use crate::address_space;
+use crate::error::PluginError;
+use crate::limits::MAX_OUTPUT_BYTES;
+
+/// The error of a call that ended with `source`.
+pub(super) fn failed(
+    store: &Store<StoreData>,
+    plugin: &str,
+    call: &str,
+    time: Duration,
+    source: wasmtime::Error,
+) -> PluginError {
+    if address_space::is_exhausted(&source) {
+        return PluginError::AddressSpace {
+            plugin: plugin.to_owned(),
+            limit: address_space::limit(),
+        };
+    }
+    let data = store.data();
+    let mistake = mistake(data, &source);
+    let timed_out = source.downcast_ref::<Trap>() == Some(&Trap::Interrupt);
+    // When the cause is known, wasmtime's backtrace adds nothing.
+    let is_explained = mistake.is_some() || data.limits.exceeded || timed_out;
+    let why = mistake.unwrap_or_else(|| explanation(data, time, &source));
+    let source = if is_explained {
+        wasmtime::Error::msg(why.clone())
+    } else {
+        source
+    };
+    PluginError::Failed {
+        plugin: plugin.to_owned(),
+        call: call.to_owned(),
+        why,
+        source,
+    }
+}
+
+/// A mistake in the plugin's code, in words that its author can use.
+fn mistake(data: &StoreData, source: &wasmtime::Error) -> Option<String> {
+    if let Some(refusal) = source.downcast_ref::<EntropyRefusal>() {
+        return Some(refusal.to_string());
+    }
+    match (source.downcast_ref::<Trap>(), &data.panic) {
+        (Some(Trap::UnreachableCodeReached), Some(panic)) if !data.limits.exceeded => {
+            Some(format!("it {panic}"))
+        }
+        _ => None,
+    }
+}
+
+fn explanation(data: &StoreData, time: Duration, source: &wasmtime::Error) -> String {
+    if data.limits.exceeded {
+        return format!(
+            "it exceeded the memory limit of {} MiB",
+            data.limits.memory >> 20
+        );
+    }
+    match source.downcast_ref::<Trap>() {
+        Some(Trap::Interrupt) => format!("it timed out after {} s", time.as_secs_f32()),
+        Some(Trap::StackOverflow) => "it overflowed its stack".to_owned(),
+        Some(trap) => format!("it trapped: {trap}"),
+        None => {
+            let cause = source.root_cause().to_string();
+            // wasmtime has no error type for this; a test checks that the message is still the same.
+            if cause.contains("fuel allocated for hostcalls") {
+                format!(
+                    "it exceeded the output limit of {} MiB per call",
+                    MAX_OUTPUT_BYTES >> 20
+                )
+            } else {
+                format!("it violated the plugin contract: {cause}")
+            }
+        }
+    }
+}
