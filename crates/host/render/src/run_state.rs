@@ -270,6 +270,11 @@ impl ServiceView {
         }
     }
 
+    /// See [`RunState::warnings`].
+    pub fn warnings(&self) -> Vec<String> {
+        self.run_state.warnings()
+    }
+
     /// Sets the subject of the next call.
     pub fn about(&self, subject: &str) {
         *lock(self.current.lock()) = subject.to_owned();

@@ -13,7 +13,7 @@ use super::store::{
 };
 use super::vault::Vault;
 
-#[derive(Debug, Default)]
+#[derive(Debug, Clone, Default)]
 struct Inner {
     head: Option<(Head, u64)>,
     /// Counted over all heads, so that a version is never used twice.
@@ -28,6 +28,16 @@ struct Inner {
 pub struct MemoryStore {
     chain: String,
     inner: Mutex<Inner>,
+}
+
+/// An independent copy of all records.
+impl Clone for MemoryStore {
+    fn clone(&self) -> Self {
+        Self {
+            chain: self.chain.clone(),
+            inner: Mutex::new(self.inner().clone()),
+        }
+    }
 }
 
 impl MemoryStore {
