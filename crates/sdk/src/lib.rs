@@ -26,6 +26,8 @@ pub mod metrics;
 pub mod observe;
 pub mod quorum;
 pub mod repair;
+#[cfg(feature = "schema")]
+pub mod schema;
 pub mod spec;
 
 #[cfg(feature = "guest")]
