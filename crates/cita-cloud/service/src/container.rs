@@ -1,7 +1,7 @@
 //! One service of a node as a container: image, start, ports, probes, and the node's folder.
 
 use chain_plugin_sdk::descriptor::{Image, Phase, Port};
-use chain_plugin_sdk::{CallContext, Diagnostics, RenderedBuilder};
+use chain_plugin_sdk::{CallContext, Diagnostics, RenderedBuilder, schema};
 use cita_cloud_formats::service::Service;
 use plugin_pods::container::ports;
 pub use plugin_pods::container::{port, requests};
@@ -121,11 +121,10 @@ pub fn descriptor(
     }
 }
 
-/// A schema of options: these, and the log level that every service has.
+/// Adds the option `logLevel`, which every service has, to the schema of a service's own options.
 #[must_use]
-pub fn options(mut properties: Value) -> Value {
-    if let Some(all) = properties.as_object_mut() {
-        all.insert("logLevel".to_owned(), log::schema());
-    }
-    json!({"type": "object", "additionalProperties": false, "properties": properties})
+pub fn options(own: Value) -> Value {
+    let properties = json!({"logLevel": log::schema()});
+    let common = json!({"type": "object", "additionalProperties": false, "properties": properties});
+    schema::merge([common, own])
 }

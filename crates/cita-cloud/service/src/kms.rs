@@ -10,7 +10,7 @@ pub(crate) mod account;
 use chain_plugin_sdk::descriptor::{Descriptor, KeptSpec, Phase, Port};
 use chain_plugin_sdk::{
     CallContext, Change, Delivery, Diagnostics, Host, Provisioned, Rendered, Request, Topology,
-    error,
+    error, schema,
 };
 use cita_cloud_formats::kms::Generation;
 use cita_cloud_formats::kms_db;
@@ -82,16 +82,7 @@ pub fn descriptor(kind: &Kind) -> Descriptor {
         ..kept(name, true)
     };
     let mut descriptor = Descriptor {
-        options: container::options(json!({
-            "password": {
-                "type": "string", "x-chain-secret": true, "x-chain-fixed": true,
-                "description": "password for the KMS databases of all new nodes and accounts; trailing whitespace is removed (default: a random password for each)",
-            },
-            "database": {
-                "type": "string", "x-chain-secret": true, "contentEncoding": "base64",
-                "description": "per node: an existing kms.db to import, together with its password; the node uses the first key (default: generated)",
-            },
-        })),
+        options: container::options(schema::of::<account::Options>()),
         kept: vec![
             // For a consensus that signs votes itself.
             shared(kms_db::FILE_NAME),

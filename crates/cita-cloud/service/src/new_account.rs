@@ -4,6 +4,7 @@
 //! makes. The options of a node take the files as they are.
 
 use chain_plugin_sdk::descriptor::Operation;
+use chain_plugin_sdk::schema::{self, JsonSchema, schemars};
 use chain_plugin_sdk::{Blob, Diagnostics, Report, Request, Topology, error};
 use cita_cloud_formats::entropy::draw;
 use cita_cloud_formats::kms::{Generation, Password};
@@ -12,7 +13,6 @@ use cita_cloud_formats::signature::{address_of_public, public_key};
 use cita_cloud_formats::v6::{Account, Family};
 use cita_cloud_formats::{kms_db, v6::account::AccountOfScalar};
 use serde::Deserialize;
-use serde_json::json;
 
 use crate::{Release, kms, v6};
 
@@ -22,9 +22,12 @@ pub const NAME: &str = "account-create";
 /// Random bytes of a password that the user does not set.
 const PASSWORD_BYTES: u32 = 24;
 
-#[derive(Debug, Default, Deserialize)]
+#[derive(Debug, Default, Deserialize, JsonSchema)]
 #[serde(default)]
+#[allow(clippy::doc_markdown, reason = "the comments are help text")]
 struct Arguments {
+    /// crypto family: sm (default) for kms_sm and crypto_sm, or eth for kms_eth and crypto_eth
+    #[schemars(extend("enum" = ["sm", "eth"]))]
     family: Option<String>,
 }
 
@@ -34,13 +37,7 @@ pub fn operation() -> Operation {
     Operation {
         name: NAME.to_owned(),
         summary: "generate a node or super admin account in a directory named after its address; before 6.7, `--file` can supply the password".to_owned(),
-        args: json!({
-            "type": "object", "additionalProperties": false,
-            "properties": {"family": {
-                "type": "string", "enum": ["sm", "eth"],
-                "description": "crypto family: sm (default) for kms_sm and crypto_sm, or eth for kms_eth and crypto_eth",
-            }},
-        }),
+        args: schema::of::<Arguments>(),
         offline: true,
         ..Operation::default()
     }
@@ -129,6 +126,7 @@ fn hex(bytes: &[u8]) -> String {
 #[cfg(test)]
 mod tests {
     use chain_plugin_sdk::TestHost;
+    use serde_json::json;
 
     use super::*;
 

@@ -1,17 +1,19 @@
 //! The descriptor of an orderer.
 
 use chain_plugin_sdk::descriptor::{Descriptor, Phase, Port};
+use chain_plugin_sdk::schema;
 use fabric_service::container::requests;
 use fabric_service::descriptor::{disk, kinds, need, plugin, port, takes_identity};
 use fabric_service::{CHAIN, Release, image, kind, port as ports, role};
-use serde_json::{Map, Value, json};
+use serde_json::Value;
 
+use crate::options::PodOptions;
 use crate::{CONTAINER, LEDGER, REPOSITORY};
 
-/// The descriptor of an orderer: facts about the chain, a pod for each orderer. `options` are properties of its own.
+/// The descriptor of an orderer: facts about the chain, a pod for each orderer. `options` is the schema of its own options.
 pub fn descriptor(name: &str, summary: &str, series: &[Release], options: Value) -> Descriptor {
     Descriptor {
-        options: schema(options),
+        options: schema::merge([schema::of::<PodOptions>(), options]),
         on: [
             (Phase::Provision, kinds(&[CHAIN])),
             (Phase::Render, kinds(&[kind::ORDERER])),
@@ -49,20 +51,4 @@ pub fn listeners(series: &[Release]) -> Vec<Port> {
         port.operators = vec![role::STACK.to_owned()];
     }
     all
-}
-
-fn schema(options: Value) -> Value {
-    let mut properties: Map<String, Value> = match options {
-        Value::Object(map) => map,
-        _ => Map::new(),
-    };
-    properties.insert(
-        "logging".to_owned(),
-        json!({
-            "type": "string", "minLength": 1,
-            "description": "log levels in FABRIC_LOGGING_SPEC format, such as `info` or `orderer.consensus=debug:info`; defaults to \
-             `info`, or `info:grpc=error` from Fabric 3.1",
-        }),
-    );
-    json!({"type": "object", "additionalProperties": false, "properties": properties})
 }

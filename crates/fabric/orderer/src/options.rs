@@ -3,35 +3,36 @@
 
 use std::time::Duration;
 
+use chain_plugin_sdk::schema::{self, JsonSchema, schemars};
 use chain_plugin_sdk::{Diagnostics, duration};
 use fabric_service::fault::{refuse, refuse_with};
-use serde_json::{Value, json};
+use serde::Deserialize;
+use serde_json::Value;
 
 /// The schema pattern of a duration option: numbers with units, without a sign.
 pub const DURATION_PATTERN: &str = r"^([0-9]+(\.[0-9]+)?(ns|us|ms|s|m|h))+$";
 
-/// The schema of an option that is a duration. It only applies to channels that are created later.
-pub fn duration_option(default: &str, description: &str) -> Value {
-    json!({
-        "type": "string", "pattern": DURATION_PATTERN, "default": default,
-        "description": format!("{description}; applies only to new channels"),
-    })
+/// The options that all orderer plugins have.
+#[derive(Debug, Deserialize, JsonSchema)]
+#[allow(clippy::doc_markdown, reason = "the comments are help text")]
+pub(crate) struct PodOptions {
+    /// log levels in FABRIC_LOGGING_SPEC format, such as `info` or `orderer.consensus=debug:info`; defaults to `info`, or
+    /// `info:grpc=error` from Fabric 3.1
+    #[schemars(length(min = 1))]
+    pub logging: Option<String>,
 }
 
-/// The schema of an option that is a number.
-pub fn integer_option(minimum: u32, default: u64, description: &str) -> Value {
-    json!({
-        "type": "integer", "minimum": minimum, "maximum": u32::MAX, "default": default,
-        "description": format!("{description}; applies only to new channels"),
-    })
-}
-
-/// The schema of a boolean option.
-pub fn boolean_option(default: bool, description: &str) -> Value {
-    json!({
-        "type": "boolean", "default": default,
-        "description": format!("{description}; applies only to new channels"),
-    })
+/// The schema of options that only apply to channels that are created later. Each description gets a note about that.
+pub fn for_new_channels<T: JsonSchema>() -> Value {
+    let mut schema = schema::of::<T>();
+    if let Some(Value::Object(properties)) = schema.get_mut("properties") {
+        for property in properties.values_mut() {
+            if let Some(Value::String(description)) = property.get_mut("description") {
+                description.push_str("; applies only to new channels");
+            }
+        }
+    }
+    schema
 }
 
 /// Parses the option `name`, which must be a duration above zero.

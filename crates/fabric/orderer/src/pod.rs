@@ -7,6 +7,7 @@ use fabric_service::{CHAIN, Network, Release, extra, image, item, kind, port as 
 use serde_json::json;
 
 use crate::descriptor::listeners;
+use crate::options::PodOptions;
 use crate::{CONTAINER, LEDGER, REPOSITORY};
 
 /// Where the volume of the ledger is mounted; the programs make the folders below it.
@@ -32,8 +33,6 @@ pub struct Log {
 pub struct Pod<'a> {
     /// The releases that the plugin is for.
     pub series: &'a [Release],
-    /// What is logged; the release's default when the user said nothing.
-    pub logging: Option<String>,
     /// Where the consensus keeps its log.
     pub log: Option<Log>,
     /// Whether the consensus needs connections between orderers. Those of 1.4 then need a client certificate; later ones use
@@ -52,6 +51,7 @@ impl Pod<'_> {
         network: &Network,
         at: &CallContext<'_>,
     ) -> Result<RenderedBuilder, Diagnostics> {
+        let PodOptions { logging } = at.options()?;
         let orderer = network.subject(&at.call.subject)?;
         let org = network.parent(orderer)?;
         let identity: OrgIdentity = at.fact(&org.id, role::MSP)?;
@@ -64,7 +64,7 @@ impl Pod<'_> {
         let mut own = json!({
             "name": CONTAINER,
             "image": image::image(at, CONTAINER, REPOSITORY, &Release::ALL, release),
-            "env": environment(&self.environment(release, &identity.msp_id)),
+            "env": environment(&self.environment(release, &identity.msp_id, logging)),
             "ports": container::ports(&reached),
             "startupProbe": probe(probe_path, ports::ORDERER_OPS, 1, 300),
             "readinessProbe": probe(probe_path, ports::ORDERER_OPS, 5, 3),
@@ -108,8 +108,13 @@ impl Pod<'_> {
         ))
     }
 
-    fn environment(&self, release: Release, msp_id: &str) -> Vec<(String, String)> {
-        let logging = self.logging.clone().unwrap_or_else(|| {
+    fn environment(
+        &self,
+        release: Release,
+        msp_id: &str,
+        logging: Option<String>,
+    ) -> Vec<(String, String)> {
+        let logging = logging.unwrap_or_else(|| {
             // 3.1 logs every connection otherwise.
             let quiet = release >= Release::V3_1;
             if quiet { "info:grpc=error" } else { "info" }.to_owned()

@@ -2,63 +2,40 @@
 
 use std::collections::BTreeMap;
 
+use chain_plugin_sdk::schema::{JsonSchema, SmartDefault, schemars};
 use chain_plugin_sdk::{CallContext, Configured, Diagnostics};
 use quorum_formats::address::Address;
 use quorum_formats::genesis::ISTANBUL_MIX_HASH;
 use quorum_formats::genesis::consensus::EPOCH;
 use serde::Deserialize;
-use serde_json::{Value, json};
 
 use crate::Nodes;
 use crate::facts::{ConsensusFacts, Identity, ProposerPolicy};
 use crate::member::{self, MILLIS_PER_SECOND};
 
 /// The options.
-#[derive(Debug, Clone, Deserialize)]
+#[derive(Debug, Clone, SmartDefault, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", default)]
 pub struct Options {
-    /// Seconds between two blocks.
+    /// seconds between blocks
+    #[default = 5]
+    #[schemars(range(min = 1, max = 86400), extend("x-chain-fixed" = true))]
     pub block_period: u64,
-    /// Seconds between two blocks of which the second is empty.
+    /// seconds before an empty block is produced (default: the block period)
+    #[schemars(range(min = 1, max = 86400), extend("x-chain-fixed" = true))]
     pub empty_block_period: Option<u64>,
-    /// Seconds until a round without a block times out.
+    /// seconds before a consensus round times out
+    #[default = 10]
+    #[schemars(range(min = 1, max = 86400), extend("x-chain-fixed" = true))]
     pub request_timeout: u64,
-    /// Blocks after which pending votes are dropped.
+    /// number of blocks after which pending votes are discarded
+    #[default(EPOCH)]
+    #[schemars(range(min = 1, max = u32::MAX), extend("x-chain-fixed" = true))]
     pub epoch_length: u64,
-    /// Who proposes.
+    /// how the proposer is chosen: round-robin rotates with each block, sticky keeps the proposer until it fails
+    #[default(ProposerPolicy::RoundRobin)]
+    #[schemars(extend("x-chain-fixed" = true))]
     pub proposer_policy: ProposerPolicy,
-}
-
-impl Default for Options {
-    fn default() -> Self {
-        Self {
-            block_period: 5,
-            empty_block_period: None,
-            request_timeout: 10,
-            epoch_length: EPOCH,
-            proposer_policy: ProposerPolicy::RoundRobin,
-        }
-    }
-}
-
-/// The schema of the options.
-pub fn schema() -> Value {
-    json!({
-        "type": "object", "additionalProperties": false,
-        "properties": {
-            "blockPeriod": member::seconds_schema(5, 1, "seconds between blocks"),
-            "emptyBlockPeriod": {
-                "type": "integer", "minimum": 1, "maximum": 86400, "x-chain-fixed": true,
-                "description": "seconds before an empty block is produced (default: the block period)",
-            },
-            "requestTimeout": member::seconds_schema(10, 1, "seconds before a consensus round times out"),
-            "epochLength": member::epoch_schema(),
-            "proposerPolicy": {
-                "type": "string", "enum": ["round-robin", "sticky"], "default": "round-robin", "x-chain-fixed": true,
-                "description": "how the proposer is chosen: round-robin rotates with each block, sticky keeps the proposer until it fails",
-            },
-        },
-    })
 }
 
 /// The facts about the chain. `extra_data` encodes the validators for the genesis block.

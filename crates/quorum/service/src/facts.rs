@@ -5,6 +5,7 @@
 
 use std::collections::BTreeMap;
 
+use chain_plugin_sdk::schema::{JsonSchema, schemars};
 use chain_plugin_sdk::{CallContext, Diagnostics, Host, Provisioned};
 use serde::{Deserialize, Serialize, de::DeserializeOwned};
 use serde_json::{Value, json};
@@ -99,7 +100,7 @@ pub enum Identity {
 }
 
 /// Who proposes the next block.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "kebab-case")]
 pub enum ProposerPolicy {
     /// Each in turn.

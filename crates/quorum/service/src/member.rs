@@ -179,19 +179,3 @@ pub fn fault_tolerance_warning(count: usize) -> Option<Diagnostic> {
     Some(warning("few-validators", "/nodes", message))
 }
 
-/// The schema of an option in seconds.
-pub fn seconds_schema(default: u64, least: u64, description: &str) -> Value {
-    serde_json::json!({
-        "type": "integer", "minimum": least, "maximum": 86400, "default": default, "x-chain-fixed": true,
-        "description": description,
-    })
-}
-
-/// The schema of the length of an epoch.
-pub fn epoch_schema() -> Value {
-    serde_json::json!({
-        "type": "integer", "minimum": 1, "maximum": 4_294_967_295_u64, "x-chain-fixed": true,
-        "default": quorum_formats::genesis::consensus::EPOCH,
-        "description": "number of blocks after which pending votes are discarded",
-    })
-}

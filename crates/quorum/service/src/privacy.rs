@@ -1,6 +1,7 @@
 //! What the two privacy managers share: an X25519 key for each node, ports, folders, a descriptor.
 
 use chain_plugin_sdk::descriptor::{Descriptor, Image, Phase};
+use chain_plugin_sdk::schema::{JsonSchema, schemars};
 use chain_plugin_sdk::{CallContext, Change, Delivery, Diagnostics, Provisioned, RenderedBuilder};
 use quorum_formats::tessera_config::PEER_PORT;
 use quorum_formats::tessera_key::{TesseraKey, TesseraPublicKey};
@@ -59,18 +60,11 @@ pub fn descriptor(name: &str, summary: &str, image: &str, memory: &str) -> Descr
 }
 
 /// An existing key that the user gives to a node; read only when the node is created. Not `Debug`, so that it is never printed.
-#[derive(Deserialize)]
-struct ImportedKey {
-    #[serde(default)]
+#[derive(Deserialize, JsonSchema)]
+pub struct ImportedKey {
+    /// existing key, as an unlocked tm.key (default: generated)
+    #[schemars(extend("x-chain-secret" = true))]
     key: Option<String>,
-}
-
-/// The schema of the option `key`.
-pub fn key_schema() -> Value {
-    serde_json::json!({
-        "type": "string", "x-chain-secret": true,
-        "description": "existing key, as an unlocked tm.key (default: generated)",
-    })
 }
 
 /// The key of a node: made when the node is created, or given by the user. Later runs read its public half only.

@@ -3,6 +3,7 @@
 use chain_plugin_sdk::descriptor::{
     Descriptor, Kind, Operation, Phase, Release, Role, Rollout, Volume,
 };
+use chain_plugin_sdk::schema;
 use plugin_pods::descriptor::observe;
 use quorum_service::container::need;
 use quorum_service::{
@@ -65,7 +66,7 @@ fn descriptor(profile: &StackProfile) -> Descriptor {
         license: "Apache-2.0".to_owned(),
         stack: profile.name.to_owned(),
         series: vec![profile.release.to_owned()],
-        options: options::schema(),
+        options: schema::of::<options::Options>(),
         on: [(Phase::Render, render)].into(),
         needs: vec![
             // What the client works with; and for the converter, which writes the list of external nodes.

@@ -1,13 +1,16 @@
 //! The options of the stack, and those of a node.
 
 use chain_plugin_sdk::Diagnostics;
+use chain_plugin_sdk::schema::{JsonSchema, SmartDefault, schemars};
 use quorum_service::fault::{refuse, refuse_with};
-use quorum_service::topology_extra::PEERS_OUTSIDE;
-use serde::Deserialize;
-use serde_json::{Value, json};
+use serde::{Deserialize, Serialize};
+use serde_json::Value;
+
+/// The pattern of a host name or an object name.
+const DNS_NAME: &str = "^[a-z0-9]([a-z0-9.-]{0,251}[a-z0-9])?$";
 
 /// How Ingresses lead to the nodes.
-#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Deserialize)]
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "kebab-case")]
 pub enum Ingress {
     /// Not at all.
@@ -20,78 +23,33 @@ pub enum Ingress {
 }
 
 /// The stack's options.
-#[derive(Debug, Clone, Deserialize)]
+#[derive(Debug, Clone, SmartDefault, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", default)]
 pub struct Options {
-    /// How Ingresses lead to the nodes.
+    /// Ingress for JSON-RPC: one-to-one serves each node at <node>.<host>/quorum-rpc, one-to-many at <host>/<node>/quorum-rpc; Besu
+    /// supports only <node>.<host>/
     pub ingress: Ingress,
-    /// Host name of the Ingress; the domain of all of them when there is one for each node.
+    /// host name of the Ingress, or the parent domain of the per-node host names
+    #[schemars(pattern(DNS_NAME))]
     pub ingress_host: Option<String>,
-    /// Its `ingressClassName`.
+    /// Ingress class (default: the cluster's default class)
+    #[schemars(pattern(DNS_NAME))]
     pub ingress_class: Option<String>,
-    /// The Secret with its certificate.
+    /// existing Secret with the TLS certificate of the Ingress
+    #[schemars(pattern(DNS_NAME), extend("format" = "secret-ref"))]
     pub ingress_tls_secret: Option<String>,
-    /// Whether it leads to web sockets too.
+    /// also route WebSocket connections, at quorum-ws
+    #[default = true]
     pub ingress_ws: bool,
-    /// Whether it leads to the privacy managers too, for those of other parties.
+    /// expose the privacy managers to other parties at <node>-tm.<host>, without TLS; requires one-to-one
     pub ingress_privacy: bool,
-    /// Whether the pods have a `NetworkPolicy`.
+    /// allow only traffic between nodes, to DNS, and to the client-facing ports
+    #[default = true]
     pub network_policy: bool,
-    /// Whether nodes reach each other by their addresses outside of the cluster.
+    /// connect nodes by their external addresses; for Raft across parties, where new members read the initial members' addresses
+    /// from the chain
+    #[schemars(extend("x-chain-fixed" = true))]
     pub peers_outside: bool,
-}
-
-impl Default for Options {
-    fn default() -> Self {
-        Self {
-            ingress: Ingress::None,
-            ingress_host: None,
-            ingress_class: None,
-            ingress_tls_secret: None,
-            ingress_ws: true,
-            ingress_privacy: false,
-            network_policy: true,
-            peers_outside: false,
-        }
-    }
-}
-
-/// The schema of the options.
-pub fn schema() -> Value {
-    let name = "^[a-z0-9]([a-z0-9.-]{0,251}[a-z0-9])?$";
-    json!({
-        "type": "object", "additionalProperties": false,
-        "properties": {
-            "ingress": {
-                "type": "string", "enum": ["none", "one-to-one", "one-to-many"], "default": "none",
-                "description": "Ingress for JSON-RPC: one-to-one serves each node at <node>.<host>/quorum-rpc, one-to-many at \
-                 <host>/<node>/quorum-rpc; Besu supports only <node>.<host>/",
-            },
-            "ingressHost": {
-                "type": "string", "pattern": name,
-                "description": "host name of the Ingress, or the parent domain of the per-node host names",
-            },
-            "ingressClass": {"type": "string", "pattern": name, "description": "Ingress class (default: the cluster's default class)"},
-            "ingressTlsSecret": {
-                "type": "string", "pattern": name, "format": "secret-ref",
-                "description": "existing Secret with the TLS certificate of the Ingress",
-            },
-            "ingressWs": {"type": "boolean", "default": true, "description": "also route WebSocket connections, at quorum-ws"},
-            "ingressPrivacy": {
-                "type": "boolean", "default": false,
-                "description": "expose the privacy managers to other parties at <node>-tm.<host>, without TLS; requires one-to-one",
-            },
-            "networkPolicy": {
-                "type": "boolean", "default": true,
-                "description": "allow only traffic between nodes, to DNS, and to the client-facing ports",
-            },
-            PEERS_OUTSIDE: {
-                "type": "boolean", "default": false, "x-chain-fixed": true,
-                "description": "connect nodes by their external addresses; for Raft across parties, where new members read the initial \
-                 members' addresses from the chain",
-            },
-        },
-    })
 }
 
 impl Options {

@@ -3,6 +3,7 @@
 use chain_plugin_sdk::descriptor::{
     Descriptor, Image, KeptSpec, Kind, Need, Operation, Phase, Release, Role, Rollout, Volume,
 };
+use chain_plugin_sdk::schema;
 use chain_plugin_sdk::serde_json::Value;
 use cita_cloud_formats::syncthing::config::SYNC_PORT;
 use cita_cloud_service::{
@@ -40,7 +41,10 @@ pub fn descriptor() -> Descriptor {
             .chain([v6::RELEASE])
             .map(str::to_owned)
             .collect(),
-        options: options::schema(),
+        options: schema::merge([
+            schema::of::<options::Options>(),
+            schema::of::<crate::device::Options>(),
+        ]),
         on: [
             (Phase::Provision, vec!["node".to_owned()]),
             (Phase::Render, vec!["chain".to_owned(), "node".to_owned()]),

@@ -1,5 +1,6 @@
 //! The identity of a node's file exchange: made, or brought by the user.
 
+use chain_plugin_sdk::schema::{JsonSchema, schemars};
 use chain_plugin_sdk::{CallContext, Diagnostics, Subject, error};
 use cita_cloud_formats::syncthing::device_id::DeviceId;
 use cita_cloud_formats::syncthing::identity::Identity;
@@ -7,11 +8,17 @@ use cita_cloud_formats::syncthing::taken;
 use serde::Deserialize;
 
 /// Options of a node, under `nodes[].services.stack.options`.
-#[derive(Debug, Default, Deserialize)]
+#[derive(Debug, Default, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", default)]
-struct Options {
+pub struct Options {
+    /// per node: the cert.pem of an existing Syncthing device; set it with `deviceKeyFile` in the node's `services.stack.options`
+    /// (default: generated)
+    #[schemars(extend("format" = "file"))]
     device_certificate: Option<String>,
+    /// per node: the key.pem of the existing Syncthing device
+    #[schemars(extend("x-chain-secret" = true))]
     device_key: Option<String>,
+    /// per node: the expected Syncthing device ID, which must match the certificate
     device_id: Option<String>,
 }
 

@@ -3,7 +3,7 @@
 
 use chain_plugin_sdk::descriptor::Operation;
 use chain_plugin_sdk::serde_json::{self, Value, json};
-use chain_plugin_sdk::{Blob, Diagnostics, Report, Request, error};
+use chain_plugin_sdk::{Blob, Diagnostics, Report, Request, error, schema};
 use cita_cloud_formats::seeded;
 use cita_cloud_formats::syncthing::identity::Identity;
 
@@ -18,46 +18,28 @@ const NFS: &str = "storage-nfs";
 
 /// The entries for the descriptor.
 pub fn operations() -> Vec<Operation> {
-    let operation = |name: &str, summary: &str, required: &[&str], properties: Value| Operation {
+    let operation = |name: &str, summary: &str, args: Value| Operation {
         name: name.to_owned(),
         summary: summary.to_owned(),
-        args: json!({
-            "type": "object", "additionalProperties": false,
-            "required": required, "properties": properties,
-        }),
+        args,
         offline: true,
         ..Operation::default()
     };
-    let text = |description: &str| json!({"type": "string", "description": description});
-    let name =
-        || text("name prefix of the PersistentVolume and PVC, such as `local` for local-pvc");
-    let size = || json!({"type": "string", "pattern": "^[1-9][0-9]*(Mi|Gi|Ti)$", "description": "size of the volume (default: 100Gi)"});
     vec![
         operation(
             DEVICE,
             "generate a Syncthing identity in a directory named after its device ID",
-            &[],
-            json!({}),
+            json!({"type": "object", "additionalProperties": false, "required": [], "properties": {}}),
         ),
         operation(
             LOCAL,
             "print manifests for a StorageClass, a local PersistentVolume and a PVC to use with --storage-claim",
-            &["nodes"],
-            json!({
-                "nodes": text("comma-separated names of the Kubernetes nodes that have the directory"),
-                "dataDir": text("directory on the Kubernetes nodes (default: /home/docker/cita-cloud-datadir)"),
-                "name": name(), "size": size(),
-            }),
+            schema::of::<Local>(),
         ),
         operation(
             NFS,
             "print manifests for an NFS PersistentVolume and a PVC to use with --storage-claim",
-            &["server", "path"],
-            json!({
-                "server": text("hostname or IP address of the NFS server"),
-                "path": text("exported directory"),
-                "name": name(), "size": size(),
-            }),
+            schema::of::<Nfs>(),
         ),
     ]
 }

@@ -1,44 +1,60 @@
 //! The options of the stack, and the topology's `extra`.
 
 use chain_plugin_sdk::descriptor::Port;
+use chain_plugin_sdk::schema::{JsonSchema, SmartDefault, schemars};
 use chain_plugin_sdk::serde_json::{self, Value, json};
 use chain_plugin_sdk::spec::ServiceSpec;
 use chain_plugin_sdk::{Diagnostics, Topology, error};
-use serde::{Deserialize, Deserializer};
+use serde::{Deserialize, Deserializer, Serialize};
 
 /// The first `NodePort` when the user says nothing.
 pub const NODE_PORT: u16 = 30004;
 
 /// The stack's options.
-#[derive(Debug, Clone, Deserialize)]
+#[derive(Debug, Clone, SmartDefault, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", default)]
 #[expect(
     clippy::struct_excessive_bools,
     reason = "each is an option of its own"
 )]
+#[allow(clippy::doc_markdown, reason = "the comments are help text")]
 pub struct Options {
-    /// Address of the super admin, if the user has one.
+    /// address (0x followed by 40 hex digits) of the account that can change validators and the block interval; not enforced in
+    /// v4.0.0 (default: a generated account)
+    #[schemars(pattern("^0x[0-9a-fA-F]{40}$"), extend("x-chain-fixed" = true))]
     pub super_admin: Option<String>,
-    /// Addresses of the validators, if several parties found the chain.
+    /// comma-separated addresses of all genesis validators; parties that create a chain together must use the same list and order
+    /// (default: the chain's own nodes)
+    #[schemars(extend("x-chain-fixed" = true))]
     pub authorities: Option<String>,
-    /// First port of the block of `NodePorts`.
+    /// first NodePort of the chain, used for the RPC; the executor of node i uses this port + 5 + 5*i; `expose.port` takes
+    /// precedence
+    #[default(NODE_PORT)]
+    #[schemars(range(min = 1), extend("x-chain-claim" = "nodeport"))]
     pub node_port: u16,
-    /// Whether the executors are reached from outside.
+    /// create a Service for each node's executor (port `call`) and allow clients to reach it
+    #[default = true]
     pub expose_executor: bool,
-    /// Who may reach the ports for clients.
+    /// which clients the NetworkPolicy allows to reach the RPC and executors: any client, pods in the namespace, or the chain's own
+    /// pods; `kubectl port-forward` always works
     pub clients_from: ClientsFrom,
-    /// First ports of the nodes outside of their clusters, separated by commas.
+    /// first external port of each node, comma-separated; a node uses nine consecutive ports at its `host` (network, sync, rpc,
+    /// call, process, exporter, chaincode, eventhub, debug); a node's `portBlock` option takes precedence (default: assigned by the
+    /// cluster)
     pub port_blocks: Option<String>,
-    /// Whether each node has a monitor.
+    /// before 6.7: add Prometheus exporters for process metrics (port 9256) and chain metrics (port 9349) to each pod
+    #[schemars(extend("default" = null))]
     pub need_monitor: bool,
-    /// Whether each node has a container for people.
+    /// before 6.7: add a `debug` container to each pod; it has a shell and logs the data received on port 9999
+    #[schemars(extend("default" = null))]
     pub need_debug: bool,
-    /// Whether the objects of `node0` are called `<chain>-node0`.
+    /// name the pod and Service of node0 CHAIN-node0 instead of CHAIN-0, to match certificates from cloud-config
+    #[schemars(extend("x-chain-fixed" = true, "default" = null))]
     pub whole_node_names: bool,
 }
 
 /// From where the ports for clients are reached, as the `NetworkPolicy` says.
-#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Deserialize)]
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "lowercase")]
 pub enum ClientsFrom {
     /// From everywhere.
@@ -61,85 +77,6 @@ impl ClientsFrom {
             }
         }
     }
-}
-
-impl Default for Options {
-    fn default() -> Self {
-        Self {
-            super_admin: None,
-            authorities: None,
-            node_port: NODE_PORT,
-            expose_executor: true,
-            clients_from: ClientsFrom::Anywhere,
-            port_blocks: None,
-            need_monitor: false,
-            need_debug: false,
-            whole_node_names: false,
-        }
-    }
-}
-
-/// The schema of the options.
-pub fn schema() -> Value {
-    json!({
-        "type": "object", "additionalProperties": false,
-        "properties": {
-            "superAdmin": {
-                "type": "string", "pattern": "^0x[0-9a-fA-F]{40}$", "x-chain-fixed": true,
-                "description": "address (0x followed by 40 hex digits) of the account that can change validators and the block interval; not \
-                 enforced in v4.0.0 (default: a generated account)",
-            },
-            "authorities": {
-                "type": "string", "x-chain-fixed": true,
-                "description": "comma-separated addresses of all genesis validators; parties that create a chain together must use the same \
-                 list and order (default: the chain's own nodes)",
-            },
-            "nodePort": {
-                "type": "integer", "minimum": 1, "maximum": 65535, "default": NODE_PORT, "x-chain-claim": "nodeport",
-                "description": "first NodePort of the chain, used for the RPC; the executor of node i uses this port + 5 + 5*i; `expose.port` takes precedence",
-            },
-            "exposeExecutor": {
-                "type": "boolean", "default": true,
-                "description": "create a Service for each node's executor (port `call`) and allow clients to reach it",
-            },
-            "portBlocks": {
-                "type": "string",
-                "description": "first external port of each node, comma-separated; a node uses nine consecutive ports at its `host` (network, sync, rpc, \
-                 call, process, exporter, chaincode, eventhub, debug); a node's `portBlock` option takes precedence (default: \
-                 assigned by the cluster)",
-            },
-            "deviceCertificate": {
-                "type": "string", "format": "file",
-                "description": "per node: the cert.pem of an existing Syncthing device; set it with `deviceKeyFile` in the node's \
-                 `services.stack.options` (default: generated)",
-            },
-            "deviceKey": {
-                "type": "string", "x-chain-secret": true,
-                "description": "per node: the key.pem of the existing Syncthing device",
-            },
-            "deviceId": {
-                "type": "string",
-                "description": "per node: the expected Syncthing device ID, which must match the certificate",
-            },
-            "needMonitor": {
-                "type": "boolean",
-                "description": "before 6.7: add Prometheus exporters for process metrics (port 9256) and chain metrics (port 9349) to each pod",
-            },
-            "needDebug": {
-                "type": "boolean",
-                "description": "before 6.7: add a `debug` container to each pod; it has a shell and logs the data received on port 9999",
-            },
-            "wholeNodeNames": {
-                "type": "boolean", "x-chain-fixed": true,
-                "description": "name the pod and Service of node0 CHAIN-node0 instead of CHAIN-0, to match certificates from cloud-config",
-            },
-            "clientsFrom": {
-                "type": "string", "enum": ["anywhere", "namespace", "chain"], "default": "anywhere",
-                "description": "which clients the NetworkPolicy allows to reach the RPC and executors: any client, pods in the namespace, or \
-                 the chain's own pods; `kubectl port-forward` always works",
-            },
-        },
-    })
 }
 
 /// The topology's `extra`.

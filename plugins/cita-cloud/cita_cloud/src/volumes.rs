@@ -3,6 +3,7 @@
 //!
 //! Volumes belong to the cluster and not to a chain, so they are printed for its administrator, and never applied here.
 
+use chain_plugin_sdk::schema::{JsonSchema, schemars};
 use chain_plugin_sdk::serde_json::{Value, json};
 use chain_plugin_sdk::{Diagnostics, error};
 use plugin_pods::names::dns_label_error;
@@ -10,24 +11,37 @@ use serde::Deserialize;
 
 /// Size of a volume when the user names none.
 const SIZE: &str = "100Gi";
+/// The pattern of a volume size.
+const SIZE_PATTERN: &str = "^[1-9][0-9]*(Mi|Gi|Ti)$";
 
 /// What `storage-local` takes.
-#[derive(Debug, Default, Deserialize)]
-#[serde(rename_all = "camelCase", default)]
+#[derive(Debug, Default, Deserialize, JsonSchema)]
+#[serde(rename_all = "camelCase")]
+#[allow(clippy::doc_markdown, reason = "the comments are help text")]
 pub struct Local {
+    /// comma-separated names of the Kubernetes nodes that have the directory
     nodes: String,
+    /// directory on the Kubernetes nodes (default: /home/docker/cita-cloud-datadir)
     data_dir: Option<String>,
+    /// name prefix of the PersistentVolume and PVC, such as `local` for local-pvc
     name: Option<String>,
+    /// size of the volume (default: 100Gi)
+    #[schemars(pattern(SIZE_PATTERN))]
     size: Option<String>,
 }
 
 /// What `storage-nfs` takes.
-#[derive(Debug, Default, Deserialize)]
-#[serde(default)]
+#[derive(Debug, Default, Deserialize, JsonSchema)]
+#[allow(clippy::doc_markdown, reason = "the comments are help text")]
 pub struct Nfs {
+    /// hostname or IP address of the NFS server
     server: String,
+    /// exported directory
     path: String,
+    /// name prefix of the PersistentVolume and PVC, such as `local` for local-pvc
     name: Option<String>,
+    /// size of the volume (default: 100Gi)
+    #[schemars(pattern(SIZE_PATTERN))]
     size: Option<String>,
 }
 

@@ -20,7 +20,7 @@ use chain_plugin_sdk::descriptor::{Descriptor, Phase, Port, SecretRequest};
 use chain_plugin_sdk::serde_json::{Value, json};
 use chain_plugin_sdk::{
     Blob, CallContext, Configured, Diagnostics, Plugin, Provisioned, Rendered, Topology, error,
-    export_plugin, reference,
+    export_plugin, reference, schema,
 };
 use cita_cloud_formats::genesis::Genesis;
 use cita_cloud_formats::service::Service;
@@ -59,7 +59,7 @@ impl Plugin for Controller {
             need(Phase::Configure, role, Phase::Provision, kind, optional)
         };
         let mut descriptor = Descriptor {
-            options: container::options(options::schema()),
+            options: container::options(schema::of::<Options>()),
             needs: vec![
                 configure(crypto::ROLE, "node", false),
                 configure(crypto::ROLE, "account", true),

@@ -1,6 +1,7 @@
 //! The options of the controller, and those of the stack that it reads.
 
-use chain_plugin_sdk::serde_json::{self, Value, json};
+use chain_plugin_sdk::schema::{JsonSchema, MAX_SAFE_INTEGER, SmartDefault, schemars};
+use chain_plugin_sdk::serde_json;
 use chain_plugin_sdk::{Diagnostics, Topology, error};
 use cita_cloud_formats::genesis::Genesis;
 use cita_cloud_formats::v6::family;
@@ -10,87 +11,40 @@ use serde::Deserialize;
 const ZEROS: &str = "0x0000000000000000000000000000000000000000000000000000000000000000";
 
 /// The options of the chain. Defaults are those of `cloud-config`.
-#[derive(Debug, Clone, Deserialize)]
+#[derive(Debug, Clone, SmartDefault, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", default)]
 pub struct Options {
-    /// Seconds between blocks.
+    /// seconds between blocks
+    #[default = 3]
+    #[schemars(range(min = 1, max = 86400), extend("x-chain-fixed" = true))]
     pub block_interval: u32,
-    /// For how many blocks a transaction may be valid.
+    /// maximum number of future blocks for which a transaction can be valid
+    #[default = 100]
+    #[schemars(range(min = 1, max = u32::MAX), extend("x-chain-fixed" = true))]
     pub block_limit: u64,
-    /// Most quota (gas) of a block.
+    /// maximum total quota (gas) of the transactions in a block
+    #[default = 1_073_741_824]
+    #[schemars(range(min = 1, max = u32::MAX), extend("x-chain-fixed" = true))]
     pub quota_limit: u64,
-    /// `name`, or an id.
+    /// chain ID: 64 hex digits, or `name` for the SM3 hash of the chain's name, as in cloud-config
+    #[default = "name"]
+    #[schemars(pattern("^(name|(0x)?[0-9a-fA-F]{64})$"), extend("x-chain-fixed" = true))]
     chain_id: String,
-    /// Time of block 0 in milliseconds since 1970; when the chain was created if absent.
+    // Not 0: the executor treats a block 0 with time 0 as unseen, and returns to it whenever the controller starts.
+    /// genesis time in milliseconds since the Unix epoch; must be the same for all parties (default: the chain's creation time)
+    #[schemars(range(min = 1, max = MAX_SAFE_INTEGER), extend("x-chain-fixed" = true))]
     pub genesis_timestamp: Option<u64>,
-    /// Hash of the block before the first.
+    /// parent hash of the genesis block: 0x followed by 64 hex digits (default: all zeros)
+    #[schemars(pattern("^0x[0-9a-fA-F]{64}$"), extend("x-chain-fixed" = true))]
     prevhash: Option<String>,
-    /// Addresses of the validators of the genesis, separated by commas.
+    /// comma-separated addresses of the genesis validators of an imported chain, in their original order (default: all initial
+    /// nodes)
+    #[schemars(pattern("^(0x)?[0-9a-fA-F]+(,(0x)?[0-9a-fA-F]+)*$"), extend("x-chain-fixed" = true))]
     validators: Option<String>,
-    /// Whether the controller takes validators of odd length.
+    /// accept validator addresses of an unexpected length, to repair a chain whose consensus is being changed
     pub danger: bool,
-    /// Whether waiting transactions outlive the process.
+    /// keep pending transactions when the controller restarts
     pub tx_persistence: bool,
-}
-
-impl Default for Options {
-    fn default() -> Self {
-        Self {
-            block_interval: 3,
-            block_limit: 100,
-            quota_limit: 1_073_741_824,
-            chain_id: "name".to_owned(),
-            genesis_timestamp: None,
-            prevhash: None,
-            validators: None,
-            danger: false,
-            tx_persistence: false,
-        }
-    }
-}
-
-/// The schema of the options, without the log level.
-pub fn schema() -> Value {
-    let usual = Options::default();
-    json!({
-        "blockInterval": {
-            "type": "integer", "minimum": 1, "maximum": 86400, "default": usual.block_interval, "x-chain-fixed": true,
-            "description": "seconds between blocks",
-        },
-        "blockLimit": {
-            "type": "integer", "minimum": 1, "maximum": u32::MAX, "default": usual.block_limit, "x-chain-fixed": true,
-            "description": "maximum number of future blocks for which a transaction can be valid",
-        },
-        "quotaLimit": {
-            "type": "integer", "minimum": 1, "maximum": u32::MAX, "default": usual.quota_limit, "x-chain-fixed": true,
-            "description": "maximum total quota (gas) of the transactions in a block",
-        },
-        "chainId": {
-            "type": "string", "pattern": "^(name|(0x)?[0-9a-fA-F]{64})$", "default": "name", "x-chain-fixed": true,
-            "description": "chain ID: 64 hex digits, or `name` for the SM3 hash of the chain's name, as in cloud-config",
-        },
-        // The executor takes a block 0 of time 0 for one that it has not seen, and goes back to it whenever the controller starts.
-        "genesisTimestamp": {
-            "type": "integer", "minimum": 1, "maximum": 9_007_199_254_740_991_u64, "x-chain-fixed": true,
-            "description": "genesis time in milliseconds since the Unix epoch; must be the same for all parties (default: the chain's creation time)",
-        },
-        "prevhash": {
-            "type": "string", "pattern": "^0x[0-9a-fA-F]{64}$", "x-chain-fixed": true,
-            "description": "parent hash of the genesis block: 0x followed by 64 hex digits (default: all zeros)",
-        },
-        "validators": {
-            "type": "string", "pattern": "^(0x)?[0-9a-fA-F]+(,(0x)?[0-9a-fA-F]+)*$", "x-chain-fixed": true,
-            "description": "comma-separated addresses of the genesis validators of an imported chain, in their original order (default: all initial nodes)",
-        },
-        "danger": {
-            "type": "boolean", "default": false,
-            "description": "accept validator addresses of an unexpected length, to repair a chain whose consensus is being changed",
-        },
-        "txPersistence": {
-            "type": "boolean", "default": false,
-            "description": "keep pending transactions when the controller restarts",
-        },
-    })
 }
 
 impl Options {

@@ -21,7 +21,7 @@ mod options;
 use chain_plugin_sdk::descriptor::{Descriptor, Need, Phase, Port};
 use chain_plugin_sdk::{
     Blob, CallContext, Change, Configured, Delivery, Diagnostics, Plugin, Provisioned, Rendered,
-    Topology, error, export_plugin, reference,
+    Topology, error, export_plugin, reference, schema,
 };
 use cita_cloud_formats::address::Address;
 use cita_cloud_formats::controller_config::ControllerConfig;
@@ -71,7 +71,7 @@ impl Plugin for Controller {
     fn descriptor() -> Descriptor {
         let render = |role: &str| need(Phase::Render, role, "node", false);
         let mut descriptor = Descriptor {
-            options: container::options(options::schema()),
+            options: container::options(schema::of::<Options>()),
             needs: vec![
                 need(Phase::Configure, "kms", "node", false),
                 need(Phase::Configure, "kms", "account", true),

@@ -1,6 +1,7 @@
 //! The options of the controller, and those of the stack that it reads.
 
-use chain_plugin_sdk::serde_json::{self, Value, json};
+use chain_plugin_sdk::schema::{JsonSchema, MAX_SAFE_INTEGER, SmartDefault, schemars};
+use chain_plugin_sdk::serde_json;
 use chain_plugin_sdk::{CallContext, Diagnostics, Topology, error};
 use cita_cloud_formats::chain_id::ChainId;
 use cita_cloud_formats::controller_config::check_block_delay_number;
@@ -9,58 +10,28 @@ use cita_cloud_formats::sys_config::SysConfig;
 use serde::Deserialize;
 
 /// The options of the chain.
-#[derive(Debug, Clone, Deserialize)]
+#[derive(Debug, Clone, SmartDefault, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", default)]
+#[allow(clippy::doc_markdown, reason = "the comments are help text")]
 pub struct Options {
-    /// Seconds between blocks.
+    /// seconds between blocks; the actual interval can be up to one second longer
+    #[default(SysConfig::BLOCK_INTERVAL)]
+    #[schemars(range(min = 1, max = 86400), extend("x-chain-fixed" = true))]
     pub block_interval: u32,
-    /// Blocks between proposal and finality; only 0 works.
+    /// blocks between proposal and finality; must be 0, because this release produces no blocks with any other value
+    #[schemars(range(max = u32::MAX))]
     pub block_delay_number: u32,
-    /// `seed`, `name`, or an id.
+    /// chain ID: `seed` for 1, as in runner_k8s; `name` for the SHA-256 hash of the chain's name, which prevents replay of
+    /// transactions from other chains; or 0x followed by 64 hex digits
+    #[default = "seed"]
+    #[schemars(pattern("^(seed|name|0x[0-9a-fA-F]{64})$"), extend("x-chain-fixed" = true))]
     pub chain_id: String,
-    /// Time of block 0 in milliseconds since 1970; when the chain was created if absent.
+    /// genesis time in milliseconds since the Unix epoch; must be the same for all parties (default: the chain's creation time)
+    #[schemars(range(max = MAX_SAFE_INTEGER), extend("x-chain-fixed" = true))]
     pub genesis_timestamp: Option<u64>,
-    /// Hash of the block before the first.
+    /// parent hash of the genesis block: 0x followed by 64 hex digits (default: all zeros)
+    #[schemars(pattern("^0x[0-9a-fA-F]{64}$"), extend("x-chain-fixed" = true))]
     pub prevhash: Option<String>,
-}
-
-impl Default for Options {
-    fn default() -> Self {
-        Self {
-            block_interval: SysConfig::BLOCK_INTERVAL,
-            block_delay_number: 0,
-            chain_id: "seed".to_owned(),
-            genesis_timestamp: None,
-            prevhash: None,
-        }
-    }
-}
-
-/// The schema of the options, without the log level.
-pub fn schema() -> Value {
-    json!({
-        "blockInterval": {
-            "type": "integer", "minimum": 1, "maximum": 86400, "default": SysConfig::BLOCK_INTERVAL, "x-chain-fixed": true,
-            "description": "seconds between blocks; the actual interval can be up to one second longer",
-        },
-        "blockDelayNumber": {
-            "type": "integer", "minimum": 0, "maximum": u32::MAX, "default": 0,
-            "description": "blocks between proposal and finality; must be 0, because this release produces no blocks with any other value",
-        },
-        "chainId": {
-            "type": "string", "pattern": "^(seed|name|0x[0-9a-fA-F]{64})$", "default": "seed", "x-chain-fixed": true,
-            "description": "chain ID: `seed` for 1, as in runner_k8s; `name` for the SHA-256 hash of the chain's name, which prevents \
-             replay of transactions from other chains; or 0x followed by 64 hex digits",
-        },
-        "genesisTimestamp": {
-            "type": "integer", "minimum": 0, "maximum": 9_007_199_254_740_991_u64, "x-chain-fixed": true,
-            "description": "genesis time in milliseconds since the Unix epoch; must be the same for all parties (default: the chain's creation time)",
-        },
-        "prevhash": {
-            "type": "string", "pattern": "^0x[0-9a-fA-F]{64}$", "x-chain-fixed": true,
-            "description": "parent hash of the genesis block: 0x followed by 64 hex digits (default: all zeros)",
-        },
-    })
 }
 
 impl Options {

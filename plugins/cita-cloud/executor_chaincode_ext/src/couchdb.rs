@@ -1,6 +1,7 @@
 //! The database of the chaincode's state: a container in the node's pod that listens on the loopback interface, with its data in
 //! `state-data/` of the node's folder.
 
+use chain_plugin_sdk::schema::{JsonSchema, SmartDefault, schemars};
 use chain_plugin_sdk::serde_json::{Value, json};
 use chain_plugin_sdk::{CallContext, Change, Delivery, Diagnostics, Item, RenderedBuilder, error};
 use cita_cloud_service::{DATA, Run, container, run};
@@ -39,10 +40,16 @@ bind_address = 127.0.0.1
 port = 5984
 ";
 
-#[derive(Debug, Default, Deserialize)]
+#[derive(Debug, SmartDefault, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", default)]
-struct Options {
+#[allow(clippy::doc_markdown, reason = "the comments are help text")]
+pub struct Options {
+    /// CouchDB administrator name
+    #[default = "citacloud"]
+    #[schemars(pattern("^[a-z][a-z0-9_]{0,31}$"), extend("x-chain-fixed" = true))]
     state_db_user: String,
+    /// CouchDB administrator password for all new nodes (default: a random password for each)
+    #[schemars(extend("x-chain-fixed" = true, "x-chain-secret" = true))]
     state_db_password: Option<String>,
 }
 

@@ -16,9 +16,8 @@
 mod couchdb;
 
 use chain_plugin_sdk::descriptor::{Descriptor, Image, KeptSpec, Port};
-use chain_plugin_sdk::serde_json::json;
 use chain_plugin_sdk::{
-    CallContext, Diagnostics, Plugin, Provisioned, Rendered, Topology, export_plugin,
+    CallContext, Diagnostics, Plugin, Provisioned, Rendered, Topology, export_plugin, schema,
 };
 use cita_cloud_formats::service::Service;
 use cita_cloud_service::container::{self, ServiceContainer};
@@ -48,16 +47,7 @@ impl Plugin for Executor {
             ..KeptSpec::default()
         };
         let mut descriptor = Descriptor {
-            options: container::options(json!({
-                "stateDbUser": {
-                    "type": "string", "pattern": "^[a-z][a-z0-9_]{0,31}$", "default": "citacloud", "x-chain-fixed": true,
-                    "description": "CouchDB administrator name",
-                },
-                "stateDbPassword": {
-                    "type": "string", "x-chain-secret": true, "x-chain-fixed": true,
-                    "description": "CouchDB administrator password for all new nodes (default: a random password for each)",
-                },
-            })),
+            options: container::options(schema::of::<couchdb::Options>()),
             kept: vec![kept(couchdb::PASSWORD, true), kept(couchdb::USER, false)],
             ports: ports(),
             series: Release::series(),
@@ -121,7 +111,7 @@ export_plugin!(Executor);
 #[cfg(test)]
 mod tests {
     use super::*;
-    use chain_plugin_sdk::serde_json::{Value, from_str};
+    use chain_plugin_sdk::serde_json::{Value, from_str, json};
     use chain_plugin_sdk::{Target, TestHost};
 
     #[test]

@@ -17,7 +17,7 @@
 mod current;
 
 use chain_plugin_sdk::descriptor::{Descriptor, Port};
-use chain_plugin_sdk::serde_json::json;
+use chain_plugin_sdk::schema::{self, JsonSchema, schemars};
 use chain_plugin_sdk::{
     CallContext, Change, Delivery, Diagnostics, Plugin, Provisioned, Rendered, Topology,
     export_plugin,
@@ -26,7 +26,7 @@ use cita_cloud_formats::service::Service;
 use cita_cloud_service::container::{self, ServiceContainer};
 use cita_cloud_service::v6::Generations;
 use cita_cloud_service::{Grpc, Release, Run, facts};
-use serde::Deserialize;
+use serde::{Deserialize, Serialize};
 
 const SERVICE: Service = Service::Executor;
 
@@ -37,13 +37,15 @@ const STATE: &str = "data";
 #[derive(Debug)]
 pub struct Executor;
 
-#[derive(Debug, Default, Deserialize)]
+#[derive(Debug, Default, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", default)]
 struct Options {
+    /// how to enable container logs: `log4rs` uses executor-log4rs.yaml (v5.0.0 and later), `flag` passes --stdout (builds from
+    /// April 2021)
     log_to: LogTo,
 }
 
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Deserialize)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "lowercase")]
 enum LogTo {
     #[default]
@@ -58,13 +60,7 @@ fn port() -> Port {
 impl Plugin for Executor {
     fn descriptor() -> Descriptor {
         Descriptor {
-            options: container::options(json!({
-                "logTo": {
-                    "type": "string", "enum": ["log4rs", "flag"], "default": "log4rs",
-                    "description": "how to enable container logs: `log4rs` uses executor-log4rs.yaml (v5.0.0 and later), `flag` passes --stdout \
-                     (builds from April 2021)",
-                },
-            })),
+            options: container::options(schema::of::<Options>()),
             ports: vec![port()],
             series: Release::series(),
             resources: container::requests("50m", "64Mi"),
@@ -119,7 +115,7 @@ export_plugin!(AnyExecutor);
 #[cfg(test)]
 mod tests {
     use super::*;
-    use chain_plugin_sdk::serde_json::{Value, from_str};
+    use chain_plugin_sdk::serde_json::{Value, from_str, json};
     use chain_plugin_sdk::{Content, TestHost};
 
     fn command(options: &Value) -> String {

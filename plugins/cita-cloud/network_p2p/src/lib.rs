@@ -15,7 +15,7 @@
 )]
 
 use chain_plugin_sdk::descriptor::{Descriptor, KeptSpec, Port};
-use chain_plugin_sdk::serde_json::json;
+use chain_plugin_sdk::schema::{self, JsonSchema, schemars};
 use chain_plugin_sdk::{
     CallContext, Change, Delivery, Diagnostics, Item, Plugin, Provisioned, Rendered, Topology,
     error, export_plugin,
@@ -74,12 +74,7 @@ impl Plugin for Network {
             ..KeptSpec::default()
         };
         Descriptor {
-            options: container::options(json!({
-                "key": {
-                    "type": "string", "x-chain-secret": true,
-                    "description": "per node: an existing network key, 0x followed by 64 hex digits (default: generated)",
-                },
-            })),
+            options: container::options(schema::of::<Options>()),
             kept: vec![kept(KEY, true), kept(PUBLIC_KEY, false)],
             on: peers::phases(),
             ports: ports(),
@@ -159,9 +154,11 @@ impl Plugin for Network {
     }
 }
 
-#[derive(Debug, Default, Deserialize)]
+#[derive(Debug, Default, Deserialize, JsonSchema)]
 #[serde(default)]
 struct Options {
+    /// per node: an existing network key, 0x followed by 64 hex digits (default: generated)
+    #[schemars(extend("x-chain-secret" = true))]
     key: Option<String>,
 }
 

@@ -5,6 +5,7 @@
 
 use chain_plugin_sdk::async_operation::{AsyncOperation, StepRunner};
 use chain_plugin_sdk::health::PERMANENT;
+use chain_plugin_sdk::schema::{self, JsonSchema, schemars};
 use chain_plugin_sdk::serde_json::{self, json};
 use chain_plugin_sdk::{
     Act, Diagnostic, Diagnostics, Host, Operate, Outcome, Report, Request, Step, Subject, Topology,
@@ -44,21 +45,17 @@ pub fn operations() -> Vec<descriptor::Operation> {
         summary: "issue new TLS keys and certificates, and restart the nodes one at a time"
             .to_owned(),
         secrets: vec![tls::TLS.to_owned()],
-        args: json!({
-            "type": "object", "additionalProperties": false,
-            "properties": {"only": {
-                "type": "array", "items": {"type": "string", "minLength": 1},
-                "description": "comma-separated node names (default: all nodes)",
-            }},
-        }),
+        args: schema::of::<Arguments>(),
         ..descriptor::Operation::default()
     };
     vec![check, renew]
 }
 
 /// The arguments of `cert-renew`.
-#[derive(Debug, Deserialize)]
+#[derive(Debug, Deserialize, JsonSchema)]
 struct Arguments {
+    /// comma-separated node names (default: all nodes)
+    #[schemars(inner(length(min = 1)))]
     only: Option<Vec<String>>,
 }
 

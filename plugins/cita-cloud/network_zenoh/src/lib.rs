@@ -23,7 +23,7 @@ use chain_plugin_sdk::descriptor::{Descriptor, KeptSpec, Need, Phase, Port};
 use chain_plugin_sdk::serde_json::{Value, json};
 use chain_plugin_sdk::{
     CallContext, Diagnostics, Item, Plugin, Provisioned, Rendered, RenderedBuilder, Subject,
-    Topology, error, export_plugin, reference,
+    Topology, error, export_plugin, reference, schema,
 };
 use cita_cloud_formats::network_config::P2P_PORT;
 use cita_cloud_formats::service::Service;
@@ -88,7 +88,7 @@ impl Plugin for Network {
         };
         let both = || vec![CHAIN.to_owned(), "node".to_owned()];
         Descriptor {
-            options: container::options(own::schema()),
+            options: container::options(schema::of::<own::Options>()),
             on: [(Phase::Provision, both()), (Phase::Render, both())].into(),
             needs: vec![Need {
                 phase: Phase::Render,

@@ -1,7 +1,7 @@
 //! Certificates that are there already: of the chain's authority (`ca_cert/` of `cloud-config`), and of a node, as files or in the
 //! `config.toml` that `cloud-config` wrote for it.
 
-use chain_plugin_sdk::serde_json::{Value, json};
+use chain_plugin_sdk::schema::{JsonSchema, schemars};
 use chain_plugin_sdk::{CallContext, Diagnostics, error};
 use fabric_identity::{Certificate, PrivateKey};
 use serde::Deserialize;
@@ -19,30 +19,25 @@ const SECTIONS: [&str; 8] = [
     "controller",
 ];
 
-#[derive(Debug, Default, Deserialize)]
+#[derive(Debug, Default, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", default)]
-struct Options {
+#[allow(clippy::doc_markdown, reason = "the comments are help text")]
+pub struct Options {
+    /// an existing CA certificate, such as ca_cert/cert.pem from cloud-config (default: generated)
+    #[schemars(extend("format" = "file", "x-chain-fixed" = true))]
     authority_certificate: Option<String>,
+    /// private key of the CA, used to issue certificates for new nodes
+    #[schemars(extend("x-chain-secret" = true))]
     authority_key: Option<String>,
+    /// per node: a TLS certificate issued by the CA for the hostname that peers connect to (default: generated)
+    #[schemars(extend("format" = "file"))]
     certificate: Option<String>,
+    /// per node: private key of the TLS certificate
+    #[schemars(extend("x-chain-secret" = true))]
     certificate_key: Option<String>,
+    /// per node: the config.toml from cloud-config, as an alternative to the certificate and its key
+    #[schemars(extend("x-chain-secret" = true))]
     config: Option<String>,
-}
-
-/// Properties of the options.
-pub fn schema() -> Value {
-    let secret = |description: &str| json!({"type": "string", "x-chain-secret": true, "description": description});
-    let file = |description: &str| json!({"type": "string", "format": "file", "x-chain-fixed": true, "description": description});
-    json!({
-        "authorityCertificate": file("an existing CA certificate, such as ca_cert/cert.pem from cloud-config (default: generated)"),
-        "authorityKey": secret("private key of the CA, used to issue certificates for new nodes"),
-        "certificate": {
-            "type": "string", "format": "file",
-            "description": "per node: a TLS certificate issued by the CA for the hostname that peers connect to (default: generated)",
-        },
-        "certificateKey": secret("per node: private key of the TLS certificate"),
-        "config": secret("per node: the config.toml from cloud-config, as an alternative to the certificate and its key"),
-    })
 }
 
 fn refuse(path: &str, why: impl std::fmt::Display) -> Diagnostics {

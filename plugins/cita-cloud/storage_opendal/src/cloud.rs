@@ -1,5 +1,6 @@
 //! The object store: its options, its table in `config.toml`, and its password.
 
+use chain_plugin_sdk::schema::{JsonSchema, SmartDefault, schemars};
 use chain_plugin_sdk::serde_json::{Value, json};
 use chain_plugin_sdk::{CallContext, Diagnostics, Item};
 use cita_cloud_service::v6::config_toml::entry;
@@ -13,44 +14,35 @@ pub const PASSWORD: &str = "cloud_storage.toml";
 pub const KEY_ID: &str = "cloud_storage_key_id";
 
 /// The options of the storage.
-#[derive(Debug, Clone, Default, Deserialize)]
+#[derive(Debug, Clone, SmartDefault, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", default)]
 pub struct Options {
-    /// `local`, or the kind of object store.
+    /// where to store old blocks: `local` for the node's volume, or an object store compatible with Amazon S3, Aliyun OSS, Huawei
+    /// OBS, Tencent COS or Azure Blob Storage
+    #[default = "local"]
+    #[schemars(extend("enum" = ["local", "s3", "oss", "obs", "cos", "azblob"], "x-chain-fixed" = true))]
     backend: String,
+    /// URL of the object store
+    #[schemars(length(min = 1), extend("x-chain-fixed" = true))]
     endpoint: Option<String>,
+    /// bucket name (the container name for azblob)
+    #[schemars(length(min = 1), extend("x-chain-fixed" = true))]
     bucket: Option<String>,
+    /// path prefix in the bucket (default: the chain's name)
+    #[schemars(length(min = 1), extend("x-chain-fixed" = true))]
     root: Option<String>,
+    /// region of the bucket; required for s3
+    #[schemars(length(min = 1), extend("x-chain-fixed" = true))]
     region: Option<String>,
+    /// access key ID (the secret ID for cos, the account name for azblob)
+    #[schemars(length(min = 1), extend("x-chain-fixed" = true))]
     access_key_id: Option<String>,
+    /// secret access key (the secret key for cos, the account key for azblob)
+    #[schemars(length(min = 1), extend("x-chain-fixed" = true, "x-chain-secret" = true))]
     secret_access_key: Option<String>,
-    /// URL of a bridge to Kafka.
+    /// URL of a Kafka bridge to which blocks are exported
+    #[schemars(pattern("^https?://"))]
     pub exporter: Option<String>,
-}
-
-/// The schema of the options, without the log level.
-pub fn schema() -> Value {
-    let text = |description: &str| json!({"type": "string", "minLength": 1, "x-chain-fixed": true, "description": description});
-    json!({
-        "backend": {
-            "type": "string", "enum": ["local", "s3", "oss", "obs", "cos", "azblob"], "default": "local", "x-chain-fixed": true,
-            "description": "where to store old blocks: `local` for the node's volume, or an object store compatible with Amazon S3, \
-             Aliyun OSS, Huawei OBS, Tencent COS or Azure Blob Storage",
-        },
-        "endpoint": text("URL of the object store"),
-        "bucket": text("bucket name (the container name for azblob)"),
-        "root": text("path prefix in the bucket (default: the chain's name)"),
-        "region": text("region of the bucket; required for s3"),
-        "accessKeyId": text("access key ID (the secret ID for cos, the account name for azblob)"),
-        "secretAccessKey": {
-            "type": "string", "minLength": 1, "x-chain-secret": true, "x-chain-fixed": true,
-            "description": "secret access key (the secret key for cos, the account key for azblob)",
-        },
-        "exporter": {
-            "type": "string", "pattern": "^https?://",
-            "description": "URL of a Kafka bridge to which blocks are exported",
-        },
-    })
 }
 
 impl Options {
@@ -93,7 +85,7 @@ impl Options {
     }
 
     fn is_local(&self) -> bool {
-        matches!(self.backend.as_str(), "" | "local")
+        self.backend == "local"
     }
 
     fn root<'a>(&'a self, chain: &'a str) -> &'a str {

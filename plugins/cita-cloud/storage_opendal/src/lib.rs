@@ -19,7 +19,7 @@ use chain_plugin_sdk::descriptor::{Descriptor, KeptSpec, Phase, Port};
 use chain_plugin_sdk::serde_json::json;
 use chain_plugin_sdk::{
     CallContext, Diagnostic, Diagnostics, Plugin, Provisioned, Rendered, Topology, export_plugin,
-    warning,
+    schema, warning,
 };
 use cita_cloud_formats::service::Service;
 use cita_cloud_service::CHAIN;
@@ -53,7 +53,7 @@ impl Plugin for Storage {
             ..KeptSpec::default()
         };
         let mut descriptor = Descriptor {
-            options: container::options(cloud::schema()),
+            options: container::options(schema::of::<cloud::Options>()),
             kept: vec![kept(cloud::PASSWORD, true), kept(cloud::KEY_ID, false)],
             ports: vec![port()],
             resources: cita_cloud_service::container::requests("50m", "128Mi"),

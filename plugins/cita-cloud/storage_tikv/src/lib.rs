@@ -14,7 +14,7 @@
 )]
 
 use chain_plugin_sdk::descriptor::{Descriptor, Port};
-use chain_plugin_sdk::serde_json::json;
+use chain_plugin_sdk::schema::{self, JsonSchema, SmartDefault, schemars};
 use chain_plugin_sdk::{
     CallContext, Diagnostics, Plugin, Provisioned, Rendered, Topology, error, export_plugin,
 };
@@ -32,9 +32,14 @@ pub struct Storage {
     nodes: Nodes,
 }
 
-#[derive(Debug, Default, Deserialize)]
+#[derive(Debug, SmartDefault, Deserialize, JsonSchema)]
 #[serde(default)]
+#[allow(clippy::doc_markdown, reason = "the comments are help text")]
 struct Options {
+    /// comma-separated HOST:PORT endpoints of the placement drivers (PD) of the node's TiKV cluster; {node} is replaced with the
+    /// node's name, such as test-chain-0
+    #[default(format!("{NODE}-pd:2379"))]
+    #[schemars(pattern("^[A-Za-z0-9.:, {}-]+$"))]
     endpoints: String,
 }
 
@@ -56,13 +61,7 @@ const NODE: &str = "{node}";
 impl Plugin for Storage {
     fn descriptor() -> Descriptor {
         Descriptor {
-            options: container::options(json!({
-                "endpoints": {
-                    "type": "string", "pattern": "^[A-Za-z0-9.:, {}-]+$", "default": format!("{NODE}-pd:2379"),
-                    "description": "comma-separated HOST:PORT endpoints of the placement drivers (PD) of the node's TiKV cluster; {node} is \
-                     replaced with the node's name, such as test-chain-0",
-                },
-            })),
+            options: container::options(schema::of::<Options>()),
             ports: vec![port()],
             resources: container::requests("20m", "32Mi"),
             ..container::descriptor(
@@ -140,7 +139,7 @@ export_plugin!(Storage);
 mod tests {
     use super::*;
     use chain_plugin_sdk::TestHost;
-    use chain_plugin_sdk::serde_json::Value;
+    use chain_plugin_sdk::serde_json::{Value, json};
 
     fn render(endpoints: &str, others: &str) -> Result<Rendered, Diagnostics> {
         let nodes = [

@@ -14,6 +14,7 @@
 )]
 
 use chain_plugin_sdk::descriptor::{Descriptor, Phase};
+use chain_plugin_sdk::schema::{self, JsonSchema, SmartDefault, schemars};
 use chain_plugin_sdk::{
     CallContext, Change, Delivery, Diagnostics, Plugin, Provisioned, Rendered, RenderedBuilder,
     Topology, export_plugin, reference, warning,
@@ -40,20 +41,15 @@ const STOP_DELAY_SECONDS: u32 = 5;
 /// The longest value of a label in Kubernetes.
 const LABEL_VALUE_MAX: usize = 63;
 
-#[derive(Debug, Clone, Deserialize)]
+#[derive(Debug, Clone, SmartDefault, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", default)]
 struct Options {
+    /// timeout for a peer to connect to the chaincode; stored in the chaincode package
+    #[default = "10s"]
+    #[schemars(pattern(r"^([0-9]+(\.[0-9]+)?(ms|s|m))+$"), extend("x-chain-fixed" = true))]
     dial_timeout: String,
+    /// mount the chaincode container's root filesystem read-only; /tmp stays writable
     read_only_root: bool,
-}
-
-impl Default for Options {
-    fn default() -> Self {
-        Self {
-            dial_timeout: "10s".to_owned(),
-            read_only_root: false,
-        }
-    }
 }
 
 /// The plugin.
@@ -65,20 +61,7 @@ pub struct Ccaas {
 impl Plugin for Ccaas {
     fn descriptor() -> Descriptor {
         Descriptor {
-            options: json!({
-                "type": "object", "additionalProperties": false,
-                "properties": {
-                    "dialTimeout": {
-                        "type": "string", "pattern": "^([0-9]+(\\.[0-9]+)?(ms|s|m))+$", "default": "10s",
-                        "x-chain-fixed": true,
-                        "description": "timeout for a peer to connect to the chaincode; stored in the chaincode package",
-                    },
-                    "readOnlyRoot": {
-                        "type": "boolean", "default": false,
-                        "description": "mount the chaincode container's root filesystem read-only; /tmp stays writable",
-                    },
-                },
-            }),
+            options: schema::of::<Options>(),
             on: [
                 (Phase::Provision, descriptor::kinds(&[CHAIN, kind::SERVER])),
                 (Phase::Render, descriptor::kinds(&[kind::SERVER])),

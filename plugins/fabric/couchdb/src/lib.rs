@@ -14,6 +14,7 @@
 )]
 
 use chain_plugin_sdk::descriptor::{Descriptor, Image, KeptSpec, Phase};
+use chain_plugin_sdk::schema::{self, JsonSchema, SmartDefault, schemars};
 use chain_plugin_sdk::{
     CallContext, Change, Delivery, Diagnostics, Plugin, Provisioned, Rendered, RenderedBuilder,
     Topology, export_plugin,
@@ -41,20 +42,17 @@ const MAX_DOCUMENT_SIZE: u64 = 4_294_967_296;
 /// The URL that probes request with the image's `curl`, since the kubelet does not reach the pod's loopback.
 const HEALTH: &str = "http://127.0.0.1:5984/_up";
 
-#[derive(Debug, Deserialize)]
+#[derive(Debug, SmartDefault, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", default)]
 struct Options {
+    /// admin user name; the password is generated when the peer is created
+    #[default = "admin"]
+    #[schemars(pattern("^[a-z][a-z0-9_]{0,31}$"), extend("x-chain-fixed" = true))]
     user: String,
+    /// minimum log level; `notice` logs every request
+    #[default = "warning"]
+    #[schemars(extend("enum" = ["debug", "info", "notice", "warning", "error", "none"]))]
     logging: String,
-}
-
-impl Default for Options {
-    fn default() -> Self {
-        Self {
-            user: "admin".to_owned(),
-            logging: "warning".to_owned(),
-        }
-    }
 }
 
 /// The plugin.
@@ -66,20 +64,7 @@ pub struct CouchDb {
 impl Plugin for CouchDb {
     fn descriptor() -> Descriptor {
         Descriptor {
-            options: json!({
-                "type": "object", "additionalProperties": false,
-                "properties": {
-                    "user": {
-                        "type": "string", "pattern": "^[a-z][a-z0-9_]{0,31}$", "default": "admin", "x-chain-fixed": true,
-                        "description": "admin user name; the password is generated when the peer is created",
-                    },
-                    "logging": {
-                        "type": "string", "enum": ["debug", "info", "notice", "warning", "error", "none"],
-                        "default": "warning",
-                        "description": "minimum log level; `notice` logs every request",
-                    },
-                },
-            }),
+            options: schema::of::<Options>(),
             on: [
                 (Phase::Provision, kinds(&[kind::PEER])),
                 (Phase::Render, kinds(&[kind::PEER])),

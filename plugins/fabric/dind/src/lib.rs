@@ -16,6 +16,7 @@
 )]
 
 use chain_plugin_sdk::descriptor::{Descriptor, Image, Phase};
+use chain_plugin_sdk::schema::{self, JsonSchema, schemars};
 use chain_plugin_sdk::{
     CallContext, Change, Delivery, Diagnostics, Plugin, Provisioned, Rendered, RenderedBuilder,
     Subject, Topology, export_plugin, warning,
@@ -44,14 +45,26 @@ const SCRIPT_FOLDER: &str = "/etc/hyperledger/docker";
 const PEERS: &str = "peers";
 const PEERS_PATH: &str = "/etc/hyperledger/docker/peers/peers";
 
-#[derive(Debug, Clone, Default, Deserialize)]
+#[derive(Debug, Clone, Default, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", default)]
 struct Options {
+    /// URLs of Docker Hub mirrors for the images that build chaincode
+    #[schemars(inner(pattern("^https?://[^ ]+$")))]
     registry_mirrors: Vec<String>,
+    /// registries to use without a trusted certificate, as HOST:PORT
+    #[schemars(inner(pattern("^[A-Za-z0-9.:/_-]+$")))]
     insecure_registries: Vec<String>,
+    /// DNS servers for chaincode; defaults to the cluster DNS servers that the daemon's pod uses
+    #[schemars(inner(pattern("^[0-9A-Fa-f.:]+$")))]
     dns: Vec<String>,
+    /// DNS search domains for chaincode; defaults to the search domains of the daemon's pod
+    #[schemars(inner(pattern("^[A-Za-z0-9.-]+$")))]
     dns_search: Vec<String>,
+    /// DNS resolver options for chaincode, such as ndots:2
+    #[schemars(inner(pattern("^[a-z0-9-]+(:[0-9]+)?$")))]
     dns_options: Vec<String>,
+    /// MTU of the chaincode network; large packets are dropped if it exceeds the cluster's MTU
+    #[schemars(range(min = 576, max = 9216))]
     mtu: Option<u16>,
 }
 
@@ -89,27 +102,8 @@ pub struct Dind {
 
 impl Plugin for Dind {
     fn descriptor() -> Descriptor {
-        let list = |pattern: &str, description: &str| {
-            json!({
-                "type": "array", "default": [], "items": {"type": "string", "pattern": pattern},
-                "description": description,
-            })
-        };
         Descriptor {
-            options: json!({
-                "type": "object", "additionalProperties": false,
-                "properties": {
-                    "registryMirrors": list("^https?://[^ ]+$", "URLs of Docker Hub mirrors for the images that build chaincode"),
-                    "insecureRegistries": list("^[A-Za-z0-9.:/_-]+$", "registries to use without a trusted certificate, as HOST:PORT"),
-                    "dns": list("^[0-9A-Fa-f.:]+$", "DNS servers for chaincode; defaults to the cluster DNS servers that the daemon's pod uses"),
-                    "dnsSearch": list("^[A-Za-z0-9.-]+$", "DNS search domains for chaincode; defaults to the search domains of the daemon's pod"),
-                    "dnsOptions": list("^[a-z0-9-]+(:[0-9]+)?$", "DNS resolver options for chaincode, such as ndots:2"),
-                    "mtu": {
-                        "type": "integer", "minimum": 576, "maximum": 9216,
-                        "description": "MTU of the chaincode network; large packets are dropped if it exceeds the cluster's MTU",
-                    },
-                },
-            }),
+            options: schema::of::<Options>(),
             on: [
                 (Phase::Provision, descriptor::kinds(&[CHAIN])),
                 (Phase::Render, descriptor::kinds(&[kind::DOCKER])),

@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use chain_plugin_sdk::descriptor::{
     Descriptor, Kind, Phase, Release as Roles, Role, Rollout, SecretRequest,
 };
+use chain_plugin_sdk::schema;
 use fabric_service::descriptor::{kept, kinds, need};
 use fabric_service::{CHAIN, Release, STACK, facts, item, kind, role};
 use serde_json::{Value, json};
@@ -39,7 +40,7 @@ pub fn descriptor() -> Descriptor {
         license: "Apache-2.0".to_owned(),
         stack: STACK.to_owned(),
         series: Release::ALL.map(|it| it.name().to_owned()).to_vec(),
-        options: options::schema(),
+        options: schema::of::<options::Options>(),
         on: [
             (Phase::Provision, kinds(&[CHAIN, kind::CHANNEL])),
             (Phase::Configure, kinds(&[CHAIN, kind::CHANNEL])),

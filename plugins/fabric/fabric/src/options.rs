@@ -1,12 +1,17 @@
 //! The stack's own options.
 
 use chain_plugin_sdk::Diagnostics;
+use chain_plugin_sdk::schema::{JsonSchema, SmartDefault, schemars};
 use fabric_service::fault::refuse;
-use serde::Deserialize;
-use serde_json::{Value, json};
+use serde::{Deserialize, Serialize};
+use serde_json::Value;
+
+/// What to do when another chain already has objects with the same names.
+const NAME_TAKEN_HINT: &str = "choose other organization names (--orgs, --orderer-org), or put all organizations in the \
+    chain's namespace with --namespaces one";
 
 /// Where organisations live.
-#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Deserialize)]
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub enum Namespaces {
     /// Each in a namespace of its own.
     #[default]
@@ -18,7 +23,7 @@ pub enum Namespaces {
 }
 
 /// The controller whose Ingresses pass TLS through to orderers and peers.
-#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Deserialize)]
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "kebab-case")]
 pub enum Ingress {
     /// There are none.
@@ -48,59 +53,58 @@ impl Ingress {
 }
 
 /// What the user says.
-#[derive(Debug, Clone, PartialEq, Eq, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, SmartDefault, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", default)]
 pub struct Options {
-    /// Where organisations live.
+    /// use one namespace per organization (perOrg), or the chain's namespace for all (one)
+    #[schemars(extend("x-chain-fixed" = true, "x-chain-name-taken" = NAME_TAKEN_HINT, "type" = null))]
     pub namespaces: Namespaces,
-    /// The organisation that orders when none of the listed ones does.
+    /// name of the ordering organization, if no listed organization has `ordering: true`
+    #[default = "orderer"]
+    #[schemars(length(min = 1), extend("x-chain-fixed" = true))]
     pub orderer_org: String,
-    /// How long an orderer collects transactions: a Go duration.
+    /// how long an orderer waits for more transactions before it cuts a block, in new channels
+    #[default = "250ms"]
+    #[schemars(pattern(r"^([0-9]+(\.[0-9]+)?(ms|s|m|h))+$"))]
     pub batch_timeout: String,
-    /// Most transactions of a block.
+    /// maximum number of transactions in a block
+    #[default = 500]
+    #[schemars(range(min = 1, max = 1_000_000))]
     pub max_message_count: u32,
-    /// Most bytes of a block.
+    /// maximum size of a block, in bytes
+    #[default(10 * 1024 * 1024)]
+    #[schemars(range(min = 1024, max = 102_760_448))]
     pub absolute_max_bytes: u32,
-    /// Bytes of a block after which no further transaction is added.
+    /// preferred size of a block, in bytes; no transaction is added beyond it
+    #[default(2 * 1024 * 1024)]
+    #[schemars(range(min = 1024, max = 102_760_448))]
     pub preferred_max_bytes: u32,
-    /// The consortium of a system channel.
+    /// name of the consortium whose members can create channels (1.4 only)
+    #[default = "SampleConsortium"]
+    #[schemars(length(min = 1), extend("x-chain-fixed" = true))]
     pub consortium: String,
-    /// The system channel of release 1.4.
+    /// name of the system channel (1.4 only)
+    #[default = "syschannel"]
+    #[schemars(length(min = 1), extend("x-chain-fixed" = true))]
     pub system_channel: String,
-    /// Whether only the chain's own pods and clients in its namespaces reach the nodes.
+    /// allow only the chain's pods to connect to its nodes
     pub network_policy: bool,
-    /// Whether each organisation has a Service in front of its peers.
+    /// create one Service for the peers of each organization, for clients without service discovery
     pub peer_service: bool,
-    /// Whether the folders `msp` of peers have the revocation list of their organisation.
+    // No default, so that the stored options of chains that do not set it stay the same.
+    /// add each organization's revocation list to the local MSP of its peers, which read it at startup
+    #[schemars(extend("default" = null))]
     pub revocation_lists: bool,
-    /// Whose Ingresses lead to nodes with a `host`.
+    /// ingress controller for which to create a TLS passthrough Ingress for each orderer and peer with a `host`
+    #[schemars(extend("type" = null))]
     pub ingress: Ingress,
-    /// Their class; the controller's usual one when absent.
+    /// class of the Ingresses (default: the controller's standard class)
+    #[schemars(length(min = 1))]
     pub ingress_class: Option<String>,
 }
 
-impl Default for Options {
-    fn default() -> Self {
-        Self {
-            namespaces: Namespaces::default(),
-            orderer_org: "orderer".to_owned(),
-            batch_timeout: "250ms".to_owned(),
-            max_message_count: 500,
-            absolute_max_bytes: 10 * 1024 * 1024,
-            preferred_max_bytes: 2 * 1024 * 1024,
-            consortium: "SampleConsortium".to_owned(),
-            system_channel: "syschannel".to_owned(),
-            network_policy: false,
-            peer_service: false,
-            revocation_lists: false,
-            ingress: Ingress::None,
-            ingress_class: None,
-        }
-    }
-}
-
 impl Options {
-    /// Reads them; the host has checked them against [`schema`].
+    /// Reads them; the host has checked them against their schema.
     pub fn of(options: &Value) -> Result<Self, Diagnostics> {
         if options.is_null() {
             return Ok(Self::default());
@@ -108,69 +112,4 @@ impl Options {
         serde_json::from_value(options.clone())
             .map_err(|fault| refuse("options", "/options", fault.to_string()))
     }
-}
-
-/// The schema of the options.
-pub fn schema() -> Value {
-    let usual = Options::default();
-    json!({
-        "type": "object",
-        "additionalProperties": false,
-        "properties": {
-            "namespaces": {
-                "enum": ["perOrg", "one"], "default": "perOrg", "x-chain-fixed": true,
-                "x-chain-name-taken": "choose other organization names (--orgs, --orderer-org), or put all organizations in the chain's namespace with --namespaces one",
-                "description": "use one namespace per organization (perOrg), or the chain's namespace for all (one)",
-            },
-            "ordererOrg": {
-                "type": "string", "minLength": 1, "default": usual.orderer_org, "x-chain-fixed": true,
-                "description": "name of the ordering organization, if no listed organization has `ordering: true`",
-            },
-            "batchTimeout": {
-                "type": "string", "pattern": "^([0-9]+(\\.[0-9]+)?(ms|s|m|h))+$", "default": usual.batch_timeout,
-                "description": "how long an orderer waits for more transactions before it cuts a block, in new channels",
-            },
-            "maxMessageCount": {
-                "type": "integer", "minimum": 1, "maximum": 1_000_000, "default": usual.max_message_count,
-                "description": "maximum number of transactions in a block",
-            },
-            "absoluteMaxBytes": {
-                "type": "integer", "minimum": 1024, "maximum": 102_760_448, "default": usual.absolute_max_bytes,
-                "description": "maximum size of a block, in bytes",
-            },
-            "preferredMaxBytes": {
-                "type": "integer", "minimum": 1024, "maximum": 102_760_448, "default": usual.preferred_max_bytes,
-                "description": "preferred size of a block, in bytes; no transaction is added beyond it",
-            },
-            "consortium": {
-                "type": "string", "minLength": 1, "default": usual.consortium, "x-chain-fixed": true,
-                "description": "name of the consortium whose members can create channels (1.4 only)",
-            },
-            "systemChannel": {
-                "type": "string", "minLength": 1, "default": usual.system_channel, "x-chain-fixed": true,
-                "description": "name of the system channel (1.4 only)",
-            },
-            "networkPolicy": {
-                "type": "boolean", "default": false,
-                "description": "allow only the chain's pods to connect to its nodes",
-            },
-            "peerService": {
-                "type": "boolean", "default": false,
-                "description": "create one Service for the peers of each organization, for clients without service discovery",
-            },
-            // Without a default: the options of chains that do not name it stay as they are.
-            "revocationLists": {
-                "type": "boolean",
-                "description": "add each organization's revocation list to the local MSP of its peers, which read it at startup",
-            },
-            "ingress": {
-                "enum": ["none", "nginx", "haproxy", "haproxy-ingress"], "default": "none",
-                "description": "ingress controller for which to create a TLS passthrough Ingress for each orderer and peer with a `host`",
-            },
-            "ingressClass": {
-                "type": "string", "minLength": 1,
-                "description": "class of the Ingresses (default: the controller's standard class)",
-            },
-        },
-    })
 }

@@ -19,6 +19,7 @@ mod config;
 mod database;
 
 use chain_plugin_sdk::descriptor::{Descriptor, Image, KeptSpec, Phase, Volume};
+use chain_plugin_sdk::schema::{self, JsonSchema, SmartDefault, schemars};
 use chain_plugin_sdk::{
     CallContext, Change, Delivery, Diagnostics, Plugin, Provisioned, Rendered, RenderedBuilder,
     Subject, Topology, export_plugin, reference,
@@ -57,35 +58,45 @@ const TLS_CA: &str = "tlsca";
 const PASSWORD: &str = item::CA_PASSWORD;
 /// The kept name of the administrator. It is public, so later runs see by it that the password exists.
 const ADMIN: &str = item::CA_ADMIN;
+/// The pattern of a duration in hours.
+const HOURS: &str = r"^[1-9][0-9]*(\.[0-9]+)?h$";
 
-#[derive(Debug, Clone, Deserialize)]
+#[derive(Debug, Clone, SmartDefault, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", default)]
+#[allow(clippy::doc_markdown, reason = "the comments are help text")]
 struct Options {
+    /// CA name that clients use; defaults to the server's name, such as ca.org1
+    #[schemars(pattern("^[A-Za-z0-9][A-Za-z0-9._-]{0,62}$"))]
     name: Option<String>,
+    /// name of the bootstrap admin, who registers all other identities
+    #[default = "admin"]
+    #[schemars(pattern("^[A-Za-z0-9][A-Za-z0-9._@-]{0,62}$"), extend("x-chain-fixed" = true))]
     admin: String,
+    /// serve over TLS
+    #[default = true]
     tls: bool,
+    /// validity of identity certificates, in hours; limited by the validity of the CA certificate
+    #[default = "8760h"]
+    #[schemars(pattern(HOURS))]
     expiry: String,
+    /// validity of TLS certificates, in hours
+    #[default = "8760h"]
+    #[schemars(pattern(HOURS))]
     tls_expiry: String,
+    /// maximum number of enrollments per password; -1 for no limit
+    #[default(-1)]
+    #[schemars(range(min = -1))]
     max_enrollments: i32,
+    /// run a second CA in the same server, such as tlsca.org1, that issues TLS certificates under the organization's TLS root;
+    /// enabled for new servers unless you set this option
     tls_ca: Option<bool>,
+    /// external database for registrations and certificates; defaults to a SQLite file on the server's volume
+    #[schemars(extend("enum" = ["postgres", "mysql"], "x-chain-fixed" = true, "type" = null))]
     database: Option<String>,
+    /// data source of the external database, including user and password, in fabric-ca-server format; {ca} is replaced with a
+    /// unique name for each server
+    #[schemars(extend("x-chain-secret" = true))]
     datasource: Option<String>,
-}
-
-impl Default for Options {
-    fn default() -> Self {
-        Self {
-            name: None,
-            admin: "admin".to_owned(),
-            tls: true,
-            expiry: "8760h".to_owned(),
-            tls_expiry: "8760h".to_owned(),
-            max_enrollments: -1,
-            tls_ca: None,
-            database: None,
-            datasource: None,
-        }
-    }
 }
 
 /// The plugin.
@@ -96,49 +107,8 @@ pub struct FabricCa {
 
 impl Plugin for FabricCa {
     fn descriptor() -> Descriptor {
-        let duration = "^[1-9][0-9]*(\\.[0-9]+)?h$";
         Descriptor {
-            options: json!({
-                "type": "object", "additionalProperties": false,
-                "properties": {
-                    "name": {
-                        "type": "string", "pattern": "^[A-Za-z0-9][A-Za-z0-9._-]{0,62}$",
-                        "description": "CA name that clients use; defaults to the server's name, such as ca.org1",
-                    },
-                    "admin": {
-                        "type": "string", "pattern": "^[A-Za-z0-9][A-Za-z0-9._@-]{0,62}$", "default": "admin",
-                        "x-chain-fixed": true,
-                        "description": "name of the bootstrap admin, who registers all other identities",
-                    },
-                    "tls": {"type": "boolean", "default": true, "description": "serve over TLS"},
-                    "expiry": {
-                        "type": "string", "pattern": duration, "default": "8760h",
-                        "description": "validity of identity certificates, in hours; limited by the validity of the CA certificate",
-                    },
-                    "tlsExpiry": {
-                        "type": "string", "pattern": duration, "default": "8760h",
-                        "description": "validity of TLS certificates, in hours",
-                    },
-                    "maxEnrollments": {
-                        "type": "integer", "minimum": -1, "default": -1,
-                        "description": "maximum number of enrollments per password; -1 for no limit",
-                    },
-                    "tlsCa": {
-                        "type": "boolean",
-                        "description": "run a second CA in the same server, such as tlsca.org1, that issues TLS certificates under the organization's \
-                         TLS root; enabled for new servers unless you set this option",
-                    },
-                    "database": {
-                        "enum": ["postgres", "mysql"], "x-chain-fixed": true,
-                        "description": "external database for registrations and certificates; defaults to a SQLite file on the server's volume",
-                    },
-                    "datasource": {
-                        "type": "string", "x-chain-secret": true,
-                        "description": "data source of the external database, including user and password, in fabric-ca-server format; {ca} is \
-                         replaced with a unique name for each server",
-                    },
-                },
-            }),
+            options: schema::of::<Options>(),
             on: [
                 (Phase::Provision, descriptor::kinds(&[kind::CA])),
                 (Phase::Render, descriptor::kinds(&[kind::CA])),

@@ -14,6 +14,7 @@
 )]
 
 use chain_plugin_sdk::descriptor::{Descriptor, Image, Phase};
+use chain_plugin_sdk::schema::{self, JsonSchema, SmartDefault, schemars};
 use chain_plugin_sdk::{
     CallContext, Change, Delivery, Diagnostics, Plugin, Rendered, RenderedBuilder, Subject,
     Topology, export_plugin,
@@ -40,18 +41,14 @@ const ROOTS_PATH: &str = "/etc/hyperledger/network/tls-roots.pem";
 const SLEEP: &str =
     "trap 'kill \"$!\"; exit 0' TERM INT; while :; do sleep 3600 & wait \"$!\"; done";
 
-#[derive(Debug, Clone, Deserialize)]
+#[derive(Debug, Clone, SmartDefault, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", default)]
+#[allow(clippy::doc_markdown, reason = "the comments are help text")]
 struct Options {
+    /// log levels of the Fabric tools, in FABRIC_LOGGING_SPEC format
+    #[default = "warning"]
+    #[schemars(pattern("^[A-Za-z0-9_.,:=-]+$"))]
     logging: String,
-}
-
-impl Default for Options {
-    fn default() -> Self {
-        Self {
-            logging: "warning".to_owned(),
-        }
-    }
 }
 
 /// The plugin.
@@ -67,15 +64,7 @@ impl Plugin for FabricCli {
             default: default.to_owned(),
         };
         Descriptor {
-            options: json!({
-                "type": "object", "additionalProperties": false,
-                "properties": {
-                    "logging": {
-                        "type": "string", "pattern": "^[A-Za-z0-9_.,:=-]+$", "default": "warning",
-                        "description": "log levels of the Fabric tools, in FABRIC_LOGGING_SPEC format",
-                    },
-                },
-            }),
+            options: schema::of::<Options>(),
             on: [(Phase::Render, descriptor::kinds(&[kind::CLI]))].into(),
             needs: vec![descriptor::need(
                 Phase::Render,

@@ -24,7 +24,7 @@ mod revocation;
 use chain_plugin_sdk::descriptor::{Descriptor, Phase, SecretRequest};
 use chain_plugin_sdk::{
     CallContext, Diagnostics, Plugin, Rendered, RenderedBuilder, Topology, export_plugin,
-    reference, warning,
+    reference, schema, warning,
 };
 use fabric_service::container::{self, requests};
 use fabric_service::descriptor::{disk, kinds, need, plugin, port, scratch, takes_identity};
@@ -85,7 +85,7 @@ impl Plugin for Peer {
             phases: Vec::new(),
         });
         Descriptor {
-            options: options::schema(),
+            options: schema::of::<Options>(),
             on: [(Phase::Render, kinds(&[kind::PEER]))].into(),
             needs: vec![
                 after(role::MSP, kind::ORG, false),

@@ -1,21 +1,28 @@
 //! The options of peers.
 
+use chain_plugin_sdk::schema::{JsonSchema, schemars};
 use serde::Deserialize;
-use serde_json::{Value, json};
 
 /// The options.
-#[derive(Debug, Default, Deserialize)]
+#[derive(Debug, Default, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", default)]
+#[allow(clippy::doc_markdown, reason = "the comments are help text")]
 pub struct Options {
-    /// What is logged.
+    /// log levels in FABRIC_LOGGING_SPEC format, such as `info` or `gossip=warning:info`; defaults to `info`
+    #[schemars(length(min = 1))]
     pub logging: Option<String>,
-    /// In which image a docker daemon builds.
+    /// image used as the build environment when a Docker daemon builds chaincode; defaults to fabric-ccenv for the peer's release
+    #[schemars(length(min = 1))]
     pub chaincode_builder: Option<String>,
-    /// On which image chaincode in Go runs.
+    /// image used as the Go runtime when a Docker daemon builds chaincode; defaults to fabric-baseos for the peer's release
+    #[schemars(length(min = 1))]
     pub chaincode_go: Option<String>,
-    /// On which image chaincode in Java runs.
+    /// image used as the Java runtime when a Docker daemon builds chaincode; defaults to fabric-javaenv for the peer's release
+    #[schemars(length(min = 1))]
     pub chaincode_java: Option<String>,
-    /// On which image chaincode in Node.js runs.
+    /// image used as the Node.js runtime when a Docker daemon builds chaincode; defaults to the Node.js image for the peer's
+    /// release
+    #[schemars(length(min = 1))]
     pub chaincode_node: Option<String>,
 }
 
@@ -38,25 +45,3 @@ impl Options {
     }
 }
 
-/// Their schema.
-pub fn schema() -> Value {
-    let image = |of: &str, usual: &str| {
-        json!({
-            "type": "string", "minLength": 1,
-            "description": format!("image {of} when a Docker daemon builds chaincode; defaults to {usual} for the peer's release"),
-        })
-    };
-    json!({
-        "type": "object", "additionalProperties": false,
-        "properties": {
-            "logging": {
-                "type": "string", "minLength": 1,
-                "description": "log levels in FABRIC_LOGGING_SPEC format, such as `info` or `gossip=warning:info`; defaults to `info`",
-            },
-            "chaincodeBuilder": image("used as the build environment", "fabric-ccenv"),
-            "chaincodeGo": image("used as the Go runtime", "fabric-baseos"),
-            "chaincodeJava": image("used as the Java runtime", "fabric-javaenv"),
-            "chaincodeNode": image("used as the Node.js runtime", "the Node.js image"),
-        },
-    })
-}

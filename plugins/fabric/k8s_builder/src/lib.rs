@@ -16,6 +16,7 @@
 use std::collections::BTreeMap;
 
 use chain_plugin_sdk::descriptor::{Descriptor, Image as DeclaredImage, Phase};
+use chain_plugin_sdk::schema::{self, JsonSchema, SmartDefault, schemars};
 use chain_plugin_sdk::{
     CallContext, Diagnostics, Plugin, Provisioned, Rendered, RenderedBuilder, Subject, Topology,
     export_plugin, warning,
@@ -45,26 +46,25 @@ const PASSED_VARIABLES: [&str; 3] = [
 /// API group of roles and role bindings.
 const RBAC: &str = "rbac.authorization.k8s.io";
 
-#[derive(Debug, Clone, Deserialize)]
+#[derive(Debug, Clone, SmartDefault, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", default)]
 struct Options {
+    /// how long a peer waits for a chaincode pod to start
+    #[default = "3m"]
+    #[schemars(pattern(r"^([0-9]+(\.[0-9]+)?(ms|s|m|h))+$"))]
     start_timeout: String,
+    /// name prefix for chaincode Jobs and Secrets
+    #[default = "hlfcc"]
+    #[schemars(pattern("^[a-z]([-a-z0-9]{0,28}[a-z0-9])?$"))]
     name_prefix: String,
+    /// run chaincode only on Kubernetes nodes whose fabric-builder-k8s-role label and taint have this value
+    #[schemars(pattern("^[A-Za-z0-9]([-A-Za-z0-9_.]{0,61}[A-Za-z0-9])?$"))]
     node_role: Option<String>,
+    /// image pull Secret for chaincode images; must be listed in images.pullSecrets
+    #[schemars(pattern("^[a-z0-9]([-a-z0-9.]{0,251}[a-z0-9])?$"))]
     pull_secret: Option<String>,
+    /// write the builder's debug output to the peer's log
     debug: bool,
-}
-
-impl Default for Options {
-    fn default() -> Self {
-        Self {
-            start_timeout: "3m".to_owned(),
-            name_prefix: "hlfcc".to_owned(),
-            node_role: None,
-            pull_secret: None,
-            debug: false,
-        }
-    }
 }
 
 /// The plugin.
@@ -76,31 +76,7 @@ pub struct K8sBuilder {
 impl Plugin for K8sBuilder {
     fn descriptor() -> Descriptor {
         Descriptor {
-            options: json!({
-                "type": "object", "additionalProperties": false,
-                "properties": {
-                    "startTimeout": {
-                        "type": "string", "pattern": "^([0-9]+(\\.[0-9]+)?(ms|s|m|h))+$", "default": "3m",
-                        "description": "how long a peer waits for a chaincode pod to start",
-                    },
-                    "namePrefix": {
-                        "type": "string", "pattern": "^[a-z]([-a-z0-9]{0,28}[a-z0-9])?$", "default": "hlfcc",
-                        "description": "name prefix for chaincode Jobs and Secrets",
-                    },
-                    "nodeRole": {
-                        "type": "string", "pattern": "^[A-Za-z0-9]([-A-Za-z0-9_.]{0,61}[A-Za-z0-9])?$",
-                        "description": "run chaincode only on Kubernetes nodes whose fabric-builder-k8s-role label and taint have this value",
-                    },
-                    "pullSecret": {
-                        "type": "string", "pattern": "^[a-z0-9]([-a-z0-9.]{0,251}[a-z0-9])?$",
-                        "description": "image pull Secret for chaincode images; must be listed in images.pullSecrets",
-                    },
-                    "debug": {
-                        "type": "boolean", "default": false,
-                        "description": "write the builder's debug output to the peer's log",
-                    },
-                },
-            }),
+            options: schema::of::<Options>(),
             on: [
                 (
                     Phase::Provision,

@@ -23,6 +23,7 @@ mod topics;
 mod work;
 
 use chain_plugin_sdk::descriptor::{Descriptor, Image, Phase};
+use chain_plugin_sdk::schema::{self, JsonSchema, SmartDefault, schemars};
 use chain_plugin_sdk::{
     CallContext, Change, Delivery, Diagnostics, Plugin, Provisioned, Rendered, RenderedBuilder,
     Subject, Topology, export_plugin, warning,
@@ -61,23 +62,25 @@ const ZOOKEEPER_FILES: &str = "/conf";
 const JOIN: &str = "join.sh";
 /// Where it lies.
 const JOIN_FILES: &str = "/etc/hyperledger/zookeeper";
+/// The pattern of a Java heap size.
+const HEAP_SIZE: &str = "^[1-9][0-9]*[kKmMgG]$";
 
-#[derive(Debug, Deserialize)]
+#[derive(Debug, SmartDefault, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", default)]
+#[allow(clippy::doc_markdown, reason = "the comments are help text")]
 struct Options {
+    /// maximum message size of a broker; must exceed a channel's absolute block size limit, with room for the envelope
+    #[default(config::MAX_MESSAGE_BYTES)]
+    #[schemars(range(min = 1_048_576, max = 1_073_741_824))]
     max_message_bytes: u32,
+    /// maximum Java heap size of a broker, in -Xmx format
+    #[default = "1G"]
+    #[schemars(pattern(HEAP_SIZE))]
     kafka_heap: String,
+    /// maximum Java heap size of a ZooKeeper server, in -Xmx format
+    #[default = "512M"]
+    #[schemars(pattern(HEAP_SIZE))]
     zookeeper_heap: String,
-}
-
-impl Default for Options {
-    fn default() -> Self {
-        Self {
-            max_message_bytes: config::MAX_MESSAGE_BYTES,
-            kafka_heap: "1G".to_owned(),
-            zookeeper_heap: "512M".to_owned(),
-        }
-    }
 }
 
 fn listeners(of: &str) -> Vec<chain_plugin_sdk::descriptor::Port> {
@@ -99,29 +102,12 @@ pub struct KafkaZooKeeper {
 
 impl Plugin for KafkaZooKeeper {
     fn descriptor() -> Descriptor {
-        let heap = |default: &str, of: &str| {
-            json!({
-                "type": "string", "pattern": "^[1-9][0-9]*[kKmMgG]$", "default": default,
-                "description": format!("maximum Java heap size of {of}, in -Xmx format"),
-            })
-        };
         let image = |name: &str, default: &str| Image {
             name: name.to_owned(),
             default: default.to_owned(),
         };
         Descriptor {
-            options: json!({
-                "type": "object", "additionalProperties": false,
-                "properties": {
-                    "maxMessageBytes": {
-                        "type": "integer", "minimum": 1_048_576, "maximum": 1_073_741_824,
-                        "default": config::MAX_MESSAGE_BYTES,
-                        "description": "maximum message size of a broker; must exceed a channel's absolute block size limit, with room for the envelope",
-                    },
-                    "kafkaHeap": heap("1G", "a broker"),
-                    "zookeeperHeap": heap("512M", "a ZooKeeper server"),
-                },
-            }),
+            options: schema::of::<Options>(),
             on: [
                 (Phase::Provision, kinds(&[CHAIN])),
                 (Phase::Render, kinds(&[kind::KAFKA, kind::ZOOKEEPER])),

@@ -18,6 +18,7 @@ mod folder;
 mod issue;
 
 use chain_plugin_sdk::descriptor::{Descriptor, KeptSpec, Phase};
+use chain_plugin_sdk::schema::{self, JsonSchema, SmartDefault, schemars};
 use chain_plugin_sdk::{
     CallContext, Diagnostic, Diagnostics, Plugin, Provisioned, Rendered, RenderedBuilder, Subject,
     Topology, export_plugin, warning,
@@ -28,7 +29,6 @@ use fabric_service::facts::{self, NodeIdentity, OrgIdentity};
 use fabric_service::fault::{at as fault_at, refuse};
 use fabric_service::{Network, Release, extra, item, kind, role};
 use serde::Deserialize;
-use serde_json::json;
 
 use crate::issue::{Authorities, CertificateUse, ValidityDays};
 
@@ -40,26 +40,24 @@ pub struct Msp {
 }
 
 /// The user's options.
-#[derive(Debug, Deserialize)]
+#[derive(Debug, SmartDefault, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", default)]
 struct Options {
+    /// validity of orderer, peer and user certificates, in days from the date of issue
+    #[default(DAYS)]
+    #[schemars(range(min = 1, max = 36500))]
     days: i64,
+    /// validity of CA certificates, in days from the date of issue
+    #[default(DAYS)]
+    #[schemars(range(min = 1, max = 36500))]
     authority_days: i64,
+    /// validity of new node and user certificates, such as 90s or 12h; overrides days
+    #[schemars(pattern("^[1-9][0-9]{0,5}[smh]$"))]
     validity: Option<String>,
 }
 
 /// Ten years without leap days, as cryptogen gives.
 const DAYS: i64 = 3650;
-
-impl Default for Options {
-    fn default() -> Self {
-        Self {
-            days: DAYS,
-            authority_days: DAYS,
-            validity: None,
-        }
-    }
-}
 
 impl Options {
     fn of(at: &CallContext<'_>) -> Result<ValidityDays, Diagnostics> {
@@ -106,27 +104,10 @@ impl Plugin for Msp {
             .into_iter()
             .chain([role::CA, role::CHAINCODE])
             .collect();
-        let days = |least: u32, of: &str| {
-            json!({
-                "type": "integer", "minimum": least, "maximum": 36500, "default": DAYS,
-                "description": format!("validity of {of}, in days from the date of issue"),
-            })
-        };
         let mut provision = vec![kind::ORG];
         provision.extend(&with_tls);
         Descriptor {
-            options: json!({
-                "type": "object",
-                "additionalProperties": false,
-                "properties": {
-                    "days": days(1, "orderer, peer and user certificates"),
-                    "authorityDays": days(1, "CA certificates"),
-                    "validity": {
-                        "type": "string", "pattern": "^[1-9][0-9]{0,5}[smh]$",
-                        "description": "validity of new node and user certificates, such as 90s or 12h; overrides days",
-                    },
-                },
-            }),
+            options: schema::of::<Options>(),
             on: [
                 (Phase::Provision, kinds(&provision)),
                 (

@@ -20,7 +20,7 @@ use chain_plugin_sdk::{
     CallContext, Diagnostic, Diagnostics, Plugin, Provisioned, Rendered, Topology, export_plugin,
     warning,
 };
-use fabric_orderer::{Log, Pod, descriptor, pod};
+use fabric_orderer::{Log, Pod, descriptor, options, pod};
 use fabric_service::descriptor::disk;
 use fabric_service::{Network, Release, facts, facts::Ordering, kind};
 use settings::Options;
@@ -58,7 +58,7 @@ impl Plugin for Bft {
             "orderer_bft",
             "orderers: SmartBFT, which works while fewer than a third of the orderers are faulty or malicious",
             &SERIES,
-            settings::schema(),
+            options::for_new_channels::<Options>(),
         );
         all.volumes.push(disk(LOG.volume, "2Gi", kind::ORDERER));
         all
@@ -87,10 +87,8 @@ impl Plugin for Bft {
     }
 
     fn render(&self, at: &CallContext<'_>) -> Result<Rendered, Diagnostics> {
-        let options: Options = at.options()?;
         let pod = Pod {
             series: &SERIES,
-            logging: options.logging,
             log: Some(LOG),
             cluster: true,
             ..Pod::default()

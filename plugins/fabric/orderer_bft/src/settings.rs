@@ -3,11 +3,10 @@
 use std::collections::BTreeMap;
 
 use chain_plugin_sdk::Diagnostics;
-use fabric_orderer::options::{
-    boolean_option, duration_option, integer_option, not_above, positive, positive_duration,
-};
+use chain_plugin_sdk::schema::{JsonSchema, SmartDefault, schemars};
+use fabric_orderer::options::{DURATION_PATTERN, not_above, positive, positive_duration};
 use fabric_service::fault::refuse_with;
-use serde::Deserialize;
+use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
 /// Requests in a batch, in the metadata. This is no option, since an orderer uses the channel's batch size instead.
@@ -16,7 +15,7 @@ const BATCH_COUNT: u64 = 100;
 const BATCH_BYTES: u64 = 10 * 1024 * 1024;
 
 /// Whether the leader changes regularly, also without a failure.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Deserialize)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "lowercase")]
 pub enum Rotation {
     /// The library decides, which today means no.
@@ -40,81 +39,64 @@ impl Rotation {
 }
 
 /// The options.
-#[derive(Debug, Deserialize)]
+#[derive(Debug, SmartDefault, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", default)]
 pub struct Options {
-    /// What is logged.
-    pub logging: Option<String>,
+    /// maximum time to wait for a batch to fill
+    #[default = "50ms"]
+    #[schemars(pattern(DURATION_PATTERN))]
     request_batch_max_interval: String,
+    /// maximum number of incoming messages waiting to be processed
+    #[default = 200]
+    #[schemars(range(min = 1, max = u32::MAX))]
     incoming_message_buffer_size: u64,
+    /// maximum number of requests waiting to be ordered; must hold at least one full block and defaults to four blocks
+    #[schemars(range(min = 1, max = u32::MAX))]
     request_pool_size: Option<u64>,
+    /// time before a request is forwarded to the leader
+    #[default = "2s"]
+    #[schemars(pattern(DURATION_PATTERN))]
     request_forward_timeout: String,
+    /// time before an orderer complains about the leader; must be at least requestForwardTimeout
+    #[default = "20s"]
+    #[schemars(pattern(DURATION_PATTERN))]
     request_complain_timeout: String,
+    /// time before a request is dropped; must be at least requestComplainTimeout
+    #[default = "3m0s"]
+    #[schemars(pattern(DURATION_PATTERN))]
     request_auto_remove_timeout: String,
+    /// maximum request size in bytes; 0 uses the batch size limit
+    #[schemars(range(max = u32::MAX))]
     request_max_bytes: u64,
+    /// interval for resending view change (leader change) messages
+    #[default = "5s"]
+    #[schemars(pattern(DURATION_PATTERN))]
     view_change_resend_interval: String,
+    /// timeout for a view change (leader change); must be at least viewChangeResendInterval
+    #[default = "20s"]
+    #[schemars(pattern(DURATION_PATTERN))]
     view_change_timeout: String,
+    /// time without a heartbeat after which the leader is considered failed
+    #[default = "1m0s"]
+    #[schemars(pattern(DURATION_PATTERN))]
     leader_heartbeat_timeout: String,
+    /// number of heartbeats that the leader sends per leaderHeartbeatTimeout
+    #[default = 10]
+    #[schemars(range(min = 1, max = u32::MAX))]
     leader_heartbeat_count: u64,
+    /// timeout for collecting the state of the other orderers
+    #[default = "1s"]
+    #[schemars(pattern(DURATION_PATTERN))]
     collect_timeout: String,
+    /// whether an orderer syncs blocks on startup before it joins consensus
     sync_on_start: bool,
+    /// whether an orderer joins a view change before a quorum requests it
     speed_up_view_change: bool,
+    /// whether the leader rotates regularly, even without a failure
     leader_rotation: Rotation,
+    /// number of blocks after which the leader changes, if leaderRotation is on
+    #[schemars(range(max = u32::MAX))]
     decisions_per_leader: u64,
-}
-
-impl Default for Options {
-    fn default() -> Self {
-        let text = |text: &str| text.to_owned();
-        Self {
-            logging: None,
-            request_batch_max_interval: text("50ms"),
-            incoming_message_buffer_size: 200,
-            request_pool_size: None,
-            request_forward_timeout: text("2s"),
-            request_complain_timeout: text("20s"),
-            request_auto_remove_timeout: text("3m0s"),
-            request_max_bytes: 0,
-            view_change_resend_interval: text("5s"),
-            view_change_timeout: text("20s"),
-            leader_heartbeat_timeout: text("1m0s"),
-            leader_heartbeat_count: 10,
-            collect_timeout: text("1s"),
-            sync_on_start: false,
-            speed_up_view_change: false,
-            leader_rotation: Rotation::Unspecified,
-            decisions_per_leader: 0,
-        }
-    }
-}
-
-/// The properties of their schema.
-pub fn schema() -> Value {
-    json!({
-        "requestBatchMaxInterval": duration_option("50ms", "maximum time to wait for a batch to fill"),
-        "incomingMessageBufferSize": integer_option(1, 200, "maximum number of incoming messages waiting to be processed"),
-        "requestPoolSize": {
-            "type": "integer", "minimum": 1, "maximum": u32::MAX,
-            "description": "maximum number of requests waiting to be ordered; must hold at least one full block and defaults to four \
-             blocks; applies only to new channels",
-        },
-        "requestForwardTimeout": duration_option("2s", "time before a request is forwarded to the leader"),
-        "requestComplainTimeout": duration_option("20s", "time before an orderer complains about the leader; must be at least requestForwardTimeout"),
-        "requestAutoRemoveTimeout": duration_option("3m0s", "time before a request is dropped; must be at least requestComplainTimeout"),
-        "requestMaxBytes": integer_option(0, 0, "maximum request size in bytes; 0 uses the batch size limit"),
-        "viewChangeResendInterval": duration_option("5s", "interval for resending view change (leader change) messages"),
-        "viewChangeTimeout": duration_option("20s", "timeout for a view change (leader change); must be at least viewChangeResendInterval"),
-        "leaderHeartbeatTimeout": duration_option("1m0s", "time without a heartbeat after which the leader is considered failed"),
-        "leaderHeartbeatCount": integer_option(1, 10, "number of heartbeats that the leader sends per leaderHeartbeatTimeout"),
-        "collectTimeout": duration_option("1s", "timeout for collecting the state of the other orderers"),
-        "syncOnStart": boolean_option(false, "whether an orderer syncs blocks on startup before it joins consensus"),
-        "speedUpViewChange": boolean_option(false, "whether an orderer joins a view change before a quorum requests it"),
-        "leaderRotation": {
-            "type": "string", "enum": ["unspecified", "off", "on"], "default": "unspecified",
-            "description": "whether the leader rotates regularly, even without a failure; applies only to new channels",
-        },
-        "decisionsPerLeader": integer_option(0, 0, "number of blocks after which the leader changes, if leaderRotation is on"),
-    })
 }
 
 impl Options {

@@ -16,6 +16,7 @@
 use std::collections::BTreeMap;
 
 use chain_plugin_sdk::descriptor::{Descriptor, Phase};
+use chain_plugin_sdk::schema::{self, JsonSchema, SmartDefault, schemars};
 use chain_plugin_sdk::{
     CallContext, Diagnostics, Plugin, Provisioned, Rendered, Topology, export_plugin,
 };
@@ -24,7 +25,6 @@ use fabric_service::descriptor::need;
 use fabric_service::facts::{Brokers, Ordering};
 use fabric_service::{CHAIN, Network, Release, facts, role};
 use serde::Deserialize;
-use serde_json::json;
 
 /// The releases that support it.
 const SERIES: [Release; 1] = [Release::V1_4];
@@ -36,26 +36,22 @@ const COPIES: usize = 3;
 /// and whenever a channel is created.
 const PROBE_PATH: &str = "/logspec";
 
-#[derive(Debug, Deserialize)]
+#[derive(Debug, SmartDefault, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", default)]
 struct Options {
-    logging: Option<String>,
+    /// Kafka protocol version; defaults to 0.10.2.0, which newer brokers also support
+    #[schemars(pattern(r"^[0-9]+(\.[0-9]+){2,3}$"))]
     kafka_version: Option<String>,
+    /// enable verbose logging in the Kafka client
     verbose: bool,
+    /// interval between attempts to reach a broker
+    #[default = "5s"]
+    #[schemars(pattern(options::DURATION_PATTERN))]
     retry_interval: String,
+    /// how long to retry at retryInterval; after that, the orderer retries every 5 minutes for 12 hours
+    #[default = "10m"]
+    #[schemars(pattern(options::DURATION_PATTERN))]
     retry_total: String,
-}
-
-impl Default for Options {
-    fn default() -> Self {
-        Self {
-            logging: None,
-            kafka_version: None,
-            verbose: false,
-            retry_interval: "5s".to_owned(),
-            retry_total: "10m".to_owned(),
-        }
-    }
 }
 
 impl Options {
@@ -97,27 +93,11 @@ pub struct Kafka {
 
 impl Plugin for Kafka {
     fn descriptor() -> Descriptor {
-        let length = |default: &str, description: &str| {
-            json!({
-                "type": "string", "pattern": options::DURATION_PATTERN, "default": default,
-                "description": description,
-            })
-        };
         let mut all = descriptor::descriptor(
             "orderer_kafka",
             "orderers: Kafka-based ordering (legacy)",
             &SERIES,
-            json!({
-                "kafkaVersion": {
-                    "type": "string", "pattern": r"^[0-9]+(\.[0-9]+){2,3}$",
-                    "description": "Kafka protocol version; defaults to 0.10.2.0, which newer brokers also support",
-                },
-                "verbose": {
-                    "type": "boolean", "default": false, "description": "enable verbose logging in the Kafka client",
-                },
-                "retryInterval": length("5s", "interval between attempts to reach a broker"),
-                "retryTotal": length("10m", "how long to retry at retryInterval; after that, the orderer retries every 5 minutes for 12 hours"),
-            }),
+            schema::of::<Options>(),
         );
         for phase in [Phase::Provision, Phase::Render] {
             all.needs
@@ -147,7 +127,6 @@ impl Plugin for Kafka {
         let brokers: Brokers = at.fact(CHAIN, role::KAFKA)?;
         let pod = Pod {
             series: &SERIES,
-            logging: options.logging.clone(),
             probe_path: Some(PROBE_PATH),
             variables: options.variables(brokers.brokers.len())?,
             ..Pod::default()

@@ -3,7 +3,7 @@
 use super::*;
 use chain_plugin_sdk::TestHost;
 use fabric_service::fixture::{self, ROLES, Size};
-use serde_json::Value;
+use serde_json::{Value, json};
 
 const IMAGE: (&str, &str) = ("orderer", "hyperledger/fabric-orderer:1.4.12");
 

@@ -16,6 +16,7 @@
 use std::collections::BTreeMap;
 
 use chain_plugin_sdk::descriptor::Descriptor;
+use chain_plugin_sdk::schema::{JsonSchema, SmartDefault, schemars};
 use chain_plugin_sdk::{
     CallContext, Diagnostic, Diagnostics, Plugin, Provisioned, Rendered, Topology, export_plugin,
     warning,
@@ -40,28 +41,29 @@ const LOG: Log = Log {
 /// vote makes that up to 20 seconds.
 const TICK_INTERVAL: &str = "200ms";
 
-#[derive(Debug, Deserialize)]
+#[derive(Debug, SmartDefault, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", default)]
 struct Options {
-    logging: Option<String>,
+    /// duration of one Raft tick
+    #[default(TICK_INTERVAL.to_owned())]
+    #[schemars(pattern(options::DURATION_PATTERN), extend("x-chain-previous-default" = "500ms"))]
     tick_interval: String,
+    /// ticks without a leader before an election starts; must be greater than heartbeatTick
+    #[default = 10]
+    #[schemars(range(min = 1, max = u32::MAX))]
     election_tick: u32,
+    /// ticks between leader heartbeats
+    #[default = 1]
+    #[schemars(range(min = 1, max = u32::MAX))]
     heartbeat_tick: u32,
+    /// maximum number of blocks in flight to followers
+    #[default = 5]
+    #[schemars(range(min = 1, max = u32::MAX))]
     max_inflight_blocks: u32,
+    /// log size in bytes that triggers a snapshot
+    #[default(16 * 1024 * 1024)]
+    #[schemars(range(min = 1, max = u32::MAX))]
     snapshot_interval_size: u32,
-}
-
-impl Default for Options {
-    fn default() -> Self {
-        Self {
-            logging: None,
-            tick_interval: TICK_INTERVAL.to_owned(),
-            election_tick: 10,
-            heartbeat_tick: 1,
-            max_inflight_blocks: 5,
-            snapshot_interval_size: 16 * 1024 * 1024,
-        }
-    }
 }
 
 impl Options {
@@ -153,22 +155,11 @@ pub struct Raft {
 
 impl Plugin for Raft {
     fn descriptor() -> Descriptor {
-        let mut tick_interval =
-            options::duration_option(TICK_INTERVAL, "duration of one Raft tick");
-        if let Some(schema) = tick_interval.as_object_mut() {
-            schema.insert("x-chain-previous-default".to_owned(), json!("500ms"));
-        }
         let mut all = descriptor::descriptor(
             "orderer_raft",
             "orderers: Raft, which works while a majority of the orderers is running",
             &SERIES,
-            json!({
-                "tickInterval": tick_interval,
-                "electionTick": options::integer_option(1, 10, "ticks without a leader before an election starts; must be greater than heartbeatTick"),
-                "heartbeatTick": options::integer_option(1, 1, "ticks between leader heartbeats"),
-                "maxInflightBlocks": options::integer_option(1, 5, "maximum number of blocks in flight to followers"),
-                "snapshotIntervalSize": options::integer_option(1, 16 * 1024 * 1024, "log size in bytes that triggers a snapshot"),
-            }),
+            options::for_new_channels::<Options>(),
         );
         all.volumes.push(disk(LOG.volume, "2Gi", kind::ORDERER));
         all
@@ -196,10 +187,8 @@ impl Plugin for Raft {
     }
 
     fn render(&self, at: &CallContext<'_>) -> Result<Rendered, Diagnostics> {
-        let options: Options = at.options()?;
         let pod = Pod {
             series: &SERIES,
-            logging: options.logging,
             log: Some(LOG),
             cluster: true,
             ..Pod::default()

@@ -19,17 +19,10 @@ use chain_plugin_sdk::{
 use fabric_orderer::{Pod, descriptor, pod};
 use fabric_service::fault::refuse_with;
 use fabric_service::{Network, Release, facts, facts::Ordering};
-use serde::Deserialize;
 use serde_json::json;
 
 /// The releases that support it.
 const SERIES: [Release; 1] = [Release::V1_4];
-
-#[derive(Debug, Default, Deserialize)]
-#[serde(rename_all = "camelCase", default)]
-struct Options {
-    logging: Option<String>,
-}
 
 /// The plugin.
 #[derive(Debug)]
@@ -70,10 +63,8 @@ impl Plugin for Solo {
     }
 
     fn render(&self, at: &CallContext<'_>) -> Result<Rendered, Diagnostics> {
-        let options: Options = at.options()?;
         let pod = Pod {
             series: &SERIES,
-            logging: options.logging,
             ..Pod::default()
         };
         Ok(pod.render(&self.network, at)?.build())

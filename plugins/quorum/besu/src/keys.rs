@@ -1,5 +1,6 @@
 //! The identity of a node: its node key, which is also its key as a validator.
 
+use chain_plugin_sdk::schema::{JsonSchema, schemars};
 use chain_plugin_sdk::{CallContext, Diagnostics, Item};
 use quorum_formats::enode::NodeId;
 use quorum_formats::node_key::NodeKey;
@@ -13,10 +14,11 @@ pub const NODE_KEY: &str = "nodekey";
 pub const NODE_ID: &str = "node-id";
 
 /// An existing key that the user gives to a node. Not `Debug`, so that it is never printed.
-#[derive(Deserialize)]
+#[derive(Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
-struct ImportedKey {
-    #[serde(default)]
+pub struct ImportedKey {
+    /// existing node key, as 64 hex digits (default: generated)
+    #[schemars(extend("x-chain-secret" = true))]
     node_key: Option<String>,
 }
 

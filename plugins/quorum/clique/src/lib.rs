@@ -15,6 +15,7 @@
 use std::collections::BTreeMap;
 
 use chain_plugin_sdk::descriptor::Descriptor;
+use chain_plugin_sdk::schema::{self, JsonSchema, SmartDefault, schemars};
 use chain_plugin_sdk::{
     CallContext, Configured, Diagnostics, Plugin, Provisioned, Topology, export_plugin,
 };
@@ -25,26 +26,22 @@ use quorum_service::Nodes;
 use quorum_service::facts::{ConsensusFacts, Identity};
 use quorum_service::member::{self, MILLIS_PER_SECOND};
 use serde::Deserialize;
-use serde_json::json;
 
 /// The name by which clients know it.
 pub const KIND: &str = "clique";
 
 /// The options.
-#[derive(Debug, Clone, Deserialize)]
+#[derive(Debug, Clone, SmartDefault, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", default)]
 struct Options {
+    /// seconds between blocks; 0 produces blocks only when there are transactions
+    #[default = 5]
+    #[schemars(range(max = 86400), extend("x-chain-fixed" = true))]
     block_period: u64,
+    /// number of blocks after which pending votes are discarded
+    #[default(EPOCH)]
+    #[schemars(range(min = 1, max = u32::MAX), extend("x-chain-fixed" = true))]
     epoch_length: u64,
-}
-
-impl Default for Options {
-    fn default() -> Self {
-        Self {
-            block_period: 5,
-            epoch_length: EPOCH,
-        }
-    }
 }
 
 /// The plugin.
@@ -58,15 +55,7 @@ impl Plugin for Clique {
         member::descriptor(
             KIND,
             "consensus: Clique, proof of authority by account; requires a majority of the signers",
-            json!({
-                "type": "object", "additionalProperties": false,
-                "properties": {
-                    "blockPeriod": member::seconds_schema(
-                        5, 0, "seconds between blocks; 0 produces blocks only when there are transactions",
-                    ),
-                    "epochLength": member::epoch_schema(),
-                },
-            }),
+            schema::of::<Options>(),
         )
     }
 

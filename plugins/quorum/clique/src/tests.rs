@@ -3,7 +3,7 @@
 use super::*;
 use chain_plugin_sdk::TestHost;
 use quorum_service::{CLIENT, fixture};
-use serde_json::Value;
+use serde_json::{Value, json};
 
 const VECTORS: &str = include_str!("../../../../tests/fixtures/quorum/vectors.json");
 

@@ -14,6 +14,7 @@
 )]
 
 use chain_plugin_sdk::descriptor::Descriptor;
+use chain_plugin_sdk::schema::{self, JsonSchema, SmartDefault, schemars};
 use chain_plugin_sdk::{
     CallContext, Configured, Diagnostics, Plugin, Provisioned, Rendered, RenderedBuilder, Topology,
     export_plugin,
@@ -33,16 +34,13 @@ const LIST: &str = "constellation-peers";
 /// The start script.
 const SCRIPT: &str = "constellation.sh";
 
-#[derive(Debug, Clone, Deserialize)]
+#[derive(Debug, Clone, SmartDefault, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", default)]
 struct Options {
+    /// log verbosity
+    #[default = 1]
+    #[schemars(range(max = 3))]
     verbosity: u8,
-}
-
-impl Default for Options {
-    fn default() -> Self {
-        Self { verbosity: 1 }
-    }
 }
 
 /// The plugin.
@@ -54,15 +52,10 @@ pub struct Constellation {
 impl Plugin for Constellation {
     fn descriptor() -> Descriptor {
         Descriptor {
-            options: json!({
-                "type": "object", "additionalProperties": false,
-                "properties": {
-                    "key": privacy::key_schema(),
-                    "verbosity": {
-                        "type": "integer", "minimum": 0, "maximum": 3, "default": 1, "description": "log verbosity",
-                    },
-                },
-            }),
+            options: schema::merge([
+                schema::of::<Options>(),
+                schema::of::<privacy::ImportedKey>(),
+            ]),
             ..privacy::descriptor(
                 "constellation",
                 "privacy manager: Constellation, the predecessor of Tessera; no privacy enhancements",

@@ -1,5 +1,6 @@
 //! The options of the client.
 
+use chain_plugin_sdk::schema::{self, JsonSchema, MAX_SAFE_INTEGER, SmartDefault, schemars};
 use chain_plugin_sdk::{CallContext, Diagnostics};
 use quorum_formats::account::Password;
 use quorum_formats::genesis::{BALANCE, GAS_LIMIT};
@@ -7,7 +8,7 @@ use quorum_formats::keystore::Derivation;
 use quorum_formats::quantity::Quantity;
 use quorum_formats::version::Version;
 use quorum_service::fault::{at as fault_at, refuse_with};
-use serde::Deserialize;
+use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
 /// The name of the container and of its image.
@@ -17,7 +18,7 @@ pub const CONTAINER: &str = "quorum";
 pub const CHAIN_ID_CLAIM: &str = "quorum-chain-id";
 
 /// How the account's file derives its key from the password.
-#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Deserialize)]
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "lowercase")]
 pub enum ScryptStrength {
     /// In a twelfth of a second, which is enough since the password is random and long.
@@ -36,59 +37,80 @@ impl From<ScryptStrength> for Derivation {
     }
 }
 
-/// The options.
-#[derive(Debug, Clone, Deserialize)]
+/// The options. A fixed option that is added later must have no default: running chains lack it, so the default would change it.
+#[derive(Debug, Clone, SmartDefault, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", default)]
 pub struct Options {
-    /// The number that transactions are signed for; made from the chain's name when absent.
+    /// chain ID used to sign transactions (default: derived from the chain name, to prevent replay from other chains)
+    #[schemars(range(min = 1, max = MAX_SAFE_INTEGER), extend("x-chain-claim" = CHAIN_ID_CLAIM, "x-chain-fixed" = true))]
     pub chain_id: Option<u64>,
-    /// The number by which peers know the network; the chain's when absent.
+    /// network ID that peers must share (default: the chain ID)
+    #[schemars(range(min = 1, max = MAX_SAFE_INTEGER), extend("x-chain-fixed" = true))]
     pub network_id: Option<u64>,
-    /// Wei of every founder's account.
+    /// genesis balance of each initial node's account, in wei
+    #[default(BALANCE.to_owned())]
+    #[schemars(pattern("^(0x[0-9a-fA-F]+|[0-9]+)$"), extend("x-chain-fixed" = true))]
     pub balance: String,
-    /// Gas limit of the first block.
+    /// gas limit of the genesis block
+    #[default(GAS_LIMIT)]
+    #[schemars(range(min = 5000, max = MAX_SAFE_INTEGER), extend("x-chain-fixed" = true))]
     pub gas_limit: u64,
-    /// How a new account's file derives its key.
+    /// scrypt parameters for new keystore files; light is sufficient, because the passwords are random
     pub keystore: ScryptStrength,
-    /// Version of the client, when the tag of its image names none.
+    /// client version, if the image tag does not contain one
+    #[schemars(pattern(r"^v?[0-9]+\.[0-9]+(\.[0-9]+)?([-+].*)?$"))]
     pub version: Option<String>,
-    /// 0 to 5.
+    /// log verbosity of the client; 3 is info
+    #[default = 3]
+    #[schemars(range(max = 5))]
     pub verbosity: u8,
-    /// Admit listed nodes only.
+    /// accept connections only from nodes in the chain's node list
+    #[default = true]
     pub permissioned: bool,
-    /// Listen on the web socket.
+    /// serve WebSocket on port 8546
+    #[default = true]
     pub ws: bool,
-    /// Unlock the node's account, so that it sends transactions for whoever asks.
+    /// unlock the node's account; anyone with access to its JSON-RPC port can then send transactions from that account
+    #[default = true]
     pub unlock: bool,
-    /// Origins of web pages that may ask.
+    /// comma-separated list of allowed CORS origins; `*` allows all
     pub cors_origins: String,
-    /// Serve metrics, also without a monitor.
+    /// serve metrics on port 6060 even if the chain has no monitor
     pub metrics: bool,
-    /// Further arguments, last.
+    /// extra arguments to append to the client's command line; renamed flags are translated for the client version
     pub extra_args: Vec<String>,
-    /// The genesis file of a chain that is there already.
+    /// genesis file of an existing chain, used unchanged (default: generated)
+    #[schemars(extend("format" = "file", "x-chain-fixed" = true))]
     pub genesis: Option<String>,
-    /// `berlinBlock` of a new genesis file.
+    /// activation block of Berlin, the latest fork that GoQuorum supports (default: never)
+    #[schemars(range(max = MAX_SAFE_INTEGER), extend("x-chain-fixed" = true))]
     pub berlin_block: Option<u64>,
-    /// Its `txnSizeLimit`.
+    /// maximum transaction size in KiB (default: 64)
+    #[schemars(range(min = 32, max = 128), extend("x-chain-fixed" = true))]
     pub txn_size_limit: Option<u64>,
-    /// Its `qip714Block`.
+    /// activation block of contract-based permissioning (default: never)
+    #[schemars(range(max = MAX_SAFE_INTEGER), extend("x-chain-fixed" = true))]
     pub qip714_block: Option<u64>,
-    /// Its `isMPS`.
+    /// enable multiple private states (`isMPS`); the privacy manager must enable them too
+    #[schemars(extend("x-chain-fixed" = true))]
     pub multiple_private_states: Option<bool>,
-    /// The file `permission-config.json`.
+    /// `permission-config.json` file with the addresses of the permissioning contracts
+    #[schemars(extend("format" = "file"))]
     pub permission_config: Option<String>,
 }
 
 /// Existing keys that the user gives to a node; read only when the node is created. Not `Debug`, so that none is ever printed.
-#[derive(Default, Deserialize)]
+#[derive(Default, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", default)]
 pub struct ImportedKeys {
-    /// The file `nodekey`.
+    /// existing node key, as 64 hex digits (default: generated)
+    #[schemars(extend("x-chain-secret" = true))]
     pub node_key: Option<String>,
-    /// The file of the account.
+    /// existing account, as a Web3 Secret Storage keystore file (default: generated)
+    #[schemars(extend("x-chain-secret" = true))]
     pub account_key: Option<String>,
-    /// The password of that file.
+    /// password of accountKey (default: empty)
+    #[schemars(extend("x-chain-secret" = true))]
     account_password: Option<String>,
 }
 
@@ -113,122 +135,14 @@ impl ImportedKeys {
     }
 }
 
-impl Default for Options {
-    fn default() -> Self {
-        Self {
-            chain_id: None,
-            network_id: None,
-            balance: BALANCE.to_owned(),
-            gas_limit: GAS_LIMIT,
-            keystore: ScryptStrength::Light,
-            version: None,
-            verbosity: 3,
-            permissioned: true,
-            ws: true,
-            unlock: true,
-            cors_origins: String::new(),
-            metrics: false,
-            extra_args: Vec::new(),
-            genesis: None,
-            berlin_block: None,
-            txn_size_limit: None,
-            qip714_block: None,
-            multiple_private_states: None,
-            permission_config: None,
-        }
-    }
-}
-
-/// The schema of the options. One that is fixed and was not there from the beginning must have no default: chains that run lack
-/// it, and the default would be a change of what cannot change.
+/// The schema of the options.
 pub fn schema() -> Value {
-    let most = 9_007_199_254_740_991_u64;
-    let block = |description: &str| {
-        json!({
-            "type": "integer", "minimum": 0, "maximum": most, "x-chain-fixed": true, "description": description,
-        })
-    };
-    json!({
-        "type": "object", "additionalProperties": false,
-        "properties": {
-            "chainId": {
-                "type": "integer", "minimum": 1, "maximum": most, "x-chain-fixed": true, "x-chain-claim": CHAIN_ID_CLAIM,
-                "description": "chain ID used to sign transactions (default: derived from the chain name, to prevent replay from other chains)",
-            },
-            "networkId": {
-                "type": "integer", "minimum": 1, "maximum": most, "x-chain-fixed": true,
-                "description": "network ID that peers must share (default: the chain ID)",
-            },
-            "balance": {
-                "type": "string", "pattern": "^(0x[0-9a-fA-F]+|[0-9]+)$", "default": BALANCE, "x-chain-fixed": true,
-                "description": "genesis balance of each initial node's account, in wei",
-            },
-            "gasLimit": {
-                "type": "integer", "minimum": 5000, "maximum": most, "default": GAS_LIMIT, "x-chain-fixed": true,
-                "description": "gas limit of the genesis block",
-            },
-            "genesis": {
-                "type": "string", "format": "file", "x-chain-fixed": true,
-                "description": "genesis file of an existing chain, used unchanged (default: generated)",
-            },
-            "berlinBlock": block("activation block of Berlin, the latest fork that GoQuorum supports (default: never)"),
-            "txnSizeLimit": {
-                "type": "integer", "minimum": 32, "maximum": 128, "x-chain-fixed": true,
-                "description": "maximum transaction size in KiB (default: 64)",
-            },
-            "qip714Block": block("activation block of contract-based permissioning (default: never)"),
-            "multiplePrivateStates": {
-                "type": "boolean", "x-chain-fixed": true,
-                "description": "enable multiple private states (`isMPS`); the privacy manager must enable them too",
-            },
-            "transitions": quorum_service::transitions::schema(),
-            "permissionConfig": {
-                "type": "string", "format": "file",
-                "description": "`permission-config.json` file with the addresses of the permissioning contracts",
-            },
-            "nodeKey": {
-                "type": "string", "x-chain-secret": true,
-                "description": "existing node key, as 64 hex digits (default: generated)",
-            },
-            "accountKey": {
-                "type": "string", "x-chain-secret": true,
-                "description": "existing account, as a Web3 Secret Storage keystore file (default: generated)",
-            },
-            "accountPassword": {
-                "type": "string", "x-chain-secret": true,
-                "description": "password of accountKey (default: empty)",
-            },
-            "keystore": {
-                "type": "string", "enum": ["light", "standard"], "default": "light",
-                "description": "scrypt parameters for new keystore files; light is sufficient, because the passwords are random",
-            },
-            "version": {
-                "type": "string", "pattern": r"^v?[0-9]+\.[0-9]+(\.[0-9]+)?([-+].*)?$",
-                "description": "client version, if the image tag does not contain one",
-            },
-            "verbosity": {
-                "type": "integer", "minimum": 0, "maximum": 5, "default": 3, "description": "log verbosity of the client; 3 is info",
-            },
-            "permissioned": {
-                "type": "boolean", "default": true, "description": "accept connections only from nodes in the chain's node list",
-            },
-            "ws": {"type": "boolean", "default": true, "description": "serve WebSocket on port 8546"},
-            "unlock": {
-                "type": "boolean", "default": true,
-                "description": "unlock the node's account; anyone with access to its JSON-RPC port can then send transactions from that account",
-            },
-            "corsOrigins": {
-                "type": "string", "default": "", "description": "comma-separated list of allowed CORS origins; `*` allows all",
-            },
-            "metrics": {
-                "type": "boolean", "default": false, "description": "serve metrics on port 6060 even if the chain has no monitor",
-            },
-            "extraArgs": {
-                "type": "array", "items": {"type": "string"}, "default": [],
-                "description": "extra arguments to append to the client's command line; renamed flags are translated for the client version",
-            },
-        },
-    })
+    let transitions = json!({"properties": {"transitions": quorum_service::transitions::schema()}});
+    schema::merge([
+        schema::of::<Options>(),
+        schema::of::<ImportedKeys>(),
+        transitions,
+    ])
 }
 
 impl Options {

@@ -15,7 +15,7 @@
 
 use chain_plugin_sdk::descriptor::Descriptor;
 use chain_plugin_sdk::{
-    CallContext, Configured, Diagnostics, Plugin, Provisioned, Topology, export_plugin,
+    CallContext, Configured, Diagnostics, Plugin, Provisioned, Topology, export_plugin, schema,
 };
 use quorum_formats::extra_data::bft::{Bft, Dialect};
 use quorum_service::{EVM, EVM_RELEASE, Nodes, bft, member};
@@ -37,7 +37,7 @@ impl Plugin for Ibft2 {
             ..member::descriptor(
                 KIND,
                 "consensus: IBFT 2.0, for existing Besu networks; requires two thirds of the validators",
-                bft::schema(),
+                schema::of::<bft::Options>(),
             )
         }
     }

@@ -14,35 +14,24 @@
 )]
 
 use chain_plugin_sdk::descriptor::Descriptor;
+use chain_plugin_sdk::schema::{self, JsonSchema, MAX_SAFE_INTEGER, schemars};
 use chain_plugin_sdk::{
     CallContext, Configured, Diagnostics, Plugin, Provisioned, Topology, export_plugin,
 };
 use quorum_formats::extra_data::istanbul::Istanbul as Extra;
 use quorum_service::{Nodes, bft, member};
 use serde::Deserialize;
-use serde_json::{Value, json};
 
 /// The name by which clients know it.
 pub const KIND: &str = "istanbul";
 
 /// The option that QBFT does not have.
-#[derive(Debug, Clone, Default, Deserialize)]
+#[derive(Debug, Clone, Default, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", default)]
 struct Options {
-    /// The first block under QBFT.
+    /// block at which the chain switches from IBFT to QBFT (default: never)
+    #[schemars(range(min = 1, max = MAX_SAFE_INTEGER), extend("x-chain-fixed" = true))]
     qbft_block: Option<u64>,
-}
-
-fn schema() -> Value {
-    let mut schema = bft::schema();
-    if let Some(properties) = schema.get_mut("properties").and_then(Value::as_object_mut) {
-        let block = json!({
-            "type": "integer", "minimum": 1, "maximum": 9_007_199_254_740_991_u64, "x-chain-fixed": true,
-            "description": "block at which the chain switches from IBFT to QBFT (default: never)",
-        });
-        properties.insert("qbftBlock".to_owned(), block);
-    }
-    schema
 }
 
 /// The plugin.
@@ -58,7 +47,7 @@ impl Plugin for Istanbul {
             ..member::descriptor(
                 KIND,
                 "consensus: IBFT, the predecessor of QBFT; requires two thirds of the validators",
-                schema(),
+                schema::merge([schema::of::<bft::Options>(), schema::of::<Options>()]),
             )
         }
     }

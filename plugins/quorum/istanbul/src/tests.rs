@@ -4,7 +4,7 @@ use super::*;
 use chain_plugin_sdk::TestHost;
 use quorum_service::facts::{ConsensusFacts, Identity};
 use quorum_service::fixture;
-use serde_json::from_str;
+use serde_json::{Value, from_str, json};
 
 const VECTORS: &str = include_str!("../../../../tests/fixtures/quorum/vectors.json");
 

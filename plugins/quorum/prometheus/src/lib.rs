@@ -14,6 +14,7 @@
 )]
 
 use chain_plugin_sdk::descriptor::{Descriptor, Port};
+use chain_plugin_sdk::schema::{self, JsonSchema, schemars};
 use chain_plugin_sdk::{
     CallContext, Change, Delivery, Diagnostics, Plugin, Rendered, RenderedBuilder, Topology,
     export_plugin,
@@ -58,10 +59,11 @@ scrape_configs:
 }
 
 /// What the user chooses.
-#[derive(Debug, Default, Deserialize)]
+#[derive(Debug, Default, Deserialize, JsonSchema)]
 #[serde(default)]
 struct Options {
-    /// Whether Grafana gets dashboards of the clients.
+    /// create a ConfigMap with client dashboards for the Grafana sidecar
+    #[schemars(extend("default" = null))]
     dashboards: bool,
 }
 
@@ -80,15 +82,7 @@ impl Plugin for Prometheus {
         Descriptor {
             ports: ports(),
             resources: container::requests("50m", "128Mi"),
-            options: json!({
-                "type": "object", "additionalProperties": false,
-                "properties": {
-                    "dashboards": {
-                        "type": "boolean",
-                        "description": "create a ConfigMap with client dashboards for the Grafana sidecar",
-                    },
-                },
-            }),
+            options: schema::of::<Options>(),
             ..auxiliary_pod::descriptor(
                 MONITOR,
                 CONTAINER,

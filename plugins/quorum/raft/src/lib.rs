@@ -22,6 +22,7 @@ mod records;
 mod rejoin;
 
 use chain_plugin_sdk::descriptor::{Descriptor, Operation, Phase};
+use chain_plugin_sdk::schema::{self, JsonSchema, SmartDefault, schemars};
 use chain_plugin_sdk::{
     CallContext, Configured, Diagnostics, Host, Plugin, Provisioned, Topology, export_plugin,
 };
@@ -47,20 +48,16 @@ pub const KIND: &str = "raft";
 const MIN_FAULT_TOLERANT: usize = 3;
 
 /// What the user may say.
-#[derive(Debug, Clone, Deserialize)]
+#[derive(Debug, Clone, SmartDefault, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", default)]
 struct Options {
+    /// milliseconds between blocks while transactions are pending
+    #[default = 50]
+    #[schemars(range(min = 1, max = 3_600_000), extend("x-chain-fixed" = true))]
     block_time: u64,
+    /// allow a chain with fewer than 3 members, which halts if one member is down
+    #[schemars(extend("x-chain-fixed" = true))]
     fragile: bool,
-}
-
-impl Default for Options {
-    fn default() -> Self {
-        Self {
-            block_time: 50,
-            fragile: false,
-        }
-    }
 }
 
 /// The plugin.
@@ -147,19 +144,7 @@ impl Plugin for Raft {
             ..member::descriptor(
                 KIND,
                 "consensus: Raft, for parties that trust each other; requires a majority of the members",
-                json!({
-                    "type": "object", "additionalProperties": false,
-                    "properties": {
-                        "blockTime": {
-                            "type": "integer", "minimum": 1, "maximum": 3_600_000, "default": 50, "x-chain-fixed": true,
-                            "description": "milliseconds between blocks while transactions are pending",
-                        },
-                        "fragile": {
-                            "type": "boolean", "default": false, "x-chain-fixed": true,
-                            "description": "allow a chain with fewer than 3 members, which halts if one member is down",
-                        },
-                    },
-                }),
+                schema::of::<Options>(),
             )
         };
         descriptor.needs.extend([

@@ -4,6 +4,7 @@
 //! earlier versions of this plugin have no such item; nothing is known of them, and nothing is asked.
 
 use chain_plugin_sdk::descriptor::KeptSpec;
+use chain_plugin_sdk::schema::{JsonSchema, schemars};
 use chain_plugin_sdk::{CallContext, Diagnostics, Item};
 use quorum_formats::version::Version;
 use quorum_service::container::{item, kept};
@@ -32,10 +33,14 @@ pub struct Birth {
 }
 
 /// Secrets of the user, read only when a node is made. Not `Debug`, so that none is ever printed.
-#[derive(Default, Deserialize)]
+#[derive(Default, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", default)]
-struct Secrets {
+pub struct Secrets {
+    /// password of the database user, read when a node is created (default: none)
+    #[schemars(extend("x-chain-secret" = true))]
     jdbc_password: Option<String>,
+    /// PEM private key of the TLS certificate, read when a node is created
+    #[schemars(extend("x-chain-secret" = true))]
     tls_key: Option<String>,
 }
 

@@ -1,57 +1,53 @@
 //! The options of Tessera. Those that came later have no default, so that the stored settings of a chain that runs stay as they are.
 
+use chain_plugin_sdk::schema::{self, JsonSchema, SmartDefault, schemars};
 use chain_plugin_sdk::{CallContext, Diagnostics};
 use quorum_formats::version::Version;
 use quorum_service::fault::{at as fault_at, refuse_with};
 use quorum_service::privacy;
 use serde::Deserialize;
-use serde_json::{Value, json};
+use serde_json::Value;
 
 use crate::CONTAINER;
+use crate::birth::Secrets;
 
 /// What stands for the name of a node in the URL of its database.
 pub const NODE: &str = "{node}";
-/// The user of a database when nobody says one.
-const DATABASE_USER: &str = "tessera";
+/// The pattern of a Tessera version.
+const VERSION: &str = r"^v?[0-9]+\.[0-9]+(\.[0-9]+)?([-+].*)?$";
 
 /// The options.
-#[derive(Debug, Clone, Deserialize)]
+#[derive(Debug, Clone, SmartDefault, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", default)]
 pub struct Options {
-    /// Version of Tessera, when the tag of its image names none.
+    /// Tessera version, if the image tag does not contain one
+    #[schemars(pattern(VERSION))]
     pub version: Option<String>,
-    /// Options of the Java virtual machine.
+    /// JVM options
+    #[default = "-Xms128M -Xmx256M"]
     pub java_options: String,
-    /// Public keys that get every private transaction.
+    /// public keys that receive every private transaction
+    #[schemars(inner(pattern("^[0-9A-Za-z+/]{43}=$")))]
     pub always_send_to: Vec<String>,
-    /// Several private states on one node.
+    /// enable multiple private states; the client must enable them too
+    #[schemars(extend("x-chain-fixed" = true))]
     pub multiple_private_states: Option<bool>,
-    /// The version that last wrote the files of H2, after they were moved to it by hand.
+    /// Tessera version that you manually migrated the H2 databases to (default: the version that the node was created with)
+    #[schemars(pattern(VERSION))]
     pub database_version: Option<String>,
-    /// A database outside of the pods.
+    /// JDBC URL of an external database; the image must include the driver, and `{node}` is replaced with the node name
+    #[schemars(pattern("^jdbc:"))]
     pub jdbc_url: Option<String>,
-    /// Its user.
+    /// user of the external database (default: tessera)
+    #[default = "tessera"]
+    #[schemars(extend("default" = null))]
     pub jdbc_user: String,
-    /// Who signed the certificates of the nodes, in PEM: switches on TLS between them.
+    /// PEM certificates of the CAs that signed the node certificates; enables TLS between peers (default: no TLS)
+    #[schemars(extend("format" = "file"))]
     pub tls_authority: Option<String>,
-    /// The certificate of a node, in PEM.
+    /// PEM certificate of a node, valid for the host name that its peers connect to
+    #[schemars(extend("format" = "file"))]
     pub tls_certificate: Option<String>,
-}
-
-impl Default for Options {
-    fn default() -> Self {
-        Self {
-            version: None,
-            java_options: "-Xms128M -Xmx256M".to_owned(),
-            always_send_to: Vec::new(),
-            multiple_private_states: None,
-            database_version: None,
-            jdbc_url: None,
-            jdbc_user: DATABASE_USER.to_owned(),
-            tls_authority: None,
-            tls_certificate: None,
-        }
-    }
 }
 
 impl Options {
@@ -79,51 +75,6 @@ impl Options {
 
 /// The schema of the options.
 pub fn schema() -> Value {
-    let version = r"^v?[0-9]+\.[0-9]+(\.[0-9]+)?([-+].*)?$";
-    json!({
-        "type": "object", "additionalProperties": false,
-        "properties": {
-            "key": privacy::key_schema(),
-            "version": {
-                "type": "string", "pattern": version,
-                "description": "Tessera version, if the image tag does not contain one",
-            },
-            "javaOptions": {
-                "type": "string", "default": "-Xms128M -Xmx256M", "description": "JVM options",
-            },
-            "alwaysSendTo": {
-                "type": "array", "items": {"type": "string", "pattern": "^[0-9A-Za-z+/]{43}=$"}, "default": [],
-                "description": "public keys that receive every private transaction",
-            },
-            "multiplePrivateStates": {
-                "type": "boolean", "x-chain-fixed": true,
-                "description": "enable multiple private states; the client must enable them too",
-            },
-            "databaseVersion": {
-                "type": "string", "pattern": version,
-                "description": "Tessera version that you manually migrated the H2 databases to (default: the version that the node was created with)",
-            },
-            "jdbcUrl": {
-                "type": "string", "pattern": "^jdbc:",
-                "description": "JDBC URL of an external database; the image must include the driver, and `{node}` is replaced with the node name",
-            },
-            "jdbcUser": {"type": "string", "description": "user of the external database (default: tessera)"},
-            "jdbcPassword": {
-                "type": "string", "x-chain-secret": true,
-                "description": "password of the database user, read when a node is created (default: none)",
-            },
-            "tlsAuthority": {
-                "type": "string", "format": "file",
-                "description": "PEM certificates of the CAs that signed the node certificates; enables TLS between peers (default: no TLS)",
-            },
-            "tlsCertificate": {
-                "type": "string", "format": "file",
-                "description": "PEM certificate of a node, valid for the host name that its peers connect to",
-            },
-            "tlsKey": {
-                "type": "string", "x-chain-secret": true,
-                "description": "PEM private key of the TLS certificate, read when a node is created",
-            },
-        },
-    })
+    let key = schema::of::<privacy::ImportedKey>();
+    schema::merge([schema::of::<Options>(), schema::of::<Secrets>(), key])
 }

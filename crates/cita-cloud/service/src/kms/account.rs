@@ -2,6 +2,7 @@
 
 use std::fmt::Write as _;
 
+use chain_plugin_sdk::schema::{JsonSchema, schemars};
 use chain_plugin_sdk::{CallContext, Diagnostics, Item, error};
 use cita_cloud_formats::entropy::draw;
 use cita_cloud_formats::kms::{Generation, Password};
@@ -15,10 +16,15 @@ use super::{ADMIN_KEY, KEY_FILE, KEY_ID, NODE_ADDRESS};
 /// Random bytes of a password that the user does not set.
 const PASSWORD_BYTES: u32 = 24;
 
-#[derive(Debug, Default, Deserialize)]
+#[derive(Debug, Default, Deserialize, JsonSchema)]
 #[serde(default)]
-struct Options {
+pub struct Options {
+    /// password for the KMS databases of all new nodes and accounts; trailing whitespace is removed (default: a random password for
+    /// each)
+    #[schemars(extend("x-chain-fixed" = true, "x-chain-secret" = true))]
     password: Option<String>,
+    /// per node: an existing kms.db to import, together with its password; the node uses the first key (default: generated)
+    #[schemars(extend("contentEncoding" = "base64", "x-chain-secret" = true))]
     database: Option<String>,
 }
 

@@ -5,7 +5,6 @@
 
 use chain_plugin_sdk::descriptor::{Descriptor, Image, Phase, Port};
 use chain_plugin_sdk::{CallContext, Change, Delivery, Ref, RenderedBuilder, reference};
-use cita_cloud_formats::log4rs::LogLevel;
 use cita_cloud_formats::service::Service;
 use plugin_pods::container::ports;
 use serde_json::{Value, json};
@@ -227,18 +226,15 @@ pub fn descriptor(service: Service, name: &str, summary: &str, image: &str) -> D
     }
 }
 
-/// A schema of options: these, and the log level that every service has.
+/// Adds the option `logLevel`, which every service has, to the schema of a service's own options.
 #[must_use]
-pub fn options(mut properties: Value) -> Value {
-    if let Some(all) = properties.as_object_mut() {
-        let names: Vec<&str> = LogLevel::ALL.iter().map(|level| level.name()).collect();
-        let level = json!({
-            "type": "string", "enum": names, "default": LogLevel::default().name(),
-            "description": "minimum level of the messages written to the container log",
-        });
-        all.insert("logLevel".to_owned(), level);
+pub fn options(own: Value) -> Value {
+    let description = "minimum level of the messages written to the container log";
+    let mut schema = crate::container::options(own);
+    if let Some(text) = schema.pointer_mut("/properties/logLevel/description") {
+        *text = description.into();
     }
-    json!({"type": "object", "additionalProperties": false, "properties": properties})
+    schema
 }
 
 #[cfg(test)]

@@ -4,7 +4,8 @@
 
 use chain_plugin_sdk::descriptor::{Descriptor, KeptSpec, Phase};
 use chain_plugin_sdk::{
-    CallContext, Diagnostic, Diagnostics, Host, Provisioned, Request, Topology, error, warning,
+    CallContext, Diagnostic, Diagnostics, Host, Provisioned, Request, Topology, error, schema,
+    warning,
 };
 use cita_cloud_formats::v6::Family;
 use cita_cloud_formats::v6::account::{Account, AccountOfScalar};
@@ -33,7 +34,7 @@ pub fn descriptor(name: &str, summary: &str) -> Descriptor {
         stack: STACK.to_owned(),
         role: ROLE.to_owned(),
         series: vec![RELEASE.to_owned()],
-        options: own_key::schema(),
+        options: schema::of::<own_key::Options>(),
         on: [(Phase::Provision, [kinds(), vec![CHAIN.to_owned()]].concat())].into(),
         kept: vec![
             KeptSpec {

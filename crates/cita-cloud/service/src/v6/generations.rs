@@ -5,9 +5,8 @@
 
 use chain_plugin_sdk::descriptor::{Descriptor, Image, Need};
 use chain_plugin_sdk::{
-    Call, CallContext, Configured, Diagnostics, Plugin, Provisioned, Rendered, Topology,
+    Call, CallContext, Configured, Diagnostics, Plugin, Provisioned, Rendered, Topology, schema,
 };
-use serde_json::Value;
 
 use super::RELEASE;
 
@@ -98,13 +97,7 @@ fn joined(old: Descriptor, current: Descriptor) -> Descriptor {
     }
     all.kept.extend(current.kept);
     all.takes.extend(current.takes);
-    let more = current.options.get("properties").and_then(Value::as_object);
-    if let (Some(more), Some(Value::Object(known))) = (more, all.options.pointer_mut("/properties"))
-    {
-        for (name, schema) in more {
-            known.entry(name).or_insert_with(|| schema.clone());
-        }
-    }
+    all.options = schema::merge([all.options, current.options]);
     all
 }
 

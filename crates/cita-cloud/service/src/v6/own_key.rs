@@ -1,10 +1,10 @@
 //! The account that a node has already: the option `privateKey` of the role `crypto`, as the file `private_key` of `cloud-config`.
 
+use chain_plugin_sdk::schema::{JsonSchema, schemars};
 use chain_plugin_sdk::{CallContext, Diagnostics, error};
 use cita_cloud_formats::v6::Account;
 use cita_cloud_formats::v6::account::{AccountOfScalar, parse_private_key};
 use serde::Deserialize;
-use serde_json::{Value, json};
 
 use crate::SUPER_ADMIN;
 use crate::kms::account::decoded;
@@ -12,26 +12,16 @@ use crate::kms::account::decoded;
 /// With what each database of `SQLite` begins.
 const SQLITE: &[u8] = b"SQLite format 3\0";
 
-#[derive(Debug, Default, Deserialize)]
+#[derive(Debug, Default, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", default)]
-struct Options {
+#[allow(clippy::doc_markdown, reason = "the comments are help text")]
+pub(crate) struct Options {
+    /// per node: the private_key file of an existing account, 64 hex digits (default: generated)
+    #[schemars(extend("contentEncoding" = "base64", "x-chain-secret" = true))]
     private_key: Option<String>,
+    /// per node: the account's node_address file, used to check that the key belongs to the chain's crypto family
+    #[schemars(extend("format" = "file"))]
     node_address: Option<String>,
-}
-
-/// The schema of the options.
-#[must_use]
-pub fn schema() -> Value {
-    json!({
-        "type": "object", "additionalProperties": false,
-        "properties": {"privateKey": {
-            "type": "string", "x-chain-secret": true, "contentEncoding": "base64",
-            "description": "per node: the private_key file of an existing account, 64 hex digits (default: generated)",
-        }, "nodeAddress": {
-            "type": "string", "format": "file",
-            "description": "per node: the account's node_address file, used to check that the key belongs to the chain's crypto family",
-        }},
-    })
 }
 
 /// The account that the user gives the subject of this call; none when he gives none. The super admin's is never that of a node.
@@ -86,6 +76,7 @@ pub fn account(
 #[cfg(test)]
 mod tests {
     use chain_plugin_sdk::TestHost;
+    use serde_json::json;
 
     use super::*;
 

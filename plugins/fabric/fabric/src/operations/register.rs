@@ -5,9 +5,10 @@
 //! response was lost can be sent again. It is shown once and stored nowhere. That a registration is under way is
 //! recorded: if the run is killed, the next one knows that nobody has seen the password, and sets a new one.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use chain_plugin_sdk::async_operation::StepRunner;
+use chain_plugin_sdk::schema::{self, JsonSchema, SmartDefault, schemars};
 use chain_plugin_sdk::{
     Act, Diagnostics, Host, Http, Report, Request, Step, Subject, Tls, reference, warning,
 };
@@ -16,7 +17,7 @@ use fabric_service::facts::CaServer;
 use fabric_service::fault::{refuse, refuse_with};
 use fabric_service::{Network, item, kind, port, role};
 use serde::{Deserialize, Serialize};
-use serde_json::{Map, Value, json};
+use serde_json::{Value, json};
 use sha2::{Digest as _, Sha256};
 
 use crate::client::ca_server::{self, CaError};
@@ -36,46 +37,38 @@ const TYPES: [&str; 4] = ["client", "peer", "orderer", "admin"];
 
 /// Arguments of `identity-register`.
 pub fn args() -> Value {
-    json!({
-        "type": "object",
-        "additionalProperties": false,
-        "required": ["name"],
-        "properties": {
-            "org": {"type": "string", "minLength": 1, "description": "name of the organization (default: the only one with a CA server)"},
-            "name": {
-                "type": "string", "pattern": "^[A-Za-z0-9][A-Za-z0-9._@-]*$", "maxLength": 64,
-                "description": "name of the user or application",
-            },
-            "type": {"enum": TYPES, "default": "client", "description": "identity type: client, peer, orderer or admin"},
-            "affiliation": {"type": "string", "pattern": "^([A-Za-z0-9_-]+(\\.[A-Za-z0-9_-]+)*)?$", "description": "affiliation, such as sales.europe; it is added to the CA server if missing (default: none)"},
-            "attributes": {
-                "type": "object", "additionalProperties": {"type": "string"},
-                "description": "attributes to include in the identity's certificates, as JSON",
-            },
-            "maxEnrollments": {"type": "integer", "minimum": -1, "description": "maximum number of enrollments with the password; -1 for no limit"},
-            "reset": {"type": "boolean", "default": false, "description": "set a new password if the identity is already registered"},
-        },
-    })
+    schema::of::<RegisterRequest>()
 }
 
 /// The arguments of the operation.
-#[derive(Debug, Default, Deserialize)]
+#[derive(Debug, SmartDefault, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", default)]
+#[schemars(extend("required" = ["name"]))]
 struct RegisterRequest {
+    /// name of the organization (default: the only one with a CA server)
+    #[schemars(length(min = 1))]
     org: Option<String>,
+    /// name of the user or application
+    #[schemars(length(max = 64), pattern("^[A-Za-z0-9][A-Za-z0-9._@-]*$"), extend("default" = null))]
     name: String,
-    r#type: Option<String>,
+    /// identity type: client, peer, orderer or admin
+    #[default = "client"]
+    #[schemars(extend("enum" = TYPES, "type" = null))]
+    r#type: String,
+    /// affiliation, such as sales.europe; it is added to the CA server if missing (default: none)
+    #[schemars(pattern(r"^([A-Za-z0-9_-]+(\.[A-Za-z0-9_-]+)*)?$"))]
     affiliation: Option<String>,
-    attributes: Map<String, Value>,
+    /// attributes to include in the identity's certificates, as JSON
+    #[schemars(extend("default" = null))]
+    attributes: BTreeMap<String, String>,
+    /// maximum number of enrollments with the password; -1 for no limit
+    #[schemars(range(min = -1))]
     max_enrollments: Option<i32>,
+    /// set a new password if the identity is already registered
     reset: bool,
 }
 
 impl RegisterRequest {
-    fn kind(&self) -> &str {
-        self.r#type.as_deref().unwrap_or("client")
-    }
-
     /// The body of a registration.
     fn body(&self, secret: &str) -> Value {
         let attributes: Vec<Value> = self
@@ -85,7 +78,7 @@ impl RegisterRequest {
             .collect();
         let mut body = json!({
             "id": self.name,
-            "type": self.kind(),
+            "type": self.r#type,
             "secret": secret,
             // A dot stands for none: the server replaces an empty affiliation by the registrar's own.
             "affiliation": self.affiliation.as_deref().filter(|it| !it.is_empty()).unwrap_or("."),
@@ -261,7 +254,7 @@ impl CaSession {
                         return Err(self.refused(&fault));
                     }
                 }
-                let kind = self.request.kind();
+                let kind = &self.request.r#type;
                 format!("{name} is registered at {} as {kind}", self.name)
             }
         };
@@ -321,11 +314,11 @@ impl CaSession {
             text,
             &json!({"org": self.org, "name": name, "registered": false, "type": said("type")}),
         );
-        if said("type") != self.request.kind() {
+        if said("type") != self.request.r#type {
             let message = format!(
                 "{name} is registered as {}, not {}; an existing registration is not changed",
                 said("type"),
-                self.request.kind()
+                self.request.r#type
             );
             end.notes.push(warning("identity-type", "/type", message));
         }

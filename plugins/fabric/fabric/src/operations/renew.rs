@@ -7,6 +7,7 @@
 use std::collections::BTreeMap;
 
 use chain_plugin_sdk::async_operation::join_all;
+use chain_plugin_sdk::schema::{self, JsonSchema, schemars};
 use chain_plugin_sdk::{Act, Diagnostics, Host, Report, Request, Step, Subject, warning};
 use fabric_identity::certificate::Certificate;
 use fabric_service::facts::{NodeIdentity, OrgIdentity};
@@ -27,27 +28,18 @@ const BFT_RENEWS_SINCE: [u32; 3] = [3, 1, 2];
 
 /// Arguments of `cert-renew`.
 pub fn args() -> Value {
-    json!({
-        "type": "object",
-        "additionalProperties": false,
-        "x-chain-positional": "org",
-        "properties": {
-            "org": {
-                "type": "string", "minLength": 1,
-                "description": "name of the organization (default: all organizations of this party)",
-            },
-            "only": {
-                "type": "array", "items": {"type": "string", "minLength": 1},
-                "description": "comma-separated names of nodes and users (default: all)",
-            },
-        },
-    })
+    schema::of::<Arguments>()
 }
 
-#[derive(Debug, Default, Deserialize)]
+#[derive(Debug, Default, Deserialize, JsonSchema)]
 #[serde(default)]
+#[schemars(extend("x-chain-positional" = "org"))]
 struct Arguments {
+    /// name of the organization (default: all organizations of this party)
+    #[schemars(length(min = 1))]
     org: Option<String>,
+    /// comma-separated names of nodes and users (default: all)
+    #[schemars(inner(length(min = 1)))]
     only: Option<Vec<String>>,
 }
 

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use chain_plugin_sdk::schema::{self, JsonSchema, schemars};
 use chain_plugin_sdk::{Diagnostics, Report};
 use fabric_channel::edit::{self, Level};
 use fabric_channel::model::BatchSize;
@@ -11,7 +12,7 @@ use fabric_proto::Message as _;
 use fabric_proto::configuration::{self, ConfigGroup};
 use fabric_service::fault::{at as fault_at, refuse, refuse_with};
 use serde::Deserialize;
-use serde_json::{Value, json};
+use serde_json::Value;
 
 use crate::client::context::OperationContext;
 use crate::config::bft_batches::Batches;
@@ -19,56 +20,43 @@ use crate::config::change::{self, change_report};
 use crate::config::consenters::BFT;
 
 /// The settings to change; all others stay as they are.
-#[derive(Debug, Clone, Default, Deserialize)]
+#[derive(Debug, Clone, Default, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", default, deny_unknown_fields)]
+#[schemars(extend("minProperties" = 1))]
+#[allow(clippy::doc_markdown, reason = "the comments are help text")]
 pub struct ChannelSettings {
+    /// how long an orderer waits for more transactions before it cuts a block
+    #[schemars(pattern(r"^([0-9]+(\.[0-9]+)?(ms|s|m|h))+$"))]
     batch_timeout: Option<String>,
+    /// maximum number of transactions in a block
+    #[schemars(range(min = 1, max = 1_000_000))]
     max_message_count: Option<u32>,
+    /// maximum size of a block, in bytes
+    #[schemars(range(min = 1024, max = 102_760_448))]
     absolute_max_bytes: Option<u32>,
+    /// preferred size of a block, in bytes; no transaction is added beyond it
+    #[schemars(range(min = 1024, max = 102_760_448))]
     preferred_max_bytes: Option<u32>,
+    /// capabilities of the channel, such as V2_5; all nodes must already support them
+    #[schemars(length(min = 1), inner(length(min = 1)))]
     channel_capabilities: Option<Vec<String>>,
+    /// capabilities of orderers, such as V2_5; all nodes must already support them
+    #[schemars(length(min = 1), inner(length(min = 1)))]
     orderer_capabilities: Option<Vec<String>>,
+    /// capabilities of peers, such as V2_5; all nodes must already support them
+    #[schemars(length(min = 1), inner(length(min = 1)))]
     application_capabilities: Option<Vec<String>>,
+    /// policies by name or path, as JSON: {"Endorsement": "MAJORITY Endorsement", "/Channel/Orderer/Writers": "ANY Writers"}; an
+    /// empty string removes a policy
+    #[schemars(extend("default" = null))]
     policies: BTreeMap<String, String>,
+    /// maintenance mode, in which orderers accept only configuration updates
     maintenance: Option<bool>,
 }
 
 /// The schema of the arguments.
 pub fn args() -> Value {
-    let capabilities = |of: &str| {
-        json!({
-            "type": "array", "items": {"type": "string", "minLength": 1}, "minItems": 1,
-            "description": format!("capabilities of {of}, such as V2_5; all nodes must already support them"),
-        })
-    };
-    let bytes = |what: &str| json!({"type": "integer", "minimum": 1024, "maximum": 102_760_448, "description": what});
-    json!({
-        "type": "object",
-        "additionalProperties": false,
-        "minProperties": 1,
-        "properties": {
-            "batchTimeout": {
-                "type": "string", "pattern": "^([0-9]+(\\.[0-9]+)?(ms|s|m|h))+$",
-                "description": "how long an orderer waits for more transactions before it cuts a block",
-            },
-            "maxMessageCount": {
-                "type": "integer", "minimum": 1, "maximum": 1_000_000, "description": "maximum number of transactions in a block",
-            },
-            "absoluteMaxBytes": bytes("maximum size of a block, in bytes"),
-            "preferredMaxBytes": bytes("preferred size of a block, in bytes; no transaction is added beyond it"),
-            "channelCapabilities": capabilities("the channel"),
-            "ordererCapabilities": capabilities("orderers"),
-            "applicationCapabilities": capabilities("peers"),
-            "policies": {
-                "type": "object", "additionalProperties": {"type": "string"},
-                "description": "policies by name or path, as JSON: {\"Endorsement\": \"MAJORITY Endorsement\", \"/Channel/Orderer/Writers\": \
-                 \"ANY Writers\"}; an empty string removes a policy",
-            },
-            "maintenance": {
-                "type": "boolean", "description": "maintenance mode, in which orderers accept only configuration updates",
-            },
-        },
-    })
+    schema::of::<ChannelSettings>()
 }
 
 /// Changes what the arguments say.
@@ -207,6 +195,7 @@ fn set_policy(root: &mut ConfigGroup, name: &str, text: &str) -> Result<(), Diag
 mod tests {
     use fabric_channel::read::channel_model;
     use fabric_channel::update::compute_update;
+    use serde_json::json;
 
     use super::*;
     use crate::config::fixture::channel;
