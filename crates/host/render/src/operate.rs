@@ -16,6 +16,7 @@ use chain_plugin_sdk::descriptor::{Operation, Phase};
 use futures::future::FutureExt as _;
 use futures::stream::{FuturesUnordered, StreamExt as _};
 use serde_json::{Value, json};
+use tokio::sync::Mutex;
 
 use self::step_log::StepLog;
 use super::resolve::ResolvedService;
@@ -79,7 +80,7 @@ pub const HOOKS: [&str; 14] = [
 pub const LONGEST_STEP: Duration = Duration::from_hours(1);
 
 /// Carries out the steps of operations. One implementation talks to a cluster; tests simulate nodes.
-pub trait StepExecutor: Send + Sync {
+pub trait StepExecutor {
     /// Runs a program in a container of the subject's pod.
     fn exec(
         &self,
@@ -89,7 +90,7 @@ pub trait StepExecutor: Send + Sync {
         stdin: &[u8],
         tty: bool,
         timeout: Duration,
-    ) -> impl Future<Output = Result<Response, Failure>> + Send;
+    ) -> impl Future<Output = Result<Response, Failure>>;
 
     /// Sends an HTTP request to a port of the subject's pod.
     fn http(
@@ -99,7 +100,7 @@ pub trait StepExecutor: Send + Sync {
         request: &chain_runtime::contract::operate::Http,
         tls: Option<TlsSettings>,
         timeout: Duration,
-    ) -> impl Future<Output = Result<Response, Failure>> + Send;
+    ) -> impl Future<Output = Result<Response, Failure>>;
 
     /// Reads a container's log.
     fn logs(
@@ -109,7 +110,7 @@ pub trait StepExecutor: Send + Sync {
         since_ms: u64,
         limit: u32,
         timeout: Duration,
-    ) -> impl Future<Output = Result<Response, Failure>> + Send;
+    ) -> impl Future<Output = Result<Response, Failure>>;
 
     /// Waits for an object of the chain.
     fn wait(
@@ -117,7 +118,7 @@ pub trait StepExecutor: Send + Sync {
         on: &Subject,
         condition: &Value,
         timeout: Duration,
-    ) -> impl Future<Output = Result<Response, Failure>> + Send;
+    ) -> impl Future<Output = Result<Response, Failure>>;
 
     /// Remembers this plugin's state about the subject, durably.
     fn remember(
@@ -125,17 +126,17 @@ pub trait StepExecutor: Send + Sync {
         on: &Subject,
         key: &str,
         state: Value,
-    ) -> impl Future<Output = Result<Response, Failure>> + Send;
+    ) -> impl Future<Output = Result<Response, Failure>>;
 
     /// Merges a patch into the user's spec and runs the whole pipeline for what changed.
-    fn amend(&self, patch: Value) -> impl Future<Output = Result<Response, Failure>> + Send;
+    fn amend(&self, patch: Value) -> impl Future<Output = Result<Response, Failure>>;
 
     /// Makes items of a subject again, and runs the whole pipeline for what changed.
     fn renew(
         &self,
         on: &Subject,
         items: &[String],
-    ) -> impl Future<Output = Result<Response, Failure>> + Send;
+    ) -> impl Future<Output = Result<Response, Failure>>;
 
     /// Carries out an act of a kind that `host-features` lists.
     fn other(
@@ -143,9 +144,17 @@ pub trait StepExecutor: Send + Sync {
         _on: &Subject,
         kind: &str,
         _argument: Value,
-    ) -> impl Future<Output = Result<Response, Failure>> + Send {
+    ) -> impl Future<Output = Result<Response, Failure>> {
         std::future::ready(Err(unknown_act(kind)))
     }
+
+    /// Lets time pass.
+    fn sleep(&self, duration: Duration) -> impl Future<Output = ()> {
+        tokio::time::sleep(duration)
+    }
+
+    /// Receives the warnings that the plugin logged, including the reads that the host refused, when the operation has ended.
+    fn warned(&self, _warnings: Vec<String>) {}
 
     /// Now, in milliseconds since 1970.
     fn now_ms(&self) -> u64;
@@ -227,6 +236,7 @@ async fn run_in_sandbox<A: StepExecutor>(
     let none = BTreeSet::new();
     let granted = scope.granted.get(service.plugin.name()).unwrap_or(&none);
     let allowed = AllowedTargets::new(service, start.services, operation, granted);
+    let changing = Mutex::new(());
     let mut under_way = FuturesUnordered::new();
     let mut log = StepLog::new(operation);
     let mut asked = 0;
@@ -236,7 +246,7 @@ async fn run_in_sandbox<A: StepExecutor>(
             Turn::Steps(steps) => {
                 for (step, number) in steps.into_iter().zip(asked..) {
                     log.start(number, &step, &mut run);
-                    let work = run_step(step, scope, &allowed, &view, service, executor);
+                    let work = run_step(step, scope, &allowed, &view, service, executor, &changing);
                     under_way.push(work.map(move |outcome| (number, outcome)));
                     asked = number + 1;
                 }
@@ -267,6 +277,7 @@ async fn run_in_sandbox<A: StepExecutor>(
         while let Some((number, outcome)) = under_way.next().await {
             log.finish(number, &outcome, &mut run);
         }
+        executor.warned(view.warnings());
         return end;
     }
     Err(OperateError::Endless {
@@ -340,7 +351,8 @@ impl AllowedTargets {
     }
 }
 
-pub(super) fn failure(kind: &str, message: impl Into<String>) -> Failure {
+/// The failure of a step.
+pub fn failure(kind: &str, message: impl Into<String>) -> Failure {
     Failure {
         kind: kind.to_owned(),
         message: message.into(),
@@ -361,7 +373,7 @@ pub fn done() -> Response {
     }
 }
 
-/// Carries out a step, and notes when it ended.
+/// Carries out a step, and notes when it ended. A step that changes the chain holds `changing`, so no other step starts meanwhile.
 async fn run_step<A: StepExecutor>(
     step: Step,
     scope: &OperationScope<'_>,
@@ -369,7 +381,10 @@ async fn run_step<A: StepExecutor>(
     view: &ServiceView,
     service: &ResolvedService,
     executor: &A,
+    changing: &Mutex<()>,
 ) -> Outcome {
+    let changes_chain = matches!(step.act, Act::Amend(_) | Act::Renew(_) | Act::Other(_));
+    let _guard = changes_chain.then_some(changing.lock().await);
     let answer = carry_out(step, scope, allowed, view, service, executor).await;
     Outcome {
         at_ms: executor.now_ms(),
@@ -457,7 +472,9 @@ async fn carry_out<A: StepExecutor>(
                 .await
         }
         Act::Sleep(ms) => {
-            tokio::time::sleep(Duration::from_millis(u64::from(ms)).min(LONGEST_STEP)).await;
+            executor
+                .sleep(Duration::from_millis(u64::from(ms)).min(LONGEST_STEP))
+                .await;
             Ok(done())
         }
         Act::Wait(condition) => executor.wait(on, &json(&condition)?, timeout).await,

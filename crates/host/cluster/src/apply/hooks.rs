@@ -44,7 +44,7 @@ impl std::fmt::Display for Outcome {
 }
 
 /// Callbacks of apply, prune and delete. All methods have a default.
-pub trait Hooks: Send + Sync {
+pub trait Hooks {
     /// An object was handled. Called at once, in no fixed order within a wave.
     fn done(&self, _id: &ObjectId, _outcome: Outcome) {}
 
@@ -53,7 +53,7 @@ pub trait Hooks: Send + Sync {
 
     /// Whether this run still holds the operation lock. Called before each wave of writes, each member of a disruption
     /// group and each prune. Implement it with [`chain_model::state::lock::fence`].
-    fn fence(&self) -> impl Future<Output = Result<(), ClusterError>> + Send {
+    fn fence(&self) -> impl Future<Output = Result<(), ClusterError>> {
         async { Ok(()) }
     }
 
@@ -63,7 +63,7 @@ pub trait Hooks: Send + Sync {
         &self,
         _group: &str,
         _members: &[ObjectId],
-    ) -> impl Future<Output = Result<BTreeSet<ObjectId>, Box<dyn std::error::Error + Send + Sync>>> + Send
+    ) -> impl Future<Output = Result<BTreeSet<ObjectId>, Box<dyn std::error::Error + Send + Sync>>>
     {
         async { Ok(BTreeSet::new()) }
     }
@@ -75,7 +75,7 @@ pub trait Hooks: Send + Sync {
         _group: &str,
         _members: &BTreeSet<ObjectId>,
         _down: &BTreeSet<ObjectId>,
-    ) -> impl Future<Output = Result<Vec<DownLimit>, Box<dyn std::error::Error + Send + Sync>>> + Send
+    ) -> impl Future<Output = Result<Vec<DownLimit>, Box<dyn std::error::Error + Send + Sync>>>
     {
         async { Ok(Vec::new()) }
     }
@@ -86,7 +86,7 @@ pub trait Hooks: Send + Sync {
         &self,
         _group: &str,
         _member: &ObjectId,
-    ) -> impl Future<Output = Result<(), ClusterError>> + Send {
+    ) -> impl Future<Output = Result<(), ClusterError>> {
         async { Ok(()) }
     }
 
@@ -100,7 +100,7 @@ pub trait Hooks: Send + Sync {
         &self,
         _group: &str,
         _member: &ObjectId,
-    ) -> impl Future<Output = Result<(), Box<dyn std::error::Error + Send + Sync>>> + Send {
+    ) -> impl Future<Output = Result<(), Box<dyn std::error::Error + Send + Sync>>> {
         async { Ok(()) }
     }
 }
