@@ -7,7 +7,7 @@ use anyhow::bail;
 use clap::Args;
 
 use super::Context;
-use super::shared::node_pod;
+use crate::commands::node_pod;
 use chain_cluster::copy::{download, upload};
 use chain_cluster::exec::{ExecRequest, exec};
 
@@ -37,7 +37,7 @@ pub struct Cp {
     #[arg(long, value_name = "NAME")]
     pub chain: Option<String>,
     /// Fail when no data is transferred for this long, e.g. 90s or 10m
-    #[arg(long, value_name = "DURATION", default_value = "5m", value_parser = super::logs::parse_duration)]
+    #[arg(long, value_name = "DURATION", default_value = "5m", value_parser = crate::cli::number::duration)]
     pub timeout: Duration,
 }
 

@@ -1,27 +1,17 @@
 //! `kubectl chain delete`: takes a chain down; keys and volumes stay unless they are purged.
 
-mod targets;
-
 use std::time::Duration;
 
-use anyhow::bail;
+use anyhow::{anyhow, bail};
 use clap::Args;
 
-use self::targets::Targets;
-use super::shared::chain_context::connect_clusters;
-use super::shared::change::DryRun;
-use super::shared::question;
-use super::shared::run_inputs::draw;
-use super::{Context, DistinctNotes, cluster_suffix, renew_lock};
-use crate::ui::Printer;
-use chain_cluster::apply::{Hooks, Outcome};
-use chain_cluster::delete::{delete_objects, purge_records};
-use chain_cluster::stop_order::StopOrder;
-use chain_cluster::{ClusterError, ClusterStore, Connection};
-use chain_model::state::store::update_head;
-use chain_model::state::{Head, ObjectId, Phase, Store, StoreError, StoredHead, lock};
+use super::Context;
+use crate::cli::change::DryRun;
+use crate::ui::{Printer, cluster_suffix, question};
+use chain_cluster::apply::Outcome;
+use chain_engine::Error;
+use chain_engine::delete::{DeleteError, Plan, Request};
 use chain_process::suggestion::suggest;
-use chain_render::chain_update::acquire;
 
 /// Delete a chain
 ///
@@ -55,7 +45,7 @@ pub struct Delete {
     #[arg(short, long)]
     pub yes: bool,
     /// How long to wait for all objects to be deleted
-    #[arg(long, value_name = "DURATION", default_value = "5m", value_parser = super::logs::parse_duration)]
+    #[arg(long, value_name = "DURATION", default_value = "5m", value_parser = crate::cli::number::duration)]
     pub timeout: Duration,
 }
 
@@ -71,137 +61,80 @@ impl Delete {
                 suggest!("apply", name, "--nodes", "N")
             );
         }
-        let connection = Connection::open(&context.engine.connect).await?;
-        let namespace = &connection.namespace;
-        let store = ClusterStore::new(&connection, name, "", namespace);
-        let StoredHead { head, version } = self.load_head(&store, namespace).await?;
-        if head.phase == Phase::Tombstone && !self.purge {
+        let request = Request {
+            chain: name.clone(),
+            purge: self.purge,
+            timeout: self.timeout,
+        };
+        let plan = Box::pin(context.engine.plan_deletion(request)).await;
+        let mut plan = plan.map_err(|error| self.with_hint(error))?;
+        if plan.is_empty() {
             printer.line(&format!(
                 "chain/{name} unchanged (already deleted; keys and volumes kept)"
             ))?;
-            printer.note(&next_steps(&head, namespace, version.is_from_git()));
+        } else if self.dry_run == DryRun::None {
+            self.confirm(&plan, printer)?;
+            plan.delete(&context.progress).await?;
+            printer.line(&self.summary(&plan))?;
+        } else {
+            self.preview(&plan, printer).await?;
             return Ok(true);
         }
-        let clusters = connect_clusters(context, &connection, &head).await?;
-        let store = store.with_uid(&head.uid);
-        // All pods of a stack that is not known here stop together.
-        let stack = context.engine.catalog.stack(&head.stack);
-        let stop_order = stack.map_or_else(
-            |_| StopOrder::default(),
-            |it| StopOrder::new(it.descriptor.rollout.iter().map(|it| it.kinds.as_slice())),
-        );
-        let targets = Targets::find(&self, &clusters, &store, &head, stop_order).await?;
-        let outcomes = targets.outcomes().await?;
-        targets.check(&outcomes, version.is_from_git())?;
-        if self.dry_run != DryRun::None {
-            Box::pin(targets.preview(outcomes, printer)).await?;
-            return Ok(true);
-        }
-        self.confirm(&connection, &head, printer)?;
-        let entropy = draw()?;
-        let lock_request = entropy.lock_request("delete");
-        let locked = acquire(&store, &lock_request, entropy.now_ms).await?;
-        let from_git = locked.version.is_from_git();
-        let hooks = DeleteReporter {
-            store: &store,
-            printer,
-            holder: lock_request.holder.clone(),
-            wait_notes: DistinctNotes::default(),
-        };
-        // Another command may have changed the chain while this one waited for the confirmation.
-        let deleting = async {
-            let stop_order = targets.stop_order.clone();
-            let targets = Targets::find(&self, &clusters, &store, &head, stop_order).await?;
-            self.delete(&targets, from_git, &hooks).await
-        };
-        let result = Box::pin(deleting).await;
-        if result.is_err() {
-            lock::release(&store, &lock_request.holder).await.ok();
-        }
-        result?;
-        printer.line(&self.summary(&outcomes))?;
         if !self.purge {
-            printer.note(&next_steps(&head, namespace, from_git));
+            printer.note(&next_steps(&plan));
         }
         Ok(true)
     }
 
-    /// Reads the chain's state. Fails unless `namespace` is the chain's primary namespace.
-    async fn load_head(&self, store: &ClusterStore, namespace: &str) -> anyhow::Result<StoredHead> {
-        let chain = &self.name;
-        match store.load_head().await {
-            Ok(Some(stored)) => Ok(stored),
-            Ok(None) => bail!(
-                "chain `{chain}` not found in namespace `{namespace}`\nhint: to list the chains in all namespaces, run: {}",
-                suggest!("get", "-A")
-            ),
-            Err(StoreError::HomeElsewhere { home_reference, .. }) => {
-                let home = &home_reference.home;
-                let context = match home.context.as_deref() {
-                    // The primary namespace is in another cluster, whose context is unknown.
-                    Some("") => "CONTEXT",
-                    known => known.unwrap_or_default(),
-                };
-                let command = suggest!("delete", chain)
-                    .with(self.purge.then_some("--purge"))
-                    .with(match self.dry_run {
-                        DryRun::None => None,
-                        DryRun::Client => Some("--dry-run"),
-                        DryRun::Server => Some("--dry-run=server"),
-                    })
-                    .in_context(context)
-                    .in_namespace(&home.namespace);
-                bail!(
-                    "cannot delete chain `{chain}` from namespace `{namespace}`, which is not its primary namespace; its state is \
-                     stored in {home}\nhint: to delete the whole chain, run: {command}"
-                )
-            }
-            Err(error) => Err(error.into()),
-        }
+    /// Adds the same command for the primary namespace to the error about another namespace.
+    fn with_hint(&self, error: Error) -> anyhow::Error {
+        let Error::Delete(DeleteError::NotPrimary { home, .. }) = &error else {
+            return error.into();
+        };
+        let context = match home.context.as_deref() {
+            // The primary namespace is in another cluster, whose context is unknown.
+            Some("") => "CONTEXT",
+            known => known.unwrap_or_default(),
+        };
+        let command = suggest!("delete", self.name)
+            .with(self.purge.then_some("--purge"))
+            .with(match self.dry_run {
+                DryRun::None => None,
+                DryRun::Client => Some("--dry-run"),
+                DryRun::Server => Some("--dry-run=server"),
+            })
+            .in_context(context)
+            .in_namespace(&home.namespace);
+        anyhow!("{error}\nhint: to delete the whole chain, run: {command}")
     }
 
-    /// Deletes the objects, and with `--purge` volumes, keys and records too.
-    async fn delete<S: Store>(
-        &self,
-        targets: &Targets<'_>,
-        from_git: bool,
-        hooks: &DeleteReporter<'_, S>,
-    ) -> anyhow::Result<()> {
-        let store = hooks.store;
-        for (connection, plan) in targets.plans() {
-            delete_objects(connection, &plan, hooks)
-                .await
-                .map_err(|error| error.of_cluster(plan.cluster))?;
+    /// Prints what `delete` would do. With `--dry-run=server`, the server also checks each deletion.
+    async fn preview(&self, plan: &Plan, printer: &Printer) -> anyhow::Result<()> {
+        let on_server = self.dry_run == DryRun::Server;
+        let mode = if on_server {
+            "server dry run"
+        } else {
+            "dry run"
+        };
+        let records = plan.records().await?.into_iter();
+        let records = records.map(|id| (id, Outcome::Deleted));
+        for (id, outcome) in plan.objects.iter().cloned().chain(records) {
+            if on_server && outcome == Outcome::Deleted {
+                plan.check_on_server(&id).await?;
+            }
+            let suffix = cluster_suffix(&id.cluster);
+            printer.line(&format!("{id} {outcome}{suffix} ({mode})"))?;
         }
-        if !self.purge {
-            update_head(store, |head: &mut Head| {
-                // A sync brings a chain in Git back, and would not remove the tombstone.
-                if !from_git {
-                    head.phase = Phase::Tombstone;
-                    head.applied = 0;
-                }
-                head.lock = None;
-                Ok::<(), StoreError>(())
-            })
-            .await?;
-            return Ok(());
-        }
-        let uid = &targets.head.uid;
-        for (cluster, connection, namespace) in targets.record_namespaces() {
-            purge_records(connection, cluster, &self.name, uid, namespace, hooks)
-                .await
-                .map_err(|error| error.of_cluster(cluster))?;
-        }
-        if let Some(stored) = store.load_head().await? {
-            let _ = store.delete_head(&stored.version).await?;
-        }
-        Ok(())
+        Ok(printer.line(&format!("{} ({mode})", self.summary(plan)))?)
     }
 
     /// The last line of the output. It names the objects that a purge leaves behind.
-    fn summary(&self, outcomes: &[(ObjectId, Outcome)]) -> String {
+    fn summary(&self, plan: &Plan) -> String {
         let name = &self.name;
-        let kept = outcomes.iter().filter(|(_, it)| *it == Outcome::Kept);
+        let kept = plan
+            .objects
+            .iter()
+            .filter(|(_, outcome)| *outcome == Outcome::Kept);
         let kept: Vec<String> = kept.map(|(id, _)| id.to_string()).collect();
         if !self.purge {
             format!("chain/{name} deleted (keys and volumes kept)")
@@ -213,15 +146,11 @@ impl Delete {
     }
 
     /// Asks the user to type the chain's name, unless `--yes` is set.
-    fn confirm(
-        &self,
-        connection: &Connection,
-        head: &Head,
-        printer: &Printer,
-    ) -> anyhow::Result<()> {
+    fn confirm(&self, plan: &Plan, printer: &Printer) -> anyhow::Result<()> {
         if self.yes {
             return Ok(());
         }
+        let (connection, head) = (&plan.home, &plan.head);
         let what = if self.purge {
             "and PERMANENTLY delete its keys and volumes"
         } else {
@@ -260,12 +189,13 @@ impl Delete {
 }
 
 /// Says how to recreate or purge a deleted chain.
-fn next_steps(head: &Head, home: &str, from_git: bool) -> String {
+fn next_steps(plan: &Plan) -> String {
+    let (head, home) = (&plan.head, &plan.home.namespace);
     if let Some(hint) = head.replaced_hint(home) {
         return hint;
     }
     let chain = &head.chain;
-    let recreate = if from_git {
+    let recreate = if plan.from_git {
         "sync it with Argo CD or Flux".to_owned()
     } else {
         format!("run: {}", suggest!("create", chain).in_namespace(home))
@@ -274,28 +204,4 @@ fn next_steps(head: &Head, home: &str, from_git: bool) -> String {
     format!(
         "to recreate the chain with its keys and volumes, {recreate}\nto delete its keys and volumes permanently, run: {purge}"
     )
-}
-
-/// Prints a line for each deleted object, and renews the lock.
-struct DeleteReporter<'a, S> {
-    store: &'a S,
-    printer: &'a Printer,
-    holder: String,
-    wait_notes: DistinctNotes,
-}
-
-impl<S: Store> Hooks for DeleteReporter<'_, S> {
-    fn done(&self, id: &ObjectId, outcome: Outcome) {
-        let suffix = cluster_suffix(&id.cluster);
-        let _ = self.printer.line(&format!("{id} {outcome}{suffix}"));
-    }
-
-    fn waiting(&self, id: &ObjectId, why: &str) {
-        self.wait_notes
-            .waiting(self.printer, &id.to_string(), id, why);
-    }
-
-    async fn fence(&self) -> Result<(), ClusterError> {
-        renew_lock(self.store, &self.holder).await
-    }
 }

@@ -8,15 +8,15 @@ use clap::Args;
 use jiff::Timestamp;
 use kube::core::Selector;
 
-use super::shared::run_inputs::now_ms;
-use super::shared::selector;
-use super::shared::stored_spec::metadata_of;
-use super::status::{Status, show_notices};
+use super::status::{Selection, show_notices};
 use super::{Context, events, get};
+use crate::cli::selector;
 use crate::ui::{self, Table, age, sanitize};
 use chain_cluster::error::one_line;
 use chain_cluster::status::{ChainColumns, ChainStatus};
 use chain_cluster::{ClusterStore, Connection};
+use chain_engine::run_inputs::now_ms;
+use chain_engine::stored::stored_spec::metadata_of;
 use chain_model::state::{Head, Revision, Store as _};
 use chain_render::manifest::yaml;
 
@@ -54,11 +54,10 @@ impl Describe {
     pub async fn run(self, context: &Context) -> anyhow::Result<bool> {
         let printer = &context.printer;
         let connection = Connection::open(&context.engine.connect).await?;
-        let selection = Status {
+        let selection = Selection {
             chain: self.chain,
             all_namespaces: self.all_namespaces,
             selector: self.selector,
-            ..Status::default()
         };
         let seen =
             Box::pin(selection.read_chains(&context.engine.connect, &connection, printer)).await?;

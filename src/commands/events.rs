@@ -9,15 +9,16 @@ use jiff::Timestamp;
 use serde_json::{Value, json};
 
 use super::Context;
-use super::shared::chain_context::connect_clusters;
-use super::shared::format::{Format, Formats};
-use super::shared::{home_connection, node_arguments};
+use crate::cli::format::{Format, Formats};
 use crate::ui::{Table, age};
 use chain_cluster::events::{ChainEvent, list};
 use chain_cluster::logs::find_nodes;
 use chain_cluster::{
     ClusterError, ClusterStore, Clusters, Connection, list_other_namespaces, records,
 };
+use chain_engine::node_arguments;
+use chain_engine::stored::chain_context::connect_clusters;
+use chain_engine::stored::home_connection;
 use chain_model::state::{Head, Inventory, Store as _};
 use chain_process::suggestion::suggest;
 
@@ -130,8 +131,8 @@ impl Events {
         let found = records(&connection, Some(&connection.namespace)).await?;
         let leading = node_arguments::leading_chain(&self.nodes, &found);
         let name = self.chain.as_deref().or(leading).map(ToOwned::to_owned);
-        let home =
-            home_connection::find_in(&connection, found, name.as_deref(), &context.printer).await?;
+        let home = home_connection::find_in(&connection, found, name.as_deref(), &context.progress)
+            .await?;
         let words = node_arguments::without_chain(&self.nodes, &home.head);
         Watched::new(context, &home.connection, &home.head, words).await
     }
@@ -157,7 +158,7 @@ impl Watched {
         head: &Head,
         words: &[String],
     ) -> anyhow::Result<Self> {
-        let clusters = connect_clusters(context, home, head).await?;
+        let clusters = connect_clusters(&context.engine, home, head).await?;
         let store = ClusterStore::new(home, &head.chain, &head.uid, &home.namespace);
         let mut inventory = Inventory::new();
         if head.revision > 0 {

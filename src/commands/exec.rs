@@ -2,9 +2,10 @@
 
 use clap::Args;
 
-use super::shared::node_pod;
 use super::{Context, Exit};
-use chain_cluster::attach::{Streams, attach_with};
+use crate::commands::node_pod;
+use crate::ui::terminal::Stdio;
+use chain_cluster::attach::{Streams, attach};
 use chain_cluster::exec::ExecRequest;
 use chain_process::suggestion::suggest;
 
@@ -73,7 +74,8 @@ impl Exec {
             stdin: self.stdin,
             tty,
         };
-        match attach_with(&found.connection.client, &request, streams).await {
+        let terminal = Stdio { printer, streams };
+        match attach(&found.connection.client, &request, &terminal).await {
             Err(error) if error.kind() == "not-found" => anyhow::bail!(
                 "{error}\nhint: node {} is not running; to see why, run: {}",
                 found.pod.node,

@@ -10,14 +10,14 @@ use kube::core::Selector;
 use serde_json::{Value, json};
 
 use super::Context;
-use super::shared::format::{Format, Formats};
-use super::shared::home_connection::note_home;
-use super::shared::run_inputs::now_ms;
-use super::shared::selector;
-use super::shared::stored_spec::metadata_of;
-use crate::ui::{Printer, Table, age};
+use crate::cli::format::{Format, Formats};
+use crate::cli::selector;
+use crate::ui::{Printer, Table, age, events};
 use chain_cluster::error::one_line;
 use chain_cluster::{ClusterError, ClusterStore, Connection, Records, home_of, records};
+use chain_engine::run_inputs::now_ms;
+use chain_engine::stored::home_connection::note_home;
+use chain_engine::stored::stored_spec::metadata_of;
 use chain_model::state::{Activity, Head, HomeReference, Store as _};
 use chain_process::suggestion::suggest;
 use chain_render::holder::expire;
@@ -309,7 +309,7 @@ async fn document(connection: &Connection, row: &Row, printer: &Printer) -> anyh
         Source::Reference(home_reference) => {
             let here = connection.in_namespace(&row.namespace);
             found = home_of(&here, home_reference).await?;
-            note_home(home_reference, printer);
+            note_home(home_reference, &events::to(printer));
             (&found.0.namespace, &found.1)
         }
     };

@@ -8,11 +8,12 @@ use anyhow::bail;
 use clap::{Args, ValueEnum};
 
 use super::Context;
-use super::shared::network_graph::{Health, NetworkGraph, Node, Observations};
-use super::shared::observed_chain::ObservedChain;
-use super::status::Status;
+use super::status::Selection;
 use chain_cluster::Connection;
 use chain_cluster::status::ChainStatus;
+use chain_engine::network_graph::{Health, NetworkGraph, Node, Observations};
+use chain_engine::operate::observed_chain::ObservedChain;
+use chain_engine::with_causes;
 use chain_model::state::Head;
 
 /// Print a diagram of a chain's nodes and connections
@@ -62,11 +63,8 @@ impl Graph {
             context.engine.catalog.add_file(path)?;
         }
         let connection = Connection::open(&context.engine.connect).await?;
-        let status = Status {
-            chain: self.chain.clone(),
-            ..Status::default()
-        };
-        let reading = status.read_chains(&context.engine.connect, &connection, &context.printer);
+        let selection = Selection::named(self.chain.as_deref());
+        let reading = selection.read_chains(&context.engine.connect, &connection, &context.printer);
         let seen = Box::pin(reading).await?;
         let [chain] = seen.chains.as_slice() else {
             let names = seen.chains.iter().map(|it| it.name.as_str());
@@ -102,14 +100,19 @@ async fn asked(
     chain: &ChainStatus,
 ) -> NetworkGraph {
     let asked = async {
-        let mut nodes = ObservedChain::open(context, home, head.clone()).await?;
+        let mut nodes =
+            ObservedChain::open(&mut context.engine, home, head.clone(), &context.progress).await?;
         nodes.ask(nodes.askable(chain), true).await?;
         Ok::<_, anyhow::Error>(nodes.graph(chain))
     };
     match asked.await {
         Ok(graph) => graph,
         Err(fault) => {
-            let why = format!("cannot query the nodes of chain {}: {fault:#}", chain.name);
+            let why = format!(
+                "cannot query the nodes of chain {}: {}",
+                chain.name,
+                with_causes(fault.as_ref())
+            );
             context.printer.warning(&why);
             NetworkGraph::new(chain, Some(head), &Observations::default())
         }
@@ -145,7 +148,7 @@ fn colors(health: Health) -> (&'static str, &'static str) {
 /// A small chain with texts that are not for markup.
 #[cfg(test)]
 fn sample() -> NetworkGraph {
-    use super::shared::network_graph::{Group, NodeLedger, Place};
+    use chain_engine::network_graph::{Group, NodeLedger, Place};
     let node = |name: &str, group: usize, health: Health, place: (f64, f64, f64)| Node {
         id: format!("peer/{name}"),
         name: name.to_owned(),

@@ -2,21 +2,20 @@
 
 use std::time::Duration;
 
-use anyhow::bail;
 use clap::{Args, ValueEnum};
 use futures::future::try_join_all;
 use serde_json::{Value, json};
 
 use super::Context;
-use super::shared::number;
-use super::shared::revision_changes::between;
-use super::shared::run_inputs::now_ms;
-use super::shared::{home_connection, stored_spec};
+use crate::cli::number;
 use crate::ui::{Table, age};
 use chain_cluster::{ClusterStore, Connection};
+use chain_engine::revision::{self, between};
+use chain_engine::run_inputs::now_ms;
+use chain_engine::stored::home_connection;
+use chain_engine::stored::stored_spec;
 use chain_model::spec::changes::summary;
-use chain_model::state::{Head, Revision, Store as _, StoreError};
-use chain_process::suggestion::suggest;
+use chain_model::state::{Head, Revision, Store as _};
 use chain_render::manifest::yaml;
 
 /// Show the revision history of a chain
@@ -60,71 +59,74 @@ pub enum HistoryOutput {
 impl History {
     /// Prints them.
     pub async fn run(self, context: &Context) -> anyhow::Result<bool> {
-        let printer = &context.printer;
-        let connection = Connection::open(&context.engine.connect).await?;
-        let found = home_connection::find(&connection, self.chain.as_deref(), printer).await?;
-        let (home, head) = (found.connection, found.head);
-        let store = ClusterStore::new(&home, &head.chain, &head.uid, &home.namespace);
-        if let Some(number) = self.revision {
-            let revision = read(&store, &head, number).await?;
-            let mut file = stored_spec::file_of(&home, &head, &revision).await?;
-            file.spec.stopped = None;
-            printer.data(yaml::value(&serde_json::to_value(file)?)?.as_bytes())?;
-            return Ok(true);
-        }
-        let numbers = store.list_revisions().await?;
-        // A run that was interrupted may have left one that the chain never had.
-        let numbers = numbers.into_iter().filter(|it| *it <= head.revision);
-        let reading = numbers.map(|number| store.read_revision(number));
-        let revisions = try_join_all(reading).await?;
-        if revisions.is_empty() {
-            printer.note(&format!("chain {} has no revisions yet", head.chain));
-            return Ok(true);
-        }
-        let entries = entries(&revisions, |number| head.has_failed(number));
-        match self.output {
-            Some(HistoryOutput::Json) => {
-                let document = json!({"kind": "ChainHistory", "chain": head.chain, "items": documents(&entries)});
-                printer.line(&serde_json::to_string_pretty(&document)?)?;
-            }
-            Some(HistoryOutput::Yaml) => {
-                let document = json!({"kind": "ChainHistory", "chain": head.chain, "items": documents(&entries)});
-                printer.data(yaml::value(&document)?.as_bytes())?;
-            }
-            wide => {
-                let table = table(&entries, wide.is_some(), now_ms()?);
-                let text = table.render(wide.is_some(), !self.no_headers);
-                printer.data(text.as_bytes())?;
-                if head.applied < head.revision && head.lock.is_none() {
-                    let hint = head.resume_command(&home.namespace);
-                    printer.note(&format!("{}\nhint: {hint}", head.unfinished_change()));
-                } else if let Some(hint) = head.rollback_hint(&home.namespace) {
-                    printer.note(&format!("hint: {hint}"));
-                }
-            }
-        }
+        let chain = self.chain.as_deref();
+        let Some(number) = self.revision else {
+            return print_revisions(context, chain, self.output, self.no_headers).await;
+        };
+        let (home, head, store) = find(context, chain).await?;
+        let revision = revision::read(&store, &head, number).await?;
+        let mut file = stored_spec::file_of(&home, &head, &revision).await?;
+        file.spec.stopped = None;
+        let text = yaml::value(&serde_json::to_value(file)?)?;
+        context.printer.data(text.as_bytes())?;
         Ok(true)
     }
 }
 
-/// A revision of a chain.
-///
-/// # Errors
-/// There is none of that number; the message names those that there are.
-pub async fn read(store: &ClusterStore, head: &Head, number: u32) -> anyhow::Result<Revision> {
-    match store.read_revision(number).await {
-        Err(StoreError::Missing { .. }) => {
-            let known = store.list_revisions().await?;
-            let known: Vec<String> = known.iter().map(ToString::to_string).collect();
-            bail!(
-                "chain `{}` has no revision {number}\nhint: its revisions are {}; to see their changes, run: {}",
-                head.chain,
-                known.join(", "),
-                suggest!("history", head.chain)
-            )
-        }
-        found => Ok(found?),
+async fn find(
+    context: &Context,
+    chain: Option<&str>,
+) -> anyhow::Result<(Connection, Head, ClusterStore)> {
+    let connection = Connection::open(&context.engine.connect).await?;
+    let found = home_connection::find(&connection, chain, &context.progress).await?;
+    let (home, head) = (found.connection, found.head);
+    let store = ClusterStore::new(&home, &head.chain, &head.uid, &home.namespace);
+    Ok((home, head, store))
+}
+
+/// Prints the revisions of a chain.
+pub(super) async fn print_revisions(
+    context: &Context,
+    chain: Option<&str>,
+    output: Option<HistoryOutput>,
+    no_headers: bool,
+) -> anyhow::Result<bool> {
+    let printer = &context.printer;
+    let (home, head, store) = find(context, chain).await?;
+    let numbers = store.list_revisions().await?;
+    // A run that was interrupted may have left one that the chain never had.
+    let numbers = numbers.into_iter().filter(|it| *it <= head.revision);
+    let reading = numbers.map(|number| store.read_revision(number));
+    let revisions = try_join_all(reading).await?;
+    if revisions.is_empty() {
+        printer.note(&format!("chain {} has no revisions yet", head.chain));
+        return Ok(true);
     }
+    let entries = entries(&revisions, |number| head.has_failed(number));
+    match output {
+        Some(HistoryOutput::Json) => {
+            let document =
+                json!({"kind": "ChainHistory", "chain": head.chain, "items": documents(&entries)});
+            printer.line(&serde_json::to_string_pretty(&document)?)?;
+        }
+        Some(HistoryOutput::Yaml) => {
+            let document =
+                json!({"kind": "ChainHistory", "chain": head.chain, "items": documents(&entries)});
+            printer.data(yaml::value(&document)?.as_bytes())?;
+        }
+        wide => {
+            let table = table(&entries, wide.is_some(), now_ms()?);
+            let text = table.render(wide.is_some(), !no_headers);
+            printer.data(text.as_bytes())?;
+            if head.applied < head.revision && head.lock.is_none() {
+                let hint = head.resume_command(&home.namespace);
+                printer.note(&format!("{}\nhint: {hint}", head.unfinished_change()));
+            } else if let Some(hint) = head.rollback_hint(&home.namespace) {
+                printer.note(&format!("hint: {hint}"));
+            }
+        }
+    }
+    Ok(true)
 }
 
 /// A revision, and what changed with it.

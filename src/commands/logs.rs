@@ -6,9 +6,9 @@ use anyhow::Context as _;
 use clap::Args;
 use jiff::Timestamp;
 
-use super::shared::home_connection::{note_home, note_partial_view, sole_reference};
-use super::shared::{node_arguments, number};
+use crate::cli::number;
 use crate::ui::Printer;
+use crate::ui::events::{self, stored::note_partial_view};
 use crate::ui::log_lines::LogLines;
 use chain_cluster::connect::{ConnectFlags, Connection};
 use chain_cluster::error::one_line;
@@ -16,6 +16,8 @@ use chain_cluster::logs::{
     Containers, LogError, LogEvent, LogOptions, LogTarget, NodePod, Since, find_nodes, stream,
 };
 use chain_cluster::{OtherNamespaces, Records, home_of, list_other_namespaces, records};
+use chain_engine::node_arguments;
+use chain_engine::stored::home_connection::{note_home, sole_reference};
 use chain_model::state::Head;
 
 /// Print the logs of nodes
@@ -60,7 +62,7 @@ pub struct Logs {
     #[arg(long, value_name = "LINES", default_value_t = -1, allow_negative_numbers = true, value_parser = number::lines)]
     pub tail: i64,
     /// Print only lines newer than a duration such as 5s, 2m or 3h
-    #[arg(long, value_name = "DURATION", value_parser = parse_duration, conflicts_with = "since_time")]
+    #[arg(long, value_name = "DURATION", value_parser = number::duration, conflicts_with = "since_time")]
     pub since: Option<Duration>,
     /// Print only lines since this time (RFC 3339)
     #[arg(long, value_name = "TIME")]
@@ -230,7 +232,7 @@ impl Logs {
                     // The user may not read all namespaces of the chain.
                     Err(fault) if here.is_ok() => one_line(fault.as_ref()),
                     found => {
-                        note_home(home_reference, printer);
+                        note_home(home_reference, &events::to(printer));
                         return found;
                     }
                 }
@@ -292,13 +294,6 @@ impl Logs {
             limit_bytes: self.limit_bytes,
         }
     }
-}
-
-/// Parses the value of a flag that takes a positive duration, such as `1h30m`.
-pub(super) fn parse_duration(text: &str) -> anyhow::Result<Duration> {
-    chain_plugin_sdk::duration::parse_saturating(text)
-        .filter(|duration| !duration.is_zero())
-        .with_context(|| format!("{text:?} is not a duration such as 5s, 2m or 1h30m"))
 }
 
 #[cfg(test)]

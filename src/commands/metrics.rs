@@ -12,8 +12,7 @@ use clap::{Args, ValueEnum};
 use serde_json::{Value, json};
 
 use super::Context;
-use super::shared::chain_context::ChainContext;
-use super::shared::notes;
+use crate::ui::plugin_notes;
 use chain_cluster::{ClusterError, Connection};
 use chain_model::state::labels;
 use chain_render::manifest::yaml;
@@ -109,7 +108,9 @@ impl Metrics {
             Some(scrape) => scrape,
             None => scrape_of(&connection).await?,
         };
-        let stored = ChainContext::read(context, &connection, self.chain.as_deref()).await?;
+        let stored = context
+            .read_chain(&connection, self.chain.as_deref())
+            .await?;
         let scope = OperationScope {
             topology: &stored.topology,
             public: &stored.public,
@@ -120,7 +121,7 @@ impl Metrics {
         let telling = metrics(&stored.services, &scope, &stored.runtime);
         let (told, remarks) = Box::pin(telling).await?;
         for (plugin, note) in &remarks {
-            notes::show(plugin, note, &context.printer);
+            plugin_notes::show(plugin, note, &context.printer);
         }
         let pods = stored.head.subjects.values();
         let pods = pods.filter(|it| it.pod && !it.retired && it.cluster.is_empty());

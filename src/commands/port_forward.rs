@@ -9,7 +9,7 @@ use serde_json::Value;
 use tokio::net::{TcpListener, TcpStream};
 
 use super::Context;
-use super::shared::node_pod::{self, ReachedPod};
+use crate::commands::node_pod::{self, ReachedPod};
 use crate::ui::Printer;
 use chain_cluster::error::one_line;
 use chain_cluster::forward::{ForwardStream, PodPort};

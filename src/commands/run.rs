@@ -5,7 +5,6 @@ mod offline;
 mod output;
 mod table;
 
-use std::borrow::Cow;
 use std::path::PathBuf;
 
 use anyhow::{Context as _, bail};
@@ -14,23 +13,16 @@ use clap::Args;
 
 use self::output::Output;
 use super::Context;
-use super::shared::address_finder::AddressFinder;
-use super::shared::arguments::{arguments, positional};
-use super::shared::chain_context::ChainContext;
-use super::shared::format::{Format, Formats};
-use super::shared::network_hooks::NetworkHooks;
-use super::shared::run_inputs::draw;
-use super::shared::{change, node_arguments};
-use crate::commands::shared::cluster_executor::{Amendment, blocking_amend};
+use crate::cli::arguments::{arguments, positional};
+use crate::cli::format::{Format, Formats};
+use crate::ui::terminal::Stdio;
 use crate::ui::{Printer, Table, program, sanitize};
 use chain_cluster::Connection;
-use chain_cluster::status::repair_command;
-use chain_model::state::Store as _;
-use chain_process::suggestion::suggest;
-use chain_render::operate::{
-    HEALTH, OperationCall, OperationScope, QUORUM, REPAIR, STATUS, about, run_operation,
-};
-use chain_render::secrets::Secrets;
+use chain_engine::node_arguments;
+use chain_engine::operate::{Request, ServiceOperation, operations};
+use chain_engine::stored::ChainContext;
+use chain_process::suggestion::{Suggestion, suggest};
+use chain_render::operate::{HEALTH, QUORUM, STATUS, about};
 use chain_runtime::contract::Blob;
 use chain_runtime::contract::operate::Report;
 use chain_runtime::nearest;
@@ -92,27 +84,20 @@ impl Run {
         }
         let connection = Connection::open(&context.engine.connect).await?;
         let typed: Vec<String> = self.operation.iter().chain(&self.args).cloned().collect();
-        let chain =
-            ChainContext::read_for_arguments(context, &connection, self.chain.as_deref(), &typed)
-                .await?;
-        let printer = &context.printer;
-        let all = || {
-            chain.services.iter().flat_map(|service| {
-                service
-                    .plugin
-                    .descriptor
-                    .operations
-                    .iter()
-                    .map(move |it| (service, it))
-            })
-        };
+        let chain = context
+            .read_chain_for(&connection, self.chain.as_deref(), &typed)
+            .await?;
+        let (printer, chain_name) = (&context.printer, &chain.head.chain);
+        let known: Vec<ServiceOperation<'_>> = operations(&chain.services).collect();
         // An operation may have the name of the chain, or begin with it: then the word is the operation.
         let is_operation = |word: &String| {
-            let begins = |it: &str, with: char| {
-                let rest = it.strip_prefix(word.as_str());
+            let begins = |name: &str, with: char| {
+                let rest = name.strip_prefix(word.as_str());
                 rest.is_some_and(|rest| rest.is_empty() || rest.starts_with(with))
             };
-            all().any(|(_, it)| begins(&it.name, '-') || begins(&it.alias, ' '))
+            known
+                .iter()
+                .any(|(_, known)| begins(&known.name, '-') || begins(&known.alias, ' '))
         };
         let typed = match typed.first() {
             Some(first) if !is_operation(first) => {
@@ -121,11 +106,11 @@ impl Run {
             _ => &typed,
         };
         let Some((name, args)) = typed.split_first() else {
-            if output.operations(all())? {
+            if output.operations(&known)? {
                 return Ok(true);
             }
             let mut table = Table::new(["OPERATION", "PLUGIN", "ABOUT", "SUMMARY"]);
-            for (service, operation) in all().filter(|(_, it)| !is_internal(it)) {
+            for (service, operation) in known.iter().filter(|(_, known)| !is_internal(known)) {
                 table.row([
                     operation.name.as_str(),
                     service.plugin.name(),
@@ -135,132 +120,88 @@ impl Run {
             }
             if table.is_empty() {
                 printer.note(&format!(
-                    "the plugins of chain {} have no operations",
-                    chain.head.chain
+                    "the plugins of chain {chain_name} have no operations"
                 ));
             } else {
                 printer.data(table.render(false, true).as_bytes())?;
             }
             return Ok(true);
         };
-        // A name of two words may be typed as such: `channel join` is `channel-join`.
-        let first = args.first().map_or("", String::as_str);
-        let (dashed, spaced) = (format!("{name}-{first}"), format!("{name} {first}"));
-        let one = all().find(|(_, it)| it.name == *name || it.alias == *name);
-        let two = || all().find(|(_, it)| it.name == dashed || it.alias == spaced);
-        let (found, words) = match (one, args.split_first()) {
-            (None, Some((_, rest))) => (two(), rest),
-            (one, _) => (one, args),
+        let Some(((service, operation), words)) = find(&known, name, args, true) else {
+            let hint = unknown_hint(&known, name, &suggest!("run", "--chain", chain_name));
+            bail!("chain `{chain_name}` has no operation `{name}`\nhint: {hint}");
         };
-        let Some((service, operation)) = found else {
-            let near = nearest(name, all().map(|(_, operation)| operation.name.as_str()));
-            let list = suggest!("run", "--chain", chain.head.chain);
-            let hint = near.map_or_else(
-                || format!("to list the operations, run: {list}"),
-                |near| format!("did you mean `{near}`?"),
-            );
-            bail!(
-                "chain `{}` has no operation `{name}`\nhint: {hint}",
-                chain.head.chain
-            );
-        };
-        let kind = about(operation);
-        let (subject, words) = if kind == "chain" {
-            let words = match positional(&operation.args) {
-                Some(_) => words,
-                None => node_arguments::without_chain(words, &chain.head),
-            };
-            (chain.of_kind("chain").next(), words)
-        } else {
-            let (first, rest) = words.split_first().with_context(|| {
-                format!(
-                    "operation `{name}` needs a target {kind}\nhint: run: {}",
-                    suggest!(
-                        "run",
-                        operation.name,
-                        kind.to_uppercase(),
-                        "--chain",
-                        chain.head.chain
-                    )
-                )
-            })?;
-            let found = chain.subject(kind, first).with_context(|| {
-                let known: Vec<&str> = chain.of_kind(kind).map(|it| it.name.as_str()).collect();
-                format!(
-                    "chain `{}` has no {kind} `{first}`; known: {}",
-                    chain.head.chain,
-                    known.join(", ")
-                )
-            })?;
-            (Some(found), rest)
-        };
-        let subject =
-            subject.with_context(|| format!("chain `{}` has no {kind}", chain.head.chain))?;
-        let files = input_files(&self.files)?;
-        let start = OperationCall {
-            service,
-            services: &chain.services,
-            operation,
-            subject: &subject.id,
+        let (subject, words) = target(&chain, operation, name, words)?;
+        let terminal = Stdio::interactive(printer);
+        let request = Request {
+            operation: (service, operation),
+            subject,
+            files: input_files(&self.files)?,
             args: arguments(&operation.args, words)?,
-            files,
-            seed: draw()?.seed,
-            secrets: Secrets::default(),
+            terminal: Some(&terminal),
         };
-        if operation.hook == REPAIR {
-            let (name, home) = (&chain.head.chain, &chain.resolved.namespace);
-            bail!(
-                "operation `{}` is part of a repair\nhint: to repair the node, run: {}",
-                operation.name,
-                repair_command(&subject.name, name, home)
-            );
-        }
-        let network = NetworkHooks::new(&chain)?;
-        let secrets = network.secrets((service, operation), &subject.id).await?;
-        let start = OperationCall { secrets, ..start };
-        let mut topology = Cow::Borrowed(&chain.topology);
-        if wants_addresses(operation) {
-            topology.to_mut().subjects = AddressFinder::of(&chain).await?.subjects_for_clients();
-        }
-        let scope = OperationScope {
-            topology: &topology,
-            ..network.scope()
-        };
-        let allow_quorum_loss = start.args.get("allowQuorumLoss") == Some(&true.into());
-        let (context, stored) = (&*context, &chain);
-        let command = &format!("run {}", operation.name);
-        let amend = blocking_amend(move |amendment| async move {
-            change::amend(context, stored, &amendment, command, allow_quorum_loss).await
-        });
-        let executor = network.executor(printer, Some(amend));
-        let report = run_operation(start, &scope, &chain.runtime, &executor).await?;
-        if let Err(error) = Box::pin(update_budgets(context, &chain, command)).await {
-            printer.warning(&format!(
-                "the voters changed, and the disruption budgets could not be updated: {error:#}"
-            ));
-        }
-        output.report(operation, &subject.id, report)
+        let running = context.engine.operate(&chain, request, &context.progress);
+        output.report(operation, subject, Box::pin(running).await?)
     }
 }
 
-/// Applies the chain again if an operation changed its voters, so that the disruption budgets match the new quorum. `before` is
-/// the chain as it was before the operation.
-async fn update_budgets(
-    context: &Context,
-    before: &ChainContext,
-    command: &str,
-) -> anyhow::Result<()> {
-    let stored = before.store.load_head().await?;
-    if stored.is_none_or(|stored| stored.head.subjects == before.head.subjects) {
-        return Ok(());
+/// Finds the operation called `name`, and returns it with its arguments. A name of two words may be typed as such: `channel join`
+/// is `channel-join`.
+fn find<'a, 'w>(
+    known: &[ServiceOperation<'a>],
+    name: &str,
+    args: &'w [String],
+    with_aliases: bool,
+) -> Option<(ServiceOperation<'a>, &'w [String])> {
+    let called = |name: &str, alias: &str| {
+        let mut known = known.iter().copied();
+        known.find(|(_, known)| known.name == name || (with_aliases && known.alias == alias))
+    };
+    called(name, name).map(|found| (found, args)).or_else(|| {
+        let (second, rest) = args.split_first()?;
+        let found = called(&format!("{name}-{second}"), &format!("{name} {second}"))?;
+        Some((found, rest))
+    })
+}
+
+/// The hint for an unknown operation: a similar name, or else the command that lists the operations.
+fn unknown_hint(known: &[ServiceOperation<'_>], name: &str, list: &Suggestion) -> String {
+    match nearest(name, known.iter().map(|(_, known)| known.name.as_str())) {
+        Some(near) => format!("did you mean `{near}`?"),
+        None => format!("to list the operations, run: {list}"),
     }
-    let after = before.reload(context).await?;
-    let old = NetworkHooks::new(before)?.quorums(&[]).await?;
-    if old == NetworkHooks::new(&after)?.quorums(&[]).await? {
-        return Ok(());
+}
+
+/// Takes the target of an operation from its arguments. Returns the target's ID and the remaining arguments. `typed` is the
+/// operation's name as the user typed it.
+fn target<'a>(
+    chain: &'a ChainContext,
+    operation: &'a Operation,
+    typed: &str,
+    words: &'a [String],
+) -> anyhow::Result<(&'a str, &'a [String])> {
+    let (kind, name) = (about(operation), &chain.head.chain);
+    if kind == "chain" {
+        let words = match positional(&operation.args) {
+            Some(_) => words,
+            None => node_arguments::without_chain(words, &chain.head),
+        };
+        let subject = chain.of_kind(kind).next();
+        let subject = subject.with_context(|| format!("chain `{name}` has no chain"))?;
+        return Ok((&subject.id, words));
     }
-    let unchanged = Amendment::Spec(serde_json::json!({}));
-    change::amend(context, &after, &unchanged, command, false).await
+    let Some((first, rest)) = words.split_first() else {
+        let command = suggest!("run", operation.name, kind.to_uppercase(), "--chain", name);
+        bail!("operation `{typed}` needs a target {kind}\nhint: run: {command}");
+    };
+    let Some(subject) = chain.subject(kind, first) else {
+        let known: Vec<&str> = chain.of_kind(kind).map(|known| &*known.name).collect();
+        bail!(
+            "chain `{name}` has no {kind} `{first}`; known: {}",
+            known.join(", ")
+        );
+    };
+    Ok((&subject.id, rest))
 }
 
 /// Reads the files that the user names for an operation.
@@ -280,15 +221,6 @@ fn input_files(paths: &[PathBuf]) -> anyhow::Result<Vec<Blob>> {
 /// Whether an operation is a hook that reports nothing to users. Such a hook can be run by name, but is not listed.
 pub(crate) fn is_internal(operation: &Operation) -> bool {
     !["", STATUS, HEALTH, QUORUM].contains(&operation.hook.as_str())
-}
-
-/// Whether an operation asks for the addresses at which clients outside the cluster reach the chain.
-fn wants_addresses(operation: &Operation) -> bool {
-    operation
-        .args
-        .get("x-chain-addresses")
-        .and_then(serde_json::Value::as_bool)
-        .unwrap_or(false)
 }
 
 /// Prints a report: its text, else its table as JSON; its files into this folder.

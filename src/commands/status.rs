@@ -3,31 +3,28 @@
 mod everywhere;
 mod network;
 pub(super) mod probe;
+mod selection;
 mod watch;
 
 use std::collections::BTreeSet;
 
 use anyhow::Context as _;
 use clap::Args;
-use futures::future::join;
 use jiff::Timestamp;
 use kube::core::Selector;
 
 use self::probe::probe;
+pub(super) use self::selection::{SeenChains, Selection};
 use super::Context;
-use super::shared::chain_context::ChainContext;
-use super::shared::format::{Format, Formats};
-use super::shared::notes::notices;
-use super::shared::run_inputs::now_ms;
-use super::shared::{home_connection, selector};
+use crate::cli::format::{Format, Formats};
+use crate::cli::selector;
+use crate::ui::plugin_notes::notices;
 use crate::ui::{self, Level, Message, Printer};
 use chain_cluster::connect::{ConnectFlags, Connection};
-use chain_cluster::error::one_line;
-use chain_cluster::status::{ChainColumns, ChainStatus, Fault, NamespaceObjects, StatusReader};
-use chain_cluster::{ClusterError, home_of, list_other_namespaces, records};
-use chain_model::state::{Head, HomeReference, Phase};
-use chain_process::suggestion::{Scope, complete, suggest};
-use chain_render::holder::expire;
+use chain_cluster::status::{ChainColumns, ChainStatus, Fault};
+use chain_engine::stored::ChainContext;
+use chain_model::state::{Head, Phase};
+use chain_process::suggestion::{Scope, complete};
 use chain_runtime::SharedPlugin;
 
 /// Show the status of chains and their nodes
@@ -86,6 +83,20 @@ pub async fn run(command: Status, context: &mut Context) -> anyhow::Result<bool>
     command.print(&context.printer, &chains, &extra)
 }
 
+/// Prints the status of one chain, as `status CHAIN -o FORMAT` does.
+pub(super) async fn print_chain(
+    context: &mut Context,
+    chain: &str,
+    format: Format,
+) -> anyhow::Result<bool> {
+    let command = Status {
+        chain: Some(chain.to_owned()),
+        output: Some(format),
+        ..Status::default()
+    };
+    run(command, context).await
+}
+
 /// Shows what the plugins of these chains have to say to whoever looks at one.
 pub(super) fn show_notices(chains: &[ChainStatus], context: &Context) {
     let plugins: BTreeSet<&String> = chains.iter().flat_map(|it| &it.plugins).collect();
@@ -97,12 +108,13 @@ pub(super) fn show_notices(chains: &[ChainStatus], context: &Context) {
 }
 
 /// Reads the status of the chains, with the columns of plugins when they are asked for.
-pub(super) async fn look(
+async fn look(
     command: &Status,
     context: &mut Context,
     connection: &Connection,
 ) -> anyhow::Result<(Vec<ChainStatus>, ChainColumns)> {
-    let reading = command.read_chains(&context.engine.connect, connection, &context.printer);
+    let selection = command.selection();
+    let reading = selection.read_chains(&context.engine.connect, connection, &context.printer);
     let SeenChains {
         mut chains, heads, ..
     } = reading.await?;
@@ -114,7 +126,8 @@ pub(super) async fn look(
                 continue;
             };
             Scope::select_chain(&head.chain, &home.namespace);
-            let stored = ChainContext::of(context, &home, head).await?;
+            let stored =
+                ChainContext::of(&mut context.engine, &home, head, &context.progress).await?;
             let probe = probe(&stored, chain, &context.printer).await?;
             // These hints are printed after all chains are probed, or as JSON, so they get their flags now.
             for mut fault in probe.node_faults.into_iter().chain(probe.network_faults) {
@@ -138,94 +151,15 @@ pub(super) fn can_be_probed(head: &Head) -> bool {
     head.revision > 0 && head.phase != Phase::Tombstone
 }
 
-/// The chains that were read.
-pub(super) struct SeenChains {
-    /// By name.
-    pub(super) chains: Vec<ChainStatus>,
-    /// The heads that were read, each with a connection to its home.
-    pub(super) heads: Vec<(Connection, Head)>,
-    /// The names of deleted chains that were left out.
-    pub(super) deleted: Vec<String>,
-}
-
-impl SeenChains {
-    /// The stored state of a chain, with the connection to its primary namespace.
-    pub(super) fn head_of(&self, chain: &ChainStatus) -> Option<&(Connection, Head)> {
-        let mut heads = self.heads.iter();
-        heads.find(|(home, head)| head.chain == chain.name && home.namespace == chain.namespace)
-    }
-
-    /// Removes the chains whose labels do not match or are unknown.
-    async fn retain_matching(&mut self, selector: &Selector) -> anyhow::Result<()> {
-        for (home, head) in std::mem::take(&mut self.heads) {
-            if selector::matches(selector, &home, &head).await? {
-                self.heads.push((home, head));
-            }
-        }
-        let mut chains = std::mem::take(&mut self.chains);
-        chains.retain(|chain| self.head_of(chain).is_some());
-        self.chains = chains;
-        Ok(())
-    }
-}
-
-/// The status of all of a chain of which the connection's namespace has only a part, read from its home. None, with a
-/// note why, if the home cannot be read: then only the part is shown.
-async fn read_from_home(
-    flags: &ConnectFlags,
-    connection: &Connection,
-    home_reference: &HomeReference,
-    printer: &Printer,
-) -> anyhow::Result<Option<(Connection, Head, Vec<ChainStatus>)>> {
-    let seen = async {
-        let (home, mut head) = home_of(connection, home_reference).await?;
-        expire(&mut head);
-        let shown = read_status(
-            flags,
-            &home,
-            std::slice::from_ref(&head),
-            Some(&head.chain),
-            None,
-        );
-        let shown = shown.await?;
-        Ok::<_, ClusterError>((home, head, shown))
-    };
-    match seen.await {
-        Ok(seen) => {
-            home_connection::note_home(home_reference, printer);
-            Ok(Some(seen))
-        }
-        Err(fault) if fault.is_home_unavailable() || fault.is_forbidden() => {
-            home_connection::note_partial_view(connection, &one_line(&fault), printer);
-            Ok(None)
-        }
-        Err(fault) => Err(fault.into()),
-    }
-}
-
-/// The status of the chains with a head or with workloads in the connection's namespace. `here` are the objects there,
-/// if they were read already.
-async fn read_status(
-    flags: &ConnectFlags,
-    connection: &Connection,
-    heads: &[Head],
-    chain: Option<&str>,
-    here: Option<NamespaceObjects>,
-) -> Result<Vec<ChainStatus>, ClusterError> {
-    let at_home = |it: &Head| (connection.namespace.clone(), it.clone());
-    let known: Vec<(String, Head)> = heads.iter().map(at_home).collect();
-    let other_namespaces = list_other_namespaces(flags, connection, &known, chain).await;
-    let view = StatusReader {
-        connection,
-        chain,
-        heads,
-        other_namespaces: &other_namespaces,
-        now_ms: now_ms().unwrap_or_default(),
-    };
-    view.read(here).await
-}
-
 impl Status {
+    fn selection(&self) -> Selection {
+        Selection {
+            chain: self.chain.clone(),
+            all_namespaces: self.all_namespaces,
+            selector: self.selector.clone(),
+        }
+    }
+
     /// Prints the status, without asking any node. True when everything is as it should be.
     pub async fn run(
         self,
@@ -233,119 +167,9 @@ impl Status {
         connection: &Connection,
         printer: &Printer,
     ) -> anyhow::Result<bool> {
-        let seen = self.read_chains(flags, connection, printer).await?;
+        let selection = self.selection();
+        let seen = selection.read_chains(flags, connection, printer).await?;
         self.print(printer, &seen.chains, &ChainColumns::new())
-    }
-
-    /// Reads the selected chains. Fails if there are none.
-    pub(super) async fn read_chains(
-        &self,
-        flags: &ConnectFlags,
-        connection: &Connection,
-        printer: &Printer,
-    ) -> anyhow::Result<SeenChains> {
-        let seen = Box::pin(self.read_matching(flags, connection, printer)).await?;
-        if seen.chains.is_empty() {
-            return Err(self.no_chain(connection, &seen.deleted));
-        }
-        Ok(seen)
-    }
-
-    /// Reads the chains that the name, the label selector and `-A` select.
-    pub(super) async fn read_matching(
-        &self,
-        flags: &ConnectFlags,
-        connection: &Connection,
-        printer: &Printer,
-    ) -> anyhow::Result<SeenChains> {
-        let mut seen = if self.all_namespaces {
-            self.read_everywhere(flags, connection, printer).await?
-        } else {
-            self.read_namespace(flags, connection, printer).await?
-        };
-        if let Some(selector) = &self.selector {
-            seen.retain_matching(selector).await?;
-        }
-        seen.deleted = self.leave_deleted_out(&mut seen.chains);
-        note_not_listed(&seen.chains, printer);
-        Ok(seen)
-    }
-
-    /// Reads the heads and the objects of the chains, both at once.
-    async fn read_namespace(
-        &self,
-        flags: &ConnectFlags,
-        connection: &Connection,
-        printer: &Printer,
-    ) -> anyhow::Result<SeenChains> {
-        let (name, namespace) = (self.chain.as_deref(), connection.namespace.as_str());
-        let here = NamespaceObjects::look(connection, "", namespace, name);
-        let (found, here) = join(records(connection, Some(namespace)), here).await;
-        let (mut found, here) = (found?, here?);
-        found.only(name);
-        let (mut chains, mut heads) = (Vec::new(), Vec::new());
-        let mut seen = BTreeSet::new();
-        for (_, home_reference) in &found.home_references {
-            let there = read_from_home(flags, connection, home_reference, printer).await?;
-            if let Some((home, head, shown)) = there {
-                seen.insert(head.chain.clone());
-                heads.push((home, head));
-                chains.extend(shown);
-            }
-        }
-        let mut own: Vec<Head> = found.heads.into_iter().map(|(_, head)| head).collect();
-        own.iter_mut().for_each(expire);
-        if name.is_none_or(|name| !seen.contains(name)) {
-            let mut here = read_status(flags, connection, &own, name, Some(here)).await?;
-            here.retain(|it| !seen.contains(&it.name));
-            chains.extend(here);
-        }
-        heads.extend(own.into_iter().map(|head| (connection.clone(), head)));
-        chains.sort_by(|a, b| a.name.cmp(&b.name));
-        Ok(SeenChains {
-            chains,
-            heads,
-            deleted: Vec::new(),
-        })
-    }
-
-    /// Takes out chains that were deleted and of which nothing runs, unless one was named. Returns their names.
-    fn leave_deleted_out(&self, chains: &mut Vec<ChainStatus>) -> Vec<String> {
-        let is_deleted = |it: &ChainStatus| {
-            let phase = it.phase.as_deref();
-            self.chain.is_none() && phase == Some("tombstone") && it.nodes.is_empty()
-        };
-        let deleted = chains.iter().filter(|it| is_deleted(it));
-        let deleted = deleted.map(|it| it.name.clone()).collect();
-        chains.retain(|it| !is_deleted(it));
-        deleted
-    }
-
-    /// The error when there is no chain to show.
-    pub(super) fn no_chain(&self, connection: &Connection, deleted: &[String]) -> anyhow::Error {
-        let namespace = &connection.namespace;
-        let names = deleted.join(", ");
-        match (&self.chain, deleted) {
-            (_, []) if self.selector.is_some() => {
-                anyhow::anyhow!("no chain matches the label selector")
-            }
-            (_, []) if self.all_namespaces => anyhow::anyhow!("no chain in any namespace"),
-            _ if self.all_namespaces => {
-                anyhow::anyhow!("no chain in any namespace (deleted: {names})")
-            }
-            (Some(chain), _) => anyhow::anyhow!(
-                "no chain {chain:?} in namespace {namespace:?}\nhint: to list the chains in all namespaces, run: {}",
-                suggest!("get", "-A")
-            ),
-            (None, []) => anyhow::anyhow!(
-                "no chain in namespace {namespace:?}\nhint: pass -n NAMESPACE, or create a chain with: {}",
-                suggest!("create")
-            ),
-            (None, [one, ..]) => anyhow::anyhow!(
-                "no chain in namespace {namespace:?} (deleted, with keys and volumes kept: {names})\nhint: to recreate it, run: {}",
-                suggest!("create", one).in_namespace(namespace)
-            ),
-        }
     }
 
     /// Prints what was read, with columns that plugins added. True when everything is as it should be.
@@ -411,20 +235,5 @@ impl Status {
                 serde_json::json!({"kind": "ChainStatusList", "items": documents})
             }
         }
-    }
-}
-
-/// Prints which kinds of objects are missing from the status because the user may not list them.
-fn note_not_listed(chains: &[ChainStatus], printer: &Printer) {
-    let kinds: BTreeSet<&str> = chains
-        .iter()
-        .flat_map(|it| it.not_listed.iter().map(String::as_str))
-        .collect();
-    if !kinds.is_empty() {
-        let kinds: Vec<&str> = kinds.into_iter().collect();
-        printer.note(&format!(
-            "skipped resources that you have no permission to list: {}",
-            kinds.join(", ")
-        ));
     }
 }

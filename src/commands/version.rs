@@ -44,72 +44,81 @@ pub enum VersionOutput {
 impl Version {
     /// Prints them.
     pub async fn run(self, context: &Context) -> anyhow::Result<bool> {
-        let (major, minor, patch) = chain_plugin_toolchain::CONTRACT_VERSION;
-        let host = env!("CARGO_PKG_VERSION");
-        let contract = format!("{major}.{minor}.{patch}");
-        let commit = COMMIT.filter(|commit| !commit.is_empty());
-        let plugins: Vec<&SharedPlugin> = super::built_in(&context.engine.catalog).collect();
-        if plugins.is_empty() {
-            let warning = super::without_plugins(Level::Warning);
-            context.printer.message(&warning);
-        }
-        let server = if self.client {
-            None
-        } else {
-            self.server(context).await
-        };
-        let document = || {
-            json!({
-                "clientVersion": host,
-                "contractVersion": contract,
-                "serverVersion": server,
-                "commit": commit,
-                "plugins": plugins.iter().map(|plugin| about(plugin)).collect::<Vec<Value>>(),
-            })
-        };
-        match self.output {
-            Some(VersionOutput::Json) => context
-                .printer
-                .line(&serde_json::to_string_pretty(&document())?)?,
-            Some(VersionOutput::Yaml) => {
-                context.printer.data(yaml::value(&document())?.as_bytes())?;
-            }
-            None => {
-                // Scripts read these lines: what is new goes to the end.
-                let mut lines = vec![
-                    format!("Client Version: v{host}"),
-                    format!("Contract Version: v{contract}"),
-                ];
-                lines.extend(server.map(|server| format!("Server Version: {server}")));
-                lines.extend(commit.map(|commit| format!("Commit: {}", short(commit))));
-                let stacks = plugins.iter().map(|it| it.descriptor.stack.as_str());
-                lines.push(format!("Plugins: {}", summary(stacks)));
-                context.printer.line(&lines.join("\n"))?;
-            }
-        }
-        Ok(true)
+        print(context, self.client, self.output).await
     }
+}
 
-    /// The server's version. If the cluster does not answer, the error is printed, and the command still succeeds.
-    async fn server(&self, context: &Context) -> Option<String> {
-        let connection = match Connection::open(&context.engine.connect).await {
-            Ok(connection) => connection,
-            Err(fault) => {
-                context.printer.error(&fault);
-                return None;
-            }
-        };
-        match connection.client.apiserver_version().await {
-            Ok(info) => Some(info.git_version),
-            Err(fault) => {
-                let reason = ClientError::from(fault);
-                let text = format!(
-                    "cannot get the version of the API server {}: {reason}",
-                    connection.server
-                );
-                context.printer.message(&Message::new(Level::Error, text));
-                None
-            }
+/// Prints the versions.
+pub(super) async fn print(
+    context: &Context,
+    client_only: bool,
+    output: Option<VersionOutput>,
+) -> anyhow::Result<bool> {
+    let (major, minor, patch) = chain_plugin_toolchain::CONTRACT_VERSION;
+    let host = env!("CARGO_PKG_VERSION");
+    let contract = format!("{major}.{minor}.{patch}");
+    let commit = COMMIT.filter(|commit| !commit.is_empty());
+    let plugins: Vec<&SharedPlugin> = super::built_in(&context.engine.catalog).collect();
+    if plugins.is_empty() {
+        let warning = super::without_plugins(Level::Warning);
+        context.printer.message(&warning);
+    }
+    let server = if client_only {
+        None
+    } else {
+        server(context).await
+    };
+    let document = || {
+        json!({
+            "clientVersion": host,
+            "contractVersion": contract,
+            "serverVersion": server,
+            "commit": commit,
+            "plugins": plugins.iter().map(|plugin| about(plugin)).collect::<Vec<Value>>(),
+        })
+    };
+    match output {
+        Some(VersionOutput::Json) => context
+            .printer
+            .line(&serde_json::to_string_pretty(&document())?)?,
+        Some(VersionOutput::Yaml) => {
+            context.printer.data(yaml::value(&document())?.as_bytes())?;
+        }
+        None => {
+            // Scripts read these lines: what is new goes to the end.
+            let mut lines = vec![
+                format!("Client Version: v{host}"),
+                format!("Contract Version: v{contract}"),
+            ];
+            lines.extend(server.map(|server| format!("Server Version: {server}")));
+            lines.extend(commit.map(|commit| format!("Commit: {}", short(commit))));
+            let stacks = plugins.iter().map(|it| it.descriptor.stack.as_str());
+            lines.push(format!("Plugins: {}", summary(stacks)));
+            context.printer.line(&lines.join("\n"))?;
+        }
+    }
+    Ok(true)
+}
+
+/// The server's version. If the cluster does not answer, the error is printed, and the command still succeeds.
+async fn server(context: &Context) -> Option<String> {
+    let connection = match Connection::open(&context.engine.connect).await {
+        Ok(connection) => connection,
+        Err(fault) => {
+            context.printer.error(&fault);
+            return None;
+        }
+    };
+    match connection.client.apiserver_version().await {
+        Ok(info) => Some(info.git_version),
+        Err(fault) => {
+            let reason = ClientError::from(fault);
+            let text = format!(
+                "cannot get the version of the API server {}: {reason}",
+                connection.server
+            );
+            context.printer.message(&Message::new(Level::Error, text));
+            None
         }
     }
 }

@@ -11,13 +11,14 @@ use kube::core::Selector;
 use tokio::time::Instant;
 
 pub use self::condition::Condition;
-use super::shared::chain_context::ChainContext;
-use super::shared::{health, selector};
-use super::status::{SeenChains, Status, can_be_probed};
-use super::{Context, DistinctNotes};
-use crate::ui::{Printer, sanitize};
+use super::Context;
+use super::status::{SeenChains, Selection, can_be_probed};
+use crate::cli::selector;
+use crate::ui::{DistinctNotes, Printer, sanitize};
 use chain_cluster::Connection;
 use chain_cluster::error::one_line;
+use chain_engine::operate::health;
+use chain_engine::stored::ChainContext;
 use chain_process::suggestion::suggest;
 
 const POLL_INTERVAL: Duration = Duration::from_millis(500);
@@ -68,7 +69,7 @@ pub struct Wait {
 fn parse_timeout(text: &str) -> anyhow::Result<Duration> {
     match text {
         "0" | "0s" => Ok(Duration::ZERO),
-        _ => super::logs::parse_duration(text),
+        _ => crate::cli::number::duration(text),
     }
 }
 
@@ -79,10 +80,10 @@ impl Wait {
             context.engine.catalog.add_file(path)?;
         }
         let connection = Connection::open(&context.engine.connect).await?;
-        let chains = Status {
+        let chains = Selection {
             chain: self.chain,
             selector: self.selector,
-            ..Status::default()
+            all_namespaces: false,
         };
         let waiting = until(&self.condition, &chains, self.timeout, &connection, context);
         for name in Box::pin(waiting).await? {
@@ -99,7 +100,7 @@ impl Wait {
 /// The timeout expires, the first check fails, or no chain exists and the condition needs one.
 pub(super) async fn until(
     condition: &Condition,
-    selection: &Status,
+    selection: &Selection,
     timeout: Duration,
     connection: &Connection,
     context: &Context,
@@ -136,8 +137,8 @@ pub(super) async fn until(
     };
     if *condition == Condition::Ready {
         for (home, head) in seen.heads.iter().filter(|(_, head)| can_be_probed(head)) {
-            let chain = Box::pin(ChainContext::current(context, home, &head.chain)).await?;
-            Box::pin(health::wait(&chain, remaining(), &context.printer)).await?;
+            let chain = ChainContext::current(&context.engine, home, &head.chain).await?;
+            Box::pin(health::wait(&chain, remaining(), &context.progress)).await?;
         }
     }
     Ok(names)
@@ -146,7 +147,7 @@ pub(super) async fn until(
 /// Returns why the first of the chains does not meet the condition, or `None` if all do.
 fn unmet(
     condition: &Condition,
-    selection: &Status,
+    selection: &Selection,
     seen: &SeenChains,
     connection: &Connection,
 ) -> anyhow::Result<Option<String>> {

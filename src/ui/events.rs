@@ -1,5 +1,14 @@
 //! Turns the events of the engine into text.
 
+pub mod local;
+mod plugin_builds;
+
+pub mod backup;
+mod delete;
+mod operate;
+pub mod stored;
+mod take_over;
+
 use chain_engine::{Event, Progress};
 
 use super::{Printer, plugin_notes};
@@ -8,6 +17,15 @@ use super::{Printer, plugin_notes};
 pub fn to(printer: &Printer) -> Progress {
     let printer = printer.clone();
     Progress::new(move |event| match event {
+        Event::OtherPluginBuild { chain, used, other, is_accepted } => plugin_builds::show(chain, used, other, is_accepted, &printer),
+        Event::FolderBreaksQuorum { chain, problem } => local::warn_of_quorum_loss(chain, problem, &printer),
+        Event::Stored(event) => stored::show(&event, &printer),
+        Event::Operation(event) => operate::show(event, &printer),
+        Event::Delete(event) => delete::show(&event, &printer),
+        Event::Backup(event) => backup::show(event, &printer),
+        Event::TakeOver(event) => take_over::show(event, &printer),
+        Event::Repaired(node) => drop(printer.line(&format!("{} repaired", node.name))),
+        Event::NeedsNoRepair(node) => drop(printer.line(&format!("{} needs no repair", node.name))),
         Event::PluginNote { plugin, note } => plugin_notes::show(plugin, note, &printer),
     })
 }

@@ -3,11 +3,15 @@
 //! Text that others wrote (logs, events, plugin messages, index entries) passes [`sanitize`] before a terminal sees
 //! it. On a pipe data stays raw, byte for byte.
 
+#![allow(clippy::disallowed_methods, reason = "this module owns stdout and stderr")]
+
 pub mod age;
 pub mod color;
 pub mod definitions;
 pub mod diagnostic;
+mod distinct_notes;
 pub mod events;
+pub mod external_diff;
 pub mod jsonpath;
 pub mod log_lines;
 pub mod object_changes;
@@ -15,13 +19,17 @@ pub mod plugin_notes;
 pub mod printer;
 pub mod program;
 pub mod progress;
+pub mod question;
 pub mod sanitize;
+pub mod schema_text;
 pub mod status;
 pub mod table;
+pub mod terminal;
 
 pub use age::age;
 pub use color::ColorChoice;
 pub use diagnostic::{Level, Message, Place};
+pub use distinct_notes::{DistinctNotes, cluster_suffix};
 pub use printer::{Capture, Printer, is_broken_pipe};
 pub use progress::Progress;
 pub use table::Table;

@@ -17,13 +17,13 @@ use super::events::{Events, ShownEvent};
 use super::node_log::Homes;
 use super::turns::{PAUSE, Turns, pause_for};
 use crate::commands::Context;
-use crate::commands::shared::network_graph::{NetworkGraph, Observations};
-use crate::commands::shared::observed_chain::ObservedChain;
-use crate::commands::status::{SeenChains, Status};
+use crate::commands::status::{SeenChains, Selection};
 use crate::ui::Printer;
 use chain_cluster::changes::{Change, watch_changes};
 use chain_cluster::status::{ChainStatus, Fault};
 use chain_cluster::{ClusterError, Connection};
+use chain_engine::network_graph::{NetworkGraph, Observations};
+use chain_engine::operate::observed_chain::ObservedChain;
 use chain_model::state::{Head, Phase};
 
 /// The status of few nodes is read again after this time even if no watch told of a change: other namespaces and clusters have none.
@@ -161,12 +161,9 @@ impl<'a> Observer<'a> {
     async fn read_status(&mut self) {
         let begun = Instant::now();
         self.changed = false;
-        let command = Status {
-            chain: self.chain.clone(),
-            ..Status::default()
-        };
+        let selection = Selection::named(self.chain.as_deref());
         let reading =
-            command.read_chains(&self.context.engine.connect, &self.connection, &self.silent);
+            selection.read_chains(&self.context.engine.connect, &self.connection, &self.silent);
         match Box::pin(reading).await {
             Ok(seen) => {
                 let before = self.status.as_ref().map(node_count);
@@ -295,7 +292,8 @@ impl Observed {
         }
         let is_current = |it: &ObservedChain| it.is_current(head);
         if !self.nodes.as_ref().is_some_and(is_current) {
-            let opening = ObservedChain::open(context, home, head.clone());
+            let opening =
+                ObservedChain::open(&mut context.engine, home, head.clone(), &context.progress);
             match Box::pin(opening).await {
                 Ok(nodes) => self.nodes = Some(nodes.after(self.nodes.take())),
                 Err(fault) => return self.refuse(&fault),
@@ -313,8 +311,8 @@ impl Observed {
     }
 
     /// Remembers why the nodes cannot be asked: a plugin is missing, for one, or the server does not answer.
-    fn refuse(&mut self, fault: &anyhow::Error) {
-        let words = format!("{fault:#}");
+    fn refuse(&mut self, error: &chain_engine::Error) {
+        let words = chain_engine::with_causes(error);
         let first = words.lines().next().unwrap_or_default();
         self.refused = Some((Instant::now() + RETRY_PAUSE, first.to_owned()));
     }

@@ -4,11 +4,11 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use super::{Get, Row, document};
-use crate::commands::shared::format::Format;
-use crate::commands::shared::run_inputs::now_ms;
+use crate::cli::format::Format;
 use crate::ui::{Printer, is_broken_pipe};
 use chain_cluster::Connection;
 use chain_cluster::error::one_line;
+use chain_engine::run_inputs::now_ms;
 
 const POLL_INTERVAL: Duration = Duration::from_secs(1);
 

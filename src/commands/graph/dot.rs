@@ -3,7 +3,7 @@
 use std::fmt::Write as _;
 
 use super::{colors, remarks};
-use crate::commands::shared::network_graph::NetworkGraph;
+use chain_engine::network_graph::NetworkGraph;
 
 /// The text.
 pub fn render(graph: &NetworkGraph) -> String {

@@ -3,7 +3,7 @@
 use std::fmt::Write as _;
 
 use super::{colors, remarks};
-use crate::commands::shared::network_graph::{Health, NetworkGraph};
+use chain_engine::network_graph::{Health, NetworkGraph};
 
 /// Health by the names that classes have in the text.
 const CLASSES: [(Health, &str); 5] = [

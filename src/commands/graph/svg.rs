@@ -3,7 +3,7 @@
 use std::fmt::Write as _;
 
 use super::remarks;
-use crate::commands::shared::network_graph::{Health, NetworkGraph, Node, Place, SIZE};
+use chain_engine::network_graph::{Health, NetworkGraph, Node, Place, SIZE};
 
 /// From how many nodes on names stand like spokes, and remarks are left to the tooltip.
 const SPOKES: usize = 25;

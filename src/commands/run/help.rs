@@ -6,8 +6,8 @@ use chain_plugin_sdk::descriptor::{Descriptor, Operation};
 use clap::ArgMatches;
 use serde_json::Value;
 
-use crate::commands::shared::arguments::positional;
-use crate::commands::shared::schema_text;
+use crate::cli::arguments::positional;
+use crate::ui::schema_text;
 use crate::ui::{definitions, sanitize};
 use chain_process::suggestion::quote;
 use chain_render::operate::about;

@@ -4,23 +4,16 @@
 use std::path::Path;
 
 use anyhow::{Context as _, bail};
-use chain_plugin_sdk::descriptor::Operation;
 
-use super::{Output, Run, input_files};
+use super::{Output, Run, find, input_files, unknown_hint};
+use crate::cli::arguments::arguments;
 use crate::commands::Context;
-use crate::commands::shared::arguments::arguments;
-use crate::commands::shared::run_inputs::draw;
 use crate::ui::{Printer, Table, program, sanitize};
-use chain_model::spec::{ChainFile, ChainSpec, LoadedSpec};
+use chain_engine::operate::{Request, ServiceOperation, operations};
 use chain_process::suggestion::suggest;
-use chain_render::offline::run_offline;
-use chain_render::operate::OperationCall;
 use chain_render::output_dir::{OutputDir, OutputFile};
-use chain_render::secrets::Secrets;
-use chain_render::{Inputs, ResolvedService, resolve};
 use chain_runtime::contract::Blob;
 use chain_runtime::contract::operate::Report;
-use chain_runtime::nearest;
 
 /// Runs it, or lists those that there are.
 pub(super) async fn run(
@@ -29,72 +22,24 @@ pub(super) async fn run(
     output: &Output,
     context: &mut Context,
 ) -> anyhow::Result<bool> {
-    let spec = ChainSpec {
-        stack: Some(stack.to_owned()),
-        release: asked.release.clone(),
-        ..ChainSpec::default()
-    };
-    let file = ChainFile {
-        spec,
-        ..ChainFile::default()
-    };
-    let inputs = Inputs {
-        loaded: LoadedSpec {
-            file,
-            ..LoadedSpec::default()
-        },
-        namespace: "default".to_owned(),
-    };
-    let resolved = resolve(inputs, &mut context.engine.catalog)?;
-    let services: Vec<ResolvedService> = resolved.all().cloned().collect();
-    let all: Vec<(&ResolvedService, &Operation)> = services
-        .iter()
-        .flat_map(|service| {
-            let operations = &service.plugin.descriptor.operations;
-            operations.iter().map(move |it| (service, it))
-        })
-        .filter(|(_, operation)| operation.offline)
-        .collect();
+    let resolved = context.engine.resolve_stack(stack, asked.release.clone())?;
+    let offline = operations(resolved.all()).filter(|(_, operation)| operation.offline);
+    let known: Vec<ServiceOperation<'_>> = offline.collect();
     let Some(name) = &asked.operation else {
-        if output.operations(all.iter().copied())? {
-            return Ok(true);
-        }
-        return list(&all, &context.printer);
+        return Ok(output.operations(&known)? || list(&known, &context.printer)?);
     };
-    // A name of two words may be typed as such: `account create` is `account-create`.
-    let first = asked.args.first().map_or("", String::as_str);
-    let dashed = format!("{name}-{first}");
-    let find = |name: &str| all.iter().copied().find(|(_, it)| it.name == name);
-    let (found, words) = match (find(name), asked.args.split_first()) {
-        (None, Some((_, rest))) => (find(&dashed), rest),
-        (one, _) => (one, asked.args.as_slice()),
-    };
-    let Some((service, operation)) = found else {
-        let near = nearest(name, all.iter().map(|(_, it)| it.name.as_str()));
-        let hint = near.map_or_else(
-            || {
-                format!(
-                    "to list the operations, run: {}",
-                    suggest!("run", "--stack", stack)
-                )
-            },
-            |near| format!("did you mean `{near}`?"),
-        );
+    let Some(((service, operation), words)) = find(&known, name, &asked.args, false) else {
+        let hint = unknown_hint(&known, name, &suggest!("run", "--stack", stack));
         bail!("stack `{stack}` has no offline operation `{name}`\nhint: {hint}");
     };
-    let drawn = draw()?;
-    let call = OperationCall {
-        service,
-        services: &services,
-        operation,
+    let request = Request {
+        operation: (service, operation),
         subject: "chain",
         args: arguments(&operation.args, words)?,
         files: input_files(&asked.files)?,
-        seed: drawn.seed,
-        secrets: Secrets::default(),
+        terminal: None,
     };
-    let runtime = context.engine.runtime()?;
-    let report = run_offline(call, &resolved, drawn.now_ms, &runtime).await?;
+    let report = context.engine.operate_offline(&resolved, request).await?;
     output.report(operation, "chain", report)
 }
 
@@ -109,9 +54,9 @@ pub fn show(report: &Report, printer: &Printer) -> anyhow::Result<bool> {
     write(&report.files, printer)
 }
 
-fn list(all: &[(&ResolvedService, &Operation)], printer: &Printer) -> anyhow::Result<bool> {
+fn list(known: &[ServiceOperation<'_>], printer: &Printer) -> anyhow::Result<bool> {
     let mut table = Table::new(["OPERATION", "PLUGIN", "SUMMARY"]);
-    for (service, operation) in all {
+    for (service, operation) in known {
         table.row([
             operation.name.as_str(),
             service.plugin.name(),

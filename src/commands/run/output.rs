@@ -6,10 +6,10 @@ use chain_plugin_sdk::descriptor::Operation;
 use serde_json::{Value, json};
 
 use super::{offline, show, table};
+use crate::cli::format::Format;
 use crate::commands::Context;
-use crate::commands::shared::format::Format;
-use crate::ui::Printer;
-use chain_render::ResolvedService;
+use crate::ui::{Printer, events};
+use chain_engine::operate::ServiceOperation;
 use chain_render::operate::about;
 use chain_runtime::contract::operate::Report;
 
@@ -29,6 +29,7 @@ impl Output {
         let stdout = context.printer.clone();
         if format.is_some() {
             context.printer = stdout.redirected_to_stderr();
+            context.progress = events::to(&context.printer);
         }
         Self {
             format,
@@ -38,14 +39,11 @@ impl Output {
     }
 
     /// Prints the operations as a document. Returns false, and prints nothing, without a format.
-    pub(super) fn operations<'a>(
-        &self,
-        operations: impl Iterator<Item = (&'a ResolvedService, &'a Operation)>,
-    ) -> anyhow::Result<bool> {
+    pub(super) fn operations(&self, operations: &[ServiceOperation<'_>]) -> anyhow::Result<bool> {
         let Some(format) = &self.format else {
             return Ok(false);
         };
-        let items = operations.map(|(service, operation)| {
+        let items = operations.iter().map(|(service, operation)| {
             json!({
                 "name": operation.name,
                 "plugin": service.plugin.name(),

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 
 use futures::stream::{self, StreamExt as _};
 
-use super::{SeenChains, Status, read_status};
+use super::selection::{SeenChains, Selection, read_status};
 use crate::ui::Printer;
 use chain_cluster::error::one_line;
 use chain_cluster::{ConnectFlags, Connection, heads};
@@ -15,7 +15,7 @@ use chain_render::holder::expire;
 /// Namespaces that are read at once.
 const AT_ONCE: usize = 8;
 
-impl Status {
+impl Selection {
     /// Reads the chains of all namespaces, by namespace and name. A namespace that may not be read is a warning.
     pub(super) async fn read_everywhere(
         &self,

@@ -2,11 +2,12 @@
 
 use std::collections::BTreeSet;
 
-use crate::commands::shared::chain_context::ChainContext;
-use crate::commands::shared::network_graph::id_of;
-use crate::commands::shared::network_hooks::NetworkHooks;
 use chain_cluster::reasons::list;
 use chain_cluster::status::{ChainStatus, Fault};
+use chain_engine::network_graph::id_of;
+use chain_engine::operate::health;
+use chain_engine::operate::network_hooks::NetworkHooks;
+use chain_engine::stored::ChainContext;
 use chain_process::suggestion::suggest;
 use chain_render::operate::{REPAIR, about, hooks};
 use chain_runtime::contract::Severity;
@@ -53,9 +54,9 @@ pub(super) async fn check(
     let mut warnings = Vec::new();
     for note in network.health(&with_pod).await {
         if note.severity == Severity::Error {
-            faults.push(crate::commands::shared::health::fault(note));
+            faults.push(health::fault(note));
         } else {
-            warnings.push(crate::commands::shared::health::fault(note));
+            warnings.push(health::fault(note));
         }
     }
     Ok((faults, warnings))

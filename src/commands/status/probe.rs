@@ -3,8 +3,8 @@
 //! All nodes are asked at once. A node that does not answer, or for which its plugin reports an error, is a fault,
 //! whatever its pod looks like; everything else that a plugin notes is a warning.
 
+use std::cell::Cell;
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use futures::future::{join, join_all};
@@ -12,12 +12,12 @@ use futures::stream::{self, StreamExt as _};
 use serde_json::Value;
 
 use super::network;
-use crate::commands::shared::chain_context::ChainContext;
-use crate::commands::shared::network_hooks::NetworkHooks;
 use crate::ui::{Printer, Progress};
 use chain_cluster::forward::TlsSettings;
 use chain_cluster::reasons::{Reason, group_by_reason};
 use chain_cluster::status::{ChainStatus, ExtraColumns, Fault};
+use chain_engine::operate::network_hooks::NetworkHooks;
+use chain_engine::stored::ChainContext;
 use chain_render::operate::{
     OperateError, OperationCall, STATUS, StepExecutor, about, hooks, run_operation,
 };
@@ -88,7 +88,7 @@ pub async fn probe(
                     // Showing a status needs no key.
                     secrets: Secrets::default(),
                 };
-                let reply = ask(stored, network, start, subject, printer).await;
+                let reply = ask(stored, network, start, subject).await;
                 if let Some(progress) = progress {
                     progress.done(&subject.name);
                     progress.show();
@@ -132,14 +132,13 @@ async fn ask(
     network: &NetworkHooks<'_>,
     start: OperationCall<'_>,
     subject: &Subject,
-    printer: &Printer,
 ) -> NodeReply {
     let probe = ProbeExecutor {
-        executor: &network.executor(printer, None),
+        executor: &network.quiet_executor(),
         node: &subject.id,
-        is_asked: AtomicBool::new(false),
-        answers: AtomicBool::new(false),
-        is_reached: AtomicBool::new(false),
+        is_asked: Cell::new(false),
+        answers: Cell::new(false),
+        is_reached: Cell::new(false),
     };
     let report = run_operation(start, &network.scope(), &chain.runtime, &probe).await;
     let is_asked = probe.is_asked.into_inner();
@@ -246,20 +245,20 @@ impl ProbeNotes {
 struct ProbeExecutor<'a, A> {
     executor: &'a A,
     node: &'a str,
-    is_asked: AtomicBool,
-    answers: AtomicBool,
-    is_reached: AtomicBool,
+    is_asked: Cell<bool>,
+    answers: Cell<bool>,
+    is_reached: Cell<bool>,
 }
 
 impl<A> ProbeExecutor<'_, A> {
     fn note<T>(&self, on: &Subject, answer: Result<T, Failure>) -> Result<T, Failure> {
         if on.id == self.node {
-            self.is_asked.store(true, Ordering::Relaxed);
-            self.answers.fetch_or(answer.is_ok(), Ordering::Relaxed);
+            self.is_asked.set(true);
+            self.answers.set(self.answers.get() || answer.is_ok());
             let kind = answer.as_ref().err().map(|failure| failure.kind.as_str());
             let is_reached =
                 !matches!(kind, Some("refused" | "forbidden" | "not-found" | "broken"));
-            self.is_reached.fetch_or(is_reached, Ordering::Relaxed);
+            self.is_reached.set(self.is_reached.get() || is_reached);
         }
         answer
     }

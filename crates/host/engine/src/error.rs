@@ -26,6 +26,51 @@ pub enum Error {
     #[error("{0}")]
     Operate(#[from] chain_render::operate::OperateError),
     #[error("{0}")]
+    Folder(#[from] crate::local::FolderError),
+    #[error("{0}")]
+    Output(#[from] chain_render::output_dir::OutputError),
+    #[error("{0}")]
+    Yaml(#[from] chain_render::manifest::yaml::Error),
+    #[error("{0}")]
+    GitOps(#[from] chain_render::gitops::PreviousFolderError),
+    #[error("{0}")]
+    PluginBuild(#[from] crate::plugin_builds::PluginBuildError),
+    #[error("{0}")]
+    Revision(#[from] crate::revision::RevisionError),
+    #[error("{0}")]
+    Selection(#[from] crate::stop::SelectionError),
+    #[error("{0}")]
+    NodeName(#[from] chain_render::stopped::StopError),
+    #[error("{0}")]
+    Stored(#[from] crate::stored::StoredError),
+    #[error("{0}")]
+    Grants(#[from] crate::grants::GrantsError),
+    #[error("{0}")]
+    Operation(#[from] crate::operate::OperationError),
+    #[error("{0}")]
+    Delete(#[from] crate::delete::DeleteError),
+    #[error("{0}")]
+    Backup(#[from] crate::backup::BackupError),
+    #[error("{0}")]
+    Records(#[from] crate::backup::records::RecordsError),
+    #[error("{0}")]
+    BackupFile(#[from] crate::backup::target_file::TargetError),
+    #[error("{0}")]
+    Restore(#[from] crate::restore::RestoreError),
+    #[error("{0}")]
+    Repair(#[from] crate::repair::RepairError),
+    #[error("{0}")]
+    TakeOver(#[from] crate::take_over::TakeOverError),
+    #[error("{0}")]
+    Copy(#[from] chain_cluster::copy::CopyError),
+    #[error("{0}")]
+    Exec(#[from] chain_cluster::exec::ExecError),
+    #[error("{0}")]
+    Wait(#[from] chain_cluster::wait::WaitError),
+    /// The request has ended early because of its [`Interrupt`](crate::Interrupt).
+    #[error("interrupted")]
+    Interrupted,
+    #[error("{0}")]
     Json(#[from] serde_json::Error),
     #[error("{0}")]
     Io(#[from] std::io::Error),
@@ -35,6 +80,14 @@ pub enum Error {
         message: String,
         source: Box<dyn std::error::Error + Send + Sync>,
     },
+}
+
+/// Returns the text of an error and of its causes, separated by colons. Skips a cause that its wrapper only repeats.
+pub fn with_causes(error: &(dyn std::error::Error + 'static)) -> String {
+    let causes = std::iter::successors(Some(error), |error| error.source());
+    let mut texts: Vec<String> = causes.map(ToString::to_string).collect();
+    texts.dedup();
+    texts.join(": ")
 }
 
 /// Names the step in which an error occurred.

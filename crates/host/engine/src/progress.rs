@@ -2,11 +2,26 @@
 
 use std::sync::Arc;
 
-use chain_runtime::contract::Diagnostic;
+use chain_model::spec::OutsidePlugin;
+use chain_runtime::contract::{Diagnostic, Subject};
 
 /// Something that happened during a request.
 #[derive(Debug)]
 pub enum Event<'a> {
+    /// A stored chain was read or checked.
+    Stored(crate::stored::StoredEvent<'a>),
+    /// An operation or a hook runs.
+    Operation(crate::operate::OperationEvent<'a>),
+    /// A chain is being deleted.
+    Delete(crate::delete::DeleteEvent<'a>),
+    /// A chain is being backed up or restored.
+    Backup(crate::backup::BackupEvent<'a>),
+    /// A node moves between another tool and the chain.
+    TakeOver(crate::take_over::TakeOverEvent<'a>),
+    /// A node was repaired.
+    Repaired(&'a Subject),
+    /// A node that was selected for a repair is intact.
+    NeedsNoRepair(&'a Subject),
     /// A plugin reported a note or a warning.
     PluginNote {
         /// The name of the plugin.
@@ -14,6 +29,54 @@ pub enum Event<'a> {
         /// The note.
         note: &'a Diagnostic,
     },
+    /// The default build of a plugin differs from the build that the chain records.
+    OtherPluginBuild {
+        /// The name of the chain.
+        chain: &'a str,
+        /// The recorded build.
+        used: &'a OutsidePlugin,
+        /// The default build.
+        other: &'a OutsidePlugin,
+        /// Whether the chain switches to the default build.
+        is_accepted: bool,
+    },
+    /// The chain would halt if the manifests in its folder were applied.
+    FolderBreaksQuorum {
+        /// The name of the chain.
+        chain: &'a str,
+        /// The quorum that is lost.
+        problem: &'a str,
+    },
+}
+
+impl<'a> From<crate::stored::StoredEvent<'a>> for Event<'a> {
+    fn from(event: crate::stored::StoredEvent<'a>) -> Self {
+        Self::Stored(event)
+    }
+}
+
+impl<'a> From<crate::operate::OperationEvent<'a>> for Event<'a> {
+    fn from(event: crate::operate::OperationEvent<'a>) -> Self {
+        Self::Operation(event)
+    }
+}
+
+impl<'a> From<crate::delete::DeleteEvent<'a>> for Event<'a> {
+    fn from(event: crate::delete::DeleteEvent<'a>) -> Self {
+        Self::Delete(event)
+    }
+}
+
+impl<'a> From<crate::backup::BackupEvent<'a>> for Event<'a> {
+    fn from(event: crate::backup::BackupEvent<'a>) -> Self {
+        Self::Backup(event)
+    }
+}
+
+impl<'a> From<crate::take_over::TakeOverEvent<'a>> for Event<'a> {
+    fn from(event: crate::take_over::TakeOverEvent<'a>) -> Self {
+        Self::TakeOver(event)
+    }
 }
 
 /// Receives [`Event`]s as they happen. The default discards them.

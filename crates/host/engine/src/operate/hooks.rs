@@ -2,16 +2,17 @@
 //! removed, and before and between the restarts of one disruption group.
 
 use std::collections::BTreeSet;
+use std::fmt;
 use std::time::Duration;
 
 use chain_plugin_sdk::descriptor::Operation;
 use futures::future::try_join_all;
 use serde_json::Value;
 
-use super::grants::Grants;
-use super::notes;
-use crate::commands::shared::cluster_executor::ClusterExecutor;
-use crate::ui::Printer;
+use super::OperationEvent;
+use super::cluster_executor::ClusterExecutor;
+use crate::grants::Grants;
+use crate::{Event, Progress, Result};
 use chain_cluster::Clusters;
 use chain_cluster::rights::Right;
 use chain_model::state::store::update_head;
@@ -29,28 +30,59 @@ use chain_runtime::Runtime;
 use chain_runtime::contract::operate::Report;
 use chain_runtime::contract::{Subject, Topology};
 
+/// One call of a hook.
+#[derive(Debug, Clone)]
+pub struct HookCall {
+    /// The name of the operation.
+    pub operation: String,
+    /// The name of its plugin.
+    pub plugin: String,
+    /// The ID of the subject.
+    pub subject: String,
+}
+
+impl HookCall {
+    fn new((service, operation, subject): (&ResolvedService, &Operation, &str)) -> Self {
+        Self {
+            operation: operation.name.clone(),
+            plugin: service.plugin.name().to_owned(),
+            subject: subject.to_owned(),
+        }
+    }
+}
+
+impl fmt::Display for HookCall {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let Self {
+            operation,
+            plugin,
+            subject,
+        } = self;
+        write!(f, "{operation} (plugin {plugin}) for {subject}")
+    }
+}
+
 /// What hooks need of the run that calls them.
 pub struct HookRun<'a, S> {
     /// The connections.
     pub clusters: &'a Clusters,
-    /// Where the head is.
+    /// Where the chain's state is stored.
     pub store: &'a S,
     /// The spec.
     pub resolved: &'a Resolved,
     /// What was computed.
     pub prepared: &'a Prepared,
-    /// The engine.
+    /// The WebAssembly runtime.
     pub runtime: &'a Runtime,
-    /// Prints what is called.
-    pub printer: &'a Printer,
+    /// Receives each call.
+    pub progress: &'a Progress,
     /// Permissions by plugin.
     pub granted: &'a Grants,
     /// Which secrets plugins may take from each other.
     pub consents: &'a Consents,
     /// The run's seed.
     pub seed: [u8; 32],
-    /// How long each hook may take, where the user said so. Else its plugin decides: a node that makes its databases again takes
-    /// much longer than a pod that starts.
+    /// Replaces the time limit that each plugin sets for its hooks.
     pub timeout: Option<Duration>,
 }
 
@@ -63,7 +95,7 @@ impl<S: Store> HookRun<'_, S> {
     /// Calls `hook` for every subject for which it is due, and records each call in the head: first the operations that
     /// cover many subjects at once, then those about one subject, one after the other. Returns how many subjects there
     /// were.
-    pub async fn run(&self, hook: &str) -> anyhow::Result<usize> {
+    pub async fn run(&self, hook: &str) -> Result<usize> {
         let due = self.due(hook);
         for (service, operation, whole) in self.covering_operations(hook, &due) {
             self.call(hook, service, operation, whole).await?;
@@ -85,31 +117,22 @@ impl<S: Store> HookRun<'_, S> {
     pub async fn wait_until_working(&self) -> Result<(), OperateError> {
         for (service, operation) in self.operations(READY) {
             let own = self.prepared.outcome.subjects.iter();
-            for subject in own.filter(|it| !it.foreign && it.kind == about(operation)) {
+            for subject in own.filter(|own| !own.foreign && own.kind == about(operation)) {
                 self.call(READY, service, operation, &subject.id).await?;
             }
         }
         Ok(())
     }
 
-    /// The calls that [`run`](Self::run) would make, as text: `raft-number (plugin raft) for node/node4`.
-    pub fn planned(&self, hook: &str) -> Vec<String> {
+    /// The calls that [`run`](Self::run) would make.
+    pub fn planned(&self, hook: &str) -> Vec<HookCall> {
         let due = self.due(hook);
         let of_one = due.iter().flat_map(|subject| {
             let calls = self.operations_about(hook, subject);
             calls.map(move |(service, operation)| (service, operation, subject.as_str()))
         });
         let many = self.covering_operations(hook, &due);
-        let calls = many.into_iter().chain(of_one);
-        calls
-            .map(|(service, operation, subject)| {
-                format!(
-                    "{} (plugin {}) for {subject}",
-                    operation.name,
-                    service.plugin.name()
-                )
-            })
-            .collect()
+        many.into_iter().chain(of_one).map(HookCall::new).collect()
     }
 
     /// After the restart of the workload `member`: calls the hook `gate` about its subject, and records that it passed.
@@ -135,7 +158,7 @@ impl<S: Store> HookRun<'_, S> {
         let record = self
             .subject_of(member)
             .and_then(|subject| self.prepared.head.subjects.get(&subject.id));
-        record.is_some_and(|it| it.due.contains(GATE))
+        record.is_some_and(|record| record.due.contains(GATE))
     }
 
     /// Those of `members` that plugins want to be restarted after the others, as things are now.
@@ -152,9 +175,10 @@ impl<S: Store> HookRun<'_, S> {
                     .call(BEFORE_RESTART, service, operation, &subject.id)
                     .await?;
                 let answer: Value = serde_json::from_str(&report.table).unwrap_or_default();
-                if let Some(why) = answer.get("later").and_then(Value::as_str) {
+                if let Some(reason) = answer.get("later").and_then(Value::as_str) {
                     let name = &subject.name;
-                    self.printer.note(&format!("restarting {name} last: {why}"));
+                    self.progress
+                        .emit(OperationEvent::RestartLast { name, reason });
                     return Ok(Some(member.clone()));
                 }
             }
@@ -224,14 +248,14 @@ impl<S: Store> HookRun<'_, S> {
     /// The kind of a subject, also of one that is retired.
     fn kind(&self, subject: &str) -> &str {
         let record = self.prepared.head.subjects.get(subject);
-        record.map_or("", |it| it.kind.as_str())
+        record.map_or("", |record| record.kind.as_str())
     }
 
     /// The only subject of a kind, such as the chain.
     fn of_kind(&self, kind: &str) -> Option<&str> {
         let subjects = &self.prepared.outcome.subjects;
-        let found = subjects.iter().find(|it| it.kind == kind);
-        found.map(|it| it.id.as_str())
+        let found = subjects.iter().find(|subject| subject.kind == kind);
+        found.map(|subject| subject.id.as_str())
     }
 
     /// Calls the operations of a hook about one subject.
@@ -242,7 +266,7 @@ impl<S: Store> HookRun<'_, S> {
         Ok(())
     }
 
-    /// Calls one operation, and shows what it notes.
+    /// Calls one operation, and reports its notes.
     async fn call(
         &self,
         hook: &str,
@@ -265,29 +289,13 @@ impl<S: Store> HookRun<'_, S> {
             granted: self.granted,
             consents: self.consents,
         };
-        let executor = ClusterExecutor {
-            clusters: self.clusters,
-            store: self.store,
-            printer: self.printer,
-            amend: None,
-        };
-        // This hook is called often, for many members: only what it answers is printed.
-        if hook != BEFORE_RESTART {
-            let found = topology.subjects.iter().find(|it| it.id == subject);
-            let name = found.map_or(subject, |it| it.name.as_str());
-            self.printer.note(&match hook {
-                GATE => format!("waiting for {name} to catch up"),
-                READY => format!("waiting for {name} to be ready"),
-                "after-ready" if operation.name == hook => {
-                    format!("after-ready: finishing the setup of {name}")
-                }
-                _ => format!(
-                    "{hook}: running {} (plugin {}) for {subject}",
-                    operation.name,
-                    service.plugin.name()
-                ),
-            });
-        }
+        let executor = ClusterExecutor::new(self.clusters, self.store, self.progress);
+        let found = topology.subjects.iter().find(|found| found.id == subject);
+        self.progress.emit(OperationEvent::Hook {
+            hook,
+            call: HookCall::new((service, operation, subject)),
+            name: found.map_or(subject, |found| found.name.as_str()),
+        });
         let start = OperationCall {
             service,
             services: &self.prepared.outcome.services,
@@ -313,7 +321,8 @@ impl<S: Store> HookRun<'_, S> {
                     after: timeout,
                 })??;
         for note in &report.notes {
-            notes::show(service.plugin.name(), note, self.printer);
+            let plugin = service.plugin.name();
+            self.progress.emit(Event::PluginNote { plugin, note });
         }
         Ok(report)
     }
@@ -351,7 +360,7 @@ impl<S: Store> HookRun<'_, S> {
     }
 }
 
-/// The rights on pods that hooks of these services need while a chain is applied: the host forwards ports for their
+/// The permissions on pods that hooks of these services need while a chain is applied: the host forwards ports for their
 /// requests, runs their commands in containers, reads logs, and waits for pods. A stream into a pod begins with a GET,
 /// for which servers require `get`, `create`, or both.
 pub fn pod_rights(services: &[ResolvedService]) -> BTreeSet<Right> {
@@ -383,8 +392,9 @@ pub fn pod_rights(services: &[ResolvedService]) -> BTreeSet<Right> {
 /// The subject whose workload this is. Workloads in different namespaces may have the same name.
 pub fn subject_of<'a>(subjects: &'a [Subject], workload: &ObjectId) -> Option<&'a Subject> {
     let name = format!("{}/{}", workload.kind.to_lowercase(), workload.name);
-    subjects.iter().find(|it| {
-        it.namespace == workload.namespace && it.workload.as_deref() == Some(name.as_str())
+    subjects.iter().find(|subject| {
+        subject.namespace == workload.namespace
+            && subject.workload.as_deref() == Some(name.as_str())
     })
 }
 
@@ -392,7 +402,7 @@ pub fn subject_of<'a>(subjects: &'a [Subject], workload: &ObjectId) -> Option<&'
 pub fn due(head: &Head, hook: &str) -> Vec<String> {
     head.subjects
         .iter()
-        .filter(|(_, it)| it.due.contains(hook))
+        .filter(|(_, record)| record.due.contains(hook))
         .map(|(id, _)| id.clone())
         .collect()
 }

@@ -1,13 +1,12 @@
 //! The file of a stored chain: `get` shows it, and commands without a file change it.
 
-use anyhow::Context as _;
-
-use chain_cluster::Connection;
+use crate::{ErrorContext as _, Result};
 use chain_cluster::live::common_metadata;
+use chain_cluster::{ClusterError, Connection};
 use chain_model::spec::{ChainFile, Metadata};
 use chain_model::state::{Head, ObjectMetadata, Revision};
 
-/// The file of a chain in a cluster, as its current revision has it. The connection is that of its home.
+/// The file of a chain in a cluster, as its current revision has it. The connection is that of its primary namespace.
 ///
 /// # Errors
 /// The spec does not fit this host, or the server does not answer.
@@ -15,7 +14,7 @@ pub async fn file_of(
     connection: &Connection,
     head: &Head,
     revision: &Revision,
-) -> anyhow::Result<ChainFile> {
+) -> Result<ChainFile> {
     let metadata = metadata_of(connection, head, revision).await?;
     let mut file = with_metadata(&head.chain, revision, metadata)?;
     file.metadata.namespace = Some(connection.namespace.clone());
@@ -31,7 +30,7 @@ pub async fn metadata_of(
     connection: &Connection,
     head: &Head,
     revision: &Revision,
-) -> anyhow::Result<ObjectMetadata> {
+) -> Result<ObjectMetadata, ClusterError> {
     Ok(match &revision.metadata {
         Some(metadata) => metadata.clone(),
         None => common_metadata(connection, head).await?,
@@ -42,16 +41,16 @@ pub async fn metadata_of(
 ///
 /// # Errors
 /// The spec does not fit this host.
-pub fn file_in_folder(chain: &str, revision: &Revision) -> anyhow::Result<ChainFile> {
+pub fn file_in_folder(chain: &str, revision: &Revision) -> Result<ChainFile> {
     let metadata = revision.metadata.clone().unwrap_or_default();
     with_metadata(chain, revision, metadata)
 }
 
-fn with_metadata(
+pub(super) fn with_metadata(
     chain: &str,
     revision: &Revision,
     metadata: ObjectMetadata,
-) -> anyhow::Result<ChainFile> {
+) -> Result<ChainFile> {
     let ObjectMetadata {
         labels,
         annotations,
@@ -64,7 +63,7 @@ fn with_metadata(
             annotations,
         },
         spec: serde_json::from_value(revision.spec.clone())
-            .with_context(|| format!("cannot read the spec of chain `{chain}`"))?,
+            .context(format!("cannot read the spec of chain `{chain}`"))?,
         ..ChainFile::default()
     })
 }

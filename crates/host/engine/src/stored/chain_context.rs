@@ -2,15 +2,12 @@
 
 use std::collections::BTreeSet;
 
-use anyhow::{Context as _, bail};
-
-use super::{home_connection, node_arguments, stored_spec};
-use crate::commands::Context;
-use crate::commands::plugin::given_by_path;
-use crate::ui::Printer;
-use chain_cluster::{ClusterStore, Clusters, Connection, records};
-use chain_model::spec::{ChainFile, LoadedSpec, Metadata};
-use chain_model::state::{Head, PublicData, Revision, Store as _};
+use super::home_connection::{self, HomeConnection};
+use super::{StoredError, StoredEvent, given_by_path, stored_spec};
+use crate::{Engine, ErrorContext as _, Progress, Result};
+use chain_cluster::{ClusterStore, Clusters, Connection};
+use chain_model::spec::{ChainFile, LoadedSpec};
+use chain_model::state::{Head, ObjectMetadata, PublicData, Revision, Store as _};
 use chain_process::suggestion::suggest;
 use chain_render::expand::{expand, topology};
 use chain_render::resolve::outside::check_record;
@@ -21,7 +18,7 @@ use chain_runtime::{Catalog, Runtime};
 
 /// One chain, with what operations need of it.
 pub struct ChainContext {
-    /// The head.
+    /// The content of the state ConfigMap.
     pub head: Head,
     /// Facts and results of the current revision.
     pub public: PublicData,
@@ -35,127 +32,105 @@ pub struct ChainContext {
     pub clusters: Clusters,
     /// Where its state is stored.
     pub store: ClusterStore,
-    /// The engine.
+    /// The WebAssembly runtime.
     pub runtime: Runtime,
     /// The current revision.
     pub revision: Revision,
-    /// The namespace that the command was run in, if that is not the chain's home.
+    /// The namespace that the command was run in, if that is not the chain's primary namespace.
     pub from: Option<String>,
 }
 
 impl ChainContext {
-    /// Reads the chain called `name`, or the only one of the namespace. In a namespace that only has a part of it, the
-    /// reference to its home is followed.
+    /// Reads the chain called `name`, or the only chain of the namespace. Follows a reference to its primary namespace.
     pub async fn read(
-        context: &mut Context,
+        engine: &mut Engine,
         connection: &Connection,
         name: Option<&str>,
-    ) -> anyhow::Result<Self> {
-        let home = home_connection::find(connection, name, &context.printer).await?;
-        Self::from_home(context, home).await
+        progress: &Progress,
+    ) -> Result<Self> {
+        let home = home_connection::find(connection, name, progress).await?;
+        Self::from_home(engine, home, progress).await
     }
 
-    /// As [`read`](Self::read), where the first of some words may name the chain when no flag does: `CHAIN NODE...`.
-    pub async fn read_for_arguments(
-        context: &mut Context,
-        connection: &Connection,
-        flag: Option<&str>,
-        words: &[String],
-    ) -> anyhow::Result<Self> {
-        let found = records(connection, Some(&connection.namespace)).await?;
-        let name = flag.or_else(|| node_arguments::leading_chain(words, &found));
-        let home = home_connection::find_in(connection, found, name, &context.printer).await?;
-        Self::from_home(context, home).await
-    }
-
-    async fn from_home(
-        context: &mut Context,
-        home: home_connection::HomeConnection,
-    ) -> anyhow::Result<Self> {
-        let chain = Self::of(context, &home.connection, home.head).await?;
+    /// Reads a chain that was found.
+    pub async fn from_home(
+        engine: &mut Engine,
+        home: HomeConnection,
+        progress: &Progress,
+    ) -> Result<Self> {
+        let chain = Self::of(engine, &home.connection, home.head, progress).await?;
         Ok(Self {
             from: home.from,
             ..chain
         })
     }
 
-    /// A chain by its head, which is in the connection's namespace.
+    /// Reads the chain of `head`, whose primary namespace is that of `connection`. The engine then uses the plugin builds that
+    /// the chain records.
     pub async fn of(
-        context: &mut Context,
+        engine: &mut Engine,
         connection: &Connection,
         head: Head,
-    ) -> anyhow::Result<Self> {
-        let mut catalog = context.engine.catalog.clone();
-        let chain = Self::load(context, &mut catalog, &context.printer, connection, head).await;
-        context.engine.catalog = catalog;
+        progress: &Progress,
+    ) -> Result<Self> {
+        let mut catalog = engine.catalog.clone();
+        let chain = Box::pin(Self::load(engine, &mut catalog, connection, head, progress)).await;
+        engine.catalog = catalog;
         chain
     }
 
-    /// Reads the current state of a chain that this command has used before. Prints no warnings about its plugins.
-    pub async fn current(context: &Context, home: &Connection, name: &str) -> anyhow::Result<Self> {
+    /// Reads the current state of a chain that this engine has used before. Reports no warnings about its plugins.
+    pub async fn current(engine: &Engine, home: &Connection, name: &str) -> Result<Self> {
         let store = ClusterStore::new(home, name, "", &home.namespace);
         let stored = store.load_head().await?;
-        let stored = stored.with_context(|| {
-            format!("chain `{name}` was deleted while this command was running")
-        })?;
-        let (mut catalog, silent) = (context.engine.catalog.clone(), Printer::silent());
-        Self::load(context, &mut catalog, &silent, home, stored.head).await
+        let stored = stored.ok_or_else(|| StoredError::Deleted(name.to_owned()))?;
+        let (mut catalog, quiet) = (engine.catalog.clone(), Progress::default());
+        Box::pin(Self::load(engine, &mut catalog, home, stored.head, &quiet)).await
     }
 
     /// Reads this chain again, after it was changed.
-    pub async fn reload(&self, context: &Context) -> anyhow::Result<Self> {
-        Self::current(context, self.clusters.of("")?, &self.head.chain).await
+    pub async fn reload(&self, engine: &Engine) -> Result<Self> {
+        Self::current(engine, self.clusters.of("")?, &self.head.chain).await
     }
 
     async fn load(
-        context: &Context,
+        engine: &Engine,
         catalog: &mut Catalog,
-        printer: &Printer,
         connection: &Connection,
         head: Head,
-    ) -> anyhow::Result<Self> {
-        if head.revision == 0 {
-            bail!(
-                "the creation of chain `{}` did not finish\nhint: run your `{}` command again, with the same flags",
-                head.chain,
-                suggest!("create", head.chain).in_namespace(&connection.namespace)
-            );
-        }
+        progress: &Progress,
+    ) -> Result<Self> {
         let namespace = connection.namespace.clone();
-        let clusters = connect_clusters(context, connection, &head).await?;
+        if head.revision == 0 {
+            let chain = head.chain;
+            return Err(StoredError::Unfinished { chain, namespace }.into());
+        }
+        let clusters = connect_clusters(engine, connection, &head).await?;
         let store =
             ClusterStore::new(connection, &head.chain, &head.uid, &namespace).reaching(&clusters);
         let revision = store.read_revision(head.revision).await?;
         let public = store.read_public(&revision.public).await?;
-        let file = ChainFile {
-            metadata: Metadata {
-                name: Some(head.chain.clone()),
-                ..Metadata::default()
-            },
-            spec: serde_json::from_value(revision.spec.clone())
-                .with_context(|| format!("cannot read the spec of chain `{}`", head.chain))?,
-            ..ChainFile::default()
-        };
+        let file = stored_spec::with_metadata(&head.chain, &revision, ObjectMetadata::default())?;
         catalog.select_recorded(&revision, &BTreeSet::new());
-        // Of a plugin that is listed, resolving says which build is wanted and how it is installed.
+        // For a plugin that the spec lists, `resolve_pinned` reports the required build and how to install it.
         let listed = &file.spec.plugins;
-        let is_listed = |name: &str| listed.iter().any(|it| it.name == name);
+        let is_listed = |name: &str| listed.iter().any(|plugin| plugin.name == name);
         let pins = revision.lock.iter();
         for (role, pin) in pins.filter(|(_, pin)| !is_listed(&pin.plugin)) {
-            let plugin = catalog.known(&pin.plugin).with_context(|| {
-                let role = if role.is_empty() { "its stack" } else { role };
-                format!(
-                    "chain `{}` needs the plugin `{}` for {role}\nhint: to install it, run: {}",
-                    head.chain,
-                    pin.plugin,
-                    suggest!("plugin", "install", "FILE.wasm")
-                )
-            })?;
+            let role = if role.is_empty() { "its stack" } else { role };
+            let plugin = catalog.known(&pin.plugin).context(format!(
+                "chain `{}` needs the plugin `{}` for {role}\nhint: to install it, run: {}",
+                head.chain,
+                pin.plugin,
+                suggest!("plugin", "install", "FILE.wasm")
+            ))?;
             if plugin.digest != pin.digest {
-                printer.warning(&format!(
-                    "the available build of plugin {} differs from the build that chain {} records: {} instead of {}",
-                    pin.plugin, head.chain, plugin.digest, pin.digest
-                ));
+                progress.emit(StoredEvent::OtherBuild {
+                    chain: &head.chain,
+                    plugin: &pin.plugin,
+                    available: &plugin.digest,
+                    recorded: &pin.digest,
+                });
             }
         }
         let loaded = LoadedSpec {
@@ -164,9 +139,9 @@ impl ChainContext {
         };
         let resolved = resolve_pinned(Inputs { loaded, namespace }, catalog)?;
         check_record(&resolved, &revision)?;
-        given_by_path::warn_of_overrides(&resolved, printer);
-        given_by_path::keep_copies(&resolved, printer);
-        let runtime = context.engine.runtime()?;
+        given_by_path::warn_of_overrides(&resolved, progress);
+        given_by_path::keep_copies(&resolved, progress);
+        let runtime = engine.runtime()?;
         let foreign = parties::subjects(&public.parties);
         let subjects = expand(&resolved, Some(&head), foreign, head.born_ms, &runtime)?;
         let services = resolved.all().cloned().collect();
@@ -186,16 +161,12 @@ impl ChainContext {
     }
 
     /// The chain's stored file.
-    ///
-    /// # Errors
-    /// See [`stored_spec::file_of`].
-    pub async fn file(&self) -> anyhow::Result<ChainFile> {
+    pub async fn file(&self) -> Result<ChainFile> {
         let home = self.clusters.of("")?;
         stored_spec::file_of(home, &self.head, &self.revision).await
     }
 
-    /// A subject of a kind by its id, by its name, or by the part of its name before the first dot where one alone has
-    /// it.
+    /// Finds a subject of a kind by its ID, by its name, or by the part of its name before the first dot if that is unique.
     pub fn subject(&self, kind: &str, name: &str) -> Option<&Subject> {
         named(&self.topology.subjects, kind, name)
     }
@@ -204,7 +175,7 @@ impl ChainContext {
     ///
     /// # Errors
     /// The stored spec names a subject that does not exist.
-    pub fn stopped(&self) -> anyhow::Result<BTreeSet<String>> {
+    pub fn stopped(&self) -> Result<BTreeSet<String>> {
         let named = self.resolved.spec.stopped.clone().unwrap_or_default();
         Ok(stopped(&named, &self.topology.subjects)?)
     }
@@ -216,10 +187,7 @@ impl ChainContext {
     }
 
     /// Ids of the nodes that are not stopped.
-    ///
-    /// # Errors
-    /// See [`stopped`](Self::stopped).
-    pub fn running(&self) -> anyhow::Result<BTreeSet<String>> {
+    pub fn running(&self) -> Result<BTreeSet<String>> {
         let stopped = self.stopped()?;
         let ids = self.nodes().map(|node| node.id.clone());
         Ok(ids.filter(|id| !stopped.contains(id)).collect())
@@ -234,14 +202,13 @@ impl ChainContext {
     }
 }
 
-/// Connects to the clusters in a head, and checks that each is still the same one.
+/// Connects to the clusters of a chain, and checks that each context still points to the recorded cluster.
 pub async fn connect_clusters(
-    context: &Context,
+    engine: &Engine,
     connection: &Connection,
     head: &Head,
-) -> anyhow::Result<Clusters> {
-    let clusters =
-        Clusters::open(&context.engine.connect, connection.clone(), &head.clusters).await?;
+) -> Result<Clusters> {
+    let clusters = Clusters::open(&engine.connect, connection.clone(), &head.clusters).await?;
     clusters.identify(&mut head.clusters.clone()).await?;
     Ok(clusters)
 }
@@ -281,20 +248,22 @@ mod tests {
     }
 
     #[test]
-    fn a_short_name_is_taken_where_one_alone_has_it() {
-        let all = [
+    fn a_short_name_matches_if_it_is_unique() {
+        let subjects = [
             subject("orderer", "orderer0.ord"),
             subject("orderer", "orderer1.ord"),
             subject("peer", "peer0.org1"),
             subject("peer", "peer0.org2"),
             subject("peer", "peer0"),
         ];
-        let found = |kind: &str, name: &str| named(&all, kind, name).map(|it| it.id.as_str());
+        let found = |kind: &str, name: &str| {
+            named(&subjects, kind, name).map(|subject| subject.id.as_str())
+        };
         assert_eq!(found("orderer", "orderer1"), Some("orderer/orderer1.ord"));
         assert_eq!(found("orderer", "orderer"), None);
         assert_eq!(found("orderer", "peer0"), None);
         assert_eq!(found("peer", "peer0"), Some("peer/peer0"), "its whole name");
-        assert_eq!(named(&all[2..4], "peer", "peer0"), None, "two have it");
+        assert_eq!(named(&subjects[2..4], "peer", "peer0"), None, "two have it");
         assert_eq!(found("peer", "peer/peer0.org2"), Some("peer/peer0.org2"));
     }
 }

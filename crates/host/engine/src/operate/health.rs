@@ -2,31 +2,31 @@
 
 use std::time::Duration;
 
-use anyhow::bail;
 use chain_plugin_sdk::health::PERMANENT;
 use tokio::time::Instant;
 
-use super::chain_context::ChainContext;
 use super::network_hooks::NetworkHooks;
-use crate::ui::{Level, Message, Printer, sanitize};
+use super::{OperationError, OperationEvent};
+use crate::stored::ChainContext;
+use crate::{Progress, Result};
 use chain_cluster::status::Fault;
 use chain_runtime::contract::{Diagnostic, Severity};
 
 /// Pause between two checks.
 const POLL_INTERVAL: Duration = Duration::from_millis(500);
 
-/// Waits until the `health` hooks report no error, and prints their warnings.
+/// Waits until the `health` hooks report no error, and reports their warnings.
 ///
 /// # Errors
 /// A node needs `repair`, an error is permanent, or errors remain after `timeout`.
-pub async fn wait(
-    chain: &ChainContext,
-    timeout: Duration,
-    printer: &Printer,
-) -> anyhow::Result<()> {
+pub async fn wait(chain: &ChainContext, timeout: Duration, progress: &Progress) -> Result<()> {
+    let unhealthy = |problems| {
+        let chain = chain.head.chain.clone();
+        Err(OperationError::Unhealthy { chain, problems }.into())
+    };
     let lost = Fault::of_lost_volumes(&chain.head, &chain.resolved.namespace);
     if !lost.is_empty() {
-        bail!(unhealthy(&chain.head.chain, &lost));
+        return unhealthy(lost);
     }
     let running = chain.running()?;
     if running.is_empty() {
@@ -41,18 +41,16 @@ pub async fn wait(
             notes.partition(|note| note.severity == Severity::Error);
         let Some(first) = errors.first() else {
             for warning in warnings {
-                printer.message(&Message::new(Level::Warning, warning.message).hint(warning.hint));
+                progress.emit(OperationEvent::HealthWarning(warning));
             }
             return Ok(());
         };
         if start.elapsed() >= timeout || errors.iter().any(|error| error.code == PERMANENT) {
-            let faults: Vec<Fault> = errors.into_iter().map(fault).collect();
-            bail!(unhealthy(&chain.head.chain, &faults));
+            return unhealthy(errors.into_iter().map(fault).collect());
         }
         if first.message != reported {
             reported.clone_from(&first.message);
-            let reason = sanitize::one_line(&reported);
-            printer.note(&format!("waiting for the network: {reason}"));
+            progress.emit(OperationEvent::NotHealthy(first));
         }
         tokio::time::sleep(POLL_INTERVAL).await;
     }
@@ -67,7 +65,7 @@ pub fn fault(note: Diagnostic) -> Fault {
 }
 
 /// The error text: all problems, then each distinct hint once.
-fn unhealthy(chain: &str, faults: &[Fault]) -> String {
+pub(super) fn describe(faults: &[Fault]) -> String {
     let messages: Vec<&str> = faults.iter().map(|fault| fault.message.as_str()).collect();
     let mut hints: Vec<&str> = Vec::new();
     for hint in faults.iter().filter_map(|fault| fault.hint.as_deref()) {
@@ -75,7 +73,7 @@ fn unhealthy(chain: &str, faults: &[Fault]) -> String {
             hints.push(hint);
         }
     }
-    let problems = format!("chain `{chain}` is not healthy: {}", messages.join("\n"));
+    let problems = messages.join("\n");
     if hints.is_empty() {
         problems
     } else {

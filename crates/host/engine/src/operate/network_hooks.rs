@@ -1,19 +1,20 @@
 //! Calls the hooks that describe a stored chain as a whole: its health, its voters, its block heights and its backup rules.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::fmt;
 
 use chain_plugin_sdk::quorum::Quorum;
 use chain_plugin_sdk::{backup, health, observe};
 use serde_json::{Value, json};
 
-use super::chain_context::ChainContext;
-use super::grants::{Grants, consents, permissions, read};
-use super::run_inputs::draw;
-use crate::commands::shared::cluster_executor::{Amend, ClusterExecutor};
-use crate::ui::Printer;
+use super::ServiceOperation;
+use super::cluster_executor::{Amend, ClusterExecutor};
+use crate::grants::{Grants, consents, permissions, read};
+use crate::run_inputs::draw;
+use crate::stored::ChainContext;
+use crate::{Progress, Result, with_causes};
 use chain_cluster::ClusterStore;
 use chain_model::state::StoreError;
-use chain_render::ResolvedService;
 use chain_render::operate::{
     BACKUP, HEALTH, OperateError, OperationCall, OperationScope, about, hooks, run_operation,
 };
@@ -24,18 +25,12 @@ use chain_runtime::contract::{Diagnostic, Severity};
 /// Block heights by ledger. The only ledger of a chain has the name "".
 pub type Heights = BTreeMap<String, u64>;
 
-/// An operation of a plugin, with the service that the plugin provides.
-pub type ServiceOperation<'a> = (
-    &'a ResolvedService,
-    &'a chain_plugin_sdk::descriptor::Operation,
-);
-
 /// Runs operations of the plugins of a stored chain.
 pub struct NetworkHooks<'a> {
     chain: &'a ChainContext,
     granted: Grants,
     consents: Consents,
-    silent: Printer,
+    quiet: Progress,
 }
 
 impl<'a> NetworkHooks<'a> {
@@ -43,13 +38,13 @@ impl<'a> NetworkHooks<'a> {
     ///
     /// # Errors
     /// The file with the grants cannot be read.
-    pub fn new(chain: &'a ChainContext) -> anyhow::Result<Self> {
+    pub fn new(chain: &'a ChainContext) -> Result<Self> {
         let grants = read(&chain.resolved, &[])?;
         Ok(Self {
             chain,
             granted: permissions(&chain.resolved, &grants),
             consents: consents(&chain.resolved, &grants),
-            silent: Printer::silent(),
+            quiet: Progress::default(),
         })
     }
 
@@ -64,18 +59,19 @@ impl<'a> NetworkHooks<'a> {
         }
     }
 
-    /// An executor that prints its steps. Without `amend`, the operation cannot change the chain.
+    /// An executor that reports its steps. Without `amend`, the operation cannot change the chain.
     pub fn executor<'b>(
         &'b self,
-        printer: &'b Printer,
-        amend: Option<Amend<'b>>,
+        progress: &'b Progress,
+        amend: Option<&'b dyn Amend>,
     ) -> ClusterExecutor<'b, ClusterStore> {
-        ClusterExecutor {
-            clusters: &self.chain.clusters,
-            store: &self.chain.store,
-            printer,
-            amend,
-        }
+        let executor = ClusterExecutor::new(&self.chain.clusters, &self.chain.store, progress);
+        ClusterExecutor { amend, ..executor }
+    }
+
+    /// An executor that reports nothing and cannot change the chain.
+    pub fn quiet_executor(&self) -> ClusterExecutor<'_, ClusterStore> {
+        self.executor(&self.quiet, None)
     }
 
     /// Reads the secrets that an operation names.
@@ -109,7 +105,7 @@ impl<'a> NetworkHooks<'a> {
         args: Value,
         secrets: Secrets,
         executor: &ClusterExecutor<'_, ClusterStore>,
-    ) -> anyhow::Result<Report> {
+    ) -> Result<Report> {
         let call = OperationCall {
             service,
             services: &self.chain.services,
@@ -128,7 +124,7 @@ impl<'a> NetworkHooks<'a> {
         let args = json!(health::Arguments {
             running: Some(running.iter().cloned().collect()),
         });
-        let executor = self.executor(&self.silent, None);
+        let executor = self.quiet_executor();
         let mut notes = Vec::new();
         for hook in hooks(&self.chain.services, HEALTH) {
             for subject in self.chain.of_kind(about(hook.1)) {
@@ -141,7 +137,10 @@ impl<'a> NetworkHooks<'a> {
                         severity: Severity::Error,
                         code: HEALTH.to_owned(),
                         path: String::new(),
-                        message: format!("cannot check the health of the network: {error:#}"),
+                        message: format!(
+                            "cannot check the health of the network: {}",
+                            with_causes(&error)
+                        ),
                         hint: None,
                     }),
                 }
@@ -157,7 +156,7 @@ impl<'a> NetworkHooks<'a> {
     /// A plugin fails.
     pub async fn quorums(&self, ready: &[String]) -> Result<Vec<Quorum>, OperateError> {
         let (chain, scope) = (self.chain, self.scope());
-        let executor = self.executor(&self.silent, None);
+        let executor = self.quiet_executor();
         let answer =
             chain_render::quorum::ask(&chain.services, &scope, ready, &chain.runtime, &executor);
         Ok(answer.await?.quorums)
@@ -172,7 +171,7 @@ impl<'a> NetworkHooks<'a> {
         nodes: Vec<String>,
     ) -> Result<BTreeMap<String, Heights>, OperateError> {
         let (chain, scope) = (self.chain, self.scope());
-        let executor = self.executor(&self.silent, None);
+        let executor = self.quiet_executor();
         let args = observe::Arguments {
             ready: Some(nodes),
             peers: false,
@@ -201,7 +200,7 @@ impl<'a> NetworkHooks<'a> {
     /// A plugin fails.
     pub async fn backup_rules(&self) -> Result<backup::Answer, OperateError> {
         let (chain, scope, args) = (self.chain, self.scope(), json!({}));
-        let executor = self.executor(&self.silent, None);
+        let executor = self.quiet_executor();
         let answers = chain_render::chain_hook::call::<backup::Answer, _>(
             BACKUP,
             &args,
@@ -221,14 +220,36 @@ impl<'a> NetworkHooks<'a> {
     }
 }
 
-/// Describes the first ledger in which a node has fewer blocks than `wanted`: `block 120 of 187`. Ledgers that the node does not
-/// have are ignored.
-pub fn lag(heights: &Heights, wanted: &Heights) -> Option<String> {
-    heights.iter().find_map(|(ledger, height)| {
-        let wanted = wanted.get(ledger).filter(|wanted| height < *wanted)?;
-        Some(match ledger.as_str() {
-            "" => format!("block {height} of {wanted}"),
-            name => format!("block {height} of {wanted} in {name}"),
+/// How far a node is behind in one ledger. Displayed as `block 120 of 187`.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Lag {
+    /// The name of the ledger.
+    pub ledger: String,
+    /// The node's height.
+    pub height: u64,
+    /// The height that it must reach.
+    pub wanted: u64,
+}
+
+impl fmt::Display for Lag {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "block {} of {}", self.height, self.wanted)?;
+        match self.ledger.as_str() {
+            "" => Ok(()),
+            name => write!(f, " in {name}"),
+        }
+    }
+}
+
+/// Finds the first ledger in which a node has fewer blocks than `wanted`. Ignores ledgers that the node does not have.
+pub fn lag(heights: &Heights, wanted: &Heights) -> Option<Lag> {
+    heights.iter().find_map(|(ledger, &height)| {
+        let wanted = *wanted.get(ledger).filter(|wanted| height < **wanted)?;
+        let ledger = ledger.clone();
+        Some(Lag {
+            ledger,
+            height,
+            wanted,
         })
     })
 }
@@ -256,7 +277,9 @@ mod tests {
         raise(&mut wanted, &heights(&[("trade", 7), ("audit", 5)]));
         assert_eq!(lag(&heights(&[("trade", 9)]), &wanted), None);
         assert_eq!(
-            lag(&heights(&[("trade", 10), ("audit", 4)]), &wanted).unwrap(),
+            lag(&heights(&[("trade", 10), ("audit", 4)]), &wanted)
+                .unwrap()
+                .to_string(),
             "block 4 of 5 in audit"
         );
     }

@@ -7,9 +7,9 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
 
-use anyhow::{Context as _, bail};
 use serde::{Deserialize, Serialize};
 
+use crate::{ErrorContext as _, Result};
 use chain_process::own_folder;
 use chain_render::secrets::Consents;
 use chain_render::{Resolved, ResolvedService};
@@ -17,6 +17,16 @@ use chain_runtime::Plugin;
 
 /// Permissions by plugin name.
 pub type Grants = BTreeMap<String, BTreeSet<String>>;
+
+/// Why a grant cannot be read or stored.
+#[derive(Debug, thiserror::Error)]
+#[allow(missing_docs, reason = "each variant has a message")]
+pub enum GrantsError {
+    #[error("--grant {0}: expected PLUGIN=PERMISSION")]
+    Malformed(String),
+    #[error("cannot find the configuration directory: set HOME or XDG_CONFIG_HOME")]
+    NoDirectory,
+}
 
 /// The user's file: `$XDG_CONFIG_HOME/kubectl-chain/grants.json`, else below `$HOME/.config`.
 pub fn file() -> Option<PathBuf> {
@@ -35,24 +45,22 @@ struct Entry {
     permissions: BTreeSet<String>,
 }
 
-fn read_grants_file() -> anyhow::Result<GrantsFile> {
+fn read_grants_file() -> Result<GrantsFile> {
     let Some(path) = file() else {
         return Ok(GrantsFile::new());
     };
     match std::fs::read(&path) {
-        Ok(bytes) => serde_json::from_slice(&bytes).with_context(|| {
-            format!(
-                "{} is not a map of plugin digests to permissions",
-                path.display()
-            )
-        }),
-        Err(fault) if fault.kind() == std::io::ErrorKind::NotFound => Ok(GrantsFile::new()),
-        Err(fault) => Err(fault).with_context(|| format!("cannot read {}", path.display())),
+        Ok(bytes) => serde_json::from_slice(&bytes).context(format!(
+            "{} is not a map of plugin digests to permissions",
+            path.display()
+        )),
+        Err(error) if error.kind() == std::io::ErrorKind::NotFound => Ok(GrantsFile::new()),
+        Err(error) => Err(error).context(format!("cannot read {}", path.display())),
     }
 }
 
 /// What `grants.json` and `flags`, each `PLUGIN=PERMISSION`, grant to the plugins of a chain.
-pub fn read(resolved: &Resolved, flags: &[String]) -> anyhow::Result<Grants> {
+pub fn read(resolved: &Resolved, flags: &[String]) -> Result<Grants> {
     let stored = read_grants_file()?;
     let mut granted = Grants::new();
     for service in services(resolved) {
@@ -65,7 +73,7 @@ pub fn read(resolved: &Resolved, flags: &[String]) -> anyhow::Result<Grants> {
     }
     for flag in flags {
         let Some((plugin, permission)) = flag.split_once('=') else {
-            bail!("--grant {flag}: expected PLUGIN=PERMISSION");
+            return Err(GrantsError::Malformed(flag.clone()).into());
         };
         granted
             .entry(plugin.to_owned())
@@ -77,54 +85,55 @@ pub fn read(resolved: &Resolved, flags: &[String]) -> anyhow::Result<Grants> {
 
 /// What a plugin asks its user for: exceptions from the allow-list, and secrets of other roles.
 pub fn asked(plugin: &Plugin) -> BTreeSet<String> {
-    let about = &plugin.descriptor;
-    let takes = about.takes.iter();
+    let descriptor = &plugin.descriptor;
+    let takes = descriptor.takes.iter();
     let takes = takes.map(|take| take_permission(&take.role, &take.item));
-    about.permissions.iter().cloned().chain(takes).collect()
+    descriptor
+        .permissions
+        .iter()
+        .cloned()
+        .chain(takes)
+        .collect()
 }
 
 /// What `grants.json` grants to this very build of a plugin.
-pub fn granted_to(plugin: &Plugin) -> anyhow::Result<BTreeSet<String>> {
+pub fn granted_to(plugin: &Plugin) -> Result<BTreeSet<String>> {
     let entry = read_grants_file()?.remove(&plugin.digest);
     Ok(entry.unwrap_or_default().permissions)
 }
 
 /// Adds permissions to `grants.json`.
-pub fn add(
-    plugin: &Plugin,
-    permissions: impl IntoIterator<Item = String>,
-) -> anyhow::Result<PathBuf> {
-    let path =
-        file().context("cannot find the configuration directory: set HOME or XDG_CONFIG_HOME")?;
+pub fn add(plugin: &Plugin, permissions: impl IntoIterator<Item = String>) -> Result<PathBuf> {
+    let path = file().ok_or(GrantsError::NoDirectory)?;
     if let Some(folder) = path.parent() {
-        std::fs::create_dir_all(folder)
-            .with_context(|| format!("cannot create {}", folder.display()))?;
+        std::fs::create_dir_all(folder).context(format!("cannot create {}", folder.display()))?;
     }
     // Two commands may grant something at the same moment.
-    let _alone = path.parent().and_then(own_folder::lock);
-    let mut all = read_grants_file()?;
-    let entry = all.entry(plugin.digest.clone()).or_default();
+    let _lock = path.parent().and_then(own_folder::lock);
+    let mut grants = read_grants_file()?;
+    let entry = grants.entry(plugin.digest.clone()).or_default();
     plugin.name().clone_into(&mut entry.plugin);
     entry.permissions.extend(permissions);
     let temporary = path.with_extension(format!("json.{}.tmp", std::process::id()));
-    std::fs::write(&temporary, serde_json::to_vec_pretty(&all)?)
+    std::fs::write(&temporary, serde_json::to_vec_pretty(&grants)?)
         .and_then(|()| std::fs::rename(&temporary, &path))
-        .with_context(|| format!("cannot write {}", path.display()))?;
+        .context(format!("cannot write {}", path.display()))?;
     Ok(path)
 }
 
 /// The permissions of the plugins of a chain: built-in ones have all that they ask for, others what was granted.
 pub fn permissions(resolved: &Resolved, granted: &Grants) -> Grants {
-    let mut all = granted.clone();
+    let mut grants = granted.clone();
     for service in services(resolved) {
         if service.plugin.is_built_in() {
             let asked = service.plugin.descriptor.permissions.iter().cloned();
-            all.entry(service.plugin.name().to_owned())
+            grants
+                .entry(service.plugin.name().to_owned())
                 .or_default()
                 .extend(asked);
         }
     }
-    all
+    grants
 }
 
 /// The permission of a plugin to read another role's secret item.
@@ -136,22 +145,15 @@ pub fn take_permission(role: &str, item: &str) -> String {
 pub fn consents(resolved: &Resolved, granted: &Grants) -> Consents {
     offers(resolved)
         .filter(|offer| offer.has_consent(granted))
-        .map(|offer| {
-            let (role, item) = (offer.role.to_owned(), offer.item.to_owned());
-            (role, offer.taker.role.clone(), item)
-        })
+        .map(|offer| offer.consent())
         .collect()
 }
 
 /// Secrets that one plugin asks for and another offers, and the user has not granted: (plugin, permission).
 pub fn missing_grants(resolved: &Resolved, granted: &Grants) -> BTreeSet<(String, String)> {
     let consents = consents(resolved, granted);
-    let agreed = |offer: &SecretOffer<'_>| {
-        let (role, item) = (offer.role.to_owned(), offer.item.to_owned());
-        consents.contains(&(role, offer.taker.role.clone(), item))
-    };
     offers(resolved)
-        .filter(|offer| !agreed(offer))
+        .filter(|offer| !consents.contains(&offer.consent()))
         .map(|offer| {
             let plugin = offer.taker.plugin.name().to_owned();
             (plugin, take_permission(offer.role, offer.item))
@@ -168,11 +170,16 @@ struct SecretOffer<'a> {
 }
 
 impl SecretOffer<'_> {
+    fn consent(&self) -> (String, String, String) {
+        let taker = self.taker.role.clone();
+        (self.role.to_owned(), taker, self.item.to_owned())
+    }
+
     fn has_consent(&self, granted: &Grants) -> bool {
         (self.maker.plugin.is_built_in() && self.taker.plugin.is_built_in())
             || granted
                 .get(self.taker.plugin.name())
-                .is_some_and(|all| all.contains(&take_permission(self.role, self.item)))
+                .is_some_and(|held| held.contains(&take_permission(self.role, self.item)))
     }
 }
 

@@ -1,34 +1,34 @@
 //! Carries out the steps of operations in the clusters of a chain.
 
-use std::sync::Arc;
 use std::time::Duration;
 
 use chain_plugin_sdk::repair::{DISCARD_DATA, DiscardData, START_NODE, STOP_NODE};
-use futures::future::BoxFuture;
+use futures::future::LocalBoxFuture;
 use serde_json::{Value, json};
 
-use crate::ui::Printer;
-use chain_cluster::attach::attach;
+use super::OperationEvent;
+use crate::{Progress, Result, with_causes};
+use chain_cluster::attach::{Terminal, attach};
 use chain_cluster::exec::{ExecRequest, exec};
 use chain_cluster::forward::{HttpRequest, PodPort, TlsSettings};
 use chain_cluster::logs::{LogTarget, collect};
 use chain_cluster::wait::{parse_wait, wait};
-use chain_cluster::{ClusterError, Clusters, Connection};
+use chain_cluster::{Clusters, Connection};
 use chain_model::state::store::update_head;
 use chain_model::state::{Head, Store, StoreError};
-use chain_render::operate::{StepExecutor, done, streams, unknown_act};
+use chain_render::operate::{StepExecutor, done, failure, streams, unknown_act};
 use chain_render::run::Renewal;
 use chain_runtime::contract::Subject;
 use chain_runtime::contract::operate::{Failure, Http, Response};
 
-/// A change of the chain that an operation asks for: the whole pipeline runs with it.
+/// A change of the chain that an operation asks for.
 #[derive(Debug, Clone)]
 pub enum Amendment {
     /// A merge patch of the user's spec.
     Spec(Value),
     /// The same, for a patch that only stops nodes.
     Stop(Value),
-    /// Items to make again.
+    /// Items to generate again.
     Renew(Renewal),
     /// A step of a `repair` hook.
     Node {
@@ -50,40 +50,24 @@ pub enum NodeStep {
     Discard(DiscardData),
 }
 
-/// Carries an amendment out: the whole pipeline, for what changed.
-pub type Amend<'a> = Arc<dyn Fn(Amendment) -> BoxFuture<'a, Result<(), String>> + Send + Sync + 'a>;
-
-/// An [`Amend`] that runs each amendment to its end on the calling thread. The pipeline's futures cannot move between threads,
-/// and an operation waits for its amendment anyway.
-pub fn blocking_amend<'a, F: Future<Output = anyhow::Result<()>>>(
-    amend: impl Fn(Amendment) -> F + Send + Sync + 'a,
-) -> Amend<'a> {
-    Arc::new(move |amendment| {
-        let runtime = tokio::runtime::Handle::current();
-        let result = tokio::task::block_in_place(|| runtime.block_on(amend(amendment)));
-        Box::pin(std::future::ready(
-            result.map_err(|error| format!("{error:#}")),
-        ))
-    })
+/// Applies the amendments of an operation.
+pub trait Amend {
+    /// Applies one amendment. The future is boxed because the change runs hooks, which are operations too.
+    fn amend(&self, amendment: Amendment) -> LocalBoxFuture<'_, Result<()>>;
 }
 
 /// Carries out each step in the cluster and namespace of its subject.
 pub struct ClusterExecutor<'a, S> {
     /// The connections.
     pub clusters: &'a Clusters,
-    /// Where the head is.
+    /// Where the chain's state is stored.
     pub store: &'a S,
-    /// Prints what the steps do.
-    pub printer: &'a Printer,
-    /// Runs the pipeline for a change of the chain. None in a hook, which may neither change the chain nor use the terminal.
-    pub amend: Option<Amend<'a>>,
-}
-
-fn fault(kind: &str, message: impl std::fmt::Display) -> Failure {
-    Failure {
-        kind: kind.to_owned(),
-        message: message.to_string(),
-    }
+    /// Receives the description of each step.
+    pub progress: &'a Progress,
+    /// `None` in a hook, which may not change the chain.
+    pub amend: Option<&'a dyn Amend>,
+    /// `None` in a hook, which may not use the terminal.
+    pub terminal: Option<&'a dyn Terminal>,
 }
 
 /// The pod of a subject's workload.
@@ -94,28 +78,36 @@ fn pod(on: &Subject) -> Result<(String, String), Failure> {
         .and_then(|workload| workload.split_once('/'));
     match workload {
         Some(("statefulset", name)) => Ok((on.namespace.clone(), format!("{name}-0"))),
-        _ => Err(fault("not-found", format!("`{}` has no pod", on.id))),
+        _ => Err(failure("not-found", format!("`{}` has no pod", on.id))),
     }
 }
 
-impl<S> ClusterExecutor<'_, S> {
-    /// The connection to the cluster of a subject.
-    fn to(&self, on: &Subject) -> Result<&Connection, Failure> {
-        let found = self.clusters.of(&on.cluster);
-        found.map_err(|why: ClusterError| fault("not-found", why))
+impl<'a, S> ClusterExecutor<'a, S> {
+    /// Creates an executor for hooks.
+    pub fn new(clusters: &'a Clusters, store: &'a S, progress: &'a Progress) -> Self {
+        Self {
+            clusters,
+            store,
+            progress,
+            amend: None,
+            terminal: None,
+        }
     }
 
-    async fn pipeline(&self, amendment: Amendment) -> Result<Response, Failure> {
-        match &self.amend {
-            Some(amend) => amend(amendment)
-                .await
-                .map(|()| done())
-                .map_err(|why| fault("refused", why)),
-            None => Err(fault(
-                "unsupported",
-                "a hook cannot change the chain: only an operation that a user runs can",
-            )),
-        }
+    /// The connection to the cluster of a subject.
+    fn connection(&self, on: &Subject) -> Result<&Connection, Failure> {
+        let found = self.clusters.of(&on.cluster);
+        found.map_err(|error| failure("not-found", error.to_string()))
+    }
+
+    async fn change(&self, amendment: Amendment) -> Result<Response, Failure> {
+        let Some(amend) = self.amend else {
+            let reason = "a hook cannot change the chain: only an operation that a user runs can";
+            return Err(failure("unsupported", reason));
+        };
+        let result = amend.amend(amendment).await;
+        result.map_err(|error| failure("refused", with_causes(&error)))?;
+        Ok(done())
     }
 }
 
@@ -139,19 +131,18 @@ impl<S: Store> StepExecutor for ClusterExecutor<'_, S> {
             timeout,
         };
         if tty {
-            if self.amend.is_none() {
-                let why = "only an operation that a user runs can use the terminal";
-                return Err(fault("unsupported", why));
-            }
-            self.printer.flush().map_err(|it| fault("broken", it))?;
-            let code = attach(&self.to(on)?.client, &request)
+            let Some(terminal) = self.terminal else {
+                let reason = "only an operation that a user runs can use the terminal";
+                return Err(failure("unsupported", reason));
+            };
+            let code = attach(&self.connection(on)?.client, &request, terminal)
                 .await
-                .map_err(|it| fault(it.kind(), it))?;
+                .map_err(|error| failure(error.kind(), error.to_string()))?;
             return Ok(streams(code, Vec::new(), &[]));
         }
-        let output = exec(&self.to(on)?.client, &request)
+        let output = exec(&self.connection(on)?.client, &request)
             .await
-            .map_err(|it| fault(it.kind(), it))?;
+            .map_err(|error| failure(error.kind(), error.to_string()))?;
         Ok(streams(output.code, output.stdout, &output.stderr))
     }
 
@@ -179,10 +170,10 @@ impl<S: Store> StepExecutor for ClusterExecutor<'_, S> {
             port,
         };
         let answer = self
-            .to(on)?
+            .connection(on)?
             .pod_request(&to, &wanted)
             .await
-            .map_err(|it| fault(it.kind(), it))?;
+            .map_err(|error| failure(error.kind(), error.to_string()))?;
         let more = json!({"headers": answer.headers, "trailers": answer.trailers}).to_string();
         Ok(Response {
             code: i32::from(answer.code),
@@ -206,11 +197,16 @@ impl<S: Store> StepExecutor for ClusterExecutor<'_, S> {
             container: container.to_owned(),
             label: on.name.clone(),
         };
-        let reading = collect(&self.to(on)?.client, target, since_ms, limit as usize);
+        let reading = collect(
+            &self.connection(on)?.client,
+            target,
+            since_ms,
+            limit as usize,
+        );
         let collected = tokio::time::timeout(timeout, reading)
             .await
-            .map_err(|_| fault("timeout", "timed out reading the log"))?
-            .map_err(|it| fault("refused", it))?;
+            .map_err(|_| failure("timeout", "timed out reading the log"))?
+            .map_err(|error| failure("refused", error.to_string()))?;
         let more = json!({"truncated": collected.truncated}).to_string();
         Ok(Response {
             code: 0,
@@ -225,10 +221,11 @@ impl<S: Store> StepExecutor for ClusterExecutor<'_, S> {
         condition: &Value,
         timeout: Duration,
     ) -> Result<Response, Failure> {
-        let (what, until) = parse_wait(condition).map_err(|it| fault(it.kind(), it))?;
-        wait(self.to(on)?, &on.namespace, &what, until, timeout)
+        let (target, until) =
+            parse_wait(condition).map_err(|error| failure(error.kind(), error.to_string()))?;
+        wait(self.connection(on)?, &on.namespace, &target, until, timeout)
             .await
-            .map_err(|it| fault(it.kind(), it))?;
+            .map_err(|error| failure(error.kind(), error.to_string()))?;
         Ok(done())
     }
 
@@ -240,12 +237,12 @@ impl<S: Store> StepExecutor for ClusterExecutor<'_, S> {
             Ok::<(), StoreError>(())
         })
         .await
-        .map_err(|it| fault("refused", it))?;
+        .map_err(|error| failure("refused", error.to_string()))?;
         Ok(done())
     }
 
     async fn amend(&self, patch: Value) -> Result<Response, Failure> {
-        self.pipeline(Amendment::Spec(patch)).await
+        self.change(Amendment::Spec(patch)).await
     }
 
     async fn renew(&self, on: &Subject, items: &[String]) -> Result<Response, Failure> {
@@ -256,7 +253,7 @@ impl<S: Store> StepExecutor for ClusterExecutor<'_, S> {
             let names = renewal.entry(subject.to_owned()).or_default();
             names.insert(name.to_owned());
         }
-        self.pipeline(Amendment::Renew(renewal)).await
+        self.change(Amendment::Renew(renewal)).await
     }
 
     async fn other(&self, on: &Subject, kind: &str, argument: Value) -> Result<Response, Failure> {
@@ -264,12 +261,13 @@ impl<S: Store> StepExecutor for ClusterExecutor<'_, S> {
             STOP_NODE => NodeStep::Stop,
             START_NODE => NodeStep::Start,
             DISCARD_DATA => NodeStep::Discard(
-                serde_json::from_value(argument).map_err(|error| fault("invalid", error))?,
+                serde_json::from_value(argument)
+                    .map_err(|error| failure("invalid", error.to_string()))?,
             ),
             _ => return Err(unknown_act(kind)),
         };
         let subject = on.id.clone();
-        self.pipeline(Amendment::Node { subject, step }).await
+        self.change(Amendment::Node { subject, step }).await
     }
 
     fn now_ms(&self) -> u64 {
@@ -280,10 +278,7 @@ impl<S: Store> StepExecutor for ClusterExecutor<'_, S> {
     }
 
     fn says(&self, on: &Subject, text: &str) {
-        self.printer.note(&format!(
-            "{}: {}",
-            on.name,
-            crate::ui::sanitize::one_line(text)
-        ));
+        self.progress
+            .emit(OperationEvent::Step { subject: on, text });
     }
 }

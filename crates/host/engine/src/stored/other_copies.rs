@@ -3,12 +3,11 @@
 
 use std::time::Duration;
 
-use anyhow::bail;
-
-use crate::ui::Printer;
+use super::{StoredError, StoredEvent};
+use crate::backup::Origin;
+use crate::{Progress, Result};
 use chain_cluster::preflight::{NamespaceState, cluster_uid, namespace_state};
 use chain_cluster::{ClusterError, ClusterStore, ConnectFlags, Connection, heads};
-use chain_engine::backup::Origin;
 use chain_model::state::store::update_head;
 use chain_model::state::{Head, Phase, Store as _, StoreError};
 use chain_process::suggestion::{Suggestion, suggest};
@@ -185,37 +184,43 @@ impl CopySearch<'_> {
     ///
     /// # Errors
     /// Another copy runs, or the copy that replaced this one cannot be checked.
-    pub async fn check_start(&self, head: &Head, printer: &Printer) -> anyhow::Result<()> {
+    pub async fn check_start(&self, head: &Head, progress: &Progress) -> Result<()> {
         let chain = self.chain;
         let mut copies = self.in_cluster().await?;
         let recorded = head.other_copies::<Origin>();
         let replacements = recorded.restored_to.iter().map(|place| (place, true));
         let originals = recorded.restored_from.iter().map(|place| (place, false));
         for (place, is_replacement) in replacements.chain(originals) {
-            let (namespace, server) = (&place.namespace, &place.server);
             match self.at(place).await {
                 Lookup::Found(copy) => copies.push(*copy),
                 Lookup::Missing => {}
-                Lookup::Unknown(reason) if is_replacement => bail!(
-                    "chain `{chain}` was restored in namespace `{namespace}` of {server}, and may be running there with \
-                     the same keys: {reason}\nhint: only if that copy will never run again, run: {}",
-                    suggest!("start", chain, "--all", "--other-copy-is-gone")
-                        .in_namespace(&self.here.namespace)
-                ),
+                Lookup::Unknown(reason) if is_replacement => {
+                    let (chain, home) = (chain.to_owned(), self.here.namespace.clone());
+                    let place = Box::new(place.clone());
+                    return Err(StoredError::ReplacementUnchecked {
+                        chain,
+                        home,
+                        place,
+                        reason,
+                    }
+                    .into());
+                }
                 // The original's cluster is often shut down after a move.
-                Lookup::Unknown(reason) => printer.warning(&format!(
-                    "cannot check that the original of chain `{chain}` in namespace `{namespace}` of {server} is still stopped: {reason}"
-                )),
+                Lookup::Unknown(ref reason) => progress.emit(StoredEvent::OriginalUnchecked {
+                    chain,
+                    place,
+                    reason,
+                }),
             }
         }
-        if let Some(copy) = copies.iter().find(|copy| copy.is_running()) {
-            bail!(
-                "a copy of chain `{chain}` is running in namespace `{}` of {}, and the same keys must not sign in \
-                 two places\nhint: to see that copy, run: {}",
-                copy.connection.namespace,
-                copy.connection.server,
-                copy.target(suggest!("status", chain))
-            );
+        if let Some(copy) = copies.into_iter().find(OtherCopy::is_running) {
+            return Err(StoredError::CopyRunning {
+                chain: chain.to_owned(),
+                status: Box::new(copy.target(suggest!("status", chain))),
+                namespace: copy.connection.namespace,
+                server: copy.connection.server,
+            }
+            .into());
         }
         Ok(())
     }

@@ -2,8 +2,12 @@
 
 use std::time::{SystemTime, UNIX_EPOCH};
 
-use chain_model::state::lock::LockRequest;
+use crate::{ErrorContext as _, Result};
+use chain_cluster::ClusterError;
+use chain_model::state::Store;
+use chain_model::state::lock::{self, LockRequest};
 use chain_render::RunInputs;
+use chain_render::chain_update::LOCK_MS;
 use chain_render::run::{CallOrder, Renewal};
 use chain_render::secrets::Consents;
 
@@ -23,15 +27,8 @@ pub struct RunEntropy {
 
 /// Reads the clock and the operating system's randomness. A test build takes both from the environment, so that an
 /// interrupted and an uninterrupted run can be compared.
-pub fn draw() -> anyhow::Result<RunEntropy> {
-    let mut bytes = [0_u8; 56];
-    getrandom::fill(&mut bytes).map_err(|fault| {
-        anyhow::anyhow!("cannot get random bytes from the operating system: {fault}")
-    })?;
-    let (seed, rest) = bytes.split_at(32);
-    let (uid, random) = rest.split_at(16);
-    let mut seed: [u8; 32] = seed.try_into()?;
-    let mut uid: [u8; 16] = uid.try_into()?;
+pub fn draw() -> Result<RunEntropy> {
+    let (mut seed, mut uid) = (random()?, random()?);
     let fixed = std::env::var("CHAIN_TEST_SEED").ok();
     if cfg!(feature = "crash-points")
         && let Some(fixed) = fixed.and_then(|text| text.bytes().next())
@@ -44,21 +41,33 @@ pub fn draw() -> anyhow::Result<RunEntropy> {
         seed,
         uid: version_4(uid),
         by: user_at_host(),
-        random: hex::encode(random),
+        random: hex::encode(random::<8>()?),
     })
 }
 
-/// Now, in milliseconds since 1970; in a test build what the environment says.
-pub fn now_ms() -> anyhow::Result<u64> {
+fn random<const N: usize>() -> Result<[u8; N]> {
+    let mut bytes = [0; N];
+    getrandom::fill(&mut bytes).context("cannot get random bytes from the operating system")?;
+    Ok(bytes)
+}
+
+/// Renews the operation lock of a run. Fails if another run has taken the lock.
+pub(crate) async fn renew_lock<S: Store>(store: &S, holder: &str) -> Result<(), ClusterError> {
+    lock::renew(store, holder, now_ms().unwrap_or_default(), LOCK_MS).await?;
+    Ok(())
+}
+
+/// Now, in milliseconds since 1970. A test build takes the time from the environment.
+pub fn now_ms() -> Result<u64> {
     let fixed = std::env::var("CHAIN_TEST_NOW").ok();
     if cfg!(feature = "crash-points")
         && let Some(fixed) = fixed.and_then(|text| text.parse().ok())
     {
         return Ok(fixed);
     }
-    Ok(u64::try_from(
-        SystemTime::now().duration_since(UNIX_EPOCH)?.as_millis(),
-    )?)
+    let now = SystemTime::now().duration_since(UNIX_EPOCH);
+    let now = now.map_err(std::io::Error::other)?;
+    Ok(u64::try_from(now.as_millis()).unwrap_or(u64::MAX))
 }
 
 /// A UUID of version 4.

@@ -1,30 +1,25 @@
-//! Plugins that a command gets as `.wasm` files.
+//! Plugins that are given as `.wasm` files.
 
 use std::collections::BTreeSet;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 
-use crate::ui::{Message, Printer};
+use super::StoredEvent;
+use crate::Progress;
 use chain_render::Resolved;
 use chain_render::resolve::outside;
 use chain_runtime::Plugin;
 use chain_runtime::installed::{InstalledPlugin, InstalledPlugins};
 
-/// Warns about each file of a chain that takes precedence over a built-in plugin, once per command.
-pub fn warn_of_overrides(resolved: &Resolved, printer: &Printer) {
-    static WARNED: Mutex<BTreeSet<String>> = Mutex::new(BTreeSet::new());
-    let mut warned = WARNED.lock().unwrap_or_else(PoisonError::into_inner);
+/// Warns about each file of a chain that takes precedence over a built-in plugin.
+pub fn warn_of_overrides(resolved: &Resolved, progress: &Progress) {
     for plugin in files(resolved).filter(|plugin| plugin.replaces.is_some()) {
-        let (path, name) = (&plugin.origin, plugin.name());
-        if warned.insert(name.to_owned()) {
-            printer.warning(&format!(
-                "{path} takes precedence over the built-in plugin `{name}`"
-            ));
-        }
+        let (path, plugin) = (&plugin.origin, plugin.name());
+        progress.emit(StoredEvent::BuiltInOverridden { plugin, path });
     }
 }
 
 /// Keeps a copy of each file of a chain, so that later commands do not need its path. Warns if a copy cannot be written.
-pub fn keep_copies(resolved: &Resolved, printer: &Printer) {
+pub fn keep_copies(resolved: &Resolved, progress: &Progress) {
     // A user without a home directory has no place for copies, and passes the paths each time.
     let Ok(installed) = InstalledPlugins::of_user() else {
         return;
@@ -32,12 +27,12 @@ pub fn keep_copies(resolved: &Resolved, printer: &Printer) {
     let mut seen = BTreeSet::new();
     for plugin in files(resolved).filter(|plugin| seen.insert(&plugin.digest)) {
         if let Ok(Some(component)) = plugin.component()
-            && let Err(error) = installed
+            && let Err(error) = &installed
                 .kept()
                 .add(&component, &InstalledPlugin::new(plugin, "", ""))
         {
-            let hint = format!("do not delete {}: later commands need it", plugin.origin);
-            printer.message(&Message::from_error(&error).as_warning().hint(Some(hint)));
+            let path = &plugin.origin;
+            progress.emit(StoredEvent::PluginNotCopied { path, error });
         }
     }
 }

@@ -1,16 +1,15 @@
-//! A stored chain whose nodes are asked what they see: once for `graph`, again and again for `dashboard`.
+//! Polls the nodes of a stored chain for their blocks and connections.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 
 use chain_plugin_sdk::observe::Arguments;
 
-use super::chain_context::ChainContext;
-use super::grants::{permissions, read};
-use super::network_graph::{NetworkGraph, Observations, id_of};
-use super::run_inputs::now_ms;
-use crate::commands::Context;
-use crate::commands::shared::cluster_executor::ClusterExecutor;
-use crate::ui::Printer;
+use super::cluster_executor::ClusterExecutor;
+use crate::grants::{Grants, permissions, read};
+use crate::network_graph::{NetworkGraph, Observations, id_of};
+use crate::run_inputs::now_ms;
+use crate::stored::ChainContext;
+use crate::{Engine, Progress, Result};
 use chain_cluster::Connection;
 use chain_cluster::status::ChainStatus;
 use chain_model::state::Head;
@@ -18,30 +17,25 @@ use chain_render::observe::{is_observed, observe};
 use chain_render::operate::{OperateError, OperationScope};
 use chain_render::secrets::Consents;
 
-/// A chain, and what its nodes have said so far.
+/// A chain, and what its nodes have reported so far.
 pub struct ObservedChain {
     stored: ChainContext,
-    granted: BTreeMap<String, BTreeSet<String>>,
-    /// What plugins say while they ask is not for the user: it comes every few seconds.
-    silent: Printer,
+    granted: Grants,
     seen: Observations,
 }
 
 impl ObservedChain {
-    /// Reads what is stored of a chain, whose head is in the connection's namespace.
-    ///
-    /// # Errors
-    /// See [`ChainContext::of`].
+    /// Reads a stored chain, as [`ChainContext::of`] does.
     pub async fn open(
-        context: &mut Context,
+        engine: &mut Engine,
         home: &Connection,
         head: Head,
-    ) -> anyhow::Result<Self> {
-        let stored = ChainContext::of(context, home, head).await?;
+        progress: &Progress,
+    ) -> Result<Self> {
+        let stored = ChainContext::of(engine, home, head, progress).await?;
         let grants = read(&stored.resolved, &[]).unwrap_or_default();
         Ok(Self {
             granted: permissions(&stored.resolved, &grants),
-            silent: Printer::silent(),
             seen: Observations::default(),
             stored,
         })
@@ -83,12 +77,9 @@ impl ObservedChain {
             granted: &self.granted,
             consents: &Consents::new(),
         };
-        let executor = ClusterExecutor {
-            clusters: &self.stored.clusters,
-            store: &self.stored.store,
-            printer: &self.silent,
-            amend: None,
-        };
+        // The nodes are polled every few seconds, so the steps are not reported.
+        let quiet = Progress::default();
+        let executor = ClusterExecutor::new(&self.stored.clusters, &self.stored.store, &quiet);
         let asked = Arguments {
             ready: Some(nodes),
             peers,
@@ -99,10 +90,10 @@ impl ObservedChain {
         Ok(())
     }
 
-    /// The picture of the chain.
+    /// Returns the graph of the chain.
     pub fn graph(&mut self, status: &ChainStatus) -> NetworkGraph {
-        let there: BTreeSet<String> = status.nodes.iter().map(id_of).collect();
-        self.seen.keep_only(|id| there.contains(id));
+        let existing: BTreeSet<String> = status.nodes.iter().map(id_of).collect();
+        self.seen.keep_only(|id| existing.contains(id));
         NetworkGraph::new(status, Some(&self.stored.head), &self.seen)
     }
 }

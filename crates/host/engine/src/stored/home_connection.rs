@@ -1,54 +1,49 @@
-//! Finds the home of a chain: the namespace with its head. Any other namespace of the chain has a reference to its
-//! home.
+//! Finds the primary namespace of a chain, which holds its state. Every other namespace of the chain has a reference to it.
 
-use anyhow::bail;
-
-use crate::ui::Printer;
+use super::{StoredError, StoredEvent};
+use crate::{Progress, Result};
 use chain_cluster::{ClusterStore, Connection, Records, home_of, records};
 use chain_model::state::{Head, HomeReference, Store as _, StoreError};
 use chain_process::suggestion::Scope;
 
-/// A chain's head, and the connection to its home.
+/// A chain's state, and the connection to its primary namespace.
 pub struct HomeConnection {
-    /// The connection, in the home namespace.
+    /// The connection, in the primary namespace.
     pub connection: Connection,
-    /// The head.
+    /// The state.
     pub head: Head,
     /// The namespace that the command was run in, if its reference led here.
     pub from: Option<String>,
 }
 
-/// Finds the chain called `name`, or the only one. A chain whose home is the connection's namespace comes first;
-/// without one, a reference there is followed to the home, and a note says so.
+/// Finds the chain called `name`, or the only chain. A chain whose primary namespace is that of the connection comes first.
+/// Otherwise a reference is followed.
 ///
 /// # Errors
-/// There is no such chain, or several without a name; its home is in another cluster, or may not be read.
+/// No chain or several chains match, or the primary namespace is in another cluster or may not be read.
 pub async fn find(
     connection: &Connection,
     name: Option<&str>,
-    printer: &Printer,
-) -> anyhow::Result<HomeConnection> {
+    progress: &Progress,
+) -> Result<HomeConnection> {
     let found = records(connection, Some(&connection.namespace)).await?;
-    find_in(connection, found, name, printer).await
+    find_in(connection, found, name, progress).await
 }
 
 /// As [`find`], among the records of the connection's namespace.
-///
-/// # Errors
-/// As [`find`].
 pub async fn find_in(
     connection: &Connection,
     mut found: Records,
     name: Option<&str>,
-    printer: &Printer,
-) -> anyhow::Result<HomeConnection> {
+    progress: &Progress,
+) -> Result<HomeConnection> {
     let namespace = &connection.namespace;
     found.only(name);
     if let Some(home_reference) = sole_reference(&found) {
-        let (there, head) = home_of(connection, home_reference).await?;
-        note_home(home_reference, printer);
+        let (home, head) = home_of(connection, home_reference).await?;
+        note_home(home_reference, progress);
         return Ok(HomeConnection {
-            connection: there,
+            connection: home,
             head,
             from: Some(namespace.clone()),
         });
@@ -62,14 +57,16 @@ pub async fn find_in(
                 from: None,
             })
         }
-        (_, _, Some(name)) => bail!("no chain `{name}` in namespace `{namespace}`"),
-        _ => bail!(
-            "namespace `{namespace}` has no chain, or more than one\nhint: select a chain with --chain, or another namespace with -n"
-        ),
+        (_, _, Some(name)) => Err(StoredError::NotFound {
+            chain: name.to_owned(),
+            namespace: namespace.clone(),
+        }
+        .into()),
+        _ => Err(StoredError::NoSoleChain(namespace.clone()).into()),
     }
 }
 
-/// The only reference to a home elsewhere, if no chain has its home here.
+/// Returns the only reference to another namespace, if no chain has its state in this one.
 pub fn sole_reference(found: &Records) -> Option<&HomeReference> {
     match found.home_references.as_slice() {
         [(_, home_reference)] if found.heads.is_empty() => Some(home_reference),
@@ -78,39 +75,28 @@ pub fn sole_reference(found: &Records) -> Option<&HomeReference> {
 }
 
 /// Reports that the command continues in the chain's primary namespace. Suggested commands then target that namespace.
-pub fn note_home(home_reference: &HomeReference, printer: &Printer) {
+pub fn note_home(home_reference: &HomeReference, progress: &Progress) {
     Scope::select_chain(&home_reference.chain, &home_reference.home.namespace);
-    printer.note(&format!(
-        "using the primary namespace of chain {}: {}",
-        home_reference.chain, home_reference.home.namespace
-    ));
+    progress.emit(StoredEvent::UsingHome(home_reference));
 }
 
-/// Prints why only the part of a chain in the connection's namespace is shown.
-pub fn note_partial_view(connection: &Connection, why: &str, printer: &Printer) {
-    printer.note(&format!(
-        "{why}; showing only namespace {}",
-        connection.namespace
-    ));
-}
-
-/// The connection to the home of the chain called `name`, and its head. For a chain that does not exist these are the
-/// connection as it is, and none.
+/// Returns the connection to the primary namespace of the chain called `name`, and its state. If the chain does not exist,
+/// returns the same connection and `None`.
 ///
 /// # Errors
-/// The home is in another cluster, or may not be read.
+/// The primary namespace is in another cluster, or may not be read.
 pub async fn follow_reference(
     connection: Connection,
     name: &str,
-    printer: &Printer,
-) -> anyhow::Result<(Connection, Option<Head>)> {
+    progress: &Progress,
+) -> Result<(Connection, Option<Head>)> {
     let store = ClusterStore::new(&connection, name, "", &connection.namespace);
     match store.load_head().await {
-        Ok(stored) => Ok((connection, stored.map(|it| it.head))),
+        Ok(stored) => Ok((connection, stored.map(|stored| stored.head))),
         Err(StoreError::HomeElsewhere { home_reference, .. }) => {
-            let (there, head) = home_of(&connection, &home_reference).await?;
-            note_home(&home_reference, printer);
-            Ok((there, Some(head)))
+            let (home, head) = home_of(&connection, &home_reference).await?;
+            note_home(&home_reference, progress);
+            Ok((home, Some(head)))
         }
         Err(error) => Err(error.into()),
     }
@@ -135,7 +121,7 @@ mod tests {
     }
 
     #[test]
-    fn only_one_signpost_leads_away_and_none_from_a_home() {
+    fn a_reference_is_followed_only_if_it_is_the_only_record() {
         let head: Head = serde_json::from_value(serde_json::json!({
             "schema": 1, "minimumHost": "0.1.0", "uid": "u", "chain": "a", "stack": "s", "release": "r",
             "phase": "formed", "subjects": {}, "next": {}, "bornMs": 1, "revision": 1
@@ -144,7 +130,7 @@ mod tests {
         let heads = vec![("here".to_owned(), head)];
         let led = |mut records: Records, chain: Option<&str>| {
             records.only(chain);
-            sole_reference(&records).map(|it| it.chain.clone())
+            sole_reference(&records).map(|reference| reference.chain.clone())
         };
         let some = |chain: &str| Some(chain.to_owned());
         let both = || Records {

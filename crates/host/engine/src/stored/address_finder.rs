@@ -45,8 +45,9 @@ impl<'a> AddressFinder<'a> {
         for (name, connection) in clusters.all() {
             let own = subjects
                 .iter()
-                .filter(|it| !it.foreign && it.cluster == name);
-            let namespaces: BTreeSet<String> = own.map(|it| it.namespace.clone()).collect();
+                .filter(|subject| !subject.foreign && subject.cluster == name);
+            let namespaces: BTreeSet<String> =
+                own.map(|subject| subject.namespace.clone()).collect();
             let found = Addresses::read(connection, &namespaces, &resolved.chain).await;
             addresses.insert(
                 name.to_owned(),
@@ -74,9 +75,6 @@ impl<'a> AddressFinder<'a> {
     }
 
     /// As [`read`](Self::read), of a stored chain.
-    ///
-    /// # Errors
-    /// As [`read`](Self::read).
     pub async fn of(chain: &'a ChainContext) -> Result<Self, ClusterError> {
         let subjects = &chain.topology.subjects;
         Self::read(&chain.clusters, &chain.resolved, &chain.services, subjects).await
@@ -115,13 +113,13 @@ impl<'a> AddressFinder<'a> {
     /// Whether the load balancer of a port has no address yet.
     pub fn is_awaited(&self, subject: &Subject, endpoint: &Endpoint) -> bool {
         let addresses = self.addresses.get(&subject.cluster);
-        addresses.is_some_and(|it| it.is_awaited(self.service_port(subject, endpoint)))
+        addresses.is_some_and(|found| found.is_awaited(self.service_port(subject, endpoint)))
     }
 
     /// The subjects of the chain, each own endpoint with the address at which clients outside reach it.
     pub fn subjects_for_clients(&self) -> Vec<Subject> {
         let mut subjects = self.subjects.to_vec();
-        for subject in subjects.iter_mut().filter(|it| !it.foreign) {
+        for subject in subjects.iter_mut().filter(|subject| !subject.foreign) {
             let found: Vec<Option<String>> = subject
                 .endpoints
                 .iter()
@@ -148,7 +146,8 @@ impl<'a> AddressFinder<'a> {
             let entry = self.resolved.spec.clusters.get(&subject.cluster)?;
             entry.host.as_deref()
         };
-        node.and_then(|it| it.host.as_deref()).or_else(of_cluster)
+        node.and_then(|node| node.host.as_deref())
+            .or_else(of_cluster)
     }
 
     fn service_port<'b>(&self, subject: &'b Subject, endpoint: &'b Endpoint) -> ServicePort<'b> {

@@ -1,0 +1,260 @@
+//! Deletes a chain. Its keys, volumes and state stay unless they are purged.
+
+mod targets;
+
+use std::time::Duration;
+
+use self::targets::Targets;
+use crate::run_inputs::{draw, renew_lock};
+use crate::stored::chain_context::connect_clusters;
+use crate::{Engine, Progress, Result};
+use chain_cluster::apply::{Hooks, Outcome};
+use chain_cluster::delete::{check_deletion, delete_objects, purge_records, record_ids};
+use chain_cluster::labels::{GITOPS, KEEP, head_name};
+use chain_cluster::stop_order::StopOrder;
+use chain_cluster::{ClusterError, ClusterStore, Connection};
+use chain_model::state::store::update_head;
+use chain_model::state::{
+    Head, HomeLocation, ObjectId, Phase, Store as _, StoreError, StoredHead, lock,
+};
+use chain_process::suggestion::{Suggestion, suggest};
+use chain_render::chain_update::acquire;
+
+/// A chain to delete.
+#[derive(Debug, Clone)]
+pub struct Request {
+    /// The name of the chain. The engine's namespace must be its primary namespace.
+    pub chain: String,
+    /// Whether to delete its keys, volumes and state too.
+    pub purge: bool,
+    /// How long to wait for the objects to disappear.
+    pub timeout: Duration,
+}
+
+/// What a deletion would do.
+pub struct Plan {
+    /// The connection to the primary namespace.
+    pub home: Connection,
+    /// The chain's state.
+    pub head: Head,
+    /// Whether the chain is applied from Git.
+    pub from_git: bool,
+    /// Whether each object would be deleted or kept, without the chain's records.
+    pub objects: Vec<(ObjectId, Outcome)>,
+    /// `None` if the chain is deleted already.
+    targets: Option<Targets>,
+}
+
+/// Something that happened during a deletion.
+#[derive(Debug)]
+pub enum DeleteEvent<'a> {
+    /// An object was deleted or kept.
+    Object(&'a ObjectId, Outcome),
+    /// An object still exists, for this reason.
+    Waiting(&'a ObjectId, &'a str),
+}
+
+/// Why a chain cannot be deleted.
+#[derive(Debug, thiserror::Error)]
+#[allow(missing_docs, reason = "each variant has a message")]
+pub enum DeleteError {
+    #[error(
+        "chain `{chain}` not found in namespace `{namespace}`\nhint: to list the chains in all namespaces, run: {}",
+        suggest!("get", "-A")
+    )]
+    NotFound { chain: String, namespace: String },
+    #[error(
+        "cannot delete chain `{chain}` from namespace `{namespace}`, which is not its primary namespace; its state is stored in {home}"
+    )]
+    NotPrimary {
+        chain: String,
+        namespace: String,
+        home: Box<HomeLocation>,
+    },
+    #[error(
+        "chain `{chain}` is applied from Git, which would recreate its workloads\nhint: delete the Argo CD Application or the Flux Kustomization, wait until its workloads are deleted, and try again\nhint: if no tool applies the chain any more, first run: {}",
+        Suggestion::kubectl(["annotate", "configmap", &head_name(chain), &format!("{GITOPS}-")]).in_namespace(namespace)
+    )]
+    FromGit { chain: String, namespace: String },
+    #[error(
+        "cannot purge chain `{chain}`: {id} would keep running without its keys and volumes, because it has the annotation {} or another tool created it\nhint: to delete it first, run: {}",
+        KEEP,
+        Suggestion::kubectl(["delete".to_owned(), id.to_string()]).in_context(context).in_namespace(&id.namespace)
+    )]
+    KeptWorkload {
+        chain: String,
+        id: Box<ObjectId>,
+        context: String,
+    },
+}
+
+impl Engine {
+    /// Finds what a deletion would remove, and checks that it is safe. Writes nothing.
+    pub async fn plan_deletion(&self, request: Request) -> Result<Plan> {
+        let home = Connection::open(&self.connect).await?;
+        let store = ClusterStore::new(&home, &request.chain, "", &home.namespace);
+        let (chain, namespace) = (request.chain.clone(), home.namespace.clone());
+        let StoredHead { head, version } = match store.load_head().await {
+            Ok(stored) => stored.ok_or(DeleteError::NotFound { chain, namespace })?,
+            Err(StoreError::HomeElsewhere { home_reference, .. }) => {
+                let home = Box::new(home_reference.home.clone());
+                return Err(DeleteError::NotPrimary {
+                    chain,
+                    namespace,
+                    home,
+                }
+                .into());
+            }
+            Err(error) => return Err(error.into()),
+        };
+        let from_git = version.is_from_git();
+        let (mut objects, mut targets) = (Vec::new(), None);
+        if head.phase != Phase::Tombstone || request.purge {
+            let clusters = connect_clusters(self, &home, &head).await?;
+            // All pods of an unknown stack stop together.
+            let stop_order = self.catalog.stack(&head.stack).map_or_else(
+                |_| StopOrder::default(),
+                |stack| {
+                    StopOrder::new(
+                        stack
+                            .descriptor
+                            .rollout
+                            .iter()
+                            .map(|wave| wave.kinds.as_slice()),
+                    )
+                },
+            );
+            let store = store.with_uid(&head.uid);
+            let found = Targets::find(request, clusters, store, &head, stop_order).await?;
+            objects = found.outcomes().await?;
+            found.check(&head, &objects, from_git)?;
+            targets = Some(found);
+        }
+        Ok(Plan {
+            home,
+            head,
+            from_git,
+            objects,
+            targets,
+        })
+    }
+}
+
+impl Plan {
+    /// Whether the chain is deleted already, so that there is nothing to do.
+    pub fn is_empty(&self) -> bool {
+        self.targets.is_none()
+    }
+
+    /// Lists the records that a purge would delete, such as the key Secrets.
+    pub async fn records(&self) -> Result<Vec<ObjectId>> {
+        let mut records = Vec::new();
+        if let Some(targets) = self
+            .targets
+            .as_ref()
+            .filter(|targets| targets.request.purge)
+        {
+            for (cluster, connection, namespace) in targets.record_namespaces() {
+                let ids = record_ids(
+                    connection,
+                    cluster,
+                    &targets.request.chain,
+                    &targets.uid,
+                    namespace,
+                )
+                .await;
+                records.extend(ids.map_err(|error| error.of_cluster(cluster))?);
+            }
+        }
+        Ok(records)
+    }
+
+    /// Asks the API server whether it would delete an object.
+    pub async fn check_on_server(&self, id: &ObjectId) -> Result<()> {
+        if let Some(targets) = &self.targets {
+            let checked = check_deletion(targets.clusters.of(&id.cluster)?, id).await;
+            checked.map_err(|error| error.of_cluster(&id.cluster))?;
+        }
+        Ok(())
+    }
+
+    /// Takes the operation lock and deletes the chain. Updates `from_git`.
+    pub async fn delete(&mut self, progress: &Progress) -> Result<()> {
+        let Some(targets) = &mut self.targets else {
+            return Ok(());
+        };
+        let entropy = draw()?;
+        let lock_request = entropy.lock_request("delete");
+        let locked = acquire(&targets.store, &lock_request, entropy.now_ms).await?;
+        self.from_git = locked.version.is_from_git();
+        let holder = &lock_request.holder;
+        let deleting = async {
+            // Another command may have changed the chain since the plan was made.
+            targets.read_inventory(&self.head).await?;
+            let store = &targets.store;
+            let reporter = Reporter {
+                store,
+                progress,
+                holder,
+            };
+            delete(targets, self.from_git, &reporter).await
+        };
+        let result = Box::pin(deleting).await;
+        if result.is_err() {
+            lock::release(&targets.store, holder).await.ok();
+        }
+        result
+    }
+}
+
+/// Deletes the objects. A purge also deletes volumes, keys and records.
+async fn delete(targets: &Targets, from_git: bool, reporter: &Reporter<'_>) -> Result<()> {
+    let store = &targets.store;
+    for (connection, plan) in targets.plans() {
+        let deleted = delete_objects(connection, &plan, reporter).await;
+        deleted.map_err(|error| error.of_cluster(plan.cluster))?;
+    }
+    if !targets.request.purge {
+        update_head(store, |head: &mut Head| {
+            // A sync brings a chain in Git back, and would not remove the tombstone.
+            if !from_git {
+                head.phase = Phase::Tombstone;
+                head.applied = 0;
+            }
+            head.lock = None;
+            Ok::<(), StoreError>(())
+        })
+        .await?;
+        return Ok(());
+    }
+    let (chain, uid) = (&targets.request.chain, &targets.uid);
+    for (cluster, connection, namespace) in targets.record_namespaces() {
+        let purged = purge_records(connection, cluster, chain, uid, namespace, reporter).await;
+        purged.map_err(|error| error.of_cluster(cluster))?;
+    }
+    if let Some(stored) = store.load_head().await? {
+        let _ = store.delete_head(&stored.version).await?;
+    }
+    Ok(())
+}
+
+/// Reports each deleted object, and renews the lock.
+struct Reporter<'a> {
+    store: &'a ClusterStore,
+    progress: &'a Progress,
+    holder: &'a str,
+}
+
+impl Hooks for Reporter<'_> {
+    fn done(&self, id: &ObjectId, outcome: Outcome) {
+        self.progress.emit(DeleteEvent::Object(id, outcome));
+    }
+
+    fn waiting(&self, id: &ObjectId, reason: &str) {
+        self.progress.emit(DeleteEvent::Waiting(id, reason));
+    }
+
+    async fn fence(&self) -> Result<(), ClusterError> {
+        renew_lock(self.store, self.holder).await
+    }
+}

@@ -1,0 +1,70 @@
+//! Runs the operations of plugins: those that a user requests, and the hooks that the engine calls.
+
+pub mod cluster_executor;
+pub mod health;
+pub mod hooks;
+pub mod network_hooks;
+pub mod observed_chain;
+mod run;
+
+use chain_plugin_sdk::descriptor::Operation;
+
+use self::hooks::HookCall;
+use chain_cluster::status::{Fault, repair_command};
+use chain_render::ResolvedService;
+use chain_runtime::contract::{Diagnostic, Subject};
+
+pub use run::Request;
+
+/// An operation of a plugin, with the service that the plugin provides.
+pub type ServiceOperation<'a> = (&'a ResolvedService, &'a Operation);
+
+/// Returns the operations of the plugins of these services.
+pub fn operations<'a>(
+    services: impl IntoIterator<Item = &'a ResolvedService>,
+) -> impl Iterator<Item = ServiceOperation<'a>> {
+    services.into_iter().flat_map(|service| {
+        let operations = service.plugin.descriptor.operations.iter();
+        operations.map(move |operation| (service, operation))
+    })
+}
+
+/// Something that happened while an operation or a hook ran.
+#[derive(Debug)]
+#[allow(missing_docs, reason = "each variant documents its fields")]
+pub enum OperationEvent<'a> {
+    /// A step starts. `text` comes from the plugin.
+    Step { subject: &'a Subject, text: &'a str },
+    /// A hook starts for the subject called `name`.
+    Hook {
+        hook: &'a str,
+        call: HookCall,
+        name: &'a str,
+    },
+    /// A plugin asks to restart the node called `name` after the others.
+    RestartLast { name: &'a str, reason: &'a str },
+    /// The network cannot commit transactions yet.
+    NotHealthy(&'a Diagnostic),
+    /// The network is healthy, and a plugin has a warning.
+    HealthWarning(Diagnostic),
+    /// The operation changed the voters, and the disruption budgets could not be updated.
+    BudgetsOutdated(&'a crate::Error),
+}
+
+/// Why an operation was refused, or a network is not healthy.
+#[derive(Debug, thiserror::Error)]
+#[allow(missing_docs, reason = "each variant has a message")]
+pub enum OperationError {
+    #[error(
+        "operation `{operation}` is part of a repair\nhint: to repair the node, run: {}",
+        repair_command(node, chain, home)
+    )]
+    PartOfRepair {
+        operation: String,
+        node: String,
+        chain: String,
+        home: String,
+    },
+    #[error("chain `{chain}` is not healthy: {}", health::describe(problems))]
+    Unhealthy { chain: String, problems: Vec<Fault> },
+}

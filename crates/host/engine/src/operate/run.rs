@@ -1,0 +1,168 @@
+//! Runs an operation that a user requests.
+
+use std::borrow::Cow;
+
+use futures::future::LocalBoxFuture;
+use serde_json::{Value, json};
+
+use super::cluster_executor::{Amend, Amendment};
+use super::network_hooks::NetworkHooks;
+use super::{OperationError, OperationEvent, ServiceOperation};
+use crate::run_inputs::draw;
+use crate::stored::ChainContext;
+use crate::stored::address_finder::AddressFinder;
+use crate::{Engine, Progress, Result, change};
+use chain_cluster::attach::Terminal;
+use chain_model::spec::LoadedSpec;
+use chain_model::state::Store as _;
+use chain_render::offline::run_offline;
+use chain_render::operate::{OperationCall, OperationScope, REPAIR, run_operation};
+use chain_render::secrets::Secrets;
+use chain_render::{Inputs, Resolved, ResolvedService, resolve};
+use chain_runtime::contract::Blob;
+use chain_runtime::contract::operate::Report;
+
+/// An operation to run.
+pub struct Request<'a> {
+    /// One of [`operations`](super::operations).
+    pub operation: ServiceOperation<'a>,
+    /// The ID of the target, such as `chain` or `node/node0`.
+    pub subject: &'a str,
+    /// The arguments, which match the operation's schema.
+    pub args: Value,
+    /// The input files.
+    pub files: Vec<Blob>,
+    /// The terminal for interactive steps. Without one, such steps fail.
+    pub terminal: Option<&'a dyn Terminal>,
+}
+
+impl<'a> Request<'a> {
+    fn into_call(
+        self,
+        services: &'a [ResolvedService],
+        seed: [u8; 32],
+        secrets: Secrets,
+    ) -> OperationCall<'a> {
+        OperationCall {
+            service: self.operation.0,
+            services,
+            operation: self.operation.1,
+            subject: self.subject,
+            args: self.args,
+            files: self.files,
+            seed,
+            secrets,
+        }
+    }
+}
+
+impl Engine {
+    /// Runs an operation on a stored chain, and applies the changes of the spec that the operation requests.
+    pub async fn operate(
+        &self,
+        chain: &ChainContext,
+        request: Request<'_>,
+        progress: &Progress,
+    ) -> Result<Report> {
+        let (_, operation) = request.operation;
+        if operation.hook == REPAIR {
+            let mut subjects = chain.topology.subjects.iter();
+            let node = subjects.find(|subject| subject.id == request.subject);
+            return Err(OperationError::PartOfRepair {
+                operation: operation.name.clone(),
+                node: node.map_or(request.subject, |node| &node.name).to_owned(),
+                chain: chain.head.chain.clone(),
+                home: chain.resolved.namespace.clone(),
+            }
+            .into());
+        }
+        let network = NetworkHooks::new(chain)?;
+        let secrets = network.secrets(request.operation, request.subject).await?;
+        let mut topology = Cow::Borrowed(&chain.topology);
+        // The operation asks for the addresses at which clients outside the cluster reach the chain.
+        if operation.args.get("x-chain-addresses") == Some(&true.into()) {
+            topology.to_mut().subjects = AddressFinder::of(chain).await?.subjects_for_clients();
+        }
+        let scope = OperationScope {
+            topology: &topology,
+            ..network.scope()
+        };
+        let amender = Amender {
+            engine: self,
+            chain,
+            command: format!("run {}", operation.name),
+            allow_quorum_loss: request.args.get("allowQuorumLoss") == Some(&true.into()),
+            progress,
+        };
+        let mut executor = network.executor(progress, Some(&amender));
+        executor.terminal = request.terminal;
+        let call = request.into_call(&chain.services, draw()?.seed, secrets);
+        let report = run_operation(call, &scope, &chain.runtime, &executor).await?;
+        if let Err(error) = Box::pin(amender.update_budgets()).await {
+            progress.emit(OperationEvent::BudgetsOutdated(&error));
+        }
+        Ok(report)
+    }
+
+    /// Resolves the default plugins of a stack, for [`operate_offline`](Self::operate_offline).
+    pub fn resolve_stack(&mut self, stack: &str, release: Option<String>) -> Result<Resolved> {
+        let mut loaded = LoadedSpec::default();
+        loaded.file.spec.stack = Some(stack.to_owned());
+        loaded.file.spec.release = release;
+        let namespace = "default".to_owned();
+        Ok(resolve(Inputs { loaded, namespace }, &mut self.catalog)?)
+    }
+
+    /// Runs an operation that needs neither a chain nor a cluster, such as one that creates an account.
+    pub async fn operate_offline(&self, stack: &Resolved, request: Request<'_>) -> Result<Report> {
+        let services: Vec<ResolvedService> = stack.all().cloned().collect();
+        let entropy = draw()?;
+        let call = request.into_call(&services, entropy.seed, Secrets::default());
+        Ok(run_offline(call, stack, entropy.now_ms, &self.runtime()?).await?)
+    }
+}
+
+/// Changes a chain on behalf of an operation.
+struct Amender<'a> {
+    engine: &'a Engine,
+    /// The chain as it was before the operation.
+    chain: &'a ChainContext,
+    /// The name of the change in the chain's history.
+    command: String,
+    allow_quorum_loss: bool,
+    progress: &'a Progress,
+}
+
+impl Amend for Amender<'_> {
+    fn amend(&self, amendment: Amendment) -> LocalBoxFuture<'_, Result<()>> {
+        Box::pin(async move {
+            change::amend(
+                self.engine,
+                self.chain,
+                &amendment,
+                &self.command,
+                self.allow_quorum_loss,
+                self.progress,
+            )
+            .await
+        })
+    }
+}
+
+impl Amender<'_> {
+    /// Applies the chain again if the operation changed its voters, so that the disruption budgets match the new quorum.
+    async fn update_budgets(&self) -> Result<()> {
+        let (engine, before) = (self.engine, self.chain);
+        let stored = before.store.load_head().await?;
+        if stored.is_none_or(|stored| stored.head.subjects == before.head.subjects) {
+            return Ok(());
+        }
+        let after = before.reload(engine).await?;
+        let old = NetworkHooks::new(before)?.quorums(&[]).await?;
+        if old == NetworkHooks::new(&after)?.quorums(&[]).await? {
+            return Ok(());
+        }
+        let same = Amendment::Spec(json!({}));
+        change::amend(engine, &after, &same, &self.command, false, self.progress).await
+    }
+}

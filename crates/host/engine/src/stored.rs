@@ -1,0 +1,94 @@
+//! Finds a stored chain in a cluster, loads it, and checks its keys, volumes and other copies.
+
+pub mod address_finder;
+pub mod chain_context;
+pub mod given_by_path;
+pub mod home_connection;
+pub mod key_check;
+pub mod lost_volumes;
+pub mod other_copies;
+pub mod stored_spec;
+
+use self::key_check::MissingKeys;
+use crate::backup::Origin;
+use chain_cluster::vaults::restore_hint;
+use chain_model::state::HomeReference;
+use chain_process::suggestion::{Suggestion, suggest};
+
+pub use chain_context::ChainContext;
+
+/// Something that happened while a stored chain was read or checked.
+#[derive(Debug)]
+#[allow(missing_docs, reason = "each variant documents its fields")]
+pub enum StoredEvent<'a> {
+    /// The request continues in the primary namespace that this reference names.
+    UsingHome(&'a HomeReference),
+    /// The `available` digest of a plugin is not the one that the chain records.
+    OtherBuild {
+        chain: &'a str,
+        plugin: &'a str,
+        available: &'a str,
+        recorded: &'a str,
+    },
+    /// The file at `path` takes precedence over a built-in plugin.
+    BuiltInOverridden { plugin: &'a str, path: &'a str },
+    /// No copy of the plugin file at `path` could be kept for later requests.
+    PluginNotCopied {
+        path: &'a str,
+        error: &'a (dyn std::error::Error + 'static),
+    },
+    /// The user may not list the Secrets in `place`.
+    KeysUnchecked { chain: &'a str, place: &'a str },
+    /// Keys are missing, and the change continues because it only stops nodes.
+    KeysMissing(&'a MissingKeys),
+    /// The chain was restored from `place`, which cannot be checked.
+    OriginalUnchecked {
+        chain: &'a str,
+        place: &'a Origin,
+        reason: &'a str,
+    },
+}
+
+/// Why a stored chain cannot be used.
+#[derive(Debug, thiserror::Error)]
+#[allow(missing_docs, reason = "each variant has a message")]
+pub enum StoredError {
+    #[error("no chain `{chain}` in namespace `{namespace}`")]
+    NotFound { chain: String, namespace: String },
+    #[error(
+        "namespace `{0}` has no chain, or more than one\nhint: select a chain with --chain, or another namespace with -n"
+    )]
+    NoSoleChain(String),
+    #[error("chain `{0}` was deleted while this command was running")]
+    Deleted(String),
+    #[error(
+        "the creation of chain `{chain}` did not finish\nhint: run your `{}` command again, with the same flags",
+        suggest!("create", chain).in_namespace(namespace)
+    )]
+    Unfinished { chain: String, namespace: String },
+    #[error("{keys}\nhint: {}\nhint: after you restore the keys, run the same command again", restore_hint(&keys.lost))]
+    KeysMissing { keys: MissingKeys },
+    #[error(
+        "chain `{chain}` was restored in namespace `{}` of {}, and may be running there with the same keys: {reason}\n\
+         hint: only if that copy will never run again, run: {}",
+        place.namespace,
+        place.server,
+        suggest!("start", chain, "--all", "--other-copy-is-gone").in_namespace(home)
+    )]
+    ReplacementUnchecked {
+        chain: String,
+        home: String,
+        place: Box<Origin>,
+        reason: String,
+    },
+    #[error(
+        "a copy of chain `{chain}` is running in namespace `{namespace}` of {server}, and the same keys must not sign in \
+         two places\nhint: to see that copy, run: {status}"
+    )]
+    CopyRunning {
+        chain: String,
+        namespace: String,
+        server: String,
+        status: Box<Suggestion>,
+    },
+}

@@ -1,0 +1,37 @@
+//! Notes about waiting, which a polling loop reports again and again.
+
+use std::collections::BTreeSet;
+use std::sync::{Mutex, PoisonError};
+
+use super::Printer;
+use chain_model::state::ObjectId;
+
+/// Prints each note once.
+#[derive(Debug, Default)]
+pub struct DistinctNotes(Mutex<BTreeSet<String>>);
+
+impl DistinctNotes {
+    /// Prints what the command waits for, and why.
+    pub fn waiting(&self, printer: &Printer, target: &str, id: &ObjectId, reason: &str) {
+        let suffix = cluster_suffix(&id.cluster);
+        self.once(printer, format!("waiting for {target}{suffix}: {reason}"));
+    }
+
+    /// Prints a note unless it was printed before.
+    pub fn once(&self, printer: &Printer, text: String) {
+        let mut printed = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        if !printed.contains(&text) {
+            printer.note(&text);
+            printed.insert(text);
+        }
+    }
+}
+
+/// What follows the name of an object in a line of output: ` in west` in the cluster `west`, nothing in the primary cluster.
+pub fn cluster_suffix(cluster: &str) -> String {
+    if cluster.is_empty() {
+        String::new()
+    } else {
+        format!(" in {cluster}")
+    }
+}

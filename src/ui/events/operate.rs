@@ -1,0 +1,38 @@
+//! Prints the events of operations and hooks.
+
+use crate::ui::{Level, Message, Printer, sanitize};
+use chain_engine::operate::OperationEvent;
+use chain_engine::with_causes;
+use chain_render::operate::{BEFORE_RESTART, GATE, READY};
+
+pub(super) fn show(event: OperationEvent<'_>, printer: &Printer) {
+    match event {
+        OperationEvent::Step { subject, text } => {
+            printer.note(&format!("{}: {}", subject.name, sanitize::one_line(text)));
+        }
+        OperationEvent::Hook { hook, call, name } => printer.note(&match hook {
+            // This hook is called often, for many nodes: only its answer is printed.
+            BEFORE_RESTART => return,
+            GATE => format!("waiting for {name} to catch up"),
+            READY => format!("waiting for {name} to be ready"),
+            "after-ready" if call.operation == hook => {
+                format!("after-ready: finishing the setup of {name}")
+            }
+            _ => format!("{hook}: running {call}"),
+        }),
+        OperationEvent::RestartLast { name, reason } => {
+            printer.note(&format!("restarting {name} last: {reason}"));
+        }
+        OperationEvent::NotHealthy(problem) => {
+            let reason = sanitize::one_line(&problem.message);
+            printer.note(&format!("waiting for the network: {reason}"));
+        }
+        OperationEvent::HealthWarning(warning) => {
+            printer.message(&Message::new(Level::Warning, warning.message).hint(warning.hint));
+        }
+        OperationEvent::BudgetsOutdated(error) => printer.warning(&format!(
+            "the voters changed, and the disruption budgets could not be updated: {}",
+            with_causes(error)
+        )),
+    }
+}

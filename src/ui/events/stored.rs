@@ -1,0 +1,46 @@
+//! Prints the events about a stored chain.
+
+use crate::ui::{Level, Message, Printer};
+use chain_cluster::Connection;
+use chain_cluster::vaults::restore_hint;
+use chain_engine::stored::StoredEvent;
+
+pub(super) fn show(event: &StoredEvent<'_>, printer: &Printer) {
+    match *event {
+        StoredEvent::UsingHome(reference) => printer.note(&format!(
+            "using the primary namespace of chain {}: {}",
+            reference.chain, reference.home.namespace
+        )),
+        StoredEvent::OtherBuild { chain, plugin, available, recorded } => printer.warning(&format!(
+            "the available build of plugin {plugin} differs from the build that chain {chain} records: {available} instead of {recorded}"
+        )),
+        StoredEvent::BuiltInOverridden { plugin, path } => {
+            let text = format!("takes precedence over the built-in plugin `{plugin}`");
+            if printer.is_first(&text) {
+                printer.warning(&format!("{path} {text}"));
+            }
+        }
+        StoredEvent::PluginNotCopied { path, error } => {
+            let hint = format!("do not delete {path}: later commands need it");
+            printer.message(&Message::from_error(error).as_warning().hint(Some(hint)));
+        }
+        StoredEvent::KeysUnchecked { chain, place } => printer.note(&format!(
+            "cannot check whether the keys of chain {chain} exist: no permission to list Secrets in {place}"
+        )),
+        StoredEvent::KeysMissing(keys) => {
+            let restore = restore_hint(&keys.lost);
+            let hint = format!("nodes cannot start again without their keys, and {restore}");
+            printer.message(&Message::new(Level::Warning, keys.to_string()).hint(Some(hint)));
+        }
+        StoredEvent::OriginalUnchecked { chain, place, reason } => printer.warning(&format!(
+            "cannot check that the original of chain `{chain}` in namespace `{}` of {} is still stopped: {reason}",
+            place.namespace, place.server
+        )),
+    }
+}
+
+/// Prints why only the part of a chain in the connection's namespace is shown.
+pub fn note_partial_view(connection: &Connection, reason: &str, printer: &Printer) {
+    let namespace = &connection.namespace;
+    printer.note(&format!("{reason}; showing only namespace {namespace}"));
+}
