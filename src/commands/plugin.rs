@@ -3,7 +3,6 @@
 mod build;
 mod check;
 mod facts;
-pub(super) mod given_by_path;
 mod grant;
 mod index;
 mod info;
@@ -74,7 +73,7 @@ pub enum Format {
 
 impl PluginCommand {
     /// Runs it.
-    pub async fn run(self, context: &mut Context) -> anyhow::Result<bool> {
+    pub async fn run(self, context: &mut Context, parse: test::Parser) -> anyhow::Result<bool> {
         match self {
             Self::List(command) => command.run(context),
             Self::Info(command) => command.run(context),
@@ -89,7 +88,7 @@ impl PluginCommand {
             Self::New(command) => command.run(context),
             Self::Build(command) => command.run(&context.printer),
             Self::Run(command) => command.run(context),
-            Self::Test(command) => command.run(context).await,
+            Self::Test(command) => command.run(context, parse).await,
             Self::Check(command) => command.run(context).await,
             Self::Push(command) => command.run(context).await,
             Self::Grant(command) => command.run(context),

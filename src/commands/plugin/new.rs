@@ -1,27 +1,12 @@
-//! `kubectl chain plugin new`: a project for a plugin of a role, which builds, tests and renders as it is.
+//! `kubectl chain plugin new`: creates a plugin project.
 
-mod javascript;
-mod name;
-mod project;
-mod rust;
-mod sdk;
-mod template;
-#[cfg(test)]
-mod tests;
+use std::path::PathBuf;
 
-use std::collections::BTreeSet;
-use std::io::Write as _;
-use std::path::{Path, PathBuf};
-
-use anyhow::{Context as _, bail};
-use chain_plugin_sdk::descriptor::Descriptor;
+use chain_authoring::scaffold;
 use clap::{Args, ValueEnum};
 
-use self::project::{Files, Project};
 use crate::commands::Context;
 use crate::ui::{Level, Message};
-use chain_authoring::role_example::{RoleExample, RoleOfStack};
-use chain_runtime::{SharedPlugin, is_file_name, nearest};
 
 /// Create a new plugin project
 ///
@@ -69,93 +54,37 @@ pub enum Language {
 impl New {
     /// Writes the project.
     pub fn run(self, context: &mut Context) -> anyhow::Result<bool> {
-        let stack = self.stack(context)?;
-        let Some(role) = RoleOfStack::find(&stack.descriptor, &self.role) else {
-            return Err(unknown_role(&stack.descriptor, &self.role));
+        let Context {
+            engine, printer, ..
+        } = context;
+        let stack = scaffold::find_stack(&self.stack, &mut engine.catalog)?;
+        let request = scaffold::Request {
+            name: &self.name,
+            stack: &stack.descriptor,
+            role: &self.role,
+            language: match self.language {
+                Language::Rust => scaffold::Language::Rust {
+                    sdk: self.sdk.as_deref(),
+                },
+                Language::JavaScript => scaffold::Language::JavaScript,
+            },
         };
-        name::check(&self.name, &context.engine.catalog)?;
-        let sdk = match self.language {
-            Language::Rust => sdk::dependency(self.sdk.as_deref())?,
-            Language::JavaScript => String::new(),
-        };
-        let (example, fault) =
-            RoleExample::begin(role, &context.engine.catalog, &context.engine.runtime()?);
-        if let Some(fault) = fault {
-            let why = fault.to_string();
+        let project = scaffold::generate(&request, &engine.catalog, &engine.runtime()?)?;
+        if let Some(error) = &project.sample_error {
             let text = format!(
                 "the example values match the schemas of stack {}, but may be inconsistent with each other: {}",
                 stack.descriptor.stack,
-                why.lines().next().unwrap_or_default()
+                error.to_string().lines().next().unwrap_or_default()
             );
             let hint = "to get example values from a working chain, install the other plugins of the stack first";
-            let message = Message::new(Level::Warning, text).hint(Some(hint));
-            context.printer.message(&message);
+            printer.message(&Message::new(Level::Warning, text).hint(Some(hint)));
         }
-        let project = Project {
-            descriptor: example.descriptor(&self.name),
-            example,
-            default_release: stack.descriptor.default_release.clone(),
-        };
-        let files = match self.language {
-            Language::Rust => rust::files(&project, &sdk),
-            Language::JavaScript => javascript::files(&project),
-        };
         let folder = self.dir.unwrap_or_else(|| PathBuf::from(&self.name));
-        for path in write(&folder, &files)? {
-            context
-                .printer
-                .line(&format!("{} written", path.display()))?;
+        for path in scaffold::write(&folder, &project.files)? {
+            printer.line(&format!("{} written", path.display()))?;
         }
         let readme = folder.join("README.md");
-        let next = format!("see {} for the next steps", readme.display());
-        context.printer.note(&next);
+        printer.note(&format!("see {} for the next steps", readme.display()));
         Ok(true)
     }
-
-    fn stack(&self, context: &mut Context) -> anyhow::Result<SharedPlugin> {
-        let stack = if is_file_name(&self.stack) {
-            context.engine.catalog.find(&self.stack)?
-        } else {
-            context.engine.catalog.stack(&self.stack)?
-        };
-        let Descriptor { name, role, .. } = &stack.descriptor;
-        if !role.is_empty() {
-            bail!("{name} is not a stack: it implements the role `{role}`");
-        }
-        Ok(stack)
-    }
-}
-
-fn unknown_role(stack: &Descriptor, role: &str) -> anyhow::Error {
-    let releases = stack.releases.values();
-    let known: BTreeSet<&str> = releases
-        .flat_map(|release| &release.roles)
-        .map(|role| role.name.as_str())
-        .collect();
-    let hint = match nearest(role, known.iter().copied()) {
-        Some(near) => format!("did you mean `{near}`?"),
-        None => format!("available roles: {}", Vec::from_iter(known).join(", ")),
-    };
-    anyhow::anyhow!("stack `{}` has no role `{role}`\nhint: {hint}", stack.stack)
-}
-
-/// Writes all files, or none if one of them exists. Returns their paths.
-fn write(folder: &Path, files: &Files) -> anyhow::Result<Vec<PathBuf>> {
-    let paths: Vec<PathBuf> = files.keys().map(|path| folder.join(path)).collect();
-    if let Some(taken) = paths.iter().find(|path| path.symlink_metadata().is_ok()) {
-        bail!(
-            "{} already exists\nhint: choose another directory with --dir",
-            taken.display()
-        );
-    }
-    for (path, text) in paths.iter().zip(files.values()) {
-        let parent = path.parent().unwrap_or(folder);
-        std::fs::create_dir_all(parent)
-            .with_context(|| format!("cannot create {}", parent.display()))?;
-        // Another program may have made it since.
-        std::fs::File::create_new(path)
-            .and_then(|mut file| file.write_all(text.as_bytes()))
-            .with_context(|| format!("cannot write {}", path.display()))?;
-    }
-    Ok(paths)
 }

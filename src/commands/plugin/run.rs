@@ -7,6 +7,7 @@ use std::time::Instant;
 use anyhow::Context as _;
 use clap::Args;
 
+use crate::cli::choice;
 use crate::commands::Context;
 use crate::ui::sanitize;
 use chain_authoring::sample_chain::SEED;
@@ -28,7 +29,7 @@ pub struct Run {
     #[arg(value_name = "FILE.wasm")]
     pub plugin: String,
     /// Contract function to call
-    #[arg(value_name = "CALL", value_enum)]
+    #[arg(value_name = "CALL", value_parser = choice::function())]
     pub call: Function,
     /// Other plugins that the example chain needs
     #[arg(value_name = "OTHER.wasm")]

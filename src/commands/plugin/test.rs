@@ -1,30 +1,24 @@
-//! `kubectl chain plugin test`: what a plugin gives to chains that its author described, compared with what it gave before.
+//! `kubectl chain plugin test`: compares the output of a plugin with golden files.
 
 mod difference;
 
 use std::path::{Path, PathBuf};
 
-use anyhow::{Context as _, bail};
-use clap::Args;
+use anyhow::Context as _;
+use chain_authoring::golden::{self, Case, Outcome};
+use chain_model::spec::LoadedSpec;
+use chain_runtime::{Catalog, Runtime, SharedPlugin};
+use clap::{ArgMatches, Args, FromArgMatches as _};
 
 use self::difference::difference;
 use super::run::load;
-use crate::cli;
+use crate::cli::spec_flags::Overlay;
 use crate::commands::Context;
+use crate::commands::create::Create;
 use crate::ui::Printer;
-use chain_authoring::plugin_output;
-use chain_authoring::sample_chain::{SEED, SampleChain};
-use chain_model::spec::{LoadedSpec, RawFile};
-use chain_process::suggestion::suggest;
-use chain_render::manifest::yaml;
-use chain_runtime::{Catalog, Runtime, SharedPlugin, is_file_name};
 
-/// The chain of a case.
-const CHAIN: &str = "chain.yaml";
-/// Flags of `create`, for the chain of a case or in its place.
-const FLAGS: &str = "flags";
-/// What the plugin gave.
-const RENDERED: &str = "rendered.yaml";
+/// Parses a whole command line, with the flags of the plugins in a catalog.
+pub type Parser = fn(&[&str], &Catalog) -> Result<ArgMatches, clap::Error>;
 
 /// Compare a plugin's rendered output with golden files
 ///
@@ -52,197 +46,96 @@ pub struct Test {
     pub bless: bool,
 }
 
-/// How a case ended.
-enum Outcome {
-    Passed,
-    Written,
-    /// With what is printed about it.
-    Failed(String),
-}
-
 impl Test {
-    /// Runs all cases.
-    pub async fn run(self, context: &Context) -> anyhow::Result<bool> {
+    /// Runs all cases. `parse` reads their `flags` files.
+    pub async fn run(self, context: &Context, parse: Parser) -> anyhow::Result<bool> {
         let file = match self.files.first() {
             Some(file) => file.clone(),
-            None => only_plugin(Path::new("."))?,
+            None => golden::only_plugin(Path::new("."))?,
         };
         let others = self.files.get(1..).unwrap_or_default();
         let (plugin, catalog) = load(&file.display().to_string(), others, context)?;
-        let cases = Cases {
+        let printer = &context.printer;
+        let runner = Runner {
             plugin,
             catalog,
             runtime: context.engine.runtime()?,
-            printer: &context.printer,
+            printer,
+            parse,
             bless: self.bless,
         };
         let mut all_passed = true;
-        for folder in folders(&self.dir)? {
+        for folder in golden::case_folders(&self.dir)? {
             let name = folder.display();
-            let result = match cases.run(&folder).await {
+            let result = match runner.run(&folder).await {
                 Ok(Outcome::Passed) => "passed",
                 Ok(Outcome::Written) => "written",
-                Ok(Outcome::Failed(why)) => {
+                Ok(Outcome::Failed {
+                    path,
+                    expected,
+                    actual,
+                }) => {
                     all_passed = false;
-                    context.printer.note(&why);
+                    printer.note(&match expected {
+                        Some(expected) => {
+                            difference(&expected, &actual, &path, printer.err_color())
+                        }
+                        None => format!("{} is missing; pass --bless to create it", path.display()),
+                    });
                     "failed"
                 }
-                Err(fault) => {
+                Err(error) => {
                     all_passed = false;
-                    let fault = fault.context(name.to_string());
-                    context.printer.error(fault.as_ref());
+                    printer.error(error.context(name.to_string()).as_ref());
                     "failed"
                 }
             };
-            context.printer.line(&format!("{name} {result}"))?;
+            printer.line(&format!("{name} {result}"))?;
         }
         Ok(all_passed)
     }
 }
 
-/// The only plugin in a folder.
-fn only_plugin(folder: &Path) -> anyhow::Result<PathBuf> {
-    let mut found: Vec<PathBuf> = entries(folder)?
-        .into_iter()
-        .filter(|path| path.to_str().is_some_and(is_file_name))
-        .collect();
-    match (found.pop(), found.len()) {
-        (Some(only), 0) => Ok(only),
-        (None, _) => {
-            bail!(
-                "no .wasm file in the current directory\nhint: to build the plugin, run: {}",
-                suggest!("plugin", "build")
-            )
-        }
-        (Some(_), _) => {
-            bail!("the current directory has several .wasm files\nhint: specify the file to test")
-        }
-    }
-}
-
-/// The folders of the cases, by name.
-fn folders(dir: &Path) -> anyhow::Result<Vec<PathBuf>> {
-    let mut folders = entries(dir)?;
-    folders.retain(|path| path.is_dir());
-    if folders.is_empty() {
-        bail!(
-            "no test cases in {}\nhint: create a subdirectory that contains a {CHAIN}",
-            dir.display()
-        );
-    }
-    Ok(folders)
-}
-
-fn entries(folder: &Path) -> anyhow::Result<Vec<PathBuf>> {
-    let refuse = || format!("cannot read directory {}", folder.display());
-    let entries = std::fs::read_dir(folder).with_context(refuse)?;
-    let paths = entries.map(|entry| entry.map(|it| it.path()));
-    let mut paths = paths.collect::<Result<Vec<_>, _>>().with_context(refuse)?;
-    paths.sort();
-    Ok(paths)
-}
-
-/// What all cases have in common.
-struct Cases<'a> {
+/// The settings that all cases share.
+struct Runner<'a> {
     plugin: SharedPlugin,
     catalog: Catalog,
     runtime: Runtime,
     printer: &'a Printer,
+    parse: Parser,
     bless: bool,
 }
 
-impl Cases<'_> {
+impl Runner<'_> {
     async fn run(&self, folder: &Path) -> anyhow::Result<Outcome> {
-        let loaded = self.chain(folder)?;
-        let chain = SampleChain::make(loaded, &self.catalog, SEED, &self.runtime)?;
-        chain.check_objects(&self.runtime).await?;
-        let output = plugin_output::of_plugin(&chain.outcome, self.plugin.name());
-        let rendered = yaml::value(&output)?;
-        let path = folder.join(RENDERED);
-        let before = match std::fs::read_to_string(&path) {
-            Ok(text) => Some(text),
-            Err(fault) if fault.kind() == std::io::ErrorKind::NotFound => None,
-            Err(fault) => {
-                return Err(fault).with_context(|| format!("cannot read {}", path.display()));
-            }
-        };
-        if before.as_ref() == Some(&rendered) {
-            return Ok(Outcome::Passed);
+        let mut case = Case::read(folder, &self.plugin, &self.catalog)?;
+        if let Some(flags) = &case.flags {
+            self.apply_flags(flags, &mut case.spec)?;
         }
-        if self.bless {
-            std::fs::write(&path, &rendered)
-                .with_context(|| format!("cannot write {}", path.display()))?;
-            return Ok(Outcome::Written);
-        }
-        Ok(Outcome::Failed(match before {
-            Some(before) => difference(&before, &rendered, &path, self.printer.err_color()),
-            None => format!("{} is missing; pass --bless to create it", path.display()),
-        }))
+        Ok(case.run(&self.runtime, self.bless).await?)
     }
 
-    /// The chain of a case, with the plugin in its role.
-    fn chain(&self, folder: &Path) -> anyhow::Result<LoadedSpec> {
-        let (file, flags) = (folder.join(CHAIN), folder.join(FLAGS));
-        let mut loaded = if file.exists() {
-            LoadedSpec::parse(RawFile::read(&file)?)?
-        } else if flags.exists() {
-            LoadedSpec::default()
-        } else {
-            bail!("the test case needs a {CHAIN} or a file named {FLAGS}");
-        };
-        SampleChain::fill_in(&self.plugin, &self.catalog, &mut loaded);
-        if flags.exists() {
-            let text = std::fs::read_to_string(&flags)
-                .with_context(|| format!("cannot read {}", flags.display()))?;
-            self.add_flags(&text, &mut loaded)?;
-        }
-        Ok(loaded)
-    }
-
-    /// Sets what the flags of `create` say. They stand between blanks, on as many lines as their author likes.
-    fn add_flags(&self, text: &str, loaded: &mut LoadedSpec) -> anyhow::Result<()> {
-        let lines = text
-            .lines()
-            .filter(|line| !line.trim_start().starts_with('#'));
+    /// Applies flags of the `create` command to a spec.
+    fn apply_flags(&self, flags: &[String], spec: &mut LoadedSpec) -> anyhow::Result<()> {
         let mut words = vec!["kubectl-chain", "create"];
-        words.extend(lines.flat_map(str::split_whitespace));
+        words.extend(flags.iter().map(String::as_str));
         let is_stack = |word: &&str| *word == "--stack" || word.starts_with("--stack=");
-        let stack = loaded.file.spec.stack.clone().unwrap_or_default();
+        let stack = spec.file.spec.stack.clone().unwrap_or_default();
         if !words.iter().any(is_stack) {
-            // Its flags are those that are known.
+            // The stack determines which plugin flags exist.
             words.extend(["--stack", &stack]);
         }
-        let (parsed, matches) = cli::parse(words, &self.catalog)?;
-        let cli::Command::Create(create) = parsed.command else {
-            bail!("{FLAGS}: expected flags of the `create` command");
-        };
+        let matches = (self.parse)(&words, &self.catalog)?;
+        let matches = matches.subcommand_matches("create");
+        let matches = matches.context("flags: expected flags of the `create` command")?;
+        let create = Create::from_arg_matches(matches)?;
         if create.name.is_some() {
-            loaded.file.metadata.name = create.name;
+            spec.file.metadata.name = create.name;
         }
-        let of_command = matches.subcommand().map_or(&matches, |(_, it)| it);
-        let mut catalog = self.catalog.clone();
-        let spec = create.change.spec;
-        for warning in spec.overlay_flags(loaded, of_command, &mut catalog)? {
+        let overlay = Overlay::new(create.change.spec, matches);
+        for warning in overlay.set(spec, &mut self.catalog.clone())? {
             self.printer.warning(&warning);
         }
         Ok(())
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn the_plugin_need_not_be_named_where_there_is_one() {
-        let folder = tempfile::tempdir().unwrap();
-        let said = || only_plugin(folder.path()).unwrap_err().to_string();
-        assert!(said().contains("kubectl chain plugin build"));
-        let write = |name: &str| std::fs::write(folder.path().join(name), "").unwrap();
-        write("Cargo.toml");
-        write("one.wasm");
-        assert!(only_plugin(folder.path()).unwrap().ends_with("one.wasm"));
-        write("two.wasm");
-        assert!(said().contains("several"));
     }
 }

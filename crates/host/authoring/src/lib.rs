@@ -1,7 +1,13 @@
-//! Tools for plugin authors: `plugin new`, `check`, `test` and `run`.
+//! Tools for plugin authors: `plugin new`, `build`, `check`, `test` and `run`.
 
+pub mod build;
 pub mod check;
+mod error;
+pub mod golden;
 pub mod plugin_output;
 pub mod role_example;
 pub mod sample_chain;
+pub mod scaffold;
 pub mod single_call;
+
+pub use error::{Error, Result};

@@ -9,7 +9,6 @@ mod readable;
 
 use std::sync::Arc;
 
-use clap::ValueEnum;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
@@ -21,7 +20,7 @@ use chain_runtime::{Entropy, PluginError, Runtime, Sandbox, SharedPlugin};
 pub use example::{ExampleError, example};
 
 /// A function of the contract, by its name there.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Function {
     /// The descriptor
     Describe,
@@ -48,8 +47,7 @@ pub enum Function {
 impl Function {
     /// Its name in the contract.
     pub fn name(self) -> String {
-        let value = self.to_possible_value();
-        value.map_or_else(String::new, |it| it.get_name().to_owned())
+        format!("{self:?}").to_lowercase()
     }
 }
 

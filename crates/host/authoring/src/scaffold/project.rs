@@ -8,18 +8,18 @@ use serde_json::ser::PrettyFormatter;
 use serde_json::{Map, Value, json};
 
 use super::template::{Values, fill};
-use chain_authoring::role_example::{RoleExample, SubjectExample};
+use crate::role_example::{RoleExample, SubjectExample};
 use chain_runtime::flags::kebab;
 
 /// The files of a project, by their paths in its folder.
 pub type Files = BTreeMap<&'static str, String>;
 
-/// The widest JSON that stands on one line.
+/// The maximum width of JSON on one line.
 const WIDTH: usize = 62;
 
 /// A new plugin, in any language.
 pub struct Project {
-    /// What it says and gives at first.
+    /// The example values that the plugin starts with.
     pub example: RoleExample,
     /// Its descriptor.
     pub descriptor: Descriptor,
@@ -30,8 +30,8 @@ pub struct Project {
 impl Project {
     /// The values that most templates have.
     pub fn values(&self) -> Values {
-        let it = &self.descriptor;
-        let release = it.series.first().cloned().unwrap_or_default();
+        let plugin = &self.descriptor;
+        let release = plugin.series.first().cloned().unwrap_or_default();
         let release_flag = if release == self.default_release {
             String::new()
         } else {
@@ -41,22 +41,22 @@ impl Project {
             Some(plugin) => format!(" taken from `{plugin}` in a small chain"),
             None => String::new(),
         };
-        let image = it.images.first().map(|it| it.default.clone());
+        let image = plugin.images.first().map(|image| image.default.clone());
         Values::from([
-            ("name", it.name.clone()),
-            ("summary", it.summary.clone()),
-            ("stack", it.stack.clone()),
-            ("role", it.role.clone()),
-            ("flag", kebab(&it.role)),
+            ("name", plugin.name.clone()),
+            ("summary", plugin.summary.clone()),
+            ("stack", plugin.stack.clone()),
+            ("role", plugin.role.clone()),
+            ("flag", kebab(&plugin.role)),
             ("release", release),
             ("release_flag", release_flag),
-            ("container", it.container.clone()),
+            ("container", plugin.container.clone()),
             ("image", image.unwrap_or_default()),
             ("origin", origin),
         ])
     }
 
-    /// The files that no language changes.
+    /// The files that are the same in all languages.
     pub fn common_files(&self) -> Files {
         let values = self.values();
         let chain = fill(include_str!("templates/chain.yaml.template"), &values);
@@ -72,13 +72,13 @@ impl Project {
         self.example.facts.get(&phase)
     }
 
-    /// Whether others use files of the plugin.
+    /// Whether other plugins use files of this plugin.
     pub fn has_files(&self) -> bool {
         let mut subjects = self.example.subjects.values();
-        subjects.any(|it| !it.files.is_empty())
+        subjects.any(|example| !example.files.is_empty())
     }
 
-    /// Whether it renders something about subjects without a pod.
+    /// Whether the plugin renders subjects that have no pod.
     pub fn renders_without_pod(&self) -> bool {
         let rendered = self.descriptor.on.get(&Phase::Render);
         let mut kinds = rendered.into_iter().flatten();
@@ -97,18 +97,18 @@ impl Project {
 }
 
 fn document(example: &SubjectExample) -> Value {
-    let mut all = Map::new();
-    all.insert("facts".to_owned(), json!(example.facts));
+    let mut fields = Map::new();
+    fields.insert("facts".to_owned(), json!(example.facts));
     if !example.keep.is_empty() {
-        all.insert("keep".to_owned(), json!(example.keep));
+        fields.insert("keep".to_owned(), json!(example.keep));
     }
     if !example.files.is_empty() {
-        all.insert("files".to_owned(), json!(example.files));
+        fields.insert("files".to_owned(), json!(example.files));
     }
-    Value::Object(all)
+    Value::Object(fields)
 }
 
-/// JSON for a source file: on one line if it is short, else with so many blanks for each level.
+/// Formats JSON for a source file: on one line if it is short, otherwise with `indent` spaces per level.
 pub fn literal(value: &Value, indent: usize) -> String {
     let line = on_one_line(value);
     if line.len() <= WIDTH {
@@ -123,7 +123,7 @@ pub fn pretty(value: &Value, indent: usize) -> String {
     let blanks = vec![b' '; indent];
     let mut out = Vec::new();
     let formatter = PrettyFormatter::with_indent(&blanks);
-    // Memory takes everything.
+    // Writing to a vector cannot fail.
     let _ = value.serialize(&mut serde_json::Serializer::with_formatter(
         &mut out, formatter,
     ));

@@ -2,11 +2,11 @@
 
 use std::collections::BTreeMap;
 
-/// The values of a template, by the names of their places.
+/// The values of a template, by placeholder name.
 pub type Values = BTreeMap<&'static str, String>;
 
-/// Puts values into the places of a template, which look like `{{name}}`. The further lines of a value are indented like the line
-/// with its place. A line that is empty then is left out.
+/// Replaces each `{{name}}` with its value. A multi-line value gets the indentation of its placeholder. A line that becomes
+/// empty is removed.
 pub fn fill(template: &str, values: &Values) -> String {
     let mut out = String::new();
     for line in template.lines() {
@@ -37,12 +37,12 @@ fn fill_line(line: &str, values: &Values) -> String {
         };
         filled.push_str(before);
         match values.get(name) {
-            // A value may be a template itself, whose last line is no further line.
+            // A value may be a filled template, which ends with a newline.
             Some(value) => {
                 let value = value.strip_suffix('\n').unwrap_or(value);
                 filled.push_str(&value.replace('\n', &next_line));
             }
-            // Whoever reads the file sees what is missing.
+            // An unknown placeholder stays visible in the output.
             None => filled.extend(["{{", name, "}}"]),
         }
         rest = after;

@@ -1,26 +1,22 @@
-//! Where a project in Rust takes the SDK from.
+//! The SDK dependency of a Rust project.
 
 use std::path::Path;
 
-use anyhow::{Context as _, bail};
 use serde_json::json;
 
-/// The Git repository of this program, where its builder told it.
+use crate::error::{Error, Result, cannot};
+
+/// The Git repository of this program, if it was set at build time.
 const REPOSITORY: Option<&str> = option_env!("CHAIN_REPOSITORY");
 
-/// The line of its manifest by which the SDK is known.
+/// The line that identifies the manifest of the SDK.
 const PACKAGE: &str = "name = \"chain-plugin-sdk\"";
 
-/// The value of the dependency in Cargo.toml: by the tag of this version in a Git repository, or by the path of a checkout.
-pub fn dependency(sdk: Option<&str>) -> anyhow::Result<String> {
+/// Returns the value of the dependency in Cargo.toml: this version's tag in a Git repository, or the path of a checkout.
+pub fn dependency(sdk: Option<&str>) -> Result<String> {
     let known = REPOSITORY.filter(|url| !url.is_empty());
-    let Some(sdk) = sdk.or(known) else {
-        bail!(
-            "this build has no default location for the SDK\nhint: pass --sdk with the path of a kubectl-chain checkout or \
-             the URL of its Git repository"
-        );
-    };
-    // Strings of JSON are strings of TOML.
+    let sdk = sdk.or(known).ok_or(Error::NoDefaultSdk)?;
+    // A JSON string is a valid TOML string.
     if sdk.contains("://") {
         let tag = concat!("v", env!("CARGO_PKG_VERSION"));
         return Ok(format!("{{ git = {}, tag = \"{tag}\" }}", json!(sdk)));
@@ -31,17 +27,9 @@ pub fn dependency(sdk: Option<&str>) -> anyhow::Result<String> {
         manifest.is_ok_and(|text| text.contains(PACKAGE))
     };
     let inner = checkout.join("crates/sdk");
-    let Some(folder) = [checkout, inner.as_path()]
-        .into_iter()
-        .find(|it| is_sdk(it))
-    else {
-        bail!(
-            "--sdk {sdk}: SDK not found\nhint: specify a kubectl-chain checkout, or the directory of the chain-plugin-sdk crate"
-        );
-    };
-    let path = folder
-        .canonicalize()
-        .with_context(|| format!("cannot access {}", folder.display()))?;
+    let folder = [checkout, &inner].into_iter().find(|folder| is_sdk(folder));
+    let folder = folder.ok_or_else(|| Error::SdkNotFound(sdk.to_owned()))?;
+    let path = folder.canonicalize().map_err(cannot("access", folder))?;
     let path = path.display().to_string();
     Ok(format!("{{ path = {} }}", json!(path)))
 }
@@ -56,7 +44,7 @@ mod tests {
         let begins = r#"{ git = "https://git.example/chain", tag = "v"#;
         assert!(by_tag.starts_with(begins), "{by_tag}");
 
-        let root = env!("CARGO_MANIFEST_DIR");
+        let root = concat!(env!("CARGO_MANIFEST_DIR"), "/../../..");
         let by_path = dependency(Some(root)).unwrap();
         assert!(by_path.ends_with("/crates/sdk\" }"), "{by_path}");
         let crate_itself = format!("{root}/crates/sdk");

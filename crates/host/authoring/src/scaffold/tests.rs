@@ -1,21 +1,20 @@
-//! Projects of all roles of all built-in stacks, as far as that goes without building them; `tests/plugin_check/projects.rs` builds
-//! some.
+//! Checks the projects of all built-in roles without building them. `tests/plugin_check/projects.rs` builds some of them.
 
 use std::process::{Command, Stdio};
 
 use chain_plugin_toolchain::{CONTRACT_VERSION, section};
 
 use super::*;
-use chain_authoring::check::{CheckedPlugin, check};
-use chain_runtime::{Catalog, Plugin, Runtime};
+use crate::check::{CheckedPlugin, check};
+use chain_runtime::Plugin;
 
 #[test]
 fn a_file_that_exists_stays_and_nothing_is_written_beside_it() {
     let folder = tempfile::tempdir().unwrap();
     let files = Files::from([("a/new", "1".to_owned()), ("b", "2".to_owned())]);
     std::fs::write(folder.path().join("b"), "old").unwrap();
-    let fault = write(folder.path(), &files).unwrap_err().to_string();
-    assert!(fault.contains("/b already exists"), "{fault}");
+    let error = write(folder.path(), &files).unwrap_err().to_string();
+    assert!(error.contains("/b already exists"), "{error}");
     assert!(!folder.path().join("a").exists());
 
     std::fs::remove_file(folder.path().join("b")).unwrap();
@@ -25,15 +24,15 @@ fn a_file_that_exists_stays_and_nothing_is_written_beside_it() {
 }
 
 #[test]
-fn a_role_that_there_is_not_is_told_with_those_that_there_are() {
+fn an_unknown_role_is_refused_with_the_available_roles() {
     let stack = serde_json::json!({
         "stack": "brook",
         "releases": {"one": {"roles": [{"name": "storage"}, {"name": "client"}]}},
     });
     let stack: Descriptor = serde_json::from_value(stack).unwrap();
-    let said = |role: &str| unknown_role(&stack, role).to_string();
-    assert!(said("storge").ends_with("hint: did you mean `storage`?"));
-    assert!(said("monitor").ends_with("hint: available roles: client, storage"));
+    let refusal = |role: &str| unknown_role(&stack, role).to_string();
+    assert!(refusal("storge").ends_with("hint: did you mean `storage`?"));
+    assert!(refusal("monitor").ends_with("hint: available roles: client, storage"));
 }
 
 /// A plugin that is nothing but its descriptor.
@@ -65,14 +64,14 @@ async fn every_role_of_every_stack_has_a_project() {
         let stack = &stack.descriptor;
         let releases = stack.releases.values();
         let roles: BTreeSet<&String> = releases
-            .flat_map(|it| &it.roles)
-            .map(|it| &it.name)
+            .flat_map(|release| &release.roles)
+            .map(|role| &role.name)
             .collect();
         for role in roles {
             let what = format!("{} {role}", stack.stack);
             let found = RoleOfStack::find(stack, role).unwrap();
-            let (example, fault) = RoleExample::begin(found, &catalog, &runtime);
-            assert!(fault.is_none(), "{what}: {fault:?}");
+            let (example, error) = RoleExample::begin(found, &catalog, &runtime);
+            assert!(error.is_none(), "{what}: {error:?}");
             let name = format!("my_{}", role.replace('-', "_"));
             let project = Project {
                 descriptor: example.descriptor(&name),

@@ -1,4 +1,4 @@
-//! A project in Rust, on the SDK.
+//! Generates a Rust project that uses the SDK.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -37,18 +37,18 @@ pub fn files(project: &Project, sdk: &str) -> Files {
 }
 
 fn library(project: &Project, mut values: Values) -> String {
-    let it = &project.descriptor;
+    let plugin = &project.descriptor;
     let by_subject = !project.example.subjects.is_empty();
-    let phases = it.on.iter().map(|(phase, kinds)| {
+    let phases = plugin.on.iter().map(|(phase, kinds)| {
         let phase = format!("Phase::{phase:?}");
         format!("({phase}, {})", words(kinds))
     });
     let phases = array(&phases.collect::<Vec<_>>());
     // rustfmt puts the call after a list of several lines on a line of its own.
     let into = if phases.contains('\n') { "\n" } else { "" };
-    let kept: Vec<String> = it.kept.iter().map(kept).collect();
-    let ports: Vec<String> = it.ports.iter().map(port).collect();
-    let container_ports = it.ports.iter().map(container_port);
+    let kept: Vec<String> = plugin.kept.iter().map(kept).collect();
+    let ports: Vec<String> = plugin.ports.iter().map(port).collect();
+    let container_ports = plugin.ports.iter().map(container_port);
     let provision = if by_subject {
         include_str!("templates/rust/provision_by_subject.rs.template").to_owned()
     } else {
@@ -104,7 +104,7 @@ fn when(wanted: bool, text: &str) -> String {
     }
 }
 
-/// `provision` or `configure`, if the role gives facts in it.
+/// `provision` or `configure`, if the role publishes facts in that phase.
 fn function(project: &Project, phase: Phase, template: &str) -> String {
     let Some(facts) = project.facts(phase) else {
         return String::new();
@@ -152,7 +152,7 @@ fn id(project: &Project, kind: &str) -> String {
     id.cloned().unwrap_or_default()
 }
 
-/// A test of the facts about one subject; empty if the role gives none.
+/// A test of the facts about one subject; empty if the role publishes no facts.
 fn facts_test(project: &Project) -> String {
     let of_kinds = [Phase::Provision, Phase::Configure]
         .into_iter()
@@ -187,8 +187,8 @@ fn facts_test(project: &Project) -> String {
 }
 
 /// `words("node peer")`, by a function of the project.
-fn words(all: &[String]) -> String {
-    format!("words({})", json!(all.join(" ")))
+fn words(list: &[String]) -> String {
+    format!("words({})", json!(list.join(" ")))
 }
 
 fn port(port: &Port) -> String {
@@ -264,11 +264,13 @@ fn vector(items: &[String]) -> String {
 
 /// Each item on lines of its own.
 fn lines(items: &[String]) -> String {
-    let items = items.iter().map(|it| format!("    {},\n", indented(it)));
+    let items = items
+        .iter()
+        .map(|item| format!("    {},\n", indented(item)));
     items.collect()
 }
 
-/// Text whose further lines are one level deeper.
+/// Indents every line after the first by one level.
 fn indented(text: &str) -> String {
     text.replace('\n', "\n    ")
 }

@@ -1,4 +1,4 @@
-//! A project in JavaScript, which `componentize-js` makes a component of.
+//! Generates a JavaScript project, which `componentize-js` compiles to a component.
 
 use std::collections::BTreeMap;
 
@@ -8,7 +8,7 @@ use serde_json::{Value, json};
 use super::project::{Files, Project, literal, pretty};
 use super::template::{Values, fill};
 
-/// All files, with the contract among them.
+/// All files, including the WIT contract.
 pub fn files(project: &Project) -> Files {
     let values = project.values();
     let package = include_str!("templates/javascript/package.json.template");

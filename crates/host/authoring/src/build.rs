@@ -1,0 +1,50 @@
+//! Builds plugins from Rust crates, and from components that another toolchain compiled.
+
+use std::path::{Path, PathBuf};
+
+use chain_plugin_toolchain::{component, guest};
+use chain_runtime::{Plugin, is_file_name};
+
+use crate::error::{Error, Result, cannot};
+
+/// A plugin file that was written.
+pub struct Built {
+    /// The path of the file.
+    pub path: PathBuf,
+    /// Its size in bytes.
+    pub size: usize,
+    /// The digest of the plugin.
+    pub digest: String,
+}
+
+/// Compiles the crates among `sources`. Each step of the returned iterator writes one plugin to `out`, crates first.
+pub fn build(sources: Vec<PathBuf>, out: &Path) -> Result<impl Iterator<Item = Result<Built>>> {
+    let is_component = |path: &PathBuf| path.to_str().is_some_and(is_file_name);
+    let (components, crates): (Vec<_>, Vec<_>) = sources.into_iter().partition(is_component);
+    let guests = crates.iter().map(|manifest| guest::find(manifest));
+    let guests = guests.collect::<Result<Vec<_>, _>>()?;
+    let modules = guest::build(&guests, None)?;
+    std::fs::create_dir_all(out).map_err(cannot("create", out))?;
+    let read = |path: &Path| std::fs::read(path).map_err(cannot("read", path));
+    let from_crates = guests.into_iter().zip(modules).map(move |(guest, module)| {
+        let bytes = component::componentize(&guest.package, &read(&module)?)?;
+        write(out.join(format!("{}.wasm", guest.package)), &bytes)
+    });
+    let from_components = components.into_iter().map(move |path| {
+        let name = path.file_name().unwrap_or_default();
+        let bytes = component::stamp(&name.to_string_lossy(), &read(&path)?)?;
+        write(out.join(name), &bytes)
+    });
+    Ok(from_crates.chain(from_components))
+}
+
+/// Writes a plugin, unless the host would refuse to load it.
+fn write(path: PathBuf, bytes: &[u8]) -> Result<Built> {
+    let plugin = Plugin::from_component(&path.display().to_string(), bytes.to_vec())?;
+    if plugin.descriptor.name.is_empty() {
+        return Err(Error::Unnamed(path));
+    }
+    std::fs::write(&path, bytes).map_err(cannot("write", &path))?;
+    let (size, digest) = (bytes.len(), plugin.digest);
+    Ok(Built { path, size, digest })
+}

@@ -1,0 +1,131 @@
+//! Generates the project of a new plugin. The project builds, passes its tests and renders a chain without changes.
+
+mod javascript;
+mod name;
+mod project;
+mod rust;
+mod sdk;
+mod template;
+#[cfg(test)]
+mod tests;
+
+use std::collections::BTreeSet;
+use std::io::Write as _;
+use std::path::{Path, PathBuf};
+
+use chain_plugin_sdk::descriptor::Descriptor;
+use chain_runtime::{Catalog, Runtime, SharedPlugin, is_file_name, nearest};
+
+pub use self::project::Files;
+use self::project::Project;
+use crate::error::{Error, Result, cannot};
+use crate::role_example::{RoleExample, RoleOfStack};
+use crate::sample_chain::SampleChainError;
+
+/// The plugin to generate.
+pub struct Request<'a> {
+    /// The name of the plugin.
+    pub name: &'a str,
+    /// The descriptor of its stack.
+    pub stack: &'a Descriptor,
+    /// The role that it implements.
+    pub role: &'a str,
+    /// The language of the project.
+    pub language: Language<'a>,
+}
+
+/// The language of a project.
+#[derive(Clone, Copy)]
+pub enum Language<'a> {
+    /// Rust, with the plugin SDK.
+    Rust {
+        /// A checkout or a Git URL. The default is the value of `CHAIN_REPOSITORY` at build time.
+        sdk: Option<&'a str>,
+    },
+    /// JavaScript, compiled to a component.
+    JavaScript,
+}
+
+/// A project in memory.
+pub struct Generated {
+    /// The files of the project.
+    pub files: Files,
+    /// Set if the sample chain failed. The example values then come from the stack's schemas alone.
+    pub sample_error: Option<SampleChainError>,
+}
+
+/// Finds the plugin of a stack by the stack's name or by the path of its file.
+pub fn find_stack(stack: &str, catalog: &mut Catalog) -> Result<SharedPlugin> {
+    let plugin = if is_file_name(stack) {
+        catalog.find(stack)?
+    } else {
+        catalog.stack(stack)?
+    };
+    let Descriptor { name, role, .. } = &plugin.descriptor;
+    if !role.is_empty() {
+        let (name, role) = (name.clone(), role.clone());
+        return Err(Error::NotAStack { name, role });
+    }
+    Ok(plugin)
+}
+
+/// Generates the files of a project. Fails if the role is unknown, the name is invalid or taken, or the SDK is not found.
+pub fn generate(request: &Request<'_>, catalog: &Catalog, runtime: &Runtime) -> Result<Generated> {
+    let Request {
+        name,
+        stack,
+        role,
+        language,
+    } = *request;
+    let role = RoleOfStack::find(stack, role).ok_or_else(|| unknown_role(stack, role))?;
+    name::check(name, catalog)?;
+    let sdk = match language {
+        Language::Rust { sdk } => Some(sdk::dependency(sdk)?),
+        Language::JavaScript => None,
+    };
+    let (example, sample_error) = RoleExample::begin(role, catalog, runtime);
+    let project = Project {
+        descriptor: example.descriptor(name),
+        example,
+        default_release: stack.default_release.clone(),
+    };
+    let files = match sdk {
+        Some(sdk) => rust::files(&project, &sdk),
+        None => javascript::files(&project),
+    };
+    Ok(Generated {
+        files,
+        sample_error,
+    })
+}
+
+fn unknown_role(stack: &Descriptor, role: &str) -> Error {
+    let releases = stack.releases.values();
+    let known: BTreeSet<&str> = releases
+        .flat_map(|release| &release.roles)
+        .map(|role| role.name.as_str())
+        .collect();
+    let hint = match nearest(role, known.iter().copied()) {
+        Some(near) => format!("did you mean `{near}`?"),
+        None => format!("available roles: {}", Vec::from_iter(known).join(", ")),
+    };
+    let (stack, role) = (stack.stack.clone(), role.to_owned());
+    Error::UnknownRole { stack, role, hint }
+}
+
+/// Writes all files, or none if one of them exists. Returns their paths.
+pub fn write(folder: &Path, files: &Files) -> Result<Vec<PathBuf>> {
+    let paths: Vec<PathBuf> = files.keys().map(|path| folder.join(path)).collect();
+    if let Some(taken) = paths.iter().find(|path| path.symlink_metadata().is_ok()) {
+        return Err(Error::Exists(taken.clone()));
+    }
+    for (path, text) in paths.iter().zip(files.values()) {
+        let parent = path.parent().unwrap_or(folder);
+        std::fs::create_dir_all(parent).map_err(cannot("create", parent))?;
+        // Another program may have created the file since the check above.
+        std::fs::File::create_new(path)
+            .and_then(|mut file| file.write_all(text.as_bytes()))
+            .map_err(cannot("write", path))?;
+    }
+    Ok(paths)
+}
