@@ -12,7 +12,7 @@ use indicatif::{MultiProgress, ProgressBar, ProgressStyle};
 
 use super::printer::Printer;
 use super::{program, sanitize};
-use chain_cluster::reasons::{Reason, group_by_reason, list};
+use chain_model::reasons::{Reason, group_by_reason, list};
 
 /// Most lines on a terminal, without the one with the total.
 const MAX_LINES: usize = 12;

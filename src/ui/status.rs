@@ -8,8 +8,8 @@ use jiff::Timestamp;
 use super::age::age;
 use super::table::Table;
 use super::{program, sanitize};
-use chain_cluster::reasons::{Reason, group_by_reason};
-use chain_cluster::status::{ChainColumns, ChainStatus, EndpointStatus, ExtraColumns, NodeStatus};
+use chain_engine::status::{ChainColumns, ChainStatus, EndpointStatus, ExtraColumns, NodeStatus};
+use chain_model::reasons::{Reason, group_by_reason};
 
 /// Renders chains, a blank line between two. `extra` columns (a plugin's probe) stand behind those of the table;
 /// `wide` adds workload, pod address, host and all endpoints. `now` is for the ages.
@@ -162,7 +162,7 @@ fn node_age(node: &NodeStatus, now: Timestamp) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use chain_cluster::status::{ContainerStatus, Fault};
+    use chain_engine::status::{ContainerStatus, Fault};
     use std::collections::BTreeMap;
 
     fn node(name: &str, why: Option<&str>) -> NodeStatus {

@@ -4,7 +4,6 @@
 use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
 
-use clap::ValueEnum;
 use serde_json::Value;
 
 use super::connect::Connection;
@@ -14,7 +13,7 @@ use super::object_api::ApiKind;
 use super::request::ListQuery;
 
 /// From where others reach the chain: `--reach`.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Reach {
     /// From another cluster
     Outside,

@@ -37,7 +37,6 @@ pub mod preflight;
 pub mod prune;
 mod quota;
 pub mod readiness;
-pub mod reasons;
 mod record_manifests;
 pub mod request;
 mod request_log;
@@ -58,6 +57,7 @@ pub mod volume_stream;
 pub mod wait;
 pub mod watch;
 
+pub use chain_model::reasons;
 pub use clusters::Clusters;
 pub use connect::{ConnectFlags, Connection, namespace_of};
 pub use error::ClusterError;

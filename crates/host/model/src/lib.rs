@@ -3,6 +3,7 @@
 pub mod gitops_annotations;
 pub mod node_ports;
 pub mod object;
+pub mod reasons;
 pub mod redact;
 pub mod spec;
 pub mod state;
