@@ -2,11 +2,11 @@
 
 use std::process::ExitCode;
 
-use kubectl_chain::commands;
+use kubectl_chain::app;
 
 #[global_allocator]
 static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 
 fn main() -> ExitCode {
-    commands::main(std::env::args_os().collect())
+    app::main(std::env::args_os().collect())
 }

@@ -27,7 +27,7 @@ fn chain_name(word: &str) -> Result<String, Infallible> {
 }
 
 /// Lets a top-level command accept `--chain` and `chain/NAME`.
-pub(super) fn with_chain_flag(mut command: Command) -> Command {
+pub(crate) fn with_chain_flag(mut command: Command) -> Command {
     if positional_chain(&command).is_some() {
         let flag = Arg::new(CHAIN_FLAG)
             .long("chain")
@@ -68,7 +68,7 @@ fn accept_prefix(arg: Arg) -> Arg {
 
 /// Parses `args` with `command`. `rebuild` returns an unused copy of `command`, because clap cannot change a command after
 /// parsing.
-pub(super) fn get_matches(
+pub(crate) fn get_matches(
     command: &mut Command,
     rebuild: impl Fn() -> Command,
     args: &[OsString],

@@ -7,11 +7,11 @@ pub mod answer;
 pub mod install;
 pub mod script;
 
-use clap::{Args, Subcommand};
+use chain_runtime::Catalog;
+use clap::{Args, Command, Subcommand};
 use clap_complete::Shell;
 
 use super::Context;
-use crate::cli;
 use crate::ui::program;
 
 pub use script::script;
@@ -55,8 +55,8 @@ pub enum KubectlScript {
 }
 
 impl Completion {
-    /// Prints or installs a script.
-    pub fn run(self, context: &Context) -> anyhow::Result<bool> {
+    /// Prints or installs a script. `root` builds the parser of the whole command line.
+    pub fn run(self, context: &Context, root: fn(&Catalog) -> Command) -> anyhow::Result<bool> {
         match (self.script, self.shell) {
             (Some(KubectlScript::Install(install)), _) => install.run(&context.printer)?,
             (Some(KubectlScript::Script), _) => {
@@ -65,7 +65,7 @@ impl Completion {
             }
             (None, Some(shell)) => {
                 let mut text = Vec::new();
-                let mut command = cli::command(&context.engine.catalog);
+                let mut command = root(&context.engine.catalog);
                 clap_complete::generate(shell, &mut command, program::binary(), &mut text);
                 context.printer.data(&text)?;
             }

@@ -11,7 +11,6 @@ use clap_mangen::Man;
 use clap_mangen::roff::{Roff, roman};
 
 use super::Context;
-use crate::cli;
 use crate::ui::{Printer, program};
 
 /// The section of manuals that commands are in.
@@ -34,11 +33,11 @@ pub struct Manual {
 }
 
 impl Manual {
-    /// Writes them.
-    pub fn run(self, context: &Context) -> anyhow::Result<bool> {
+    /// Writes the pages of `root`, the parser of the whole command line.
+    pub fn run(self, context: &Context, root: Command) -> anyhow::Result<bool> {
         std::fs::create_dir_all(&self.dir)
             .with_context(|| format!("cannot create {}", self.dir.display()))?;
-        let mut command = cli::command(&context.engine.catalog).disable_help_subcommand(true);
+        let mut command = root.disable_help_subcommand(true);
         command.build();
         self.write(&command, &context.printer)?;
         Ok(true)
@@ -102,7 +101,7 @@ mod tests {
 
     #[test]
     fn a_page_has_its_name_one_line_of_synopsis_and_examples() {
-        let mut command = cli::command(&Catalog::default()).disable_help_subcommand(true);
+        let mut command = crate::app::command(&Catalog::default()).disable_help_subcommand(true);
         command.build();
         let below = command.find_subcommand("plugin").unwrap();
         let (name, text) = page(below.find_subcommand("list").unwrap()).unwrap();

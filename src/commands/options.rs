@@ -1,9 +1,8 @@
 //! `kubectl chain options`: lists the global flags, which the help of other commands omits.
 
-use clap::{Args, Command, CommandFactory as _};
+use clap::{Args, Command};
 
 use super::Context;
-use crate::cli::Cli;
 
 /// List the flags that every command accepts
 #[derive(Debug, Clone, Args)]
@@ -13,10 +12,10 @@ use crate::cli::Cli;
 pub struct Options;
 
 impl Options {
-    /// Prints the flags.
-    pub fn run(context: &Context) -> anyhow::Result<bool> {
+    /// Prints the flags of `root`, the parser of the whole command line.
+    pub fn run(context: &Context, root: &Command) -> anyhow::Result<bool> {
         let help = Command::new("options")
-            .args(Cli::command().get_arguments().cloned())
+            .args(root.get_arguments().cloned())
             .disable_help_flag(true)
             .max_term_width(80)
             .help_template("Every command accepts these flags.\n\n{all-args}")

@@ -7,22 +7,22 @@ use std::collections::BTreeSet;
 use std::path::PathBuf;
 use std::time::Duration;
 
-use anyhow::{anyhow, bail};
+use anyhow::bail;
 use clap::Args;
 use futures::future::join_all;
 
 use self::archive::Archive;
 use self::namespace::Namespace;
-use super::Context;
-use super::doctor::Doctor;
-use super::history::{History, HistoryOutput};
-use super::shared::format::Format;
-use super::shared::{home_connection, number, stored_spec};
-use super::status::{self, Status};
-use super::version::{Version, VersionOutput};
-use crate::ui::Printer;
+use super::history::{self, HistoryOutput};
+use super::version::{self, VersionOutput};
+use super::{Context, doctor, status};
+use crate::cli::format::Format;
+use crate::cli::number;
+use crate::ui::{self, Printer};
 use chain_cluster::{ClusterStore, Connection, list_other_namespaces};
 use chain_engine::backup::target_file::TargetFile;
+use chain_engine::stored::{home_connection, stored_spec};
+use chain_engine::with_causes;
 use chain_model::redact::Redactor;
 use chain_model::state::{Head, Inventory, Store as _};
 
@@ -56,7 +56,7 @@ pub struct Report {
     #[arg(long, value_name = "LINES", default_value = "2000", value_parser = number::count)]
     pub tail: u64,
     /// How long to wait for each part of the report, e.g. 90s or 10m
-    #[arg(long, value_name = "DURATION", default_value = "30s", value_parser = super::logs::parse_duration)]
+    #[arg(long, value_name = "DURATION", default_value = "30s", value_parser = number::duration)]
     pub timeout: Duration,
     /// Load a plugin from a .wasm file; may be repeated
     #[arg(long = "plugin", value_name = "FILE.wasm")]
@@ -72,7 +72,7 @@ impl Report {
         self.check_output()?;
         let file = TargetFile::create(&self.output)?;
         let connection = Connection::open(&context.engine.connect).await?;
-        let finding = home_connection::find(&connection, self.chain.as_deref(), &context.printer);
+        let finding = home_connection::find(&connection, self.chain.as_deref(), &context.progress);
         // Without a readable state ConfigMap, the chain's objects are still found by their label.
         let (name, home, head) = match (within(self.timeout, finding).await, &self.chain) {
             (Ok(found), _) => (found.head.chain.clone(), found.connection, Ok(found.head)),
@@ -87,7 +87,7 @@ impl Report {
             Ok(head) => Some(head),
             Err(error) if namespaces.iter().all(Namespace::is_empty) => return Err(error),
             Err(error) => {
-                problems.push(format!("state.yaml: {error:#}"));
+                problems.push(format!("state.yaml: {}", with_causes(error.as_ref())));
                 None
             }
         };
@@ -150,7 +150,9 @@ impl Report {
             for other in others {
                 match other.reach {
                     Ok(connection) => connections.push((other.cluster, connection)),
-                    Err(error) => problems.push(format!("cluster {cluster}: {:#}", anyhow!(error))),
+                    Err(error) => {
+                        problems.push(format!("cluster {cluster}: {}", with_causes(&error)))
+                    }
                 }
             }
         }
@@ -188,36 +190,20 @@ impl Report {
         name: &str,
         archive: &mut Archive,
     ) -> anyhow::Result<()> {
-        let chain = Some(name.to_owned());
-        let version = Version {
-            client: false,
-            output: Some(VersionOutput::Yaml),
+        let run = async |context: &mut Context| {
+            version::print(context, false, Some(VersionOutput::Yaml)).await
         };
-        let status = Status {
-            chain: chain.clone(),
-            output: Some(Format::Yaml),
-            ..Status::default()
-        };
-        let history = History {
-            chain: chain.clone(),
-            revision: None,
-            output: Some(HistoryOutput::Yaml),
-            no_headers: false,
-        };
-        let doctor = Doctor {
-            chain,
-            fix: false,
-            no_probe: true,
-            output: None,
-            plugins: Vec::new(),
-        };
-        let run = async |context: &mut Context| Box::pin(version.run(context)).await;
         self.capture("version.yaml", context, archive, run).await?;
-        let run = async |context: &mut Context| Box::pin(status::run(status, context)).await;
+        let run = async |context: &mut Context| {
+            Box::pin(status::print_chain(context, name, Format::Yaml)).await
+        };
         self.capture("status.yaml", context, archive, run).await?;
-        let run = async |context: &mut Context| Box::pin(history.run(context)).await;
+        let run = async |context: &mut Context| {
+            history::print_revisions(context, Some(name), Some(HistoryOutput::Yaml), false).await
+        };
         self.capture("history.yaml", context, archive, run).await?;
-        let run = async |context: &mut Context| Box::pin(doctor.run(context)).await;
+        let run =
+            async |context: &mut Context| Box::pin(doctor::print_findings(context, name)).await;
         self.capture("doctor.txt", context, archive, run).await
     }
 
@@ -230,8 +216,10 @@ impl Report {
         command: impl AsyncFnOnce(&mut Context) -> anyhow::Result<bool>,
     ) -> anyhow::Result<()> {
         let (printer, output) = Printer::capture(false);
+        let progress = std::mem::replace(&mut context.progress, ui::events::to(&printer));
         let original = std::mem::replace(&mut context.printer, printer);
         let result = within(self.timeout, command(context)).await;
+        context.progress = progress;
         std::mem::replace(&mut context.printer, original).flush()?;
         if archive.check(path, result).is_some() {
             let notes: String = output

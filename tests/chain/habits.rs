@@ -6,8 +6,8 @@ use std::sync::mpsc;
 use std::time::Duration;
 
 use chain_runtime::Catalog;
-use kubectl_chain::cli::{self, Command as Verb};
-use kubectl_chain::commands::shared::selector;
+use kubectl_chain::app::{self, Command as Verb};
+use kubectl_chain::cli::selector;
 use kubectl_chain::ui::jsonpath::Template;
 use serde_json::json;
 
@@ -17,7 +17,7 @@ const SMALL: &str = "--nodes 3 --expose-type ClusterIP";
 
 fn parse(line: &str) -> Result<Verb, clap::Error> {
     let words = std::iter::once("kubectl-chain").chain(line.split_whitespace());
-    cli::parse(words, &Catalog::built_in().unwrap()).map(|(cli, _)| cli.command)
+    app::parse(words, &Catalog::built_in().unwrap()).map(|(cli, _)| cli.command)
 }
 
 /// Runs a command that must succeed, and returns its stdout and stderr.
@@ -29,7 +29,7 @@ fn streams(tool: &Tool, line: &str) -> (String, String) {
 
 #[test]
 fn every_command_on_a_chain_accepts_the_chain_flag() {
-    let program = cli::command(&Catalog::default());
+    let program = app::command(&Catalog::default());
     let mut without: Vec<&str> = program
         .get_subcommands()
         .filter(|verb| {

@@ -5,7 +5,7 @@ use std::fmt::Write as _;
 
 use chain_runtime::Catalog;
 use clap::{Arg, Command};
-use kubectl_chain::cli;
+use kubectl_chain::app;
 
 use super::generated;
 
@@ -82,11 +82,11 @@ fn section(command: &Command, shared: &BTreeMap<String, String>) -> String {
 
 #[test]
 fn the_command_reference_is_up_to_date() {
-    let mut root = cli::command(&Catalog::default()).disable_help_subcommand(true);
+    let mut root = app::command(&Catalog::default()).disable_help_subcommand(true);
     root.build();
     let shared = shared_rows(&root);
     let mut text = String::new();
-    for (title, commands) in cli::grouped(&root) {
+    for (title, commands) in app::grouped(&root) {
         writeln!(text, "## {title}\n").unwrap();
         for command in commands.into_iter().flat_map(with_nested) {
             text.push_str(&section(command, &shared));

@@ -1,7 +1,7 @@
 //! The structure of `--help`, and the commands `explain` and `options`.
 
 use chain_runtime::Catalog;
-use kubectl_chain::cli;
+use kubectl_chain::app;
 
 use super::Place;
 
@@ -58,7 +58,7 @@ fn every_command_is_in_one_group_and_global_flags_are_listed_once() {
     assert_contains(&overview, &["\nBasic commands:\n  create "]);
     assert_fits(&overview);
     assert!(!terms(&overview).contains(&"manual"));
-    let root = cli::command(&Catalog::default());
+    let root = app::command(&Catalog::default());
     for command in root.get_subcommands().filter(|it| !it.is_hide_set()) {
         let name = command.get_name();
         let listed = terms(&overview).into_iter().filter(|term| *term == name);

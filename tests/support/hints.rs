@@ -7,7 +7,7 @@ use std::sync::LazyLock;
 
 use chain_runtime::Catalog;
 use clap::error::ErrorKind;
-use kubectl_chain::cli;
+use kubectl_chain::app;
 
 /// Subcommands whose suggestions must name a namespace.
 const VERBS: &str = "apply backup cp create dashboard delete describe diff doctor events exec export get graph history join list \
@@ -48,7 +48,7 @@ pub fn check(line: &str, output: &Output) {
         );
         let arguments = std::iter::once("kubectl-chain".to_owned()).chain(words);
         // Placeholders such as `N` and `FILE` may be invalid values.
-        if let Err(error) = cli::parse(arguments, &CATALOG) {
+        if let Err(error) = app::parse(arguments, &CATALOG) {
             let is_wrong = matches!(
                 error.kind(),
                 ErrorKind::UnknownArgument

@@ -22,7 +22,6 @@ use clap::Command;
 use self::candidates::Candidates;
 use self::command_line::{CommandLine, Last, is_repeatable};
 use self::plugins::Plugins;
-use crate::cli;
 use crate::commands::explain;
 use crate::ui::Printer;
 use chain_runtime::Catalog;
@@ -30,13 +29,16 @@ use chain_runtime::Catalog;
 /// The first argument with which the script asks. It is that of the command that programs like kubectl have for the same.
 pub const REQUEST: &str = "__complete";
 
-/// Prints what the last of `words` can become. `words` is what is typed behind the program; the last may be empty.
-pub fn main(words: &[OsString], catalog: &Catalog, printer: &Printer) -> ExitCode {
-    let stack = cli::stack_of(words, catalog);
-    let is_typed = |verb: &str| words.iter().any(|word| word == verb);
-    let program = cli::command_for(catalog, stack.as_deref(), is_typed);
-    let line = CommandLine::read(&program, words);
-    let plugins = Plugins::of(catalog, stack.as_deref());
+/// Prints the completions of the last of `words`, which may be empty. `root` is the parser of the whole command line.
+pub fn main(
+    root: &Command,
+    words: &[OsString],
+    catalog: &Catalog,
+    stack: Option<&str>,
+    printer: &Printer,
+) -> ExitCode {
+    let line = CommandLine::read(root, words);
+    let plugins = Plugins::of(catalog, stack);
     let mut candidates = offered(&line, &plugins);
     let is_first = matches!(line.last, Last::Argument) && line.arguments.is_empty();
     if line.command.get_name() == "explain" && is_first && !line.is_help {

@@ -3,7 +3,7 @@
 use clap::Args;
 
 use crate::commands::Context;
-use crate::commands::shared::grants;
+use chain_engine::grants;
 
 /// Grant a permission to a plugin, for the current user only
 #[derive(Debug, Clone, Args)]

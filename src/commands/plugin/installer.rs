@@ -7,9 +7,9 @@ use anyhow::bail;
 use clap::Args;
 
 use crate::commands::Context;
-use crate::commands::shared::grants::{self, asked, granted_to};
-use crate::commands::shared::question;
+use crate::ui::question;
 use crate::ui::{Printer, sanitize};
+use chain_engine::grants::{self, asked, granted_to};
 use chain_registry::FetchedPlugin;
 use chain_runtime::installed::{InstalledPlugin, InstalledPlugins};
 use chain_runtime::recorded::Direction;

@@ -6,7 +6,7 @@ use anyhow::{Context as _, bail};
 use clap::Args;
 
 use crate::commands::Context;
-use crate::commands::shared::question;
+use crate::ui::question;
 use chain_cluster::{ClusterStore, Connection, records};
 use chain_model::state::Store as _;
 use chain_runtime::installed::InstalledPlugins;

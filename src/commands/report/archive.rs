@@ -53,7 +53,12 @@ impl Archive {
     /// Returns the content of a part, or records why the part is missing.
     pub(super) fn check<T>(&mut self, part: &str, result: anyhow::Result<T>) -> Option<T> {
         result
-            .map_err(|error| self.add_problem(format!("{part}: {error:#}")))
+            .map_err(|error| {
+                self.add_problem(format!(
+                    "{part}: {}",
+                    chain_engine::with_causes(error.as_ref())
+                ))
+            })
             .ok()
     }
 

@@ -18,6 +18,7 @@ use chain_cluster::logs::{LogOptions, LogTarget, collect_newest};
 use chain_cluster::object_api::{ApiKind, identify};
 use chain_cluster::request::ListQuery;
 use chain_cluster::{Connection, events, vault_from_manifest};
+use chain_engine::with_causes;
 use chain_model::redact::Redactor;
 use chain_model::state::{Head, Inventory, ObjectId};
 
@@ -112,8 +113,9 @@ impl Namespace {
             match result {
                 Ok(secret) => add_key_secret(&secret, secrets),
                 Err(error) => {
+                    let error = with_causes(error.as_ref());
                     problem = Some(format!(
-                        "the keys of {}, so keys that a node has logged may remain in the report: {error:#}",
+                        "the keys of {}, so keys that a node has logged may remain in the report: {error}",
                         self.directory()
                     ));
                 }
@@ -132,7 +134,9 @@ impl Namespace {
                     let list = json!({"apiVersion": "v1", "kind": "List", "items": items});
                     archive.add_yaml(&path, kind, list)?;
                 }
-                Err(error) => archive.add_problem(format!("{path}: {error:#}")),
+                Err(error) => {
+                    archive.add_problem(format!("{path}: {}", with_causes(error.as_ref())))
+                }
             }
         }
         Ok(())

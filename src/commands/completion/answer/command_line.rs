@@ -239,8 +239,8 @@ mod tests {
     use clap::{Args as _, CommandFactory as _};
 
     use super::*;
-    use crate::cli::Cli;
-    use chain_cluster::ConnectFlags;
+    use crate::app::Cli;
+    use crate::cli::connect::ConnectArgs;
 
     fn words(line: &str) -> Vec<OsString> {
         line.split(' ').map(OsString::from).collect()
@@ -294,7 +294,7 @@ mod tests {
         let program = Cli::command();
         let line = words("--context a --color never get -nteam --insecure-skip-tls-verify -A ");
         let line = CommandLine::read(&program, &line);
-        let known = ConnectFlags::augment_args(Command::new("connect"));
+        let known = ConnectArgs::augment_args(Command::new("connect"));
         assert_eq!(
             line.flags_of(&known),
             [

@@ -13,12 +13,13 @@ use super::candidates::Candidates;
 use super::chains::Chains;
 use super::command_line::CommandLine;
 use super::kubeconfig::{self, Login};
-use crate::commands::shared::home_connection::sole_reference;
-use crate::commands::shared::node_arguments::leading_chain;
+use crate::cli::connect::ConnectArgs;
 use chain_cluster::labels::{CHAIN, HEAD, HOME_REFERENCE, RECORD, label};
 use chain_cluster::object_api::ApiKind;
 use chain_cluster::request::ListQuery;
 use chain_cluster::{ClusterError, ConnectFlags, Connection, home_of, records};
+use chain_engine::node_arguments::leading_chain;
+use chain_engine::stored::home_connection::sole_reference;
 use chain_model::state::Phase;
 
 /// How long the cluster may take, its connection included. With the start of the program it makes a tenth of a second, which
@@ -30,10 +31,10 @@ const DEADLINE_WITH_LOGIN: Duration = Duration::from_secs(3);
 
 /// The connection flags of a command line; none when clap would refuse them.
 pub(super) fn connect_flags(line: &CommandLine<'_>) -> Option<ConnectFlags> {
-    let known = ConnectFlags::augment_args(Command::new("connect").no_binary_name(true));
+    let known = ConnectArgs::augment_args(Command::new("connect").no_binary_name(true));
     let given = line.flags_of(&known);
     let matches = known.try_get_matches_from(given).ok()?;
-    ConnectFlags::from_arg_matches(&matches).ok()
+    ConnectArgs::from_arg_matches(&matches).ok().map(Into::into)
 }
 
 /// The names of the chains in the namespace.
@@ -129,7 +130,7 @@ mod tests {
     use clap::CommandFactory as _;
 
     use super::*;
-    use crate::cli::Cli;
+    use crate::app::Cli;
 
     fn flags(line: &str) -> Option<ConnectFlags> {
         let program = Cli::command();

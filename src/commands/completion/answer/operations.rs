@@ -7,8 +7,8 @@ use super::candidates::Candidates;
 use super::chains::Chains;
 use super::command_line::CommandLine;
 use super::plugins::{Plugins, schema_values};
+use crate::cli::arguments::positional;
 use crate::commands::run::is_internal;
-use crate::commands::shared::arguments::positional;
 use chain_render::operate::about;
 use chain_render::options::properties;
 
@@ -117,7 +117,7 @@ mod tests {
 
     use super::super::examples::{alone, head, network};
     use super::*;
-    use crate::cli::Cli;
+    use crate::app::Cli;
     use chain_runtime::Catalog;
 
     /// The answer for the last word behind `kubectl chain run`.

@@ -6,7 +6,7 @@ use chain_plugin_sdk::descriptor::{Descriptor, Format, Operation};
 use serde_json::Value;
 
 use super::candidates::{Candidates, Files};
-use crate::commands::shared::grants::take_permission;
+use chain_engine::grants::take_permission;
 use chain_registry::index::{PluginIndex, PluginIndexes};
 use chain_render::options::{is_secret, properties};
 use chain_render::resolve::STACK_ROLE;

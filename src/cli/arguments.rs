@@ -15,12 +15,12 @@ use chain_render::options::{describe_violation, from_text, validator};
 /// the operation.
 pub fn arguments(schema: &Value, words: &[String]) -> anyhow::Result<Value> {
     let properties = schema.get("properties").and_then(Value::as_object);
-    let mut all = Map::new();
+    let mut values = Map::new();
     for word in words {
-        let is_known = |name: &str| properties.is_some_and(|all| all.contains_key(name));
+        let is_known = |name: &str| properties.is_some_and(|known| known.contains_key(name));
         let (name, text) = match (split_name(word, is_known), positional(schema)) {
             (Some(named), _) => named,
-            (None, Some(name)) if !all.contains_key(name) => (name, word.as_str()),
+            (None, Some(name)) if !values.contains_key(name) => (name, word.as_str()),
             (None, Some(name)) => {
                 bail!(
                     "argument `{word}`: `{name}` is already set; expected NAME=VALUE\n{}",
@@ -32,16 +32,16 @@ pub fn arguments(schema: &Value, words: &[String]) -> anyhow::Result<Value> {
                 arguments_hint(schema)
             ),
         };
-        let property = properties.and_then(|all| all.get(name)).cloned();
+        let property = properties.and_then(|known| known.get(name)).cloned();
         let value = from_text(&property.unwrap_or_default(), text);
-        all.insert(name.to_owned(), value);
+        values.insert(name.to_owned(), value);
     }
-    let value = Value::Object(all);
+    let value = Value::Object(values);
     if !schema.is_null() {
         let validator = validator(schema)
-            .map_err(|fault| anyhow::anyhow!("the operation's schema is invalid: {fault}"))?;
-        if let Some(fault) = validator.iter_errors(&value).next() {
-            let path = fault.instance_path().to_string();
+            .map_err(|error| anyhow::anyhow!("the operation's schema is invalid: {error}"))?;
+        if let Some(error) = validator.iter_errors(&value).next() {
+            let path = error.instance_path().to_string();
             let name = path.trim_start_matches('/').replace('/', ".");
             let name = if name.is_empty() {
                 name
@@ -50,7 +50,7 @@ pub fn arguments(schema: &Value, words: &[String]) -> anyhow::Result<Value> {
             };
             bail!(
                 "arguments: {name}{}\n{}",
-                describe_violation(&fault, schema),
+                describe_violation(&error, schema),
                 arguments_hint(schema)
             );
         }
@@ -58,11 +58,11 @@ pub fn arguments(schema: &Value, words: &[String]) -> anyhow::Result<Value> {
     Ok(value)
 }
 
-/// Name and value of `NAME=VALUE`, where what stands before the first `=` can be a name.
+/// Name and value of `NAME=VALUE`, if the text before the first `=` is a valid name.
 fn split_name(word: &str, is_known: impl Fn(&str) -> bool) -> Option<(&str, &str)> {
     let (name, text) = word.trim_start_matches("--").split_once('=')?;
-    let fine = |c: char| c.is_ascii_alphanumeric() || "_-".contains(c);
-    let is_word = name.starts_with(|c: char| c.is_ascii_alphabetic()) && name.chars().all(fine);
+    let is_valid = |c: char| c.is_ascii_alphanumeric() || "_-".contains(c);
+    let is_word = name.starts_with(|c: char| c.is_ascii_alphabetic()) && name.chars().all(is_valid);
     (is_word || is_known(name)).then_some((name, text))
 }
 
@@ -80,11 +80,12 @@ pub fn positional(schema: &Value) -> Option<&str> {
 /// A hint with the arguments of an operation, one on each line.
 fn arguments_hint(schema: &Value) -> String {
     let properties = schema.get("properties").and_then(Value::as_object);
-    let Some(properties) = properties.filter(|all| !all.is_empty()) else {
+    let Some(properties) = properties.filter(|known| !known.is_empty()) else {
         return "hint: the operation takes no arguments".to_owned();
     };
     let required = schema.get("required").and_then(Value::as_array);
-    let is_required = |name: &str| required.is_some_and(|all| all.iter().any(|it| it == name));
+    let is_required =
+        |name: &str| required.is_some_and(|names| names.iter().any(|required| required == name));
     let widest = properties.keys().map(String::len).max().unwrap_or(0);
     let mut text = "hint: the operation accepts:".to_owned();
     for (name, property) in properties {
@@ -119,7 +120,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_wrong_is_told_with_what_there_is() {
+    fn an_error_lists_the_accepted_arguments() {
         let schema = json!({
             "type": "object", "additionalProperties": false, "required": ["call"],
             "properties": {
@@ -141,7 +142,7 @@ mod tests {
             "`=` makes no name of it"
         );
         let takes = "\nhint: the operation accepts:\n  call=   function and arguments (required; the name may be omitted)\n  init=";
-        for (words, said) in [
+        for (words, expected) in [
             (
                 &["cal=x"][..],
                 "arguments: unknown field `cal`; did you mean `call`?",
@@ -157,7 +158,7 @@ mod tests {
             (&[], "arguments: `call` is missing"),
         ] {
             let text = refused(&schema, words);
-            assert_eq!(text, format!("{said}{takes}"));
+            assert_eq!(text, format!("{expected}{takes}"));
         }
         let two = json!({"required": ["a", "b"], "properties": {"a": {}, "b": {}}});
         assert!(refused(&two, &["x"]).starts_with("argument `x`: expected NAME=VALUE"));

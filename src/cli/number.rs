@@ -1,18 +1,27 @@
-//! Parsers of numbers on the command line, whose errors say what is expected.
+//! Parsers for numbers and durations on the command line. Their errors show an example.
 
-/// A number of things.
+use std::time::Duration;
+
+/// Parses a positive duration, such as `1h30m`.
+pub fn duration(text: &str) -> Result<Duration, String> {
+    chain_plugin_sdk::duration::parse_saturating(text)
+        .filter(|duration| !duration.is_zero())
+        .ok_or_else(|| format!("{text:?} is not a duration such as 5s, 2m or 1h30m"))
+}
+
+/// A count.
 ///
 /// # Errors
-/// Not a whole number from 0 on.
+/// Not a non-negative integer.
 pub fn count(text: &str) -> Result<u64, String> {
     text.parse()
         .map_err(|_| "expected an integer, such as 3".to_owned())
 }
 
-/// A number of things of which there is at least one.
+/// A positive count.
 ///
 /// # Errors
-/// Not a whole number from 1 on.
+/// Not a positive integer.
 pub fn at_least_one(text: &str) -> Result<usize, String> {
     let number = text.parse().ok().filter(|number| *number > 0);
     number.ok_or_else(|| "expected a positive integer, such as 10".to_owned())
@@ -30,7 +39,7 @@ pub fn lines(text: &str) -> Result<i64, String> {
 /// The number of a revision.
 ///
 /// # Errors
-/// Not a whole number from 1 on.
+/// Not a positive integer.
 pub fn revision(text: &str) -> Result<u32, String> {
     let number = text.parse().ok().filter(|number| *number > 0);
     number.ok_or_else(|| "expected a revision number, such as 3".to_owned())
@@ -50,7 +59,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_is_no_number_is_told_with_one() {
+    fn an_error_shows_a_valid_example() {
         assert_eq!(count("0"), Ok(0));
         assert_eq!(lines("-1"), Ok(-1));
         assert_eq!(port("65535"), Ok(65535));

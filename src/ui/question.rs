@@ -1,4 +1,4 @@
-//! Asks the user something at the terminal.
+//! Prompts the user at the terminal.
 
 use std::io::{BufRead as _, IsTerminal as _};
 
@@ -11,10 +11,10 @@ pub fn is_interactive(printer: &Printer) -> bool {
     std::io::stdin().is_terminal() && printer.err_is_terminal()
 }
 
-/// Prints a question, and returns the line that is typed, without the space around it.
+/// Prints a question, and returns the trimmed answer.
 ///
 /// # Errors
-/// Standard input is not a terminal: then the error says `without_terminal`.
+/// Standard input is not a terminal. The message is then `without_terminal`.
 pub fn ask(printer: &Printer, question: &str, without_terminal: &str) -> anyhow::Result<String> {
     printer.note(question);
     if !std::io::stdin().is_terminal() {

@@ -11,7 +11,10 @@ pub fn description(schema: &Value) -> &str {
 /// The first sentence of a description, without its period.
 pub fn first_sentence(text: &str) -> &str {
     let mut ends = text.match_indices(". ");
-    let first = ends.find_map(|(end, _)| text.get(..end).filter(|it| !it.ends_with("e.g")));
+    let first = ends.find_map(|(end, _)| {
+        text.get(..end)
+            .filter(|sentence| !sentence.ends_with("e.g"))
+    });
     first.unwrap_or(text).trim_end_matches('.')
 }
 

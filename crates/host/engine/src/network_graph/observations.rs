@@ -1,4 +1,4 @@
-//! What the nodes of a chain have said so far. Each turn asks a few of them, so that what one said stays until it is asked again.
+//! The latest report of each node. Each turn queries only a few nodes, so a report stays until its node is queried again.
 
 use std::collections::{BTreeMap, VecDeque};
 
@@ -13,20 +13,20 @@ const REMEMBERED_BLOCKS: usize = 60;
 pub struct Observations {
     /// What one ledger is called, where the chain has several.
     pub called: String,
-    /// What each node said last, by id.
+    /// The latest report of each node, by id.
     pub nodes: BTreeMap<String, ObservedNode>,
     /// The ledgers by name.
     pub ledgers: BTreeMap<String, ObservedLedger>,
 }
 
-/// What one node said last.
+/// The latest report of one node.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct ObservedNode {
     /// Its ledgers by name, each with the number of blocks that it was behind then.
     pub ledgers: BTreeMap<String, (Ledger, u64)>,
-    /// Who it is connected with; none when nobody knows.
+    /// Its peers, if known.
     pub peers: Option<Vec<String>>,
-    /// Why it says nothing.
+    /// Why the node does not respond.
     pub fault: String,
 }
 
@@ -57,21 +57,21 @@ impl Observations {
         if !answer.called.is_empty() {
             self.called = answer.called;
         }
-        let ledgers = answer.nodes.values().flat_map(|it| &it.ledgers);
+        let ledgers = answer.nodes.values().flat_map(|node| &node.ledgers);
         for (name, seen) in ledgers {
             let ledger = self.ledgers.entry(name.clone()).or_default();
             ledger.add(seen, now_ms);
         }
-        for (id, said) in answer.nodes {
+        for (id, report) in answer.nodes {
             let behind = |name: &str, ledger: &Ledger| {
-                let highest = self.ledgers.get(name).map_or(0, |it| it.height);
+                let highest = self.ledgers.get(name).map_or(0, |known| known.height);
                 highest.saturating_sub(ledger.height)
             };
             let Node {
                 ledgers,
                 peers,
                 fault,
-            } = said;
+            } = report;
             let ledgers = ledgers.into_iter().map(|(name, ledger)| {
                 let behind = behind(&name, &ledger);
                 (name, (ledger, behind))
@@ -81,16 +81,16 @@ impl Observations {
             let is_silent = !fault.is_empty();
             node.ledgers = ledgers;
             node.fault = fault;
-            // Connections are asked for less often. Those of a silent node are gone.
+            // Peers are queried less often. A node that does not respond has none.
             if peers.is_some() || is_silent {
                 node.peers = peers;
             }
         }
     }
 
-    /// Forgets nodes that are not there any more.
-    pub fn keep_only(&mut self, is_there: impl Fn(&str) -> bool) {
-        self.nodes.retain(|id, _| is_there(id));
+    /// Forgets nodes that no longer exist.
+    pub fn keep_only(&mut self, exists: impl Fn(&str) -> bool) {
+        self.nodes.retain(|id, _| exists(id));
     }
 }
 
@@ -109,7 +109,7 @@ impl ObservedLedger {
                 self.blocks.pop_front();
             }
         }
-        // In some chains only the one that leads knows it, and it is not asked each time.
+        // In some chains only the leader knows that it leads, and it is not queried in each turn.
         if seen.leader.is_some() {
             self.leader.clone_from(&seen.leader);
         }
@@ -134,7 +134,7 @@ mod tests {
     }
 
     #[test]
-    fn what_a_node_said_stays_until_it_is_asked_again() {
+    fn a_report_stays_until_the_node_is_queried_again() {
         let mut seen = Observations::default();
         let first = json!({
             "node/a": {"ledgers": {"": {"height": 7, "leader": "node/b"}}, "peers": ["node/b"]},

@@ -1,7 +1,6 @@
-//! A chain as people look at it: its nodes and how they are, who is connected with whom, and its ledgers as they grow. The page
-//! of `dashboard` and the files of `graph` are drawn from the same one.
+//! The nodes of a chain with their health, connections and ledgers. `dashboard` and `graph` both draw this model.
 //!
-//! It is made of the status of the chain, which the cluster tells, and of what the nodes said, which plugins found out.
+//! It combines the status from the cluster with the observations that plugins collect from the nodes.
 
 mod layout;
 mod observations;
@@ -16,7 +15,7 @@ use chain_model::state::Head;
 pub use layout::{Place, SIZE};
 pub use observations::{Observations, SeenBlock};
 
-/// Words of `status` for a pod that is on its way.
+/// The statuses of a pod that is starting.
 const STARTING: [&str; 4] = ["Pending", "ContainerCreating", "PodInitializing", "Running"];
 
 /// One chain.
@@ -25,19 +24,19 @@ const STARTING: [&str; 4] = ["Pending", "ContainerCreating", "PodInitializing", 
 pub struct NetworkGraph {
     /// Name of the chain.
     pub name: String,
-    /// The namespace of its home.
+    /// Its primary namespace.
     pub namespace: String,
     /// The stack and its release.
     pub stack: String,
-    /// Who is changing it right now: `apply by alice@laptop`.
+    /// The change in progress: `apply by alice@laptop`.
     pub activity: Option<String>,
-    /// What is wrong with it, except for its nodes.
+    /// Problems of the chain as a whole.
     pub faults: Vec<Fault>,
     /// The number of nodes whose health is [`Health::Ready`]. A ready pod does not count if its node does not respond.
     pub ready: usize,
     /// What one ledger is called, where there are several; else "".
     pub ledger_word: String,
-    /// Those to whom nodes belong, in the order of the nodes.
+    /// The owners of nodes, in the order of the nodes.
     pub groups: Vec<Group>,
     /// The nodes, group by group.
     pub nodes: Vec<Node>,
@@ -47,7 +46,7 @@ pub struct NetworkGraph {
     pub ledgers: Vec<Ledger>,
 }
 
-/// Nodes that belong together: those of an organisation, or else of one kind.
+/// The nodes of one organization, or else of one kind.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub struct Group {
@@ -57,18 +56,18 @@ pub struct Group {
     pub size: usize,
 }
 
-/// How a node is.
+/// The health of a node.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord, Serialize)]
 #[serde(rename_all = "lowercase")]
 pub enum Health {
-    /// It runs, and answers if it was asked.
+    /// The node runs, and responded if it was queried.
     #[default]
     Ready,
-    /// Its pod is on its way.
+    /// Its pod is starting.
     Starting,
-    /// Its pod is ready, and nothing in it answers.
+    /// Its pod is ready, but the node does not respond.
     Silent,
-    /// It does not run, and should.
+    /// The node should run, but does not.
     Failed,
     /// It was stopped.
     Stopped,
@@ -82,25 +81,25 @@ pub struct Node {
     pub id: String,
     /// Its name.
     pub name: String,
-    /// The same without that of its group: `peer0` of `peer0.org1`.
+    /// Its name without the group: `peer0` of `peer0.org1`.
     pub label: String,
     /// What the stack calls such a node.
     pub kind: String,
     /// Index of its group.
     pub group: usize,
-    /// How it is.
+    /// Its health.
     pub health: Health,
-    /// The same in kubectl's word: `CrashLoopBackOff`.
+    /// Its status as kubectl prints it: `CrashLoopBackOff`.
     pub status: String,
-    /// Why it is not well, in one line.
+    /// Why it is unhealthy, in one line.
     pub why: Option<String>,
     /// What to do about it.
     pub hint: Option<String>,
     /// Names of its containers.
     pub containers: Vec<String>,
-    /// Restarts of all of them.
+    /// The total restarts of its containers.
     pub restarts: i64,
-    /// When its pod was made, RFC 3339.
+    /// When its pod was created, RFC 3339.
     pub created: Option<String>,
     /// The Kubernetes node that it runs on.
     pub host: Option<String>,
@@ -110,7 +109,7 @@ pub struct Node {
     pub place: Place,
     /// Its ledgers.
     pub ledgers: Vec<NodeLedger>,
-    /// How many it is connected with; none when nobody knows.
+    /// The number of its peers, if known.
     pub peers: Option<usize>,
 }
 
@@ -122,7 +121,7 @@ pub struct NodeLedger {
     pub name: String,
     /// Its height.
     pub height: u64,
-    /// How many blocks the node was behind when it said so.
+    /// How many blocks the node was behind when it was observed.
     pub behind: u64,
     /// The node's part in the consensus.
     pub part: String,
@@ -147,7 +146,7 @@ pub struct Ledger {
 }
 
 impl NetworkGraph {
-    /// The picture of a chain. Without its head nodes are not grouped by those to whom they belong.
+    /// Builds the graph of a chain. Without the stored state, nodes are grouped by kind instead of by owner.
     pub fn new(status: &ChainStatus, head: Option<&Head>, seen: &Observations) -> Self {
         let mut members: Vec<(String, &NodeStatus)> = status
             .nodes
@@ -159,7 +158,7 @@ impl NetworkGraph {
         members.sort_by_key(|(group, _)| order.get(group).copied());
         let mut groups: Vec<Group> = Vec::new();
         for (name, _) in &members {
-            match groups.last_mut().filter(|it| it.name == *name) {
+            match groups.last_mut().filter(|last| last.name == *name) {
                 Some(group) => group.size += 1,
                 None => groups.push(Group {
                     name: name.clone(),
@@ -167,7 +166,7 @@ impl NetworkGraph {
                 }),
             }
         }
-        let sizes: Vec<usize> = groups.iter().map(|it| it.size).collect();
+        let sizes: Vec<usize> = groups.iter().map(|group| group.size).collect();
         let places = layout::ring(&sizes);
         let nodes: Vec<Node> = members
             .iter()
@@ -175,7 +174,7 @@ impl NetworkGraph {
             .map(|((group, node), place)| Node {
                 group: groups
                     .iter()
-                    .position(|it| it.name == *group)
+                    .position(|other| other.name == *group)
                     .unwrap_or_default(),
                 label: own_part(&node.name, group).to_owned(),
                 place,
@@ -184,8 +183,8 @@ impl NetworkGraph {
             .collect();
         let words = [&status.stack, &status.release].into_iter().flatten();
         let stack: Vec<&str> = words.map(String::as_str).collect();
-        let unreached = status.unreached.iter().map(|why| Fault {
-            message: why.clone(),
+        let unreached = status.unreached.iter().map(|reason| Fault {
+            message: reason.clone(),
             hint: None,
         });
         Self {
@@ -194,7 +193,10 @@ impl NetworkGraph {
             stack: stack.join(" "),
             activity: status.activity.clone(),
             faults: unreached.chain(status.faults.iter().cloned()).collect(),
-            ready: nodes.iter().filter(|it| it.health == Health::Ready).count(),
+            ready: nodes
+                .iter()
+                .filter(|node| node.health == Health::Ready)
+                .count(),
             ledger_word: seen.called.clone(),
             links: links(&nodes, seen),
             ledgers: ledgers(&nodes, seen),
@@ -209,26 +211,28 @@ pub fn id_of(node: &NodeStatus) -> String {
     format!("{}/{}", node.kind, node.name)
 }
 
-/// The name of that to which a node belongs; else its kind.
+/// The name of a node's owner, or else its kind.
 fn owner(node: &NodeStatus, head: Option<&Head>) -> String {
     let id = id_of(node);
-    let subject = head.and_then(|it| it.subjects.get(&id));
-    let parent = subject.and_then(|it| it.parent.as_deref());
-    let parent = parent.and_then(|it| it.split_once('/'));
+    let subject = head.and_then(|head| head.subjects.get(&id));
+    let parent = subject.and_then(|subject| subject.parent.as_deref());
+    let parent = parent.and_then(|parent| parent.split_once('/'));
     parent.map_or_else(|| node.kind.clone(), |(_, name)| name.to_owned())
 }
 
-/// A name without that of its group behind it.
+/// Removes the group suffix from a name.
 fn own_part<'n>(name: &'n str, group: &str) -> &'n str {
-    let own = name.strip_suffix(group).and_then(|it| it.strip_suffix('.'));
+    let own = name
+        .strip_suffix(group)
+        .and_then(|rest| rest.strip_suffix('.'));
     own.unwrap_or(name)
 }
 
 /// Groups in the order in which `status` first names one of their nodes, those with several nodes first.
 fn group_order(members: &[(String, &NodeStatus)]) -> BTreeMap<String, (bool, usize)> {
     let mut sizes: BTreeMap<&str, (usize, usize)> = BTreeMap::new();
-    for (at, (group, _)) in members.iter().enumerate() {
-        sizes.entry(group).or_insert((at, 0)).1 += 1;
+    for (index, (group, _)) in members.iter().enumerate() {
+        sizes.entry(group).or_insert((index, 0)).1 += 1;
     }
     let sizes = sizes.into_iter();
     sizes
@@ -240,8 +244,8 @@ impl Node {
     /// A node without its place.
     fn new(node: &NodeStatus, seen: &Observations) -> Self {
         let id = id_of(node);
-        let said = seen.nodes.get(&id);
-        let fault = said.map(|it| it.fault.as_str()).unwrap_or_default();
+        let observed = seen.nodes.get(&id);
+        let fault = observed.map(|node| node.fault.as_str()).unwrap_or_default();
         let health = if node.is_stopped {
             Health::Stopped
         } else if node.is_ready {
@@ -256,11 +260,14 @@ impl Node {
             Health::Failed
         };
         let silent = (health == Health::Silent).then(|| fault.to_owned());
-        // What a node said before it went down is not true any more.
-        let said = said.filter(|_| health == Health::Ready);
-        let ledgers = said.into_iter().flat_map(|it| &it.ledgers);
+        // The observations of a node that is down are stale.
+        let observed = observed.filter(|_| health == Health::Ready);
+        let ledgers = observed.into_iter().flat_map(|node| &node.ledgers);
         let ledgers = ledgers.map(|(name, (ledger, behind))| {
-            let leader = seen.ledgers.get(name).and_then(|it| it.leader.as_ref());
+            let leader = seen
+                .ledgers
+                .get(name)
+                .and_then(|ledger| ledger.leader.as_ref());
             NodeLedger {
                 name: name.clone(),
                 height: ledger.height,
@@ -271,14 +278,18 @@ impl Node {
         });
         Self {
             ledgers: ledgers.collect(),
-            peers: said.and_then(|it| Some(it.peers.as_ref()?.len())),
+            peers: observed.and_then(|node| Some(node.peers.as_ref()?.len())),
             name: node.name.clone(),
             kind: node.kind.clone(),
             health,
             status: node.status.clone(),
             why: silent.or_else(|| node.why.clone()),
             hint: node.hint.clone(),
-            containers: node.containers.iter().map(|it| it.name.clone()).collect(),
+            containers: node
+                .containers
+                .iter()
+                .map(|container| container.name.clone())
+                .collect(),
             restarts: node.restarts,
             created: node.created.clone(),
             host: node.host.clone(),
@@ -290,24 +301,24 @@ impl Node {
 
     /// Whether it leads a ledger.
     pub fn leads(&self) -> bool {
-        self.ledgers.iter().any(|it| it.leads)
+        self.ledgers.iter().any(|ledger| ledger.leads)
     }
 }
 
-/// The connections of nodes that run. One end is enough to know of one.
+/// The connections between ready nodes. A report from either end is enough.
 fn links(nodes: &[Node], seen: &Observations) -> BTreeSet<(usize, usize)> {
     let up: BTreeMap<&str, usize> = nodes
         .iter()
         .enumerate()
         .filter(|(_, node)| node.health == Health::Ready)
-        .map(|(at, node)| (node.id.as_str(), at))
+        .map(|(index, node)| (node.id.as_str(), index))
         .collect();
     let mut links = BTreeSet::new();
-    for (id, at) in &up {
-        let peers = seen.nodes.get(*id).and_then(|it| it.peers.as_ref());
+    for (id, own) in &up {
+        let peers = seen.nodes.get(*id).and_then(|node| node.peers.as_ref());
         for peer in peers.into_iter().flatten() {
-            if let Some(other) = up.get(peer.as_str()).filter(|it| *it != at) {
-                links.insert((*at.min(other), *at.max(other)));
+            if let Some(other) = up.get(peer.as_str()).filter(|index| *index != own) {
+                links.insert((*own.min(other), *own.max(other)));
             }
         }
     }
@@ -316,10 +327,10 @@ fn links(nodes: &[Node], seen: &Observations) -> BTreeSet<(usize, usize)> {
 
 fn ledgers(nodes: &[Node], seen: &Observations) -> Vec<Ledger> {
     let name_of = |id: &String| {
-        let node = nodes.iter().find(|it| it.id == *id);
-        // Whoever went down led before.
-        let node = node.filter(|it| it.health == Health::Ready);
-        node.map(|it| it.name.clone())
+        let node = nodes.iter().find(|node| node.id == *id);
+        // A node that is down no longer leads.
+        let node = node.filter(|node| node.health == Health::Ready);
+        node.map(|node| node.name.clone())
     };
     let ledgers = seen.ledgers.iter();
     let ledgers = ledgers.map(|(name, ledger)| Ledger {

@@ -12,7 +12,12 @@ pub fn leading_chain<'w>(words: &'w [String], found: &Records) -> Option<&'w str
         return Some(name);
     }
     let known = found.heads.iter().map(|(_, head)| &head.chain);
-    let mut known = known.chain(found.home_references.iter().map(|(_, it)| &it.chain));
+    let mut known = known.chain(
+        found
+            .home_references
+            .iter()
+            .map(|(_, reference)| &reference.chain),
+    );
     let is_node = found.heads.iter().any(|(_, head)| has_subject(head, first));
     (known.any(|chain| chain == first) && !is_node).then_some(first)
 }
@@ -32,7 +37,10 @@ fn chain_name(word: &str) -> &str {
 
 /// Whether a subject of the chain, other than the chain itself, has this name or id.
 fn has_subject(head: &Head, name: &str) -> bool {
-    let mut subjects = head.subjects.iter().filter(|(_, it)| it.kind != "chain");
+    let mut subjects = head
+        .subjects
+        .iter()
+        .filter(|(_, subject)| subject.kind != "chain");
     subjects.any(|(id, _)| id == name || id.rsplit('/').next() == Some(name))
 }
 
@@ -79,11 +87,11 @@ mod tests {
         assert_eq!(read("k kafka1"), Some("k".to_owned()));
         assert_eq!(read("chain/k kafka1"), Some("k".to_owned()));
         assert_eq!(read("kafka1 k"), None);
-        assert_eq!(read("twin a"), None, "a node is called so");
+        assert_eq!(read("twin a"), None, "a node has that name");
         assert_eq!(read("chain/twin a"), Some("twin".to_owned()));
         assert_eq!(read(""), None);
         let rest =
-            |line: &str, at: usize| without_chain(&words(line), &found.heads[at].1).join(" ");
+            |line: &str, index: usize| without_chain(&words(line), &found.heads[index].1).join(" ");
         assert_eq!(rest("k kafka1", 0), "kafka1");
         assert_eq!(rest("k", 0), "");
         assert_eq!(rest("kafka1", 0), "kafka1");

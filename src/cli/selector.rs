@@ -7,8 +7,8 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use kube::core::{Expression, Selector, SelectorExt as _};
 
-use super::stored_spec::metadata_of;
 use chain_cluster::{ClusterStore, Connection};
+use chain_engine::stored::stored_spec::metadata_of;
 use chain_model::state::{Head, Store as _};
 
 /// Parses a Kubernetes label selector, such as `env=prod,tier in (a,b),!test`.

@@ -8,7 +8,7 @@ use clap::builder::StyledStr;
 use clap::error::{ContextKind, ContextValue, ErrorKind};
 
 use super::WITH_PLUGIN_FLAGS;
-use crate::commands::shared::spec_flags;
+use crate::cli::spec_flags;
 use chain_runtime::Catalog;
 
 /// Puts a better suggestion into an error, where there is one.

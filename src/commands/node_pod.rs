@@ -1,12 +1,12 @@
-//! Finds the pod of one node by the node's name, for commands that reach into it.
+//! Finds the pod of one node by the node's name, for `exec`, `cp` and `port-forward`.
 
 use anyhow::bail;
 
-use super::home_connection::{note_home, sole_reference};
-use super::node_arguments;
 use crate::commands::Context;
 use chain_cluster::logs::{NodePod, find_nodes};
 use chain_cluster::{Connection, Records, home_of, list_other_namespaces, records};
+use chain_engine::node_arguments;
+use chain_engine::stored::home_connection::{note_home, sole_reference};
 use chain_model::state::Head;
 use chain_process::suggestion::suggest;
 
@@ -19,7 +19,7 @@ pub struct ReachedPod {
 }
 
 /// Finds the node that `words` name: `NODE`, or `CHAIN NODE`. In a namespace with only a part of a chain, its other nodes are
-/// found from the chain's home.
+/// found from the chain's primary namespace.
 ///
 /// # Errors
 /// There is no such node, several have the name, or pods may not be listed.
@@ -29,7 +29,7 @@ pub async fn find(
     words: &[String],
 ) -> anyhow::Result<ReachedPod> {
     let connection = Connection::open(&context.engine.connect).await?;
-    // Without the right to read the chains, the pods of this namespace can still be found.
+    // Without permission to read the chains, the pods of this namespace can still be found.
     let found = records(&connection, Some(&connection.namespace)).await;
     let mut found = found.unwrap_or_default();
     let (chain, node) = read(chain, words, &found)?;
@@ -50,7 +50,7 @@ pub async fn find(
         return here;
     }
     let (home, head) = home_of(&connection, reference).await?;
-    note_home(reference, &context.printer);
+    note_home(reference, &context.progress);
     let heads = vec![(home.namespace.clone(), head)];
     find_from(context, &home, heads, Some(&reference.chain), &node).await
 }
@@ -107,17 +107,19 @@ async fn find_from(
             other.pod
         );
     }
-    let is_there = |it: &&chain_cluster::OtherNamespace| {
-        it.cluster == pod.cluster && it.namespace == pod.namespace && it.chains.contains(&pod.chain)
+    let has_pod = |other: &&chain_cluster::OtherNamespace| {
+        other.cluster == pod.cluster
+            && other.namespace == pod.namespace
+            && other.chains.contains(&pod.chain)
     };
-    let there = away.iter().find(is_there);
-    let there = there.and_then(|it| it.reach.as_ref().ok());
-    let connection = there.unwrap_or(connection).in_namespace(&pod.namespace);
+    let other = away.iter().find(has_pod);
+    let other = other.and_then(|other| other.reach.as_ref().ok());
+    let connection = other.unwrap_or(connection).in_namespace(&pod.namespace);
     Ok(ReachedPod { connection, pod })
 }
 
 impl ReachedPod {
-    /// The container that is named, or the one that `logs` and kubectl take by themselves.
+    /// Returns the named container, or the default container of `logs` and kubectl.
     ///
     /// # Errors
     /// The pod has no such container.
@@ -132,14 +134,14 @@ impl ReachedPod {
         let Some(named) = named else {
             let usual = default_container
                 .as_ref()
-                .filter(|it| containers.contains(it));
+                .filter(|name| containers.contains(name));
             let Some(usual) = usual.or(containers.first()) else {
                 bail!("node {node} has no container");
             };
             return Ok(usual.clone());
         };
-        let mut all = containers.iter().chain(init_containers);
-        if let Some(found) = all.find(|it| *it == named) {
+        let mut names = containers.iter().chain(init_containers);
+        if let Some(found) = names.find(|name| *name == named) {
             return Ok(found.clone());
         }
         bail!(

@@ -1,0 +1,390 @@
+//! The top-level parser. [`main`] parses a command line and dispatches it to one of the [`commands`](crate::commands).
+
+mod dispatch;
+mod failure;
+mod groups;
+mod help;
+mod plugins;
+mod unknown;
+
+use std::ffi::OsString;
+
+use clap::builder::StyledStr;
+use clap::{ArgMatches, CommandFactory as _, FromArgMatches as _, Parser, Subcommand};
+
+pub use self::dispatch::main;
+pub use self::groups::grouped;
+use crate::cli::connect::ConnectArgs;
+use crate::cli::{positionals, spec_flags};
+use crate::commands::{
+    apply, backup, completion, convert, cp, create, dashboard, delete, describe, diff, doctor,
+    events, exec, explain, export, get, graph, history, join, logs, manual, metrics, options,
+    plugin, port_forward, repair, report, restart, restore, rollback, run, scale, schema, set,
+    status, stop, take_over, version, wait,
+};
+use crate::ui::{ColorChoice, program};
+use chain_runtime::flags::RESERVED;
+use chain_runtime::{Catalog, is_file_name};
+
+/// Create and operate blockchain networks on Kubernetes
+///
+/// Sandboxed plugins generate the keys, configuration and manifests of each kind
+/// of network. This program applies them to your cluster.
+#[derive(Debug, Parser)]
+#[command(
+    name = "kubectl-chain",
+    bin_name = "kubectl chain",
+    version,
+    max_term_width = 80,
+    after_help = "Examples:
+  # Create a chain with the default settings, and wait until it is ready
+  kubectl chain create --wait
+
+  # Show its status, and follow the logs of a node
+  kubectl chain status
+  kubectl chain logs node0 -f"
+)]
+pub struct Cli {
+    /// When to use color: auto, always or never
+    #[arg(
+        long,
+        value_enum,
+        value_name = "WHEN",
+        default_value = "auto",
+        global = true,
+        hide_possible_values = true
+    )]
+    pub color: ColorChoice,
+    /// Log level: 2 steps, 4 plugin calls, 6 requests, 8 bodies, 9 longer bodies
+    #[arg(short = 'v', long = "v", value_name = "LEVEL", global = true)]
+    pub verbosity: Option<u8>,
+    #[command(flatten)]
+    #[allow(missing_docs)]
+    pub connect: ConnectArgs,
+    #[command(subcommand)]
+    #[allow(missing_docs)]
+    pub command: Command,
+}
+
+/// The commands.
+#[derive(Debug, Subcommand)]
+#[allow(missing_docs, clippy::large_enum_variant)]
+pub enum Command {
+    Create(create::Create),
+    Apply(apply::Apply),
+    Diff(diff::Diff),
+    #[command(subcommand)]
+    Set(set::Set),
+    Scale(scale::Scale),
+    #[command(visible_alias = "list")]
+    Get(get::Get),
+    Describe(describe::Describe),
+    Status(status::Status),
+    Wait(wait::Wait),
+    Dashboard(dashboard::Dashboard),
+    Graph(graph::Graph),
+    Metrics(metrics::Metrics),
+    Doctor(doctor::Doctor),
+    Report(report::Report),
+    Logs(logs::Logs),
+    Events(events::Events),
+    History(history::History),
+    Rollback(rollback::Rollback),
+    Run(run::Run),
+    Stop(stop::Stop),
+    Start(stop::Start),
+    Restart(restart::Restart),
+    Repair(repair::Repair),
+    TakeOver(take_over::TakeOver),
+    Exec(exec::Exec),
+    PortForward(port_forward::PortForward),
+    Cp(cp::Cp),
+    Export(export::Export),
+    Join(join::Join),
+    Convert(convert::Convert),
+    Explain(explain::Explain),
+    Schema(schema::Schema),
+    Backup(backup::Backup),
+    Restore(restore::Restore),
+    Delete(delete::Delete),
+    #[command(subcommand)]
+    Plugin(plugin::PluginCommand),
+    Completion(completion::Completion),
+    #[command(hide = true)]
+    Manual(manual::Manual),
+    Options(options::Options),
+    Version(version::Version),
+}
+
+/// Commands that have the flags of plugins.
+const WITH_PLUGIN_FLAGS: [&str; 4] = ["create", "apply", "diff", "join"];
+
+/// The whole command line as clap sees it, with the flags of the plugins in `catalog`.
+pub fn command(catalog: &Catalog) -> clap::Command {
+    command_for(catalog, None, |_| true)
+}
+
+/// The same, but with the flags of plugins only at the commands that are `wanted`, and of `stack` alone if there is one: there
+/// are hundreds of them. Completion of one verb wants that verb.
+fn command_for(
+    catalog: &Catalog,
+    stack: Option<&str>,
+    wanted: impl Fn(&str) -> bool,
+) -> clap::Command {
+    // A negative number is passed on as a value, so that the parser of the flag can say what is wrong with it.
+    let mut command = Cli::command()
+        .name(program::binary())
+        .bin_name(program::typed())
+        .mut_subcommands(|sub| sub.mut_args(allow_negative_value))
+        .mut_subcommands(positionals::with_chain_flag);
+    if wanted("scale") {
+        command = command.mut_subcommand("scale", |sub| scale::with_count_flags(sub, catalog));
+    }
+    for verb in WITH_PLUGIN_FLAGS.into_iter().filter(|verb| wanted(verb)) {
+        command = command.mut_subcommand(verb, |sub| spec_flags::augment(sub, catalog, stack));
+    }
+    if program::is_renamed() {
+        command = with_renamed_texts(command);
+    }
+    command
+}
+
+/// Puts the name that the program has here into all texts of help, before they are wrapped.
+fn with_renamed_texts(command: clap::Command) -> clap::Command {
+    let renamed = |text: &StyledStr| program::renamed(&text.ansi().to_string()).into_owned();
+    let mut command = command
+        .mut_subcommands(with_renamed_texts)
+        .mut_args(|mut arg| {
+            if let Some(text) = arg.get_help().map(renamed) {
+                arg = arg.help(text);
+            }
+            if let Some(text) = arg.get_long_help().map(renamed) {
+                arg = arg.long_help(text);
+            }
+            arg
+        });
+    if let Some(text) = command.get_about().map(renamed) {
+        command = command.about(text);
+    }
+    if let Some(text) = command.get_long_about().map(renamed) {
+        command = command.long_about(text);
+    }
+    if let Some(text) = command.get_after_help().map(renamed) {
+        command = command.after_help(text);
+    }
+    command
+}
+
+/// Lets the value of a flag begin with a dash where it is a number.
+fn allow_negative_value(arg: clap::Arg) -> clap::Arg {
+    let takes = arg.get_action().takes_values() && !arg.is_positional();
+    arg.allow_negative_numbers(takes)
+}
+
+/// Parses `args`. The matches have the values of the flags that plugins add.
+pub fn parse<I, T>(args: I, catalog: &Catalog) -> Result<(Cli, ArgMatches), clap::Error>
+where
+    I: IntoIterator<Item = T>,
+    T: Into<OsString> + Clone,
+{
+    let args: Vec<OsString> = args.into_iter().map(Into::into).collect();
+    // Adding the flags of plugins takes longer than parsing. Help and errors need them, and are left to the second attempt.
+    let own = || command_for(catalog, None, |_| false);
+    if may_take_plugin_flags(&args)
+        && has_only_own_flags(&args)
+        && let Ok(matches) = positionals::get_matches(&mut own(), own, &args)
+    {
+        return Ok((Cli::from_arg_matches(&matches)?, matches));
+    }
+    let stack = stack_of(&args, catalog);
+    let named = |verb: &str| args.iter().any(|word| word == verb);
+    let build = || command_for(catalog, stack.as_deref(), named);
+    let mut command = build();
+    let matches = positionals::get_matches(&mut command, build, &args).map_err(|mut fault| {
+        unknown::improve_suggestion(&mut fault, &command, &args, catalog);
+        fault
+    })?;
+    Ok((Cli::from_arg_matches(&matches)?, matches))
+}
+
+/// Whether no word of `args` asks for help or could be the flag of a plugin.
+fn has_only_own_flags(args: &[OsString]) -> bool {
+    let words = args.iter().filter_map(|word| word.to_str());
+    let mut flags = words.filter_map(|word| word.strip_prefix("--")?.split('=').next());
+    flags.all(|flag| flag != "help" && RESERVED.contains(&flag))
+}
+
+/// As [`takes_plugin_flags`], but quick, and true of a chain that is called `create`, too.
+fn may_take_plugin_flags(args: &[OsString]) -> bool {
+    let is_named = |verb: &&str| args.iter().any(|word| word == verb);
+    WITH_PLUGIN_FLAGS.iter().any(is_named)
+}
+
+/// The command that `args` name.
+fn verb(args: &[OsString]) -> Option<String> {
+    let command = Cli::command();
+    let mut words = args.iter().skip(1);
+    let verb = words.find_map(|word| command.find_subcommand(word));
+    verb.map(|verb| verb.get_name().to_owned())
+}
+
+/// Whether the command that `args` names has flags of plugins.
+fn takes_plugin_flags(args: &[OsString]) -> bool {
+    verb(args).is_some_and(|verb| WITH_PLUGIN_FLAGS.contains(&verb.as_str()))
+}
+
+/// The stack that `--stack` names: help and flags are then those of this stack only.
+fn stack_of(args: &[OsString], catalog: &Catalog) -> Option<String> {
+    let mut words = args.iter().filter_map(|word| word.to_str());
+    let name = words.find_map(|word| word.strip_prefix("--stack="));
+    let name = name.or_else(|| {
+        let mut words = args.iter().filter_map(|word| word.to_str());
+        words.find(|word| *word == "--stack")?;
+        words.next()
+    })?;
+    let plugin = if is_file_name(name) {
+        let path = std::path::Path::new(name).display().to_string();
+        let named = catalog.all().find(|plugin| plugin.origin == path);
+        // The very same plugin may be installed: then it is in the catalog as such.
+        named.cloned().or_else(|| catalog.clone().find(name).ok())
+    } else {
+        catalog.stack(name).ok()
+    };
+    plugin.map(|plugin| plugin.descriptor.stack.clone())
+}
+
+#[cfg(test)]
+mod tests {
+    use std::collections::BTreeSet;
+
+    use super::*;
+    use chain_runtime::flags::TAKEN_LATER;
+
+    /// A flag that is added to one of these commands takes a name from all plugins. Those that have it already must go on, so
+    /// it belongs into `TAKEN_LATER`.
+    #[test]
+    fn every_flag_beside_those_of_plugins_is_reserved() {
+        let mut command = command(&Catalog::default());
+        command.build();
+        let found: BTreeSet<String> = WITH_PLUGIN_FLAGS
+            .iter()
+            .flat_map(|verb| command.find_subcommand(verb).unwrap().get_arguments())
+            .filter_map(|arg| arg.get_long().map(ToOwned::to_owned))
+            .collect();
+        let reserved = RESERVED.into_iter().chain(TAKEN_LATER);
+        let reserved: BTreeSet<String> = reserved.map(ToOwned::to_owned).collect();
+        let missing: Vec<_> = found.difference(&reserved).collect();
+        assert!(missing.is_empty(), "{missing:?}");
+        // Words that are kept free without being flags of these: few, and on purpose.
+        let free: Vec<&str> = reserved.difference(&found).map(String::as_str).collect();
+        assert_eq!(
+            free,
+            [
+                "all",
+                "field-manager",
+                "file",
+                "name",
+                "plugin",
+                "purge",
+                "selector",
+                "verbose",
+                "version",
+                "yes"
+            ]
+        );
+    }
+
+    #[test]
+    fn the_log_level_is_spelled_as_in_kubectl() {
+        for line in [
+            "-v=6 get",
+            "-v 6 get",
+            "get -v6",
+            "create --v=6",
+            "plugin list --v 6",
+        ] {
+            let words = std::iter::once("kubectl-chain").chain(line.split(' '));
+            let (cli, _) = parse(words, &Catalog::default()).unwrap();
+            assert_eq!(cli.verbosity, Some(6), "{line}");
+        }
+    }
+
+    #[test]
+    fn a_plugin_option_named_v_gets_a_longer_flag() {
+        use chain_runtime::{Plugin, builtin::Code};
+        let descriptor =
+            r#"{"name": "brook", "stack": "brook", "options": {"properties": {"v": {}}}}"#;
+        let mut catalog = Catalog::default();
+        catalog.add(Plugin::built_in(descriptor, "sha256:0", Code::Ready(b"")).unwrap());
+        let words = ["kubectl-chain", "create", "--v=6", "--stack-v=1"];
+        let (cli, matches) = parse(words, &catalog).unwrap();
+        assert_eq!(cli.verbosity, Some(6));
+        assert!(matches.subcommand().unwrap().1.contains_id("spec:stack-v"));
+    }
+
+    /// All commands below one, with what is typed for each.
+    fn all<'c>(
+        command: &'c clap::Command,
+        typed: &str,
+        into: &mut Vec<(String, &'c clap::Command)>,
+    ) {
+        into.push((typed.to_owned(), command));
+        for below in command
+            .get_subcommands()
+            .filter(|it| it.get_name() != "help")
+        {
+            all(below, &format!("{typed} {}", below.get_name()), into);
+        }
+    }
+
+    #[test]
+    fn every_help_has_an_example_that_can_be_typed_and_fits_80_columns() {
+        let catalog = Catalog::built_in().unwrap();
+        let mut command = command(&catalog);
+        command.build();
+        let mut commands = Vec::new();
+        all(&command, "kubectl chain", &mut commands);
+        assert!(commands.len() > 15, "{}", commands.len());
+        let mut faults = Vec::new();
+        for (typed, command) in commands {
+            for text in [
+                command.clone().render_help().to_string(),
+                command.clone().render_long_help().to_string(),
+            ] {
+                let wide = text.lines().filter(|line| line.chars().count() > 80);
+                faults.extend(wide.map(|line| format!("{typed} --help: {line}")));
+            }
+            let examples = command
+                .get_after_help()
+                .map(ToString::to_string)
+                .unwrap_or_default();
+            let lines: Vec<&str> = examples
+                .lines()
+                .map(str::trim)
+                .filter(|line| line.contains("kubectl chain "))
+                .collect();
+            if !examples.starts_with("Examples:\n") || lines.is_empty() {
+                faults.push(format!("{typed} --help: no example"));
+            }
+            for line in lines
+                .iter()
+                .filter(|line| line.starts_with("kubectl chain "))
+            {
+                let line = line.split(['>', '|']).next().unwrap_or_default();
+                let words = line
+                    .split_whitespace()
+                    .skip(1)
+                    .map(|word| word.trim_matches('\''));
+                // Parsed by the host's own flags and those of all built-in plugins.
+                if let Err(fault) = parse(words, &catalog)
+                    && fault.kind() != clap::error::ErrorKind::DisplayHelp
+                {
+                    faults.push(format!("{typed} --help: {line}: {fault}"));
+                }
+            }
+        }
+        faults.sort();
+        faults.dedup();
+        assert!(faults.is_empty(), "{}", faults.join("\n"));
+    }
+}

@@ -1,0 +1,174 @@
+//! Runs a command line: parses it, builds the [`Context`] and dispatches to the command.
+
+use std::ffi::OsString;
+use std::process::ExitCode;
+use std::time::Duration;
+
+use chain_cluster::{ConnectFlags, Connection};
+use chain_engine::Engine;
+use chain_process::log_target::STEP;
+use chain_render::options::prepare_validators;
+use chain_runtime::Catalog;
+use clap::error::ErrorKind;
+use clap::parser::ValueSource;
+use clap::{ArgMatches, CommandFactory as _};
+
+use super::failure::{fail, failure_code, usage};
+use super::plugins::{catalog, lacks_plugins, misses_installed};
+use super::{Cli, Command, command_for, may_take_plugin_flags, parse, stack_of};
+use crate::commands::{Context, completion, options, status, without_plugins};
+use crate::logging;
+use crate::ui::{self, Level, Message, Printer};
+
+/// The value of `--timeout`, if the user typed one.
+fn typed_timeout(matches: &ArgMatches) -> Option<Duration> {
+    let commands = std::iter::successors(Some(matches), |parent| Some(parent.subcommand()?.1));
+    let command = commands.last()?;
+    let timeout = command.try_get_one::<Duration>("timeout").ok()??;
+    (command.value_source("timeout") == Some(ValueSource::CommandLine)).then_some(*timeout)
+}
+
+/// Runs one command line.
+///
+/// Not generic, because all commands would be compiled again in the calling crate.
+pub fn main(args: Vec<OsString>) -> ExitCode {
+    if may_take_plugin_flags(&args) {
+        prepare_validators();
+    }
+    if let Some(name) = args.first() {
+        ui::program::init(name);
+    }
+    let plain = Printer::new(ui::ColorChoice::Auto);
+    let failure = failure_code(&args);
+    let (catalog, unread) = match catalog(&args) {
+        Ok(known) => known,
+        Err(error) => return fail(&plain, &error.into(), failure),
+    };
+    if args.get(1).is_some_and(|word| word == "__complete") {
+        let words = args.get(2..).unwrap_or_default();
+        let stack = stack_of(words, &catalog);
+        let is_typed = |verb: &str| words.iter().any(|word| word == verb);
+        let root = command_for(&catalog, stack.as_deref(), is_typed);
+        return completion::answer::main(&root, words, &catalog, stack.as_deref(), &plain);
+    }
+    let parsed = parse(&args, &catalog).or_else(|error| match error.kind() {
+        // The flag may belong to a kept build that the chain uses.
+        ErrorKind::UnknownArgument => parse(&args, &catalog.with_kept_builds()).or(Err(error)),
+        _ => Err(error),
+    });
+    let color = parsed.as_ref().map(|(cli, _)| cli.color);
+    let printer = Printer::new(color.unwrap_or_default());
+    if let Some(error) = unread.filter(|_| misses_installed(&parsed)) {
+        printer.message(&Message::from_error(&error).as_warning());
+    }
+    if lacks_plugins(&parsed, &args, &catalog) {
+        printer.message(&without_plugins(Level::Error));
+        return failure;
+    }
+    let (cli, matches) = match parsed {
+        Ok(parsed) => parsed,
+        Err(error) => return usage(&printer, &error, &args, &catalog),
+    };
+    logging::install(cli.verbosity.unwrap_or_default(), &printer);
+    tracing::info!(
+        target: STEP,
+        "running {} with version {}",
+        matches.subcommand_name().unwrap_or_default(),
+        env!("CARGO_PKG_VERSION")
+    );
+    let connect = ConnectFlags::from(cli.connect);
+    connect.scope().install();
+    let warnings = printer.clone();
+    chain_cluster::silence::report_to(move |text| warnings.warning(text));
+    let mut engine = Engine::new(connect, catalog);
+    engine.command = matches.subcommand_name().unwrap_or_default().to_owned();
+    engine.hook_timeout = typed_timeout(&matches);
+    let context = Context {
+        progress: ui::events::to(&printer),
+        printer,
+        engine,
+        matches,
+    };
+    let runtime = tokio::runtime::Builder::new_multi_thread()
+        .worker_threads(chain_process::parallel::threads())
+        .enable_all()
+        .build();
+    let runtime = match runtime {
+        Ok(runtime) => runtime,
+        Err(error) => return fail(&context.printer, &error.into(), failure),
+    };
+    let result = runtime.block_on(dispatch(cli.command, context, failure));
+    // Background tasks, such as a followed log or a watch, are not needed any more.
+    runtime.shutdown_background();
+    result
+}
+
+async fn dispatch(command: Command, mut context: Context, failure: ExitCode) -> ExitCode {
+    let result = match command {
+        Command::Create(command) => Box::pin(command.run(&mut context)).await,
+        Command::Apply(command) => Box::pin(command.run(&mut context)).await,
+        Command::Diff(command) => Box::pin(command.run(&mut context)).await,
+        Command::Set(command) => Box::pin(command.run(&mut context)).await,
+        Command::Scale(command) => Box::pin(command.run(&mut context)).await,
+        Command::Get(command) => Box::pin(command.run(&context)).await,
+        Command::Describe(command) => Box::pin(command.run(&context)).await,
+        Command::Wait(command) => Box::pin(command.run(&mut context)).await,
+        Command::Doctor(command) => Box::pin(command.run(&mut context)).await,
+        Command::Report(command) => Box::pin(command.run(&mut context)).await,
+        Command::Events(command) => command.run(&context).await,
+        Command::History(command) => command.run(&context).await,
+        Command::Rollback(command) => Box::pin(command.run(&mut context)).await,
+        Command::Restart(command) => Box::pin(command.run(&mut context)).await,
+        Command::Repair(command) => Box::pin(command.run(&mut context)).await,
+        Command::Exec(command) => command.run(&context).await,
+        Command::PortForward(command) => command.run(&context).await,
+        Command::Cp(command) => command.run(&context).await,
+        Command::Status(command) => status::run(command, &mut context).await,
+        Command::Dashboard(command) => Box::pin(command.run(&mut context)).await,
+        Command::Graph(command) => Box::pin(command.run(&mut context)).await,
+        Command::Metrics(command) => Box::pin(command.run(&mut context)).await,
+        Command::Logs(command) => match Connection::open(&context.engine.connect).await {
+            Ok(connection) => {
+                command
+                    .run(&context.engine.connect, &connection, &context.printer)
+                    .await
+            }
+            Err(error) => Err(error.into()),
+        },
+        Command::Run(command) => command.run(&mut context).await,
+        Command::Stop(command) => command.run(&mut context).await,
+        Command::Start(command) => command.run(&mut context).await,
+        Command::TakeOver(command) => Box::pin(command.run(&mut context)).await,
+        Command::Delete(command) => command.run(&context).await,
+        Command::Plugin(command) => {
+            let matches = |words: &[&str], catalog: &Catalog| Ok(parse(words, catalog)?.1);
+            Box::pin(command.run(&mut context, matches)).await
+        }
+        Command::Export(command) => command.run(&mut context).await,
+        Command::Join(command) => Box::pin(command.run(&mut context)).await,
+        Command::Convert(command) => command.run(&context),
+        Command::Backup(command) => Box::pin(command.run(&mut context)).await,
+        Command::Restore(command) => Box::pin(command.run(&mut context)).await,
+        Command::Schema(command) => command.run(&mut context),
+        Command::Completion(command) => command.run(&context, super::command),
+        Command::Explain(command) => command.run(&mut context),
+        Command::Options(_) => options::Options::run(&context, &Cli::command()),
+        Command::Manual(command) => command.run(&context, super::command(&context.engine.catalog)),
+        Command::Version(command) => command.run(&context).await,
+    };
+    if let Some(note) = context.engine.cache_note() {
+        ui::plugin_notes::show("plugin cache", &note, &context.printer);
+    }
+    let flushed = context.printer.flush().map_err(anyhow::Error::from);
+    crate::commands::leave_to_exit((
+        std::mem::take(&mut context.engine.catalog),
+        std::mem::take(&mut context.matches),
+    ));
+    match result.and_then(|is_ok| flushed.map(|()| is_ok)) {
+        Ok(true) => ExitCode::SUCCESS,
+        Ok(false) => ExitCode::FAILURE,
+        Err(error) => fail(&context.printer, &error, failure),
+    }
+}
+
+

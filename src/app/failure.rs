@@ -1,0 +1,98 @@
+//! Prints usage errors and failures, and chooses the exit code.
+
+use std::ffi::OsString;
+use std::process::ExitCode;
+
+use chain_engine::change::FailedRevision;
+use chain_runtime::Catalog;
+use clap::error::ErrorKind;
+
+use crate::commands::{Exit, hint};
+use crate::ui::{self, Message, Printer};
+
+/// Prints help, the version or a usage error.
+pub(super) fn usage(
+    printer: &Printer,
+    error: &clap::Error,
+    args: &[OsString],
+    catalog: &Catalog,
+) -> ExitCode {
+    let text = match error.kind() {
+        ErrorKind::DisplayHelp | ErrorKind::DisplayHelpOnMissingArgumentOrSubcommand => {
+            super::help::render(args, catalog)
+        }
+        _ => error.render(),
+    };
+    if matches!(
+        error.kind(),
+        ErrorKind::DisplayHelp | ErrorKind::DisplayVersion
+    ) {
+        let shown = if printer.out_color() {
+            text.ansi().to_string()
+        } else {
+            text.to_string()
+        };
+        let _ = printer.data(shown.as_bytes());
+        let _ = printer.flush();
+        return ExitCode::SUCCESS;
+    }
+    let shown = if printer.err_color() {
+        text.ansi().to_string()
+    } else {
+        text.to_string()
+    };
+    printer.note(shown.trim_end());
+    ExitCode::from(2)
+}
+
+/// Prints an error with its hint, and returns the exit code. A broken pipe is success.
+pub(super) fn fail(printer: &Printer, error: &anyhow::Error, code: ExitCode) -> ExitCode {
+    if ui::is_broken_pipe(error.as_ref()) {
+        return ExitCode::SUCCESS;
+    }
+    if let Some(Exit { code, message }) = error.downcast_ref::<Exit>() {
+        printer.note(message);
+        return ExitCode::from(*code);
+    }
+    let message = Message::from_error(error.as_ref());
+    let message = match FailedRevision::of(error.as_ref()) {
+        Some(failed) => message
+            .add_hint(&format!(
+                "to undo the change, run: {}",
+                failed.rollback_command()
+            ))
+            .add_hint("to continue once the cause is fixed, run the same command again"),
+        None => message.hint(hint(error)),
+    };
+    printer.message(&message);
+    code
+}
+
+/// The exit code of a command line that fails. With `diff` 1 means that something differs, so a failure has 2.
+pub(super) fn failure_code(args: &[OsString]) -> ExitCode {
+    // A shortcut: finding the verb builds the whole parser.
+    if !args.iter().any(|word| word == "diff") {
+        return ExitCode::FAILURE;
+    }
+    match super::verb(args).as_deref() {
+        Some("diff") => ExitCode::from(2),
+        _ => ExitCode::FAILURE,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_diff_that_fails_is_not_taken_for_a_difference() {
+        let code = |line: &str| {
+            let words = std::iter::once("kubectl-chain").chain(line.split_whitespace());
+            let args: Vec<OsString> = words.map(OsString::from).collect();
+            format!("{:?}", failure_code(&args))
+        };
+        let (failed, two) = (ExitCode::FAILURE, ExitCode::from(2));
+        assert_eq!(code("-n team diff -f x"), format!("{two:?}"));
+        assert_eq!(code("apply diff"), format!("{failed:?}"));
+    }
+}
