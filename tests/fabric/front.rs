@@ -12,7 +12,7 @@ use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use chain_cluster::Connection;
-use chain_plugin_sdk::{Http, Response};
+use chain_runtime::contract::operate::{Http, Response};
 use fabric_rehearsal::driver::{Fault, Faults, Responder as _};
 use fabric_rehearsal::ledger::{Ledger, TlsMaterial};
 use fabric_rehearsal::pod::Container;

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use chain_plugin_sdk::{Http, Response, Tls};
+use chain_runtime::contract::operate::{Http, Response, Tls};
 use fabric_rehearsal::ledger::TlsMaterial;
 use serde_json::Value;
 use tokio::io::{AsyncBufReadExt as _, AsyncReadExt as _, AsyncWriteExt as _, BufReader};

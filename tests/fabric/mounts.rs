@@ -3,12 +3,10 @@
 
 use std::collections::BTreeMap;
 
-use base64::Engine as _;
-use base64::engine::general_purpose::STANDARD as BASE64;
 use chain_cluster::Connection;
 use chain_cluster::object_api::ApiKind;
 use chain_cluster::request::ListQuery;
-use fabric_rehearsal::pod::Container;
+use fabric_rehearsal::pod::{Container, from_spec, sources};
 use serde_json::Value;
 
 /// A pod of a node.
@@ -64,73 +62,16 @@ pub async fn pods(connection: &Connection, chain: &str) -> BTreeMap<String, Pod>
         .collect()
 }
 
-/// The files of a volume by their path in it; none if what it is made of is not there yet.
-async fn files(
-    connection: &Connection,
-    namespace: &str,
-    volume: &Value,
-) -> Option<BTreeMap<String, Vec<u8>>> {
-    let (kind, source, name) = if volume["secret"].is_object() {
-        ("Secret", &volume["secret"], "/secretName")
-    } else if volume["configMap"].is_object() {
-        ("ConfigMap", &volume["configMap"], "/name")
-    } else {
-        let empty = volume["emptyDir"].is_object() || volume["persistentVolumeClaim"].is_object();
-        assert!(empty, "a volume of another kind: {volume}");
-        return Some(BTreeMap::new());
-    };
-    let of_kind = ApiKind::known("", kind).unwrap();
-    let found = connection.get(&of_kind, namespace, text(source, name));
-    let object = found.await.ok().flatten()?;
-    let bytes = |key: &str| {
-        let at = |field: &str| object[field].get(key).and_then(Value::as_str);
-        match (kind, at("data"), at("binaryData")) {
-            ("ConfigMap", Some(plain), _) => Some(plain.as_bytes().to_vec()),
-            (_, Some(encoded), _) | (_, None, Some(encoded)) => BASE64.decode(encoded).ok(),
-            _ => None,
-        }
-    };
-    let items = list(source, "/items");
-    let all = items.map(|item| {
-        let (key, path) = (text(item, "/key"), text(item, "/path"));
-        let content = bytes(key).unwrap_or_else(|| panic!("{kind} has no {key}"));
-        (path.to_owned(), content)
-    });
-    Some(all.collect())
-}
-
-/// What the program of a pod's node finds; none if a part of it is not there yet.
+/// The container of a pod's node, or `None` if a ConfigMap or Secret is still missing.
 pub async fn container(connection: &Connection, pod: &Pod) -> Option<Container> {
-    let mut all = list(&pod.spec, "/containers");
-    let template = all.find(|it| text(it, "/name") == pod.kind)?;
-    let env = list(template, "/env");
-    let env = env.map(|it| (text(it, "/name").to_owned(), text(it, "/value").to_owned()));
-    let mut container = Container {
-        template: template.clone(),
-        env: env.collect(),
-        ..Container::default()
-    };
-    let mut volumes = BTreeMap::new();
-    for volume in list(&pod.spec, "/volumes") {
-        let inside = files(connection, &pod.namespace, volume).await?;
-        volumes.insert(text(volume, "/name"), inside);
+    let mut objects = Vec::new();
+    for (kind, name, _) in list(&pod.spec, "/volumes")
+        .flat_map(sources)
+        .collect::<Vec<_>>()
+    {
+        let api_kind = ApiKind::known("", kind).unwrap();
+        let found = connection.get(&api_kind, &pod.namespace, name).await;
+        objects.push(found.ok().flatten()?);
     }
-    for mount in list(template, "/volumeMounts") {
-        let (name, at) = (text(mount, "/name"), text(mount, "/mountPath"));
-        let inside = &volumes[name];
-        match mount["subPath"].as_str() {
-            Some(path) if !inside.is_empty() => {
-                let content = inside.get(path);
-                let content = content.unwrap_or_else(|| panic!("{name} has no {path}"));
-                container.files.insert(at.to_owned(), content.clone());
-            }
-            _ => {
-                let whole = inside.iter();
-                let whole = whole.map(|(path, it)| (format!("{at}/{path}"), it.clone()));
-                container.files.extend(whole);
-                container.volumes.insert(at.to_owned(), name.to_owned());
-            }
-        }
-    }
-    Some(container)
+    from_spec(&pod.spec, &objects).unwrap().remove(&pod.kind)
 }

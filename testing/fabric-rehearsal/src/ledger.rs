@@ -33,7 +33,8 @@ use std::collections::BTreeMap;
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD as BASE64;
-use chain_plugin_sdk::{Diagnostics, Failure, Http, Response, error, reference};
+use chain_plugin_sdk::{Diagnostics, error};
+use chain_rehearsal::{Failure, Http, Response, Subject, failure};
 use fabric_identity::certificate::Certificate;
 use fabric_identity::check;
 use fabric_identity::identity::Identity;
@@ -88,10 +89,10 @@ fn fact<T: DeserializeOwned>(
     subject: &str,
     role: &str,
 ) -> Result<T, Diagnostics> {
-    let text = network
+    let facts = network
         .facts(subject, role)
         .ok_or_else(|| broken(format!("no facts of {role} about {subject}")))?;
-    serde_json::from_str(&text).map_err(broken)
+    T::deserialize(facts).map_err(broken)
 }
 
 impl Ledger {
@@ -134,25 +135,27 @@ impl Ledger {
     /// # Errors
     /// As [`Self::new`].
     pub fn start(&mut self, network: &Network) -> Result<(), Diagnostics> {
-        let all = fabric_service::Network::new(network.topology.clone())?;
+        let read = |subject: &str, role: &str, name: &str| {
+            let bytes = network.item(subject, role, name);
+            bytes.ok_or_else(|| broken(format!("{subject} has no {name} of {role}")))
+        };
         self.clock_ms = self.clock_ms.max(network.now_ms);
-        for subject in all.topology.subjects.iter().filter(|it| !it.foreign) {
+        for subject in network.topology.subjects.iter().filter(|it| !it.foreign) {
             let known =
                 self.orderers.contains_key(&subject.id) || self.peers.contains_key(&subject.id);
             if known || ![kind::ORDERER, kind::PEER].contains(&subject.kind.as_str()) {
                 continue;
             }
-            let org = all.org(subject)?;
-            let local = local(network, &all, &org.id)?;
+            let local = local(network, subject.parent.as_deref().unwrap_or_default())?;
             let node: NodeIdentity = fact(network, &subject.id, role::MSP)?;
-            let key = network.bytes(&reference(role::MSP, &subject.id, item::KEY))?;
+            let key = read(&subject.id, role::MSP, item::KEY)?;
             let key = String::from_utf8(key).map_err(broken)?;
             let key = PrivateKey::parse_pem(&key).map_err(broken)?;
             let identity = Identity::new(&local.msp_id, &node.certificate, key).map_err(broken)?;
             let tls = Certificate::parse_pem(&node.tls_certificate).map_err(broken)?;
             let peer = subject.kind == kind::PEER;
             let genesis = if !peer && self.release.system_channel() {
-                Some(network.bytes(&reference(role::STACK, CHAIN, item::GENESIS))?)
+                Some(read(CHAIN, role::STACK, item::GENESIS)?)
             } else {
                 None
             };
@@ -311,29 +314,29 @@ impl Ledger {
         let said = http
             .tls
             .as_ref()
-            .ok_or_else(|| wire::failure("broken", "the server speaks TLS"))?;
+            .ok_or_else(|| failure("broken", "the server speaks TLS"))?;
         if !tls.covers(&said.server_name) {
             let text = format!("the certificate is not for {}", said.server_name);
-            return Err(wire::failure("tls", text));
+            return Err(failure("tls", text));
         }
         known::check("tls", &[tls.der(), &said.roots], || {
             let roots = String::from_utf8_lossy(&said.roots);
             let roots = Certificate::parse_pem_all(&roots)
-                .map_err(|fault| wire::failure("tls", fault.to_string()))?;
-            check::chain(tls, &roots, &[]).map_err(|it| wire::failure("tls", it.to_string()))?;
+                .map_err(|fault| failure("tls", fault.to_string()))?;
+            check::chain(tls, &roots, &[]).map_err(|it| failure("tls", it.to_string()))?;
             Ok(())
         })
     }
 
     fn answer(&mut self, node: &str, of: &str, http: &Http) -> Result<Response, Failure> {
         if self.is_down(node) {
-            return Err(wire::failure("refused", format!("{node} does not run")));
+            return Err(failure("refused", format!("{node} does not run")));
         }
         if [port::ORDERER_OPS, port::PEER_OPS].contains(&of) {
             return self.operations(node, http);
         }
         if !self.serves(node) {
-            return Err(wire::failure("refused", "nothing listens yet"));
+            return Err(failure("refused", "nothing listens yet"));
         }
         let rpc = match (self.orderers.get(node), self.peers.get(node), of) {
             (Some(_), _, port::ADMIN) => return self.participation(node, http),
@@ -343,11 +346,11 @@ impl Ledger {
         };
         let Some(tls) = rpc else {
             let text = format!("{node} has no port {of}");
-            return Err(wire::failure("refused", text));
+            return Err(failure("refused", text));
         };
         Self::handshake(http, tls)?;
         if self.has_expired(tls) {
-            return Err(wire::failure("tls", "certificate expired"));
+            return Err(failure("tls", "certificate expired"));
         }
         let (method, message) = match wire::call(http) {
             Ok(call) => call,
@@ -362,16 +365,16 @@ impl Ledger {
 }
 
 /// The MSP of a node's own organisation.
-fn local(
-    network: &Network,
-    all: &fabric_service::Network,
-    org: &str,
-) -> Result<OrgMsp, Diagnostics> {
+fn local(network: &Network, org: &str) -> Result<OrgMsp, Diagnostics> {
     let said: OrgIdentity = fact(network, org, role::MSP)?;
     let mut admins = said.administrators.clone();
     if !said.node_ous && admins.is_empty() {
-        for user in extra::administrators(all, org)? {
-            let user: NodeIdentity = fact(network, user, role::MSP)?;
+        let is_admin = |user: &&Subject| {
+            let extra = serde_json::from_str::<extra::User>(&user.extra);
+            user.parent.as_deref() == Some(org) && extra.is_ok_and(|extra| extra.role == "admin")
+        };
+        for user in network.of_kind(kind::USER).filter(is_admin) {
+            let user: NodeIdentity = fact(network, &user.id, role::MSP)?;
             admins.push(user.certificate);
         }
     }

@@ -1,11 +1,14 @@
-//! The containers of a subject's pod as the plugins render them: environment, files and volumes.
+//! What the containers of a pod find when they start: environment, files and volumes.
 
 use std::collections::BTreeMap;
 
-use chain_plugin_sdk::{Diagnostics, Place, Source, Target, error};
+use base64::Engine as _;
+use base64::engine::general_purpose::STANDARD as BASE64;
+use chain_model::object::{get, list, text};
+use chain_rehearsal::Error;
 use serde_json::Value;
 
-use crate::network::{Network, item_key};
+use crate::network::Network;
 
 /// A container.
 #[derive(Debug, Clone, Default)]
@@ -20,100 +23,103 @@ pub struct Container {
     pub volumes: BTreeMap<String, String>,
 }
 
-/// The containers of a subject's pod by name, init containers too.
-///
-/// # Errors
-/// What a plugin refuses, and what the host would refuse: missing files, and secrets that are not shared.
-pub fn containers(
-    network: &Network,
-    subject: &str,
-) -> Result<BTreeMap<String, Container>, Diagnostics> {
-    let mut all: BTreeMap<String, Container> = BTreeMap::new();
-    let mut bindings = Vec::new();
-    for service in network.services() {
-        let Some(rendered) = network.rendered(subject, &service.role)? else {
-            continue;
-        };
-        for fragment in rendered
-            .fragments
-            .iter()
-            .filter(|it| it.place == Place::Pod)
-        {
-            let body: Value = serde_json::from_str(&fragment.body)
-                .map_err(|fault| vec![error("fragment", "", fault.to_string())])?;
-            for list in ["/spec/containers", "/spec/initContainers"] {
-                let list = body.pointer(list).and_then(Value::as_array);
-                for container in list.into_iter().flatten() {
-                    let (name, container) = read(container);
-                    all.insert(name, container);
-                }
-            }
-        }
-        bindings.extend(rendered.bindings.into_iter().map(|it| (service, it)));
-    }
-    for (service, binding) in bindings {
-        let refuse = |why: String| vec![error("binding", "", format!("{subject}: {why}"))];
-        let container = all
-            .get_mut(&binding.container)
-            .ok_or_else(|| refuse(format!("no container {}", binding.container)))?;
-        match (&binding.source, &binding.target) {
-            (Source::File(from), target) => {
-                let secret = network
-                    .item(&item_key(from))
-                    .is_some_and(|item| item.secret);
-                if secret && from.role != service.role {
-                    let takes = service.descriptor.takes.iter();
-                    let asks = takes
-                        .filter(|take| take.role == from.role)
-                        .any(|take| take.item == from.name);
-                    if !asks || !network.shares(from, &service.role) {
-                        let message = format!("{} is not shared with {}", from.name, service.role);
-                        return Err(refuse(message));
-                    }
-                }
-                let bytes = network.bytes(from)?;
-                match target {
-                    Target::Path(path) => {
-                        container.files.insert(path.clone(), bytes);
-                    }
-                    Target::Env(name) => {
-                        let text = String::from_utf8_lossy(&bytes).into_owned();
-                        container.env.insert(name.clone(), text);
-                    }
-                }
-            }
-            (Source::Volume((volume, _)), Target::Path(path)) => {
-                container.volumes.insert(path.clone(), volume.clone());
-            }
-            (Source::Volume(_), Target::Env(name)) => {
-                return Err(refuse(format!("a volume is bound to the variable {name}")));
-            }
-        }
-    }
-    Ok(all)
+/// The containers of a subject's pod by name, including init containers.
+pub fn containers(network: &Network, subject: &str) -> Result<BTreeMap<String, Container>, Error> {
+    let subject = network.subject(subject)?;
+    let objects = network.objects(&subject.namespace);
+    let workload = subject
+        .workload
+        .as_deref()
+        .and_then(|workload| workload.split_once('/'));
+    let (kind, name) = workload.ok_or("the subject has no pod")?;
+    let spec = get(find(&objects, kind, name)?, &["spec", "template", "spec"]);
+    from_spec(spec.ok_or("the workload has no pod template")?, &objects)
 }
 
-fn read(template: &Value) -> (String, Container) {
-    let text = |it: &Value, key: &str| {
-        let found = it.get(key).and_then(Value::as_str);
-        found.unwrap_or_default().to_owned()
-    };
-    let list = |key: &str| {
-        template
-            .get(key)
-            .and_then(Value::as_array)
-            .into_iter()
-            .flatten()
-    };
-    let container = Container {
-        template: template.clone(),
-        env: list("env")
-            .map(|it| (text(it, "name"), text(it, "value")))
-            .collect(),
-        files: BTreeMap::new(),
-        volumes: list("volumeMounts")
-            .map(|it| (text(it, "mountPath"), text(it, "name")))
-            .collect(),
-    };
-    (text(template, "name"), container)
+/// The containers of a pod's `spec` by name. `objects` must contain each ConfigMap and Secret that the pod refers to.
+pub fn from_spec(spec: &Value, objects: &[Value]) -> Result<BTreeMap<String, Container>, Error> {
+    let mut volumes = BTreeMap::new();
+    for volume in list(spec, &["volumes"]) {
+        let mut files = BTreeMap::new();
+        for (kind, name, source) in sources(volume) {
+            for item in list(source, &["items"]) {
+                let bytes = content(find(objects, kind, name)?, text(item, &["key"]))?;
+                files.insert(text(item, &["path"]), bytes);
+            }
+        }
+        volumes.insert(text(volume, &["name"]), files);
+    }
+    let mut containers = BTreeMap::new();
+    for template in [list(spec, &["containers"]), list(spec, &["initContainers"])]
+        .into_iter()
+        .flatten()
+    {
+        let mut container = Container {
+            template: template.clone(),
+            ..Container::default()
+        };
+        for variable in list(template, &["env"]) {
+            let mut value = text(variable, &["value"]).to_owned();
+            for (kind, field) in [("Secret", "secretKeyRef"), ("ConfigMap", "configMapKeyRef")] {
+                if let Some(source) = get(variable, &["valueFrom", field]) {
+                    let object = find(objects, kind, text(source, &["name"]))?;
+                    value = String::from_utf8(content(object, text(source, &["key"]))?)?;
+                }
+            }
+            container
+                .env
+                .insert(text(variable, &["name"]).to_owned(), value);
+        }
+        for mount in list(template, &["volumeMounts"]) {
+            let (name, path) = (text(mount, &["name"]), text(mount, &["mountPath"]));
+            let files = volumes
+                .get(name)
+                .ok_or_else(|| format!("volume {name} not found"))?;
+            let sub_path = text(mount, &["subPath"]);
+            if files.is_empty() {
+                container.volumes.insert(path.to_owned(), name.to_owned());
+            } else if sub_path.is_empty() {
+                let mounted = files
+                    .iter()
+                    .map(|(file, bytes)| (format!("{path}/{file}"), bytes.clone()));
+                container.files.extend(mounted);
+            } else {
+                let bytes = files
+                    .get(sub_path)
+                    .ok_or_else(|| format!("{name} has no {sub_path}"))?;
+                container.files.insert(path.to_owned(), bytes.clone());
+            }
+        }
+        containers.insert(text(template, &["name"]).to_owned(), container);
+    }
+    Ok(containers)
+}
+
+/// The kind and name of each object that a volume shows, and the field of the volume that refers to it.
+pub fn sources(volume: &Value) -> impl Iterator<Item = (&'static str, &str, &Value)> {
+    let projected = list(volume, &["projected", "sources"]);
+    projected.iter().chain([volume]).filter_map(|entry| {
+        let secret = entry.get("secret").map(|source| ("Secret", source));
+        let (kind, source) = secret.or_else(|| Some(("ConfigMap", entry.get("configMap")?)))?;
+        let name = source.get("secretName").or_else(|| source.get("name"))?;
+        Some((kind, name.as_str()?, source))
+    })
+}
+
+fn find<'a>(objects: &'a [Value], kind: &str, name: &str) -> Result<&'a Value, Error> {
+    let found = objects.iter().find(|object| {
+        text(object, &["kind"]).eq_ignore_ascii_case(kind)
+            && text(object, &["metadata", "name"]) == name
+    });
+    found.ok_or_else(|| format!("{kind} {name} not found").into())
+}
+
+/// The value of a key in a ConfigMap or Secret.
+fn content(object: &Value, key: &str) -> Result<Vec<u8>, Error> {
+    let value = |field| get(object, &[field, key]).and_then(Value::as_str);
+    match (text(object, &["kind"]), value("data"), value("binaryData")) {
+        ("ConfigMap", Some(plain), _) => Ok(plain.into()),
+        (_, Some(encoded), _) | (_, _, Some(encoded)) => Ok(BASE64.decode(encoded)?),
+        (kind, ..) => Err(format!("{kind} has no key {key}").into()),
+    }
 }

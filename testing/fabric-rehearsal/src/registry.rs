@@ -4,7 +4,8 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD as BASE64;
-use chain_plugin_sdk::{Diagnostics, Failure, Http, Response};
+use chain_plugin_sdk::Diagnostics;
+use chain_rehearsal::{Failure, Http, Response, failure};
 use fabric_identity::issue::{IdentityProfile, Issuer};
 use fabric_identity::request::SigningRequest;
 use fabric_identity::validity::Validity;
@@ -14,7 +15,7 @@ use fabric_service::{item, kind, port, role};
 use serde_json::{Value, json};
 
 use crate::driver::Responder;
-use crate::ledger::wire::{failure, plain};
+use crate::ledger::wire::plain;
 use crate::network::Network;
 
 /// An identity that is registered at a server.
@@ -78,8 +79,7 @@ impl Registry {
     /// A key or certificate of the network that is missing or invalid.
     pub fn new(network: &Network) -> Result<Self, Diagnostics> {
         let text = |subject: &str, role: &str, name: &str| {
-            let place = (subject.to_owned(), role.to_owned(), name.to_owned());
-            let item = network.item(&place).map(|it| it.bytes.clone());
+            let item = network.item(subject, role, name);
             item.and_then(|bytes| String::from_utf8(bytes).ok())
                 .ok_or_else(|| refuse("kept", "", format!("{subject} has no {name} of {role}")))
         };

@@ -2,12 +2,12 @@
 
 use std::sync::atomic::{AtomicUsize, Ordering};
 
-use chain_plugin_sdk::Diagnostics;
+use chain_rehearsal::Diagnostics;
 use serde_json::Value;
 
-use crate::driver::{Fault, Faults, run};
+use crate::driver::{Fault, Faults, Log, run};
 use crate::ledger::Ledger;
-use crate::network::{Log, Network};
+use crate::network::Network;
 
 /// The faults that may each have an end of their own, with the numbers of their requests, after a run without any on a ledger that
 /// was [watched](Ledger::watch). Left out is what comes to the same as another one:

@@ -5,15 +5,14 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde_json::{Value, json};
 
-/// The hash of block 0.
-pub const GENESIS: &str = "0x1111111111111111111111111111111111111111111111111111111111111111";
-
 /// After this many failed attempts at one block, the running validators are in rounds that others take long to reach.
 const ATTEMPTS_UNTIL_BACKOFF: u32 = 30;
 
 /// The blocks of a chain, and how each node deviates from them. Nodes are given by their ids.
 #[derive(Debug, Clone, Default)]
 pub struct Ledger {
+    /// The hash of block 0.
+    pub genesis_hash: String,
     /// The number of the newest block.
     pub height: u64,
     /// The time of that block, in milliseconds since 1970.
@@ -82,7 +81,7 @@ impl Ledger {
             "eth_getBlockByNumber" if number > head => Value::Null,
             "eth_getBlockByNumber" => {
                 let hash = match self.forked.get(on) {
-                    _ if number == 0 => GENESIS.to_owned(),
+                    _ if number == 0 => self.genesis_hash.clone(),
                     Some(first) if number >= *first => format!("{number}-of-{on}"),
                     _ => format!("{number}-of-all"),
                 };

@@ -1,25 +1,33 @@
 //! A model of a network: the answers of its nodes at the JSON-RPC port and in the console, and the state that operations stored.
+#![allow(
+    clippy::expect_used,
+    clippy::missing_panics_doc,
+    reason = "a chain that cannot be created must fail the test"
+)]
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use chain_plugin_sdk::quorum::Needed;
 use chain_plugin_sdk::repair::{DISCARD_DATA, START_NODE, STOP_NODE};
-use chain_plugin_sdk::{Act, Exec, Failure, Http, Response, TestHost, Topology};
-use quorum_service::facts::{ClientFacts, text};
-use quorum_service::{CHAIN, CLIENT, CONSENSUS, PRIVACY, fixture};
+use chain_rehearsal::driver::Responder;
+use chain_rehearsal::{Chain, Definition, Endpoint, Exec, Failure, Http, Response, done, failure};
+use quorum_service::facts::ClientFacts;
+use quorum_service::{CHAIN, CLIENT, PRIVACY, STACK, fixture};
 use serde_json::{Value, json};
 
 use crate::cluster::Cluster;
-use crate::ledger::{GENESIS, Ledger};
+use crate::ledger::Ledger;
 use crate::store::{AskedNode, Store};
 use crate::voters::Voters;
+
+/// The duration of a request.
+const REQUEST_MS: u64 = 10;
 
 /// A model of a Quorum network.
 #[derive(Debug, Clone)]
 pub struct Network {
-    /// The chain with its nodes.
-    pub topology: Topology,
-    facts: Vec<(String, String, Value)>,
+    /// The chain, as the host has stored it.
+    pub chain: Chain,
     clients: BTreeMap<String, ClientFacts>,
     /// Addresses by which nodes vote.
     voting: BTreeMap<String, String>,
@@ -49,32 +57,42 @@ pub struct Network {
     pub now_ms: u64,
 }
 
-fn consensus(kind: &str, identity: &str, members: &[String]) -> Value {
-    json!({
-        "kind": kind, "blockPeriodMs": 1000, "identity": identity, "members": members,
-        "genesis": {"difficulty": "0x1", "mixHash": "0x0", "extraData": "0x"},
-    })
+/// The `nodes` of a spec, with the published node keys of these numbers.
+fn node_entries(keys: impl Iterator<Item = u32>) -> Value {
+    let entry = |key| json!({"services": {CLIENT: {"options": {"nodeKey": fixture::key(key).key_file().trim()}}}});
+    keys.map(entry).collect()
 }
 
 impl Network {
-    /// A chain of `nodes` nodes, the last `late` of which were added after its creation.
-    fn new(nodes: u32, late: u32, members_method: &str) -> Self {
-        let client = |index: u32| (format!("node/node{index}"), fixture::client(index));
-        let clients: BTreeMap<String, ClientFacts> = (0..nodes).map(client).collect();
-        let facts = clients.iter().map(|(id, client)| {
-            let facts = serde_json::from_str(&text(client)).unwrap_or_default();
-            (id.clone(), CLIENT.to_owned(), facts)
-        });
-        let chain = json!({"chainId": 1, "networkId": 1, "genesisHash": GENESIS, "membersMethod": members_method});
-        let facts = facts.chain([(CHAIN.to_owned(), CLIENT.to_owned(), chain)]);
+    /// A GoQuorum chain of `nodes` nodes. It was created with the first `founders` of them.
+    fn new(nodes: u32, founders: u32, consensus: &Value, privacy: &str) -> Self {
+        let services = json!({CLIENT: {"plugin": "goquorum"}, "consensus": consensus, PRIVACY: {"plugin": privacy}});
+        let definition = Definition {
+            namespace: "ns",
+            spec: json!({"stack": STACK, "nodes": node_entries(0..founders), "services": services}),
+            now_ms: fixture::BORN,
+            seed: 1,
+        };
+        let mut chain = Chain::new(definition).expect("the spec is valid");
+        if nodes > founders {
+            add_nodes(&mut chain, 0..nodes);
+        }
+        let text = |subject: &str, role, name| {
+            Some(chain.facts(subject, role)?.get(name)?.as_str()?.to_owned())
+        };
+        let ids = || chain.of_kind("node").map(|node| node.id.clone());
+        let client = |id: &str| serde_json::from_value(chain.facts(id, CLIENT)?.clone()).ok();
         let mut ledger = Ledger::default();
         (ledger.height, ledger.time_ms) = (5, fixture::BORN);
+        ledger.genesis_hash = text(CHAIN, CLIENT, "genesisHash").unwrap_or_default();
         Self {
-            topology: fixture::topology(nodes, late),
-            facts: facts.collect(),
-            clients,
+            clients: ids()
+                .filter_map(|id| Some((id.clone(), client(&id)?)))
+                .collect(),
             voting: BTreeMap::new(),
-            keys: BTreeMap::new(),
+            keys: ids()
+                .filter_map(|id| Some((text(&id, PRIVACY, "publicKey")?, id)))
+                .collect(),
             voters: Voters::default(),
             cluster: Cluster::default(),
             store: Store::default(),
@@ -85,68 +103,52 @@ impl Network {
             restarts: Vec::new(),
             lost_logs: BTreeMap::new(),
             needed: Needed::Majority,
-            now_ms: fixture::BORN,
+            now_ms: chain.now_ms,
+            chain,
         }
     }
 
     /// A chain whose first nodes vote, in `istanbul`, `qbft` or `clique`.
     pub fn voting(kind: &str, nodes: u32, voters: u32) -> Self {
-        let (method, needed) = match kind {
-            "clique" => ("clique_getSigners", Needed::Majority),
-            _ => ("istanbul_getValidators", Needed::TwoThirds),
-        };
-        let mut network = Self::new(nodes, nodes - voters, method);
-        network.needed = needed;
-        let address = |client: &ClientFacts| match (kind, &client.account_address) {
-            ("clique", Some(account)) => account.clone(),
-            _ => client.node_address.clone(),
-        };
-        let addresses = network.clients.iter();
-        network.voting = addresses
-            .map(|(id, client)| (id.clone(), address(client).to_lowercase()))
-            .collect();
-        let members: Vec<String> = (0..voters)
-            .filter_map(|index| network.voting.get(&format!("node/node{index}")).cloned())
-            .collect();
-        let identity = if kind == "clique" { "account" } else { "node" };
-        let facts = consensus(kind, identity, &members);
-        network
-            .facts
-            .push((CHAIN.to_owned(), CONSENSUS.to_owned(), facts));
-        network.voters.members = members.into_iter().collect();
+        let consensus = json!({"plugin": kind, "options": {"blockPeriod": 1}});
+        Self::new(nodes, voters, &consensus, "none").with_voters(kind, voters)
+    }
+
+    /// A QBFT chain with a privacy manager beside each validator.
+    pub fn private(nodes: u32) -> Self {
+        let consensus = json!({"plugin": "qbft", "options": {"blockPeriod": 1}});
+        Self::new(nodes, nodes, &consensus, "tessera").with_voters("qbft", nodes)
+    }
+
+    /// A QBFT chain with a long time between empty blocks.
+    pub fn with_empty_block_period(nodes: u32, seconds: u64) -> Self {
+        let consensus =
+            json!({"plugin": "qbft", "options": {"blockPeriod": 1, "emptyBlockPeriod": seconds}});
+        let mut network = Self::new(nodes, nodes, &consensus, "none").with_voters("qbft", nodes);
+        network.ledger.on_demand = true;
         network
     }
 
     /// A chain of Raft; the last `late` nodes are to join it.
     pub fn raft(nodes: u32, late: u32) -> Self {
-        let mut network = Self::new(nodes, late, "raft_cluster");
+        let mut network = Self::new(nodes, nodes - late, &json!({"plugin": "raft"}), "none");
         network.ledger.on_demand = true;
         let founders = (0..nodes - late).map(|index| fixture::client(index).node_id);
         network.cluster = Cluster::of(founders);
-        let numbers: BTreeMap<&str, u16> = network
-            .cluster
-            .members
-            .iter()
-            .map(|(number, member)| (member.node_id.as_str(), *number))
-            .collect();
-        let mut facts = consensus("raft", "number", &[]);
-        if let Some(facts) = facts.as_object_mut() {
-            facts.insert("numbers".to_owned(), json!(numbers));
-        }
-        network
-            .facts
-            .push((CHAIN.to_owned(), CONSENSUS.to_owned(), facts));
         network
     }
 
-    /// The same chain with a long time between empty blocks.
-    #[must_use]
-    pub fn with_empty_block_period(mut self, seconds: u64) -> Self {
-        let facts = self.facts.iter_mut().find(|(_, role, _)| role == CONSENSUS);
-        if let Some((_, _, Value::Object(facts))) = facts {
-            facts.insert("emptyBlockPeriodMs".to_owned(), json!(seconds * 1000));
+    fn with_voters(mut self, kind: &str, voters: u32) -> Self {
+        if kind != "clique" {
+            self.needed = Needed::TwoThirds;
         }
-        self.ledger.on_demand = true;
+        for (id, client) in &self.clients {
+            let account = client.account_address.as_ref().filter(|_| kind == "clique");
+            let address = account.unwrap_or(&client.node_address);
+            self.voting.insert(id.clone(), address.to_lowercase());
+        }
+        let addresses = self.voting.values().cloned();
+        self.voters.members = addresses.take(voters as usize).collect();
         self
     }
 
@@ -169,88 +171,25 @@ impl Network {
         self.clients.contains_key(id) && !self.silent.contains(id) && !crashes
     }
 
-    /// The same with a privacy manager beside each node.
+    /// The same with a node of another party, which has the published key 8 and is reached at `host`.
     #[must_use]
-    pub fn private(mut self) -> Self {
-        for (index, id) in self.clients.keys().enumerate() {
-            // 31 zero bytes and the number of the node.
-            let last = ["AA", "AE", "AI", "AM", "AQ", "AU"].get(index).copied();
-            let key = format!("{}{}=", "A".repeat(41), last.unwrap_or("AY"));
-            let facts = json!({"publicKey": key, "socket": "tm.ipc"});
-            self.facts.push((id.clone(), PRIVACY.to_owned(), facts));
-            self.keys.insert(key, id.clone());
-        }
+    pub fn with_foreign_node(mut self, name: &str, host: &str) -> Self {
+        add_nodes(&mut self.chain, (0..).take(self.clients.len()).chain([8]));
+        let node = self
+            .chain
+            .topology
+            .subjects
+            .last_mut()
+            .expect("a node was added");
+        (node.name, node.foreign) = (name.to_owned(), true);
+        let endpoint = |(port, number): (&str, u16)| Endpoint {
+            port: port.to_owned(),
+            service: String::new(),
+            number: 0,
+            outside: Some(format!("{host}:{number}")),
+        };
+        node.endpoints = [("p2p", 31001), ("raft", 31002)].map(endpoint).into();
         self
-    }
-
-    /// The same with a node of another party, which is reached at `host`.
-    #[must_use]
-    pub fn with_foreign_node(mut self, id: &str, name: &str, host: &str) -> Self {
-        let mut node = fixture::node(9, false);
-        (node.id, node.name, node.foreign) = (id.to_owned(), name.to_owned(), true);
-        let ports = [("p2p", 31001), ("raft", 31002)];
-        node.endpoints = ports
-            .map(|(port, number)| chain_plugin_sdk::Endpoint {
-                port: port.to_owned(),
-                service: String::new(),
-                number: 0,
-                outside: Some(format!("{host}:{number}")),
-            })
-            .into();
-        self.topology.subjects.push(node);
-        let facts = text(&fixture::client(8));
-        let facts = serde_json::from_str(&facts).unwrap_or_default();
-        self.facts.push((id.to_owned(), CLIENT.to_owned(), facts));
-        self
-    }
-
-    /// The host, as an operation sees it now.
-    pub fn host(&self) -> TestHost {
-        let facts = self.facts.iter();
-        let host = facts.fold(TestHost::new(), |host, (subject, role, facts)| {
-            host.fact(subject, role, facts)
-        });
-        let states = self.remembered.iter();
-        states.fold(host, |host, (subject, state)| host.state(subject, state))
-    }
-
-    /// Carries out a step.
-    pub fn act(&mut self, on: &str, act: &Act) -> Result<Response, Failure> {
-        match act {
-            Act::Sleep(ms) => {
-                self.sleep(*ms);
-                Ok(response(0, ""))
-            }
-            Act::Http(http) => self.http(on, http),
-            Act::Exec(exec) => self.console(on, exec),
-            Act::Remember(state) => {
-                let state = serde_json::from_str(state);
-                let state = state.map_err(|fault| failure("invalid", &fault.to_string()))?;
-                self.remembered.insert(on.to_owned(), state);
-                Ok(response(0, ""))
-            }
-            Act::Amend(_) => {
-                self.rendered = self.remembered.clone();
-                Ok(response(0, ""))
-            }
-            Act::Other((kind, _)) if kind == START_NODE => {
-                if self.silent.remove(on) {
-                    self.rendered = self.remembered.clone();
-                }
-                Ok(response(0, ""))
-            }
-            Act::Other((kind, _)) if kind == STOP_NODE || kind == DISCARD_DATA => {
-                self.silent.insert(on.to_owned());
-                if kind == DISCARD_DATA {
-                    self.lose_volume(on);
-                }
-                Ok(response(0, ""))
-            }
-            _ => Err(failure(
-                "unsupported",
-                "this test driver does not support it",
-            )),
-        }
     }
 
     /// Lets time pass: a block is made if enough voters take part, and proposals take effect.
@@ -269,33 +208,6 @@ impl Network {
         }
         self.cluster.apply_proposals();
         self.store.block();
-    }
-
-    fn http(&mut self, on: &str, http: &Http) -> Result<Response, Failure> {
-        if !self.is_up(on) {
-            return Err(failure("refused", "connection refused"));
-        }
-        if (http.port.as_str(), http.path.as_str(), http.method.as_str()) != ("rpc", "/", "POST") {
-            return Ok(response(404, ""));
-        }
-        let body: Value = serde_json::from_slice(&http.body).unwrap_or_default();
-        let down = self.clients.iter().filter(|(id, _)| !self.is_up(id));
-        self.cluster.inactive = down.map(|(_, client)| client.node_id.clone()).collect();
-        let mut reply = |call: &Value| {
-            let method = call.get("method").and_then(Value::as_str);
-            let (id, params) = (call.get("id"), call.get("params").unwrap_or(&Value::Null));
-            match self.answer(on, method.unwrap_or_default(), params) {
-                Ok(result) => json!({"jsonrpc": "2.0", "id": id, "result": result}),
-                Err(why) => {
-                    json!({"jsonrpc": "2.0", "id": id, "error": {"code": -32000, "message": why}})
-                }
-            }
-        };
-        let answer = match &body {
-            Value::Array(calls) => calls.iter().map(reply).collect(),
-            call => reply(call),
-        };
-        Ok(response(200, &answer.to_string()))
     }
 
     fn answer(&mut self, on: &str, method: &str, params: &Value) -> Result<Value, String> {
@@ -335,9 +247,39 @@ impl Network {
             other => Err(format!("the method {other} does not exist")),
         }
     }
+}
+
+impl Responder for Network {
+    fn http(&mut self, on: &str, _: &str, http: &Http) -> Result<Response, Failure> {
+        self.now_ms += REQUEST_MS;
+        if !self.is_up(on) {
+            return Err(failure("refused", "connection refused"));
+        }
+        if (http.port.as_str(), http.path.as_str(), http.method.as_str()) != ("rpc", "/", "POST") {
+            return Ok(response(404, ""));
+        }
+        let body: Value = serde_json::from_slice(&http.body).unwrap_or_default();
+        let down = self.clients.iter().filter(|(id, _)| !self.is_up(id));
+        self.cluster.inactive = down.map(|(_, client)| client.node_id.clone()).collect();
+        let mut reply = |call: &Value| {
+            let method = call.get("method").and_then(Value::as_str);
+            let (id, params) = (call.get("id"), call.get("params").unwrap_or(&Value::Null));
+            match self.answer(on, method.unwrap_or_default(), params) {
+                Ok(result) => json!({"jsonrpc": "2.0", "id": id, "result": result}),
+                Err(why) => {
+                    json!({"jsonrpc": "2.0", "id": id, "error": {"code": -32000, "message": why}})
+                }
+            }
+        };
+        let answer = match &body {
+            Value::Array(calls) => calls.iter().map(reply).collect(),
+            call => reply(call),
+        };
+        Ok(response(200, &answer.to_string()))
+    }
 
     /// The console of a node, by the scripts that its pod has: it prints errors, and ends with 0 all the same.
-    fn console(&mut self, on: &str, exec: &Exec) -> Result<Response, Failure> {
+    fn exec(&mut self, on: &str, exec: &Exec) -> Result<Response, Failure> {
         if self.silent.contains(on) {
             return Err(failure("not-found", "the pod is not there"));
         }
@@ -358,20 +300,53 @@ impl Network {
             _ => Err(failure("not-found", "no such program")),
         }
     }
-}
 
-/// The failure of a step: it was not carried out, or its result is unknown.
-pub fn failure(kind: &str, message: &str) -> Failure {
-    Failure {
-        kind: kind.to_owned(),
-        message: message.to_owned(),
+    fn other(&mut self, on: &str, kind: &str, _: &str) -> Result<(), Failure> {
+        if kind == START_NODE && self.silent.remove(on) {
+            self.amended();
+        }
+        if kind == STOP_NODE || kind == DISCARD_DATA {
+            self.silent.insert(on.to_owned());
+        }
+        if kind == DISCARD_DATA {
+            self.lose_volume(on);
+        }
+        Ok(())
+    }
+
+    fn remembered(&mut self, subject: &str, state: &Value) {
+        self.remembered.insert(subject.to_owned(), state.clone());
+    }
+
+    fn amended(&mut self) {
+        self.rendered = self.remembered.clone();
+    }
+
+    fn every_step_is_a_request(&self) -> bool {
+        true
+    }
+
+    fn sleep(&mut self, ms: u32) {
+        Self::sleep(self, ms);
+    }
+
+    fn now_ms(&mut self) -> Option<u64> {
+        Some(self.now_ms)
     }
 }
 
+/// Applies a longer list of nodes, just after the last change.
+fn add_nodes(chain: &mut Chain, keys: impl Iterator<Item = u32>) {
+    chain.now_ms += 1;
+    let patch = json!({"nodes": node_entries(keys)});
+    chain.amend(&patch).expect("the spec is valid");
+}
+
 fn response(code: i32, body: &str) -> Response {
+    let body = body.into();
     Response {
         code,
-        body: body.as_bytes().to_vec(),
-        more: "{}".to_owned(),
+        body,
+        ..done()
     }
 }

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use chain_plugin_sdk::{Failure, Http, Response};
+use chain_rehearsal::{Failure, Http, Response, failure};
 use fabric_channel::block::{decode_config_block, open_config_block};
 use fabric_channel::lint::{self, Severity};
 use fabric_channel::model::Release as LintRelease;
@@ -24,7 +24,7 @@ use super::Ledger;
 use super::chain::Chain;
 use super::message::{check_timestamp, decode_envelope};
 use super::seal::first_block;
-use super::wire::{failure, form_file, messages, plain, refused};
+use super::wire::{form_file, messages, plain, refused};
 use super::{policy, update};
 
 /// An orderer.

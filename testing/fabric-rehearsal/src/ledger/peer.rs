@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use chain_plugin_sdk::{Failure, Response};
+use chain_rehearsal::{Failure, Response, failure};
 use fabric_identity::certificate::Certificate;
 use fabric_identity::identity::Identity;
 use fabric_proto::Message as _;
@@ -22,7 +22,7 @@ use super::member::{OrgMsp, Role, VerifiedIdentity};
 use super::message::{DecodedProposal, check_timestamp, decode_envelope, decode_proposal};
 use super::orderer::{SeekError, blocks, check_config_block};
 use super::policy::is_satisfied;
-use super::wire::{failure, messages, refused};
+use super::wire::{messages, refused};
 use super::{call, legacy, lifecycle};
 
 /// A peer.

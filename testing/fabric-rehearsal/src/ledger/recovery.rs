@@ -5,15 +5,14 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use chain_plugin_sdk::Failure;
 use chain_plugin_sdk::repair::{DISCARD_DATA, DiscardData, START_NODE, STOP_NODE};
+use chain_rehearsal::{Failure, failure};
 use fabric_proto::common::Block;
 
 use super::Ledger;
 use super::chain::{Chain, LIFECYCLE, ReadWriteSet, StateKey};
 use super::names::{is_alone, own_copy};
 use super::seal::hash;
-use super::wire::failure;
 
 const RAFT_PANIC: &str = "panic: tocommit(9) is out of range [lastIndex(3)]. Was the raft log corrupted, truncated, or lost?";
 const PEER_PANIC: &str =

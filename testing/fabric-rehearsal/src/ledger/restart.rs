@@ -3,14 +3,14 @@
 
 use std::fmt::Write as _;
 
-use chain_plugin_sdk::{Failure, Http, Response};
+use chain_rehearsal::{Failure, Http, Response, failure};
 use fabric_identity::certificate::Certificate;
 use serde_json::json;
 
 use super::Ledger;
 use super::chain::Chain;
 use super::names::is_alone;
-use super::wire::{failure, plain, text};
+use super::wire::{plain, text};
 
 /// Time after a restart until a node serves calls and has its channels, in milliseconds.
 pub const SERVES_AFTER_MS: u64 = 400;

@@ -3,7 +3,7 @@
 
 use std::collections::BTreeMap;
 
-use chain_plugin_sdk::Diagnostics;
+use chain_rehearsal::Error;
 use fabric_service::kind;
 use fabric_transaction::package::{self, Code, Limits};
 
@@ -18,7 +18,7 @@ impl Ledger {
     ///
     /// # Errors
     /// What a plugin refuses.
-    pub fn start_servers(&mut self, network: &Network) -> Result<(), Diagnostics> {
+    pub fn start_servers(&mut self, network: &Network) -> Result<(), Error> {
         for (id, peer) in &mut self.peers {
             let org = &network.subject(id)?.parent;
             let mut servers = BTreeMap::new();

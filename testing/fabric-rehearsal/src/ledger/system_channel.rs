@@ -1,6 +1,6 @@
 //! Orderers of 2.5 that still have the system channel of 1.4: they join and leave no other channel, and lose it only with Raft.
 
-use chain_plugin_sdk::Response;
+use chain_rehearsal::Response;
 use fabric_transaction::participation::CHANNELS;
 use serde_json::{Value, json};
 

@@ -1,17 +1,9 @@
 //! Responses of HTTP and gRPC, as the host gives them to plugins.
 
-use chain_plugin_sdk::{Failure, Http, Response};
+use chain_rehearsal::{Http, Response};
 use fabric_proto::Message;
 use fabric_transaction::grpc::{self, Method};
 use serde_json::{Value, json};
-
-/// A failure of a connection.
-pub fn failure(kind: &str, message: impl Into<String>) -> Failure {
-    Failure {
-        kind: kind.to_owned(),
-        message: message.into(),
-    }
-}
 
 fn answer(code: i32, headers: &Value, trailers: &Value, body: Vec<u8>) -> Response {
     Response {

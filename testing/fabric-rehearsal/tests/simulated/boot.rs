@@ -1,6 +1,6 @@
 //! Nodes that start from the files and variables of their containers have the identities that the network's facts name.
 
-use chain_plugin_sdk::{Http, Response};
+use chain_rehearsal::{Http, Response};
 use fabric_rehearsal::driver::{Faults, Responder as _, run};
 use fabric_rehearsal::ledger::{Ledger, TlsMaterial};
 use fabric_rehearsal::network::{Network, Orderers, Spec};

@@ -2,7 +2,7 @@
 //! same command again gives the same result.
 
 use crate::homes::{CHANNEL, File, Parties};
-use chain_plugin_sdk::{Blob, Diagnostics, Report};
+use chain_rehearsal::{Blob, Diagnostics, Report};
 use fabric_rehearsal::driver::{Faults, run};
 use fabric_rehearsal::ledger::Ledger;
 use fabric_rehearsal::network::{Network, Orderers, Spec};
@@ -73,7 +73,7 @@ fn ends(network: &mut Network, ledger: &mut Ledger, step: &Step) -> (Value, Valu
     run_operation(network, ledger, step);
     amended(network, ledger, Until::Ended);
     run_operation(network, ledger, &brings_up());
-    (ledger.summary(), network.kinds().clone())
+    (ledger.summary(), network.kinds())
 }
 
 /// Injects one fault at each request of a step, and also ends the process before and while its amendment is applied. After the

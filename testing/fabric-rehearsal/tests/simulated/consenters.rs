@@ -1,6 +1,6 @@
 //! Adds and removes consenters of a running channel, with Raft and with BFT.
 
-use chain_plugin_sdk::{Diagnostics, Report};
+use chain_rehearsal::{Diagnostics, Report};
 use fabric_channel::tree::bft_quorum;
 use fabric_proto::Message as _;
 use fabric_proto::configuration::Orderers as Mapping;

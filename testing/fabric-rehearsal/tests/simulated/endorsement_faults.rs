@@ -1,6 +1,6 @@
 //! Chaincode of several parties with faults at every request: each definition is committed once, and each call runs once.
 
-use chain_plugin_sdk::Blob;
+use chain_rehearsal::Blob;
 use fabric_rehearsal::driver::Faults;
 use fabric_rehearsal::sweep::{distinct_faults, sweep};
 

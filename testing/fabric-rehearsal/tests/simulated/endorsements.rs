@@ -1,7 +1,7 @@
 //! Chaincode of several parties: one has the orderers, each reaches only its own peers, and they exchange proposals and
 //! endorsements as files.
 
-use chain_plugin_sdk::Blob;
+use chain_rehearsal::Blob;
 use fabric_rehearsal::driver::Faults;
 use fabric_service::Release;
 use serde_json::{Value, json};
@@ -35,7 +35,7 @@ fn two_parties_commit_a_chaincode_and_call_it() {
         assert!(last.text.contains("is committed in block"), "{}", last.text);
         assert_eq!(audit_faults(&parties.ledger), None);
         for home in &parties.homes {
-            assert!(home.refused.borrow().is_empty(), "{:?}", home.refused);
+            assert!(home.warnings.is_empty(), "{:?}", home.warnings);
         }
 
         // All of it again, with the same files: nothing is done twice. Calls are left out: each is a new one.

@@ -1,6 +1,6 @@
 //! A network of several parties, each with its own `Network` (its own home cluster and state).
 
-use chain_plugin_sdk::{Blob, Diagnostics, Report};
+use chain_rehearsal::{Blob, Diagnostics, Report};
 use fabric_rehearsal::driver::{Faults, run};
 use fabric_rehearsal::ledger::Ledger;
 use fabric_rehearsal::network::{Network, Orderers, Spec};

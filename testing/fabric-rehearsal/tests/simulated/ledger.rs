@@ -1,6 +1,6 @@
 //! Checks that the model of Fabric refuses what real nodes refuse.
 
-use chain_plugin_sdk::{Failure, Http, Response};
+use chain_rehearsal::{Failure, Http, Response};
 use fabric_proto::Message as _;
 use fabric_proto::peer::{BroadcastResponse, ProposalResponse};
 use fabric_rehearsal::driver::{Faults, Responder, run};

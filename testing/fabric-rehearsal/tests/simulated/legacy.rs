@@ -1,6 +1,6 @@
 //! Chaincode of 1.4: installed from a file, instantiated once, upgraded by another version.
 
-use chain_plugin_sdk::{Blob, Diagnostics, Report};
+use chain_rehearsal::{Blob, Diagnostics, Report};
 use fabric_proto::Message as _;
 use fabric_proto::configuration::{KafkaBrokers, OrdererAddresses};
 use fabric_proto::peer::ChaincodeData;

@@ -15,7 +15,7 @@ mod repair;
 mod upgrades;
 mod votes;
 
-use chain_plugin_sdk::{Diagnostics, Report};
+use chain_rehearsal::{Diagnostics, Report};
 use fabric_rehearsal::driver::{FAULTS, Faults, run};
 use fabric_rehearsal::ledger::Ledger;
 use fabric_rehearsal::network::{Network, Orderers, Spec, kinds};
@@ -113,7 +113,7 @@ fn a_network_is_brought_up_and_then_left_alone() {
         let mut ledger = Ledger::new(&network).unwrap();
         let report = run_operation(&mut network, &mut ledger, "bring-up", "chain", &json!({}));
         is_clean(&ledger, &report.text);
-        assert!(network.refused.borrow().is_empty(), "{:?}", network.refused);
+        assert!(network.warnings.is_empty(), "{:?}", network.warnings);
         let chain = ledger.chain("mychannel").unwrap();
         assert_eq!(chain.height(), height, "{release:?}: {}", report.text);
         for orderer in ledger.orderers.values() {
@@ -146,7 +146,7 @@ fn a_policy_that_nobody_satisfies_is_refused_in_every_release() {
             "orgs": 2, "peers": 1,
             "channels": [{"name": "mychannel", "policies": {"Admins": rule}}],
         });
-        Network::new(Spec::new(release, orderers, &kinds)).map(|it| it.notes)
+        Network::new(Spec::new(release, orderers, &kinds))
     };
     for (release, orderers) in [
         (Release::V1_4, Orderers::Solo),

@@ -88,7 +88,7 @@ fn whole_life(stage: &mut RunningNetwork, nodes: usize) {
 
 /// Nothing was asked of the host that it does not give.
 fn asked_for_nothing_else(stage: &RunningNetwork) {
-    let refused = stage.network.refused.borrow();
+    let refused = &stage.network.warnings;
     assert!(refused.is_empty(), "{refused:#?}");
 }
 

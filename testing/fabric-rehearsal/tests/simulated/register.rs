@@ -1,7 +1,7 @@
 //! Registration at a model of a Fabric CA server: with faults at every request, each identity is registered once, and the password
 //! that the user saw is valid.
 
-use chain_plugin_sdk::{Diagnostics, Report};
+use chain_rehearsal::{Diagnostics, Report};
 use fabric_rehearsal::driver::{Fault, Faults, run};
 use fabric_rehearsal::network::{Network, Orderers, Spec};
 use fabric_rehearsal::registry::Registry;
@@ -58,7 +58,7 @@ fn a_name_is_registered_once_and_its_password_shown_once() {
         "org": "org1", "name": "alice", "type": "admin", "attributes": {"role": "teller"}, "maxEnrollments": 2,
     });
     let report = registers(&mut network, &mut registry, &wish, &Faults::none()).unwrap();
-    assert!(network.refused.borrow().is_empty(), "{:?}", network.refused);
+    assert!(network.warnings.is_empty(), "{:?}", network.warnings);
     assert!(registry.refusals.is_empty(), "{:?}", registry.refusals);
     let server = &registry.servers[CA];
     let known = &server.known["alice"];
@@ -75,7 +75,7 @@ fn a_name_is_registered_once_and_its_password_shown_once() {
         report.text
     );
     // The password stands in nothing that is remembered.
-    let state = network.state(CA).unwrap();
+    let state = network.state(CA, role::STACK).unwrap().to_string();
     assert!(
         !state.contains(&known.secret) && !state.contains("alice"),
         "{state}"

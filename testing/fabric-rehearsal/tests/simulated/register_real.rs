@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD as BASE64;
-use chain_plugin_sdk::{Failure, Http, Report, Response};
+use chain_rehearsal::{Failure, Http, Report, Response};
 use fabric_identity::PrivateKey;
 use fabric_identity::request::SigningRequest;
 use fabric_loopback::http;

@@ -1,7 +1,7 @@
 //! Rolling restarts of orderers and peers: the leader is restarted last, and each node only after the one before it is back in its
 //! channels.
 
-use chain_plugin_sdk::{Diagnostics, Report};
+use chain_rehearsal::{Diagnostics, Report};
 use fabric_rehearsal::driver::{FAULTS, Faults, run};
 use fabric_rehearsal::ledger::Ledger;
 use fabric_rehearsal::ledger::restart::{

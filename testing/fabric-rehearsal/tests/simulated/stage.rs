@@ -6,7 +6,7 @@ use std::path::Path;
 use std::thread;
 use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 
-use chain_plugin_sdk::{Diagnostics, Failure, Http, Report, Response, Subject};
+use chain_rehearsal::{Diagnostics, Failure, Http, Report, Response, Subject, failure};
 use fabric_loopback::http::{self, ExchangeError};
 use fabric_loopback::{Kind, Loopback, Process, Programs};
 use fabric_rehearsal::driver::{self, Call, Faults, Responder};
@@ -25,13 +25,6 @@ pub struct Nodes {
     loopback: Loopback,
     /// Address and ports by subject.
     places: BTreeMap<String, (String, BTreeMap<String, u16>)>,
-}
-
-fn failure(kind: &str, message: impl std::fmt::Display) -> Failure {
-    Failure {
-        kind: kind.to_owned(),
-        message: message.to_string(),
-    }
 }
 
 impl Nodes {
@@ -62,7 +55,7 @@ impl Nodes {
                 ExchangeError::Timeout(..) => "timeout",
                 _ => "invalid",
             };
-            failure(kind, fault)
+            failure(kind, fault.to_string())
         })?;
         Ok(Response {
             code: i32::from(answer.status),

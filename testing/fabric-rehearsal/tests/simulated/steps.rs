@@ -1,6 +1,6 @@
 //! The commands of two parties that deploy and call a chaincode together, and the files that they exchange.
 
-use chain_plugin_sdk::{Blob, Diagnostics, Report};
+use chain_rehearsal::{Blob, Diagnostics, Report};
 use fabric_rehearsal::driver::Faults;
 use fabric_rehearsal::ledger::Ledger;
 use serde_json::json;

@@ -2,7 +2,7 @@
 
 use chain_plugin_toolchain::section;
 use cita_cloud_formats::syncthing::device_id::DeviceId;
-use kubectl_chain::commands::shared::selector;
+use kubectl_chain::cli::selector;
 use kubectl_chain::plugin::signature::Signer;
 use kubectl_chain::spec::text;
 use parser_properties::included::descriptor;

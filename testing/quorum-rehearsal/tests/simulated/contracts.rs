@@ -3,13 +3,13 @@
 
 use std::collections::BTreeMap;
 
-use chain_plugin_sdk::Turn;
+use chain_rehearsal::Turn;
 use quorum_rehearsal::driver::{FAULTS, Fault, OperationCall, RunResult, run};
 use quorum_rehearsal::network::Network;
 use serde_json::{Value, json};
 
 fn call(operation: &'static str, subject: &str, args: Value) -> OperationCall {
-    OperationCall::new("client", operation, subject, args)
+    OperationCall::new(operation, subject, args)
 }
 
 /// How many nodes see each contract, and that all hold what was written.
@@ -27,19 +27,18 @@ fn readers(network: &Network) -> Vec<usize> {
 
 /// Each request meets each fault once; one that made it fail is followed by another run.
 fn every_fault_once(what: &OperationCall, nodes: u32, wanted: &[usize]) {
-    let fresh = Network::voting("qbft", nodes, nodes).private();
+    let fresh = Network::private(nodes);
     let mut network = fresh.clone();
-    let RunResult { turn, sent } =
-        run::<goquorum::RunningOperation>(&mut network, what, &BTreeMap::new());
+    let RunResult { turn, sent } = run(&mut network, what, &BTreeMap::new());
     assert!(matches!(turn, Turn::Done(_)), "{turn:?}");
     assert_eq!(readers(&network), wanted);
     for at in 0..sent {
         for fault in FAULTS {
             let mut network = fresh.clone();
             let faults = [(at, fault)].into();
-            let mut end = run::<goquorum::RunningOperation>(&mut network, what, &faults);
+            let mut end = run(&mut network, what, &faults);
             if matches!(end.turn, Turn::Failed(_)) {
-                end = run::<goquorum::RunningOperation>(&mut network, what, &BTreeMap::new());
+                end = run(&mut network, what, &BTreeMap::new());
             }
             assert!(matches!(end.turn, Turn::Done(_)), "{faults:?}: {end:?}");
             let found = readers(&network);
@@ -71,10 +70,9 @@ fn a_private_contract_is_deployed_once_and_read_by_two() {
 #[test]
 fn acceptance_begins_again_and_comes_to_the_same_end() {
     let what = call("accept", "chain", json!({}));
-    let fresh = Network::voting("qbft", 4, 4).private();
+    let fresh = Network::private(4);
     let mut network = fresh.clone();
-    let RunResult { turn, sent } =
-        run::<goquorum::RunningOperation>(&mut network, &what, &BTreeMap::new());
+    let RunResult { turn, sent } = run(&mut network, &what, &BTreeMap::new());
     let Turn::Done(report) = turn else {
         panic!("{turn:?}")
     };
@@ -86,9 +84,9 @@ fn acceptance_begins_again_and_comes_to_the_same_end() {
         for fault in FAULTS {
             let mut network = fresh.clone();
             let faults = [(at, fault)].into();
-            let mut end = run::<goquorum::RunningOperation>(&mut network, &what, &faults);
+            let mut end = run(&mut network, &what, &faults);
             if matches!(end.turn, Turn::Failed(_)) {
-                end = run::<goquorum::RunningOperation>(&mut network, &what, &BTreeMap::new());
+                end = run(&mut network, &what, &BTreeMap::new());
             }
             assert!(matches!(end.turn, Turn::Done(_)), "{faults:?}: {end:?}");
             // A test that had come to its end is made again, whole; none is left half.
@@ -106,7 +104,7 @@ fn nodes_that_answer_nothing_are_told() {
     let mut network = Network::voting("qbft", 4, 4);
     network.silent.insert("node/node2".to_owned());
     let what = call("accept", "chain", json!({}));
-    let end = run::<goquorum::RunningOperation>(&mut network, &what, &BTreeMap::new());
+    let end = run(&mut network, &what, &BTreeMap::new());
     let Turn::Failed(why) = end.turn else {
         panic!("{end:?}")
     };

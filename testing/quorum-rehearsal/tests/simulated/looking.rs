@@ -5,13 +5,13 @@ mod restarts;
 
 use std::collections::BTreeMap;
 
-use chain_plugin_sdk::Turn;
+use chain_rehearsal::Turn;
 use quorum_rehearsal::driver::{OperationCall, run, sweep};
 use quorum_rehearsal::network::Network;
 use serde_json::{Value, json};
 
-fn call(role: &'static str, operation: &'static str, args: Value) -> OperationCall {
-    OperationCall::new(role, operation, "node/node0", args)
+fn call(operation: &'static str, args: Value) -> OperationCall {
+    OperationCall::new(operation, "node/node0", args)
 }
 
 fn nothing(network: &Network) -> (usize, usize, usize) {
@@ -22,10 +22,10 @@ fn nothing(network: &Network) -> (usize, usize, usize) {
 #[test]
 fn an_expression_is_evaluated_and_its_error_is_one() {
     let fresh = Network::voting("qbft", 1, 1);
-    let what = call("client", "exec-js", json!({"script": "eth.blockNumber"}));
-    sweep::<goquorum::RunningOperation, _>(&fresh, &what, true, nothing).unwrap();
-    let wrong = call("client", "exec-js", json!({"script": "it"}));
-    let end = run::<goquorum::RunningOperation>(&mut fresh.clone(), &wrong, &BTreeMap::new());
+    let what = call("exec-js", json!({"script": "eth.blockNumber"}));
+    sweep(&fresh, &what, true, nothing).unwrap();
+    let wrong = call("exec-js", json!({"script": "it"}));
+    let end = run(&mut fresh.clone(), &wrong, &BTreeMap::new());
     let Turn::Failed(why) = end.turn else {
         panic!("{end:?}")
     };
@@ -34,14 +34,12 @@ fn an_expression_is_evaluated_and_its_error_is_one() {
 
 #[test]
 fn the_console_is_opened() {
-    let what = call("client", "console", json!({}));
-    sweep::<goquorum::RunningOperation, _>(&Network::voting("qbft", 1, 1), &what, true, nothing)
-        .unwrap();
+    let what = call("console", json!({}));
+    sweep(&Network::voting("qbft", 1, 1), &what, true, nothing).unwrap();
 }
 
 #[test]
 fn a_status_is_told_also_when_answers_are_lost() {
-    let what = call("stack", "status", json!({}));
-    sweep::<quorum::RunningOperation, _>(&Network::voting("qbft", 4, 4), &what, true, nothing)
-        .unwrap();
+    let what = call("status", json!({}));
+    sweep(&Network::voting("qbft", 4, 4), &what, true, nothing).unwrap();
 }

@@ -8,7 +8,7 @@ use quorum_service::fixture;
 use serde_json::{Value, json};
 
 fn call(operation: &'static str, subject: &str, args: Value) -> OperationCall {
-    OperationCall::new("consensus", operation, subject, args)
+    OperationCall::new(operation, subject, args)
 }
 
 #[test]
@@ -21,7 +21,7 @@ fn a_node_that_joins_is_a_member_once_and_its_number_is_remembered() {
         (network.cluster.clone(), network.remembered.clone())
     };
     let what = call("join", "node/node3", json!({}));
-    let runs = sweep::<raft::MembershipChange, _>(&Network::raft(4, 1), &what, true, snapshot);
+    let runs = sweep(&Network::raft(4, 1), &what, true, snapshot);
     assert!(runs.unwrap_or_else(|why| panic!("{why}")) > 100);
 }
 
@@ -37,7 +37,7 @@ fn a_node_that_leaves_has_gone_and_that_is_remembered() {
             (network.cluster.members.clone(), network.remembered.clone())
         };
         let what = call("leave", founder, json!({}));
-        let runs = sweep::<raft::MembershipChange, _>(&Network::raft(3, 0), &what, true, snapshot);
+        let runs = sweep(&Network::raft(3, 0), &what, true, snapshot);
         runs.unwrap_or_else(|why| panic!("{founder}: {why}"));
     }
 }
@@ -54,7 +54,7 @@ fn a_learner_is_promoted() {
     };
     for member in ["node2", "3"] {
         let what = call("raft-promote", "chain", json!({"member": member}));
-        let runs = sweep::<raft::MembershipChange, _>(&fresh, &what, true, snapshot);
+        let runs = sweep(&fresh, &what, true, snapshot);
         runs.unwrap_or_else(|why| panic!("{member}: {why}"));
     }
 }
@@ -67,15 +67,14 @@ fn a_membership_is_ended_by_hand() {
     };
     for member in ["node1", "2"] {
         let what = call("raft-remove", "chain", json!({"member": member}));
-        let runs = sweep::<raft::MembershipChange, _>(&Network::raft(4, 0), &what, true, snapshot);
+        let runs = sweep(&Network::raft(4, 0), &what, true, snapshot);
         runs.unwrap_or_else(|why| panic!("{member}: {why}"));
     }
 }
 
 #[test]
 fn another_partys_node_is_a_member_once_at_its_address() {
-    let fresh =
-        Network::raft(3, 0).with_foreign_node("node/beta/node0", "beta-node0", "beta.example");
+    let fresh = Network::raft(3, 0).with_foreign_node("beta-node0", "beta.example");
     let snapshot = |network: &Network| {
         let number = network.cluster.number(&fixture::client(8).node_id);
         assert_eq!((network.cluster.additions, number), (1, Some(4)));
@@ -91,7 +90,7 @@ fn another_partys_node_is_a_member_once_at_its_address() {
         network.cluster.clone()
     };
     let what = call("raft-add", "chain", json!({"member": "beta-node0"}));
-    let runs = sweep::<raft::MembershipChange, _>(&fresh, &what, true, snapshot);
+    let runs = sweep(&fresh, &what, true, snapshot);
     runs.unwrap_or_else(|why| panic!("{why}"));
 }
 
@@ -110,6 +109,6 @@ fn a_number_of_another_partys_is_remembered_and_rendered() {
         "chain",
         json!({"member": "node1", "number": 7}),
     );
-    let runs = sweep::<raft::MembershipChange, _>(&Network::raft(3, 0), &what, true, snapshot);
+    let runs = sweep(&Network::raft(3, 0), &what, true, snapshot);
     runs.unwrap_or_else(|why| panic!("{why}"));
 }

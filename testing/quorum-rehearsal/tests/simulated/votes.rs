@@ -7,7 +7,7 @@ use quorum_rehearsal::network::Network;
 use serde_json::json;
 
 fn vote(operation: &'static str, who: &str) -> OperationCall {
-    OperationCall::new("client", operation, "chain", json!({"validator": who}))
+    OperationCall::new(operation, "chain", json!({"validator": who}))
 }
 
 #[test]
@@ -26,7 +26,7 @@ fn a_validator_is_voted_in_once_by_each() {
         };
         let fresh = Network::voting(kind, 5, 4);
         let call = vote("add-validator", "node4");
-        let runs = sweep::<goquorum::RunningOperation, _>(&fresh, &call, true, snapshot);
+        let runs = sweep(&fresh, &call, true, snapshot);
         assert!(runs.unwrap_or_else(|why| panic!("{kind}: {why}")) > 1000);
     }
 }
@@ -42,7 +42,7 @@ fn a_validator_is_voted_out_once_by_each() {
         };
         let fresh = Network::voting(kind, 4, 4);
         let call = vote("remove-validator", "node3");
-        let runs = sweep::<goquorum::RunningOperation, _>(&fresh, &call, true, snapshot);
+        let runs = sweep(&fresh, &call, true, snapshot);
         runs.unwrap_or_else(|why| panic!("{kind}: {why}"));
     }
 }
@@ -55,8 +55,7 @@ fn what_is_so_already_is_not_voted_on() {
             network.voters.members.clone()
         };
         let fresh = Network::voting("qbft", 5, 4);
-        let runs =
-            sweep::<goquorum::RunningOperation, _>(&fresh, &vote(operation, who), true, snapshot);
+        let runs = sweep(&fresh, &vote(operation, who), true, snapshot);
         runs.unwrap_or_else(|why| panic!("{operation}: {why}"));
     }
 }

@@ -1,6 +1,6 @@
 //! Addresses of nodes that change while their network lives.
 
-use chain_plugin_sdk::{Exec, Failure, Http, Response};
+use chain_rehearsal::{Exec, Failure, Http, Response};
 use fabric_channel::model::Consensus;
 use fabric_channel::read::channel_model;
 use fabric_rehearsal::driver::Responder;
@@ -88,13 +88,10 @@ fn channels_learn_addresses_one_orderer_at_a_time() {
         // A block for each orderer, and one for the anchor peer.
         let made = u64::from(count) + 1;
         assert_eq!(ledger.blocks(), blocks + made, "{kind:?}");
-        for (subject, state) in network.log.remembered.clone() {
-            network.remember(&subject, state);
-        }
         assert_eq!(notes(&mut network, &mut ledger), "");
         update(&mut network, &mut ledger);
         assert_eq!(ledger.blocks(), blocks + made, "{kind:?}");
-        assert!(network.refused.borrow().is_empty(), "{:?}", network.refused);
+        assert!(network.warnings.is_empty(), "{:?}", network.warnings);
         is_clean(&ledger, "moved");
     }
 }
@@ -181,12 +178,16 @@ impl Responder for Routes {
         self.0.http(node, port, http)
     }
 
-    fn exec(&mut self, _: &str, exec: &Exec) -> Option<i32> {
-        let [host, port] = exec.command.last_chunk()?;
-        Some(match (host.split_once('.')?.1, port.as_str()) {
+    fn exec(&mut self, _: &str, exec: &Exec) -> Result<Response, Failure> {
+        let [host, port] = exec.command.last_chunk().unwrap();
+        let code = match (host.split_once('.').unwrap().1, port.as_str()) {
             ("example", "443" | "") => 0,
             ("example", _) => 21,
             _ => 20,
+        };
+        Ok(Response {
+            code,
+            ..chain_rehearsal::done()
         })
     }
 
@@ -280,8 +281,11 @@ impl Responder for Nameless {
         })
     }
 
-    fn exec(&mut self, _: &str, _: &Exec) -> Option<i32> {
-        Some(20)
+    fn exec(&mut self, _: &str, _: &Exec) -> Result<Response, Failure> {
+        Ok(Response {
+            code: 20,
+            ..chain_rehearsal::done()
+        })
     }
 }
 

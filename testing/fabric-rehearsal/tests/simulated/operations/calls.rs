@@ -160,8 +160,7 @@ fn a_call_is_made_once_whatever_is_lost_and_whoever_is_killed() {
                 // What is remembered meanwhile tells nobody what was called, and afterwards it is forgotten.
                 let remembered = format!("{:?}", network.log.remembered);
                 assert!(!remembered.contains("counter"), "{remembered}");
-                let left = network.state(BASIC).unwrap();
-                let left: Value = serde_json::from_str(&left).unwrap();
+                let left = network.state(BASIC, fabric_service::role::STACK).unwrap();
                 assert_eq!(left["calls"], json!({}), "{fault:?} at {at}");
             }
         }

@@ -1,6 +1,6 @@
 //! A chaincode answers at every step of an upgrade, and only peers with a current ledger are trusted.
 
-use chain_plugin_sdk::{Failure, Http, Response};
+use chain_rehearsal::{Failure, Http, Response};
 use fabric_rehearsal::driver::Responder;
 use fabric_service::kind;
 
@@ -29,7 +29,7 @@ fn invoke(network: &mut Network, ledger: &mut Ledger) {
 fn finish(network: &mut Network, ledger: &mut Ledger) {
     run_operation(network, ledger, "after-ready", "chain", &json!({}));
     assert_eq!(network.log.amended, [] as [Value; 0]);
-    let kinds = network.kinds().clone();
+    let kinds = network.kinds();
     apply(network, ledger, &kinds);
 }
 

@@ -1,6 +1,6 @@
 //! From 1.4 to 2.5: Kafka gives way to Raft, orderers leave the system channel, and chaincodes run on until they get a definition.
 
-use chain_plugin_sdk::Blob;
+use chain_rehearsal::Blob;
 use fabric_channel::model::{Consensus, Orderer};
 use fabric_channel::read::{capability_names, channel_model};
 use fabric_transaction::package;

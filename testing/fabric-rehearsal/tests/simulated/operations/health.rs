@@ -1,7 +1,7 @@
 //! The hook `health` reports each way in which a network stops committing, and nothing on a healthy network.
 
 use chain_plugin_sdk::health::PERMANENT;
-use chain_plugin_sdk::{Diagnostic, Severity};
+use chain_rehearsal::{Diagnostic, Severity};
 use fabric_rehearsal::driver::Responder as _;
 use fabric_rehearsal::ledger::restart::VIEW_CHANGE_AFTER_MS;
 
@@ -74,7 +74,7 @@ fn a_healthy_network_has_no_notes_and_causes_no_wait() {
             "{:#?}",
             network.log
         );
-        assert!(network.refused.borrow().is_empty(), "{:?}", network.refused);
+        assert!(network.warnings.is_empty(), "{:?}", network.warnings);
         is_clean(&ledger, "health");
     }
 }

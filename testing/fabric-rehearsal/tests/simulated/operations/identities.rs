@@ -1,6 +1,6 @@
 //! Revoking identities: every channel of the organisation refuses them, those that are made later too.
 
-use chain_plugin_sdk::Blob;
+use chain_rehearsal::Blob;
 use fabric_identity::certificate::Certificate;
 use fabric_identity::revocation::RevocationList;
 use fabric_proto::Message as _;
@@ -14,7 +14,7 @@ use super::*;
 const REVOKE: &str = "identity-revoke";
 
 fn certificate(network: &Network, subject: &str) -> String {
-    let facts: Value = serde_json::from_str(&network.facts(subject, role::MSP).unwrap()).unwrap();
+    let facts = network.facts(subject, role::MSP).unwrap();
     facts["certificate"].as_str().unwrap().to_owned()
 }
 
@@ -80,6 +80,7 @@ fn peers_have_the_list_in_their_own_folder_where_that_is_wanted() {
         report.text
     );
     assert_eq!(network.log.amended, [json!({})]);
+    network.amend(&json!({})).unwrap();
     let revoked = list(&network).unwrap();
     let revoked = RevocationList::parse_pem(&revoked).unwrap();
     let user = Certificate::parse_pem(&certificate(&network, "user/User1@org1")).unwrap();
@@ -87,6 +88,7 @@ fn peers_have_the_list_in_their_own_folder_where_that_is_wanted() {
     let (mut network, mut ledger) = brought_up(alone());
     let report = run_operation(&mut network, &mut ledger, REVOKE, "chain", &who);
     assert!(!report.text.contains("restart"), "{}", report.text);
+    network.amend(&json!({})).unwrap();
     assert_eq!(list(&network), None);
 }
 

@@ -66,10 +66,7 @@ fn it_names_nodes_as_their_certificates_do_and_whom_to_trust() {
         ] {
             for (name, node) in profile[part].as_object().unwrap() {
                 let id = format!("{of_kind}/{name}");
-                let facts = |subject: &str| -> Value {
-                    let facts = network.facts(subject, role::MSP).unwrap();
-                    serde_json::from_str(&facts).unwrap()
-                };
+                let facts = |subject: &str| network.facts(subject, role::MSP).unwrap();
                 let served = facts(&id)["tlsCertificate"].as_str().unwrap().to_owned();
                 let served = Certificate::parse_pem(&served).unwrap();
                 let host = node["grpcOptions"]["hostnameOverride"].as_str().unwrap();

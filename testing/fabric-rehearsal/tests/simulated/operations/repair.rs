@@ -242,7 +242,7 @@ fn other_parties_sign_both_changes_of_the_consenters() {
     for _ in 0..2 {
         let args = json!({"ready": running(&ledger, &[])});
         let update = run_operation(&mut first, &mut ledger, hook(orderer), orderer, &args).files;
-        let mut by_second = |operation: &str, files: &[chain_plugin_sdk::Blob]| {
+        let mut by_second = |operation: &str, files: &[chain_rehearsal::Blob]| {
             run(
                 &mut second,
                 &mut ledger,

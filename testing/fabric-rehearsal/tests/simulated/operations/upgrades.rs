@@ -1,6 +1,6 @@
 //! From one release to the next, and from Raft to BFT.
 
-use chain_plugin_sdk::{Failure, Http, Response};
+use chain_rehearsal::{Failure, Http, Response};
 use fabric_channel::model::Consensus;
 use fabric_channel::read::{capability_names, channel_model};
 use fabric_rehearsal::driver::Responder;

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use chain_plugin_sdk::{Diagnostic, Severity, Turn};
+use chain_rehearsal::{Diagnostic, Severity, Turn};
 use quorum_rehearsal::driver::{OperationCall, run, sweep};
 use quorum_rehearsal::network::Network;
 use serde_json::json;
@@ -10,12 +10,17 @@ use serde_json::json;
 const STRANGER: &str = "0x00000000000000000000000000000000000000aa";
 
 fn notes(network: &mut Network) -> (Vec<Diagnostic>, usize) {
-    let with_pod = network.topology.subjects.iter().map(|subject| &subject.id);
+    let with_pod = network
+        .chain
+        .topology
+        .subjects
+        .iter()
+        .map(|subject| &subject.id);
     let running: Vec<&String> = with_pod
         .filter(|id| !network.silent.contains(*id))
         .collect();
-    let call = OperationCall::new("stack", "health", "chain", json!({"running": running}));
-    let end = run::<quorum::RunningOperation>(network, &call, &BTreeMap::new());
+    let call = OperationCall::new("health", "chain", json!({"running": running}));
+    let end = run(network, &call, &BTreeMap::new());
     let Turn::Done(report) = end.turn else {
         panic!("{end:?}")
     };
@@ -73,8 +78,8 @@ fn long_rounds_after_an_outage_end_when_the_validators_restart_together() {
     let mut network = Network::voting("qbft", 5, 4);
     network.silent.extend([node(2), node(3)]);
     (0..40).for_each(|_| network.sleep(1000));
-    let restart = OperationCall::new("client", "restart-validators", "chain", json!({}));
-    let end = run::<goquorum::RunningOperation>(&mut network, &restart, &BTreeMap::new());
+    let restart = OperationCall::new("restart-validators", "chain", json!({}));
+    let end = run(&mut network, &restart, &BTreeMap::new());
     assert!(matches!(end.turn, Turn::Failed(_)) && network.restarts.is_empty());
 
     // node3 stays stopped, and node4 is not a validator.
@@ -82,17 +87,17 @@ fn long_rounds_after_an_outage_end_when_the_validators_restart_together() {
     assert_error(&mut network, "halted at block 5", "run restart-validators");
     let mut resumed = network.clone();
     for _ in 0..2 {
-        run::<goquorum::RunningOperation>(&mut resumed, &restart, &BTreeMap::new());
+        run(&mut resumed, &restart, &BTreeMap::new());
         assert_eq!(resumed.restarts, [node(0), node(1), node(2)]);
     }
     assert_eq!(errors(&mut resumed), [""; 0]);
     let outcome = |network: &Network| (network.ledger.backed_off.len(), network.silent.clone());
-    sweep::<goquorum::RunningOperation, _>(&network, &restart, false, outcome).unwrap();
+    sweep(&network, &restart, false, outcome).unwrap();
 }
 
 #[test]
 fn a_chain_without_empty_blocks_has_halted_only_if_transactions_are_pending() {
-    let mut network = Network::voting("qbft", 4, 4).with_empty_block_period(600);
+    let mut network = Network::with_empty_block_period(4, 600);
     network.ledger.backed_off.extend([node(0), node(1)]);
     assert_eq!(errors(&mut network), [""; 0]);
     network.ledger.pending = true;
@@ -144,9 +149,7 @@ fn a_validator_without_a_node_is_an_error_unless_it_takes_part() {
     let remove = format!("run remove-validator validator={STRANGER}");
     let mut closed = Network::voting("qbft", 4, 4);
     closed.voters.members.insert(STRANGER.to_owned());
-    let mut open = closed
-        .clone()
-        .with_foreign_node("node/beta/node0", "beta-node0", "beta");
+    let mut open = closed.clone().with_foreign_node("beta-node0", "beta");
     assert_error(&mut closed, "has no node", &remove);
 
     (0..10).for_each(|_| open.sleep(1000));
@@ -162,7 +165,7 @@ fn raft_needs_a_leader_a_connected_majority_and_a_node_for_each_member() {
     assert_error(&mut network, "has no leader", "logs --all --tail 20");
 
     let mut network = Network::raft(3, 0);
-    network.topology.subjects.pop();
+    network.chain.topology.subjects.pop();
     network.silent.insert(node(2));
     assert_error(
         &mut network,

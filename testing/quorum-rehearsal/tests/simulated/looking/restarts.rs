@@ -2,20 +2,16 @@
 
 use std::collections::BTreeMap;
 
-use chain_plugin_sdk::{Operate, Report, Turn};
+use chain_rehearsal::{Report, Turn};
 use quorum_rehearsal::driver::{OperationCall, run};
 use quorum_rehearsal::network::Network;
 use serde_json::json;
 
 const RESTARTED: &str = "node/node1";
 
-fn hook<W: Operate>(
-    network: &mut Network,
-    name: &'static str,
-    node: &str,
-) -> Result<Report, String> {
-    let call = OperationCall::new("stack", name, node, json!({}));
-    match run::<W>(network, &call, &BTreeMap::new()).turn {
+fn hook(network: &mut Network, name: &'static str, node: &str) -> Result<Report, String> {
+    let call = OperationCall::new(name, node, json!({}));
+    match run(network, &call, &BTreeMap::new()).turn {
         Turn::Done(report) => Ok(report),
         Turn::Failed(errors) => Err(format!("{} => {:?}", errors[0].message, errors[0].hint)),
         Turn::Steps(_) => unreachable!(),
@@ -25,7 +21,7 @@ fn hook<W: Operate>(
 /// The warnings of the check, or its error, and the seconds that it took.
 fn gate(network: &mut Network) -> (Result<Vec<String>, String>, u64) {
     let start = network.now_ms;
-    let report = hook::<quorum::RunningOperation>(network, "catch-up", RESTARTED);
+    let report = hook(network, "catch-up", RESTARTED);
     let warnings = report.map(|report| report.notes.into_iter().map(|note| note.message).collect());
     (warnings, (network.now_ms - start) / 1000)
 }
@@ -56,13 +52,8 @@ fn a_validator_that_disagrees_on_the_proposer_order_stops_the_restarts() {
         error.contains("run restart-validators force=true"),
         "{error}"
     );
-    let force = OperationCall::new(
-        "client",
-        "restart-validators",
-        "chain",
-        json!({"force": true}),
-    );
-    let end = run::<goquorum::RunningOperation>(&mut network, &force, &BTreeMap::new());
+    let force = OperationCall::new("restart-validators", "chain", json!({"force": true}));
+    let end = run(&mut network, &force, &BTreeMap::new());
     assert!(matches!(end.turn, Turn::Done(_)), "{end:?}");
     assert_eq!(network.restarts.len(), 4);
 }
@@ -73,7 +64,7 @@ fn a_node_without_a_vote_waits_for_a_new_block_only_if_one_is_due() {
         gate(&mut Network::voting("qbft", 2, 1)),
         (Ok(Vec::new()), 1)
     );
-    let mut idle = Network::voting("qbft", 4, 4).with_empty_block_period(600);
+    let mut idle = Network::with_empty_block_period(4, 600);
     assert_eq!(gate(&mut idle), (Ok(Vec::new()), 0));
 }
 
@@ -124,7 +115,7 @@ fn a_raft_member_needs_its_peers_and_a_leader() {
 fn the_raft_leader_is_restarted_last() {
     let mut network = Network::raft(3, 0);
     let mut is_later = |node: &str| {
-        let report = hook::<raft::RunningOperation>(&mut network, "raft-role", node);
+        let report = hook(&mut network, "raft-role", node);
         report.unwrap().table.contains("later")
     };
     assert_eq!([is_later("node/node0"), is_later(RESTARTED)], [true, false]);

@@ -3,31 +3,27 @@
 use std::collections::BTreeMap;
 
 use chain_plugin_sdk::repair::Plan;
-use chain_plugin_sdk::{Operate, Turn};
+use chain_rehearsal::Turn;
 use quorum_rehearsal::driver::{OperationCall, run, sweep};
 use quorum_rehearsal::network::Network;
 use serde_json::{Value, json};
 
 const BROKEN: &str = "node/node1";
 
-fn repair<W: Operate>(
-    network: &mut Network,
-    name: &'static str,
-    args: Value,
-) -> Result<Plan, String> {
-    let call = OperationCall::new("consensus", name, BROKEN, args);
-    match run::<W>(network, &call, &BTreeMap::new()).turn {
+fn repair(network: &mut Network, name: &'static str, args: Value) -> Result<Plan, String> {
+    let call = OperationCall::new(name, BROKEN, args);
+    match run(network, &call, &BTreeMap::new()).turn {
         Turn::Done(report) => Ok(serde_json::from_str(&report.table).unwrap()),
         other => Err(format!("{other:?}")),
     }
 }
 
 fn rejoin(network: &mut Network, args: Value) -> Result<Plan, String> {
-    repair::<raft::RunningOperation>(network, "raft-rejoin", args)
+    repair(network, "raft-rejoin", args)
 }
 
 fn resync(network: &mut Network, plan: bool) -> Plan {
-    repair::<goquorum::RunningOperation>(network, "resync", json!({"plan": plan})).unwrap()
+    repair(network, "resync", json!({"plan": plan})).unwrap()
 }
 
 #[test]
@@ -39,19 +35,14 @@ fn a_member_that_lost_its_volume_runs_again_wherever_the_repair_is_interrupted()
     assert_eq!(plan.actions[0], "remove Raft ID 2 of node1");
     assert!(!network.is_up(BROKEN) && network.cluster.removals == 0);
 
-    let call = OperationCall::new(
-        "consensus",
-        "raft-rejoin",
-        BROKEN,
-        json!({"lostVolumes": ["data"]}),
-    );
+    let call = OperationCall::new("raft-rejoin", BROKEN, json!({"lostVolumes": ["data"]}));
     let outcome = |network: &Network| {
         let newest = json!({"number": network.cluster.highest});
         assert_eq!(network.rendered[BROKEN], newest);
         assert!(network.is_up(BROKEN));
         network.cluster.members.len()
     };
-    sweep::<raft::RunningOperation, _>(&network, &call, true, outcome).unwrap();
+    sweep(&network, &call, true, outcome).unwrap();
 }
 
 #[test]
@@ -89,8 +80,8 @@ fn a_forked_raft_member_loses_its_blocks_and_gets_a_new_id() {
 #[test]
 fn the_recorded_voters_follow_a_removal_and_a_repair() {
     let recorded = |network: &mut Network| {
-        let call = OperationCall::new("consensus", "raft-members", "chain", json!({"ready": []}));
-        let end = run::<raft::RunningOperation>(network, &call, &BTreeMap::new());
+        let call = OperationCall::new("raft-members", "chain", json!({"ready": []}));
+        let end = run(network, &call, &BTreeMap::new());
         let Turn::Done(report) = end.turn else {
             panic!("{end:?}")
         };
@@ -99,13 +90,8 @@ fn the_recorded_voters_follow_a_removal_and_a_repair() {
     };
     for member in ["node1", "2"] {
         let mut network = Network::raft(4, 0);
-        let remove = OperationCall::new(
-            "consensus",
-            "raft-remove",
-            "chain",
-            json!({"member": member}),
-        );
-        run::<raft::RunningOperation>(&mut network, &remove, &BTreeMap::new());
+        let remove = OperationCall::new("raft-remove", "chain", json!({"member": member}));
+        run(&mut network, &remove, &BTreeMap::new());
         assert_eq!(recorded(&mut network), 3);
         rejoin(&mut network, json!({})).unwrap();
         assert_eq!(recorded(&mut network), 4);

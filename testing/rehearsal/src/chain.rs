@@ -1,0 +1,328 @@
+//! A chain in memory, created and changed by the host's pipeline.
+
+use std::collections::{BTreeMap, BTreeSet, HashMap};
+use std::sync::{Arc, LazyLock, Mutex};
+
+use base64::Engine as _;
+use base64::engine::general_purpose::STANDARD as BASE64;
+use chain_model::object::Object;
+use chain_model::spec::chain_spec::API_VERSION;
+use chain_model::spec::{LoadedSpec, RawFile};
+use chain_model::state::lock::LockRequest;
+use chain_model::state::memory::MemoryStore;
+use chain_model::state::{Head, ItemAddress, Store as _, Vault};
+use chain_render::chain_update::{Prepared, RunSettings, Verb, finish, prepare};
+use chain_render::expand::topology;
+use chain_render::resolve::HOST_KEYS;
+use chain_render::run::{CallOrder, Renewal};
+use chain_render::secrets::Consents;
+use chain_render::shape::vault_name;
+use chain_render::{Inputs, Resolved, RunInputs, resolve};
+use chain_runtime::contract::Topology;
+use chain_runtime::{Catalog, Runtime};
+use futures::FutureExt as _;
+use serde_json::{Map, Value, json};
+
+use crate::driver::Log;
+use crate::{Diagnostic, Subject};
+
+const NAME: &str = "demo";
+
+pub(crate) static RUNTIME: LazyLock<Runtime> =
+    LazyLock::new(|| Runtime::new().expect("the runtime starts"));
+static CATALOG: LazyLock<Catalog> =
+    LazyLock::new(|| Catalog::built_in().expect("the built-in plugins load"));
+/// The results of [`Applied::new`] by its inputs. Many tests start with the same chain.
+static CACHE: LazyLock<Mutex<HashMap<String, Arc<Applied>>>> = LazyLock::new(Mutex::default);
+
+/// An error of the host or of a plugin.
+pub type Error = Box<dyn std::error::Error>;
+
+/// The inputs of `apply`. The chain's name is `demo`.
+#[derive(Debug, Clone)]
+pub struct Definition {
+    /// The primary namespace.
+    pub namespace: &'static str,
+    /// The value of `spec` in chain.yaml.
+    pub spec: Value,
+    /// The time, in milliseconds since 1970.
+    pub now_ms: u64,
+    /// The seed of all keys.
+    pub seed: u8,
+}
+
+/// A chain. Clones are cheap and independent.
+#[derive(Debug, Clone)]
+pub struct Chain {
+    /// The topology that operations get. A test may edit it; the next change of the spec resets it.
+    pub topology: Topology,
+    /// The current time, in milliseconds since 1970.
+    pub now_ms: u64,
+    /// The warnings that plugins logged, including the reads that the host refused.
+    pub warnings: BTreeSet<String>,
+    /// The steps of the last operation.
+    pub log: Log,
+    /// The number of operations that were started. Each has its own seed.
+    pub runs: u64,
+    /// Whether the user may read Secrets. If not, operations get no keys.
+    pub may_read_secrets: bool,
+    /// The stored state, with all that operations remembered since the last change.
+    pub(crate) head: Arc<Head>,
+    pub(crate) applied: Arc<Applied>,
+}
+
+impl Chain {
+    /// Creates a chain.
+    pub fn new(definition: impl Into<Definition>) -> Result<Self, Error> {
+        let applied = Applied::cached(definition.into(), None, Renewal::new())?;
+        Ok(Self {
+            topology: applied.topology(),
+            now_ms: applied.definition.now_ms,
+            warnings: applied.warnings().collect(),
+            log: Log::default(),
+            runs: 0,
+            may_read_secrets: true,
+            head: Arc::clone(&applied.head),
+            applied,
+        })
+    }
+
+    /// The part of the spec that the stack defines, such as `orgs` and `channels`.
+    pub fn kinds(&self) -> Value {
+        let entries = self.applied.definition.spec.as_object().into_iter();
+        let entries = entries
+            .flatten()
+            .map(|(key, value)| (key.clone(), value.clone()));
+        entries
+            .filter(|(key, _)| !HOST_KEYS.contains(&key.as_str()))
+            .collect()
+    }
+
+    /// Replaces [`Self::kinds`] and applies the spec.
+    pub fn change(&mut self, kinds: &Value) -> Result<(), Error> {
+        let mut spec = self.applied.definition.spec.clone();
+        if let Value::Object(entries) = &mut spec {
+            entries.retain(|key, _| HOST_KEYS.contains(&key.as_str()));
+        }
+        json_patch::merge(&mut spec, kinds);
+        self.apply(spec, Renewal::new())
+    }
+
+    /// Applies the spec with a merge patch, as the step `amend` does.
+    pub fn amend(&mut self, patch: &Value) -> Result<(), Error> {
+        let mut spec = self.applied.definition.spec.clone();
+        json_patch::merge(&mut spec, patch);
+        self.apply(spec, Renewal::new())
+    }
+
+    /// Renews items, each named as `SUBJECT:ITEM`, as the step `renew` does.
+    pub fn renew(&mut self, items: &[String]) -> Result<(), Error> {
+        let mut renewal = Renewal::new();
+        for (subject, item) in items.iter().filter_map(|item| item.rsplit_once(':')) {
+            let of_subject = renewal.entry(subject.to_owned()).or_default();
+            of_subject.insert(item.to_owned());
+        }
+        self.apply(self.applied.definition.spec.clone(), renewal)
+    }
+
+    fn apply(&mut self, spec: Value, renewal: Renewal) -> Result<(), Error> {
+        let definition = Definition {
+            spec,
+            now_ms: self.now_ms,
+            ..self.applied.definition
+        };
+        self.applied = Applied::cached(definition, Some(self), renewal)?;
+        self.topology = self.applied.topology();
+        self.head = Arc::clone(&self.applied.head);
+        self.warnings.extend(self.applied.warnings());
+        Ok(())
+    }
+
+    /// The subject with this ID.
+    pub fn subject(&self, id: &str) -> Result<&Subject, Error> {
+        let mut subjects = self.topology.subjects.iter();
+        let found = subjects.find(|subject| subject.id == id);
+        found.ok_or_else(|| format!("subject {id} not found").into())
+    }
+
+    /// The subjects of a kind.
+    pub fn of_kind<'a>(&'a self, kind: &'a str) -> impl Iterator<Item = &'a Subject> {
+        let subjects = self.topology.subjects.iter();
+        subjects.filter(move |subject| subject.kind == kind)
+    }
+
+    /// The facts of a role about a subject.
+    pub fn facts(&self, subject: &str, role: &str) -> Option<&Value> {
+        let facts = &self.applied.prepared.outcome.public.facts;
+        facts.get(subject)?.get(role)
+    }
+
+    /// A kept item or a configured file.
+    pub fn item(&self, subject: &str, role: &str, name: &str) -> Option<Vec<u8>> {
+        let address = ItemAddress::new(subject, role, role, name);
+        let vaults = self.applied.vaults.iter().rev();
+        let mut vaults = vaults.filter(|vault| vault.subject == subject);
+        let kept = vaults.find_map(|vault| Some(&vault.items.get(&address.key())?.bytes));
+        let configured = &self.applied.prepared.outcome.configured;
+        kept.or_else(|| configured.get(&address)).cloned()
+    }
+
+    /// The state that the operations of a role remembered about a subject.
+    pub fn state(&self, subject: &str, role: &str) -> Option<&Value> {
+        self.head.subjects.get(subject)?.state.get(role)
+    }
+
+    /// Stores the state of a role about a subject.
+    pub(crate) fn remember(&mut self, subject: &str, role: &str, state: Value) {
+        let records = &mut Arc::make_mut(&mut self.head).subjects;
+        let record = records.get_mut(subject).expect("the subject has a record");
+        record.state.insert(role.to_owned(), state);
+    }
+
+    /// The Kubernetes objects in a namespace, including the key Secrets.
+    pub fn objects(&self, namespace: &str) -> Vec<Value> {
+        let key_secret = |vault: &Vault| {
+            let items = vault.items.iter();
+            let data: Map<String, Value> = items
+                .map(|(key, item)| (Vault::data_key(key), BASE64.encode(&item.bytes).into()))
+                .collect();
+            let name = vault_name(NAME, &vault.subject, vault.version);
+            json!({"kind": "Secret", "metadata": {"name": name}, "data": data})
+        };
+        let vaults = self.applied.vaults.iter().filter(|vault| {
+            let record = self.head.subjects.get(&vault.subject);
+            record.is_some_and(|record| record.namespace == namespace)
+        });
+        let rendered = self.applied.prepared.objects.iter();
+        rendered
+            .filter(|object| object.namespace() == namespace)
+            .map(|object| Object::clone(&object.object()).value)
+            .chain(vaults.map(key_secret))
+            .collect()
+    }
+}
+
+/// The result of one `apply`.
+pub(crate) struct Applied {
+    pub(crate) definition: Definition,
+    pub(crate) resolved: Resolved,
+    pub(crate) prepared: Prepared,
+    pub(crate) store: MemoryStore,
+    pub(crate) granted: BTreeMap<String, BTreeSet<String>>,
+    pub(crate) consents: Consents,
+    head: Arc<Head>,
+    /// All vaults in the store, oldest first.
+    vaults: Vec<Vault>,
+}
+
+impl std::fmt::Debug for Applied {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        self.definition.fmt(f)
+    }
+}
+
+impl Applied {
+    fn cached(
+        definition: Definition,
+        previous: Option<&Chain>,
+        renewal: Renewal,
+    ) -> Result<Arc<Self>, Error> {
+        // The cache keeps each result alive, so an address identifies it.
+        let base = previous.map(|chain| (Arc::as_ptr(&chain.applied), &chain.head));
+        let key = format!("{definition:?} {base:?} {renewal:?}");
+        let cache = || CACHE.lock().expect("no thread panics with the lock");
+        if let Some(applied) = cache().get(&key) {
+            return Ok(Arc::clone(applied));
+        }
+        let applied = Self::new(definition, previous, renewal).now_or_never();
+        let applied = Arc::new(applied.expect("a store in memory never waits")?);
+        Ok(Arc::clone(cache().entry(key).or_insert(applied)))
+    }
+
+    async fn new(
+        definition: Definition,
+        previous: Option<&Chain>,
+        renew: Renewal,
+    ) -> Result<Self, Error> {
+        let file = json!({
+            "apiVersion": API_VERSION, "kind": "Chain", "metadata": {"name": NAME}, "spec": definition.spec,
+        });
+        let (path, text) = ("chain.yaml".into(), file.to_string());
+        let inputs = Inputs {
+            loaded: LoadedSpec::parse(RawFile { path, text })?,
+            namespace: definition.namespace.to_owned(),
+        };
+        let resolved = resolve(inputs, &mut CATALOG.clone())?;
+        let (mut store, mut vaults) = (MemoryStore::new(NAME), Vec::new());
+        if let Some(chain) = previous {
+            (store, vaults) = (chain.applied.store.clone(), chain.applied.vaults.clone());
+            let stored = store.load_head().await?.ok_or("the chain is not stored")?;
+            let _ = store.put_head(&chain.head, &stored.version).await?;
+        }
+        let (granted, consents) = grants(&resolved);
+        let run_inputs = RunInputs {
+            now_ms: definition.now_ms,
+            seed: [definition.seed; 32],
+            consents,
+            threads: 1,
+            renew,
+            call_order: CallOrder::BySubject,
+        };
+        let lock = LockRequest {
+            holder: "test".to_owned(),
+            by: "test".to_owned(),
+            operation: "apply".to_owned(),
+        };
+        let settings = RunSettings {
+            runtime: &RUNTIME,
+            run_inputs: &run_inputs,
+            granted: &granted,
+            fresh_uid: "00000000-0000-4000-8000-000000000000".to_owned(),
+            by: lock.by.clone(),
+            keep_files: false,
+            party: None,
+            clusters: &BTreeMap::new(),
+            placeholder_addresses: false,
+        };
+        let mut prepared = prepare(&store, &resolved, Verb::Apply, &settings).await?;
+        let stored = prepared.commit(&store, &resolved, &lock).await?;
+        finish(&store, &prepared.revision, &lock.holder, Some(stored)).await?;
+        let stored = store.load_head().await?.ok_or("the chain is not stored")?;
+        vaults.append(&mut prepared.outcome.vaults);
+        Ok(Self {
+            definition,
+            resolved,
+            prepared,
+            store,
+            granted,
+            consents: run_inputs.consents,
+            head: Arc::new(stored.head),
+            vaults,
+        })
+    }
+
+    fn topology(&self) -> Topology {
+        topology(&self.resolved, self.prepared.outcome.subjects.clone())
+    }
+
+    fn warnings(&self) -> impl Iterator<Item = String> {
+        let notes = self.prepared.outcome.notes.iter();
+        let format = |(plugin, note): &(String, Diagnostic)| format!("{plugin}: {}", note.message);
+        notes.filter(|(_, note)| note.code == "log").map(format)
+    }
+}
+
+/// Built-in plugins get the permissions that they ask for, and the secrets that their owners share.
+fn grants(resolved: &Resolved) -> (BTreeMap<String, BTreeSet<String>>, Consents) {
+    let (mut granted, mut consents) = (BTreeMap::new(), Consents::new());
+    for service in resolved.all() {
+        let descriptor = &service.plugin.descriptor;
+        let permissions = descriptor.permissions.iter().cloned().collect();
+        granted.insert(descriptor.name.clone(), permissions);
+        for kept in &descriptor.kept {
+            let consent = |role: &String| (service.role.clone(), role.clone(), kept.name.clone());
+            consents.extend(kept.share.iter().map(consent));
+        }
+    }
+    (granted, consents)
+}

@@ -1,0 +1,22 @@
+//! Runs the host's pipeline and the built-in plugins without Kubernetes. Run `make plugins` after you change a plugin.
+//!
+//! A [`Chain`] is stored in memory. [`driver::run`] runs an operation on it, sends the requests to simulated or local nodes, and
+//! injects faults.
+#![allow(
+    clippy::expect_used,
+    clippy::missing_panics_doc,
+    clippy::panic,
+    reason = "an unexpected error of the host must fail the test"
+)]
+
+mod chain;
+pub mod driver;
+mod queue;
+
+pub use chain::{Chain, Definition, Error};
+pub use chain_render::operate::{done, failure};
+pub use chain_runtime::contract::operate::{Exec, Failure, Http, Report, Response, Turn};
+pub use chain_runtime::contract::{Blob, Diagnostic, Endpoint, Severity, Subject};
+
+/// The errors of an operation that failed.
+pub type Diagnostics = Vec<Diagnostic>;
