@@ -1,34 +1,19 @@
-//! `kubectl chain backup`: a chain with its record, keys and data in one encrypted file.
+//! `kubectl chain backup`: writes a chain's state, keys and data to one encrypted file.
 
-mod copying;
-mod nodes;
-mod order;
-mod pauses;
-
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 use std::time::Duration;
 
-use anyhow::{Context as _, anyhow, bail};
+use anyhow::{Context as _, bail};
+use chain_cluster::Connection;
+use chain_engine::backup::age::{Recipient, parse_recipient, parse_recipients};
+use chain_engine::backup::{self, Lock, Request, VolumeMethod};
 use clap::{Args, ValueEnum};
 
-use self::copying::Copier;
-use self::nodes::{Node, Way};
-use self::order::CopyOrder;
-use self::pauses::Pauses;
 use super::Context;
-use super::shared::chain_context::ChainContext;
-use super::shared::interrupt::Interrupt;
-use super::shared::other_copies::place_of;
-use super::shared::passphrase::{self, KeyPrompts};
-use super::shared::run_inputs::{RunEntropy, draw};
-use super::shared::volume_copy::size;
-use crate::ui::{Printer, sanitize};
-use chain_cluster::Connection;
-use chain_engine::backup::age::{Recipient, encrypt, parse_recipient, parse_recipients};
-use chain_engine::backup::contents::{FORMAT, HEIGHTS};
-use chain_engine::backup::{AgeError, ArchiveWriter, Contents, Lock, Records, TargetFile};
-use chain_model::state::Phase;
-use chain_process::suggestion::suggest;
+use crate::cli::passphrase::{self, KeyPrompts};
+use crate::cli::signal;
+use crate::ui::Printer;
+use crate::ui::events::backup::size;
 
 /// Back up a chain with its keys and data to an encrypted file
 ///
@@ -74,7 +59,7 @@ pub struct Backup {
     #[arg(long, value_name = "IMAGE")]
     pub image: Option<String>,
     /// How long to wait for a node to stop, start or send data, e.g. 90s or 10m
-    #[arg(long, value_name = "DURATION", default_value = "5m", value_parser = super::logs::parse_duration)]
+    #[arg(long, value_name = "DURATION", default_value = "5m", value_parser = crate::cli::number::duration)]
     pub timeout: Duration,
     /// Stop nodes even if the chain loses quorum
     #[arg(long)]
@@ -99,94 +84,60 @@ pub enum Volumes {
 }
 
 impl Backup {
-    /// Saves it.
+    /// Writes the backup.
     pub async fn run(self, context: &mut Context) -> anyhow::Result<bool> {
         for path in &self.plugins {
             context.engine.catalog.add_file(path)?;
         }
         let recipients = self.recipients(&context.printer)?;
         let connection = Connection::open(&context.engine.connect).await?;
-        let mut chain = ChainContext::read(context, &connection, Some(&self.name)).await?;
-        self.check(&chain)?;
-        let lock = self.lock(recipients)?;
-        // What cannot be written shows before a node is stopped.
-        let target = TargetFile::create(&self.output)?;
-        let interrupt = Interrupt::listen(
+        let chain = context.read_chain(&connection, Some(&self.name)).await?;
+        backup::check(&chain)?;
+        let request = Request {
+            lock: self.lock(recipients)?,
+            output: self.output,
+            armor: self.armor,
+            volumes: match self.volumes {
+                Volumes::Auto => VolumeMethod::Auto,
+                Volumes::Snapshot => VolumeMethod::Snapshot,
+                Volumes::Stop => VolumeMethod::Stop,
+                Volumes::None => VolumeMethod::None,
+            },
+            image: self.image,
+            timeout: self.timeout,
+            allow_quorum_loss: self.allow_quorum_loss,
+        };
+        let interrupt = signal::listen(
             &context.printer,
             "restarting the stopped nodes before exiting",
             "a node may remain stopped; the next backup starts it again",
         );
-        if Pauses::repair(&self, context, &chain).await? {
-            chain = ChainContext::read(context, &connection, Some(&self.name)).await?;
-        }
-        let nodes = nodes::find(&chain, &self, &context.printer).await?;
-        let mut order = CopyOrder::new(&chain, &nodes, self.timeout).await?;
-        let groups = order.groups(&nodes);
-        tracing::info!(target: chain_process::log_target::STEP, "reading the state and keys");
-        let records = Records::read(&chain.store, chain.head.clone()).await?;
-        let contents = self.contents(&chain, &nodes, &draw()?).await?;
-        let name = self.output.display();
-        let named = || format!("{name}: the backup was not written");
-        // The error may quote an age plugin.
-        let encryptor = encrypt(target, &lock, self.armor).map_err(|error| match error {
-            AgeError::File(source) => anyhow::Error::new(source).context(named()),
-            other => anyhow!("{name} {}", sanitize::text(&other.to_string())),
-        })?;
-        let mut archive = ArchiveWriter::new(encryptor);
-        archive
-            .add("backup.json", &serde_json::to_vec(&contents)?)
-            .with_context(named)?;
-        records.save(&mut archive).with_context(named)?;
-        let mut copier = Copier {
-            backup: &self,
-            uid: &chain.head.uid,
-            printer: &context.printer,
-            interrupt: &interrupt,
-            archive: &mut archive,
-            order: &mut order,
-        };
-        let is_paused = |node: &&Node| node.way == Way::Pause;
-        let pauses = Pauses::new(&self, context, &chain);
-        pauses.check_last(&nodes.iter().filter(is_paused).collect::<Vec<_>>())?;
-        for node in &nodes {
-            copier.check(node).await?;
-        }
-        for group in groups {
-            let (stopping, others): (Vec<&Node>, Vec<&Node>) =
-                group.into_iter().partition(is_paused);
-            for node in others {
-                copier.prepare(node).await?;
-                copier.copy(node).await?;
-            }
-            pauses.copy_each(&stopping, &mut copier).await?;
-        }
-        interrupt.check()?;
-        let heights = serde_json::to_vec(&order.heights)?;
-        archive.add(HEIGHTS, &heights).with_context(named)?;
-        archive.finish().with_context(named)?.commit()?;
-        let length = std::fs::metadata(&self.output).map_or(0, |it| it.len());
-        context.printer.line(&format!(
-            "chain/{} saved in {name} ({})",
-            self.name,
-            size(length)
-        ))?;
+        let (engine, progress) = (&mut context.engine, &context.progress);
+        let saving = backup::create(engine, &connection, chain, &request, &interrupt, progress);
+        let (size, file) = (
+            size(Box::pin(saving).await?.bytes),
+            request.output.display(),
+        );
+        let line = format!("chain/{} saved in {file} ({size})", self.name);
+        context.printer.line(&line)?;
         Ok(true)
     }
 
     fn recipients(&self, printer: &Printer) -> anyhow::Result<Vec<Recipient>> {
         let prompts = KeyPrompts(printer.clone());
-        let mut all = Vec::new();
+        let mut keys = Vec::new();
         for key in &self.recipient {
-            all.push(parse_recipient(key, &prompts)?);
+            keys.push(parse_recipient(key, &prompts)?);
         }
         for path in &self.recipients_file {
-            let recipients = parse_recipients(&read(path)?, &prompts);
-            all.extend(recipients.with_context(|| path.display().to_string())?);
+            let name = path.display().to_string();
+            let text = std::fs::read_to_string(path).context(format!("cannot read {name}"))?;
+            keys.extend(parse_recipients(&text, &prompts).context(name)?);
         }
-        if all.is_empty() && !self.recipients_file.is_empty() {
+        if keys.is_empty() && !self.recipients_file.is_empty() {
             bail!("the files passed with -R contain no public key");
         }
-        Ok(all)
+        Ok(keys)
     }
 
     fn lock(&self, recipients: Vec<Recipient>) -> anyhow::Result<Lock> {
@@ -198,46 +149,4 @@ impl Backup {
         let passphrase = passphrase::read(file, true, hint)?;
         Ok(Lock::Passphrase(passphrase))
     }
-
-    /// Refuses a chain that is not whole.
-    fn check(&self, chain: &ChainContext) -> anyhow::Result<()> {
-        let name = &self.name;
-        if chain.head.phase == Phase::Tombstone {
-            bail!(
-                "chain `{name}` was deleted; only its keys and volumes remain\nhint: to recreate it before the backup, run: {}",
-                suggest!("create", name)
-            );
-        }
-        if chain.head.restored_backup().is_some() {
-            bail!(
-                "chain `{name}` is being restored, and its data is incomplete\nhint: if the restore was interrupted, resume it \
-                 with the same file: {}",
-                suggest!("restore", "FILE")
-            );
-        }
-        Ok(())
-    }
-
-    async fn contents(
-        &self,
-        chain: &ChainContext,
-        nodes: &[Node],
-        entropy: &RunEntropy,
-    ) -> anyhow::Result<Contents> {
-        Ok(Contents {
-            format: FORMAT,
-            id: entropy.id(),
-            chain: chain.head.chain.clone(),
-            uid: chain.head.uid.clone(),
-            created_ms: entropy.now_ms,
-            by: entropy.by.clone(),
-            tool: env!("CARGO_PKG_VERSION").to_owned(),
-            origin: place_of(chain.clusters.of("")?).await?,
-            volumes: nodes.iter().flat_map(|it| it.own.volumes.clone()).collect(),
-        })
-    }
-}
-
-fn read(path: &Path) -> anyhow::Result<String> {
-    std::fs::read_to_string(path).with_context(|| format!("cannot read {}", path.display()))
 }

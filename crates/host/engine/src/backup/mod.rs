@@ -1,4 +1,4 @@
-//! The backup file: a tar archive that is encrypted with age. The programs `age` and `tar` can extract it.
+//! Creates backups. A backup is a tar archive that is encrypted with age. The programs `age` and `tar` can extract it.
 //!
 //! ```text
 //! backup.json                     what it is of, and which volumes follow
@@ -10,12 +10,19 @@
 pub mod age;
 pub mod archive;
 pub mod contents;
+mod create;
+mod error;
+mod event;
 pub mod places;
 pub mod records;
 pub mod target_file;
+pub(crate) mod volumes;
 
 pub use self::age::{AgeError, Lock, Unlock};
 pub use archive::{ArchiveReader, ArchiveWriter, VolumeWriter};
 pub use contents::{Contents, Origin, SavedVolume};
+pub use create::{Outcome, Request, VolumeMethod, check, create};
+pub use error::BackupError;
+pub use event::BackupEvent;
 pub use records::Records;
 pub use target_file::TargetFile;

@@ -2,17 +2,6 @@
 
 use std::time::Duration;
 
-use anyhow::bail;
-use serde_json::{Value, json};
-use tokio::time::Instant;
-
-use crate::commands::Context;
-use crate::commands::shared::chain_context::ChainContext;
-use crate::commands::shared::change;
-use crate::commands::shared::cluster_executor::{Amendment, ClusterExecutor};
-use crate::commands::shared::grants::{permissions, read};
-use crate::commands::stop::changed;
-use crate::ui::Printer;
 use chain_cluster::object_api::ApiKind;
 use chain_cluster::predecessor::{Predecessor, Running};
 use chain_cluster::{ClusterError, Connection, watch};
@@ -20,38 +9,43 @@ use chain_model::state::ObjectId;
 use chain_render::operate::{OperationCall, OperationScope, STATUS, about, hooks, run_operation};
 use chain_render::secrets::{Consents, Secrets};
 use chain_runtime::contract::{Severity, Subject};
+use serde_json::{Value, json};
+use tokio::time::Instant;
 
-/// Pause between two questions.
-const POLL: Duration = Duration::from_secs(1);
+use super::{POLL_INTERVAL, TakeOverError};
+use crate::backup::volumes::workload_id;
+use crate::operate::cluster_executor::Amendment;
+use crate::operate::network_hooks::NetworkHooks;
+use crate::stop::changed;
+use crate::stored::ChainContext;
+use crate::{Engine, Progress, Result, change};
 
-/// A node of the chain, and the workload in whose place it steps.
+/// A node of the chain, and the workload that it replaces.
 pub(super) struct Member {
-    /// The node.
     pub subject: Subject,
-    /// What ran before.
     pub predecessor: Predecessor,
     workload: ObjectId,
 }
 
 impl Member {
     /// All nodes of a chain whose workloads have a predecessor.
-    pub async fn all(stored: &ChainContext) -> anyhow::Result<Vec<Self>> {
-        let mut all = Vec::new();
-        for subject in stored.topology.subjects.iter().filter(|it| !it.foreign) {
-            let Some(workload) = workload_of(subject) else {
+    pub async fn all(stored: &ChainContext) -> Result<Vec<Self>> {
+        let mut members = Vec::new();
+        for subject in stored.nodes() {
+            let Some(workload) = workload_id(subject).filter(|id| id.kind == "StatefulSet") else {
                 continue;
             };
             let connection = stored.clusters.of(&workload.cluster)?;
             let object = get(connection, &workload).await?;
             if let Some(predecessor) = object.as_ref().and_then(Predecessor::of) {
-                all.push(Self {
+                members.push(Self {
                     subject: subject.clone(),
                     predecessor,
                     workload,
                 });
             }
         }
-        Ok(all)
+        Ok(members)
     }
 
     /// `statefulset/NAME`.
@@ -59,7 +53,7 @@ impl Member {
         format!("statefulset/{}", self.workload.name)
     }
 
-    /// How far the predecessor is, and how far the node.
+    /// Whether the predecessor runs, and whether the chain's workload runs.
     pub async fn places(&self, stored: &ChainContext) -> Result<(Running, Running), ClusterError> {
         let connection = stored.clusters.of(&self.workload.cluster)?;
         let object = get(connection, &self.workload).await?;
@@ -70,10 +64,11 @@ impl Member {
     /// Stops the predecessor, starts the node, and waits until it follows the chain.
     pub async fn take(
         &self,
+        engine: &Engine,
         stored: &ChainContext,
-        context: &Context,
         timeout: Duration,
-    ) -> anyhow::Result<()> {
+        progress: &Progress,
+    ) -> Result<()> {
         let connection = stored.clusters.of(&self.workload.cluster)?;
         self.predecessor.scale(connection, false).await?;
         let left = self
@@ -81,37 +76,28 @@ impl Member {
             .wait_until_gone(connection, timeout)
             .await?;
         if !left.is_empty() {
-            bail!(
-                "{} is scaled to zero, but these pods still exist after {} s: {}\nhint: they use the volume until they \
-                 terminate; run the command again after that",
-                self.predecessor,
-                timeout.as_secs(),
-                left.join(", ")
-            );
+            return Err(TakeOverError::PodsRemain(self.predecessor.clone(), timeout, left).into());
         }
-        self.set_stopped(false, stored, context).await?;
+        self.set_stopped(engine, stored, false, progress).await?;
         let expected = [self.workload.clone()];
         watch::wait_ready(connection, &stored.head.chain, &expected, timeout, |_| ()).await?;
-        self.wait_until_it_follows(stored, &context.printer, timeout)
-            .await
+        self.wait_until_caught_up(stored, progress, timeout).await
     }
 
     /// Stops the node, and starts the predecessor.
     pub async fn give_back(
         &self,
+        engine: &Engine,
         stored: &ChainContext,
-        context: &Context,
         timeout: Duration,
-    ) -> anyhow::Result<()> {
+        progress: &Progress,
+    ) -> Result<()> {
         let connection = stored.clusters.of(&self.workload.cluster)?;
         if !self.predecessor.exists(connection).await? {
-            bail!(
-                "{} no longer exists, so {} cannot move back",
-                self.predecessor,
-                self.subject.name
-            );
+            let node = self.subject.name.clone();
+            return Err(TakeOverError::PredecessorMissing(self.predecessor.clone(), node).into());
         }
-        self.set_stopped(true, stored, context).await?;
+        self.set_stopped(engine, stored, true, progress).await?;
         self.wait_until_pod_is_gone(connection, timeout).await?;
         self.predecessor.scale(connection, true).await?;
         if !self
@@ -119,11 +105,7 @@ impl Member {
             .wait_until_ready(connection, timeout)
             .await?
         {
-            bail!(
-                "{} started, but is not ready after {} s",
-                self.predecessor,
-                timeout.as_secs()
-            );
+            return Err(TakeOverError::NotReady(self.predecessor.clone(), timeout).into());
         }
         Ok(())
     }
@@ -131,10 +113,11 @@ impl Member {
     /// Stops or starts the node in the chain's spec, and applies that.
     async fn set_stopped(
         &self,
-        stop: bool,
+        engine: &Engine,
         stored: &ChainContext,
-        context: &Context,
-    ) -> anyhow::Result<()> {
+        stop: bool,
+        progress: &Progress,
+    ) -> Result<()> {
         let current = stored.resolved.spec.stopped.clone().unwrap_or_default();
         let node = [self.subject.id.clone()];
         let wanted = changed(&node, stop, &current, &stored.topology.subjects)?;
@@ -149,76 +132,63 @@ impl Member {
         };
         let back = if stop { " --back" } else { "" };
         let command = format!("take-over {}{back}", self.subject.name);
-        // Nodes that have not moved are stopped here, and run all the same: the command itself has looked at all of them.
-        Box::pin(change::amend(context, stored, &amendment, &command, true)).await
+        // The quorum check would count the nodes that have not moved as stopped. The takeover has checked them itself.
+        change::amend(engine, stored, &amendment, &command, true, progress).await
     }
 
     async fn wait_until_pod_is_gone(
         &self,
         connection: &Connection,
         timeout: Duration,
-    ) -> anyhow::Result<()> {
+    ) -> Result<()> {
         let Some(kind) = ApiKind::known("", "Pod") else {
             return Ok(());
         };
         let name = format!("{}-0", self.workload.name);
-        let begun = Instant::now();
+        let start = Instant::now();
         while connection
             .get(&kind, &self.workload.namespace, &name)
             .await?
             .is_some()
         {
-            if begun.elapsed() >= timeout {
-                bail!("pod {name} still exists after {} s", timeout.as_secs());
+            if start.elapsed() >= timeout {
+                return Err(TakeOverError::PodRemains(name, timeout).into());
             }
-            tokio::time::sleep(POLL).await;
+            tokio::time::sleep(POLL_INTERVAL).await;
         }
         Ok(())
     }
 
     /// Waits until the plugins find nothing wrong with the node: it answers, and sees new blocks.
-    async fn wait_until_it_follows(
+    async fn wait_until_caught_up(
         &self,
         stored: &ChainContext,
-        printer: &Printer,
+        progress: &Progress,
         timeout: Duration,
-    ) -> anyhow::Result<()> {
-        let begun = Instant::now();
-        while let Some(why) = self.fault(stored, printer).await? {
-            if begun.elapsed() >= timeout {
-                bail!(
-                    "{} is running, but has not caught up after {} s: {why}",
-                    self.subject.name,
-                    timeout.as_secs()
-                );
+    ) -> Result<()> {
+        let start = Instant::now();
+        while let Some(problem) = self.problem(stored, progress).await? {
+            if start.elapsed() >= timeout {
+                let node = self.subject.name.clone();
+                return Err(TakeOverError::NotCaughtUp(node, timeout, problem).into());
             }
-            tokio::time::sleep(POLL).await;
+            tokio::time::sleep(POLL_INTERVAL).await;
         }
         Ok(())
     }
 
     /// What the status hooks find wrong with the node.
-    async fn fault(
-        &self,
-        stored: &ChainContext,
-        printer: &Printer,
-    ) -> anyhow::Result<Option<String>> {
-        let granted = permissions(&stored.resolved, &read(&stored.resolved, &[])?);
-        let executor = ClusterExecutor {
-            clusters: &stored.clusters,
-            store: &stored.store,
-            printer,
-            amend: None,
-        };
+    async fn problem(&self, stored: &ChainContext, progress: &Progress) -> Result<Option<String>> {
+        let network = NetworkHooks::new(stored)?;
+        let executor = network.executor(progress, None);
         let scope = OperationScope {
-            topology: &stored.topology,
-            public: &stored.public,
-            head: Some(&stored.head),
-            granted: &granted,
             consents: &Consents::new(),
+            ..network.scope()
         };
-        let all = hooks(&stored.services, STATUS);
-        for (service, operation) in all.filter(|(_, it)| about(it) == self.subject.kind) {
+        let status_hooks = hooks(&stored.services, STATUS);
+        for (service, operation) in
+            status_hooks.filter(|(_, hook)| about(hook) == self.subject.kind)
+        {
             let call = OperationCall {
                 service,
                 services: &stored.services,
@@ -231,27 +201,15 @@ impl Member {
             };
             let report = match run_operation(call, &scope, &stored.runtime, &executor).await {
                 Ok(report) => report,
-                Err(fault) => return Ok(Some(fault.to_string())),
+                Err(error) => return Ok(Some(error.to_string())),
             };
             let mut notes = report.notes.into_iter();
-            if let Some(fault) = notes.find(|it| it.severity == Severity::Error) {
-                return Ok(Some(fault.message));
+            if let Some(note) = notes.find(|note| note.severity == Severity::Error) {
+                return Ok(Some(note.message));
             }
         }
         Ok(None)
     }
-}
-
-/// The `StatefulSet` of a subject.
-fn workload_of(subject: &Subject) -> Option<ObjectId> {
-    let workload = subject.workload.as_deref()?;
-    Some(ObjectId {
-        group: "apps".to_owned(),
-        kind: "StatefulSet".to_owned(),
-        namespace: subject.namespace.clone(),
-        name: workload.strip_prefix("statefulset/")?.to_owned(),
-        cluster: subject.cluster.clone(),
-    })
 }
 
 async fn get(connection: &Connection, id: &ObjectId) -> Result<Option<Value>, ClusterError> {

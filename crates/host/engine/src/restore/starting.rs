@@ -7,20 +7,20 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use anyhow::bail;
+use chain_model::spec::Stopped;
 use chain_plugin_sdk::quorum::Quorum;
+use chain_render::observe::is_observed;
+use chain_render::stopped::stopped;
+use chain_runtime::contract::Subject;
 use tokio::time::Instant;
 
-use super::Restore;
-use crate::commands::Context;
-use crate::commands::shared::chain_context::ChainContext;
-use crate::commands::shared::change::{ready_nodes, run_stored};
-use crate::commands::shared::network_hooks::{Heights, NetworkHooks, lag, raise};
-use crate::commands::{DistinctNotes, shared::interrupt::Interrupt};
-use chain_model::spec::{ChainFile, Stopped};
-use chain_process::suggestion::suggest;
-use chain_render::observe::is_observed;
-use chain_runtime::contract::Subject;
+use super::{Plan, RestoreError};
+use crate::backup::BackupEvent;
+use crate::change::{Request, ready_nodes};
+use crate::head::edit_head;
+use crate::operate::network_hooks::{Heights, NetworkHooks, lag, raise};
+use crate::stored::ChainContext;
+use crate::{Engine, Interrupt, Progress, Result};
 
 /// Pause between two checks of the started nodes.
 const POLL_INTERVAL: Duration = Duration::from_millis(500);
@@ -53,38 +53,88 @@ impl Stages {
 
 /// The start of one restored chain.
 pub(super) struct Starter<'a> {
-    pub restore: &'a Restore,
-    pub context: &'a Context,
+    pub engine: &'a Engine,
+    pub plan: &'a Plan,
     pub chain: &'a ChainContext,
-    pub file: &'a ChainFile,
-    /// The heights that the backup records, by node.
-    pub recorded: &'a BTreeMap<String, Heights>,
     pub interrupt: &'a Interrupt,
+    pub progress: &'a Progress,
 }
 
 impl Starter<'_> {
+    /// Starts the nodes that ran when the chain was backed up.
+    pub(super) async fn start(&self) -> Result<()> {
+        let (plan, chain) = (self.plan, self.chain);
+        let named = plan.file.spec.stopped.clone().unwrap_or_default();
+        let left_stopped = stopped(&named, &chain.topology.subjects)?;
+        let copied = plan.saved.copied.iter();
+        let live: Vec<&String> = copied.filter(|id| !left_stopped.contains(*id)).collect();
+        self.start_quorum(&live, &left_stopped).await?;
+        let saved = &plan.saved_head.subjects;
+        let resuming = edit_head(&chain.store, |head| {
+            // Hooks that were due when the chain was saved are called once the nodes run.
+            for (id, record) in &mut head.subjects {
+                if let Some(then) = saved.get(id) {
+                    record.due.extend(then.due.iter().cloned());
+                }
+            }
+        });
+        resuming.await?;
+        let is_stopped = named == Stopped::All(true);
+        if is_stopped {
+            self.progress
+                .emit(BackupEvent::StaysStopped(&chain.resolved));
+        } else {
+            self.apply(named.clone(), false).await?;
+        }
+        edit_head(&chain.store, |head| head.mark_starting(None)).await?;
+        let is_unordered = !live.is_empty() && plan.saved.heights.is_none();
+        let is_suspect = is_unordered && self.warn_of_ignored_rules().await?;
+        if is_suspect || (plan.request.wait && !is_stopped) {
+            let checked = self.apply(named, true).await;
+            checked.inspect_err(|_| self.progress.emit(BackupEvent::Unhealthy(&chain.resolved)))?;
+        }
+        Ok(())
+    }
+
+    /// Applies the chain with these nodes stopped.
+    async fn apply(&self, stopped: Stopped, wait: bool) -> Result<()> {
+        let (mut file, mut options) = (self.plan.file.clone(), self.plan.request.options());
+        file.spec.stopped = Some(stopped);
+        options.wait = wait;
+        let request = Request::new(file, options);
+        self.engine.change(request, self.progress).await.map(drop)
+    }
+
+    /// For a backup of a running chain that ignored the plugins' rules: warns and returns true if the chain has such rules.
+    async fn warn_of_ignored_rules(&self) -> Result<bool> {
+        let rules = NetworkHooks::new(self.chain)?.backup_rules().await?;
+        let reason = Some(rules.requires_stop.as_str()).filter(|reason| !reason.is_empty());
+        let has_rules = reason.is_some() || !rules.order.is_empty();
+        if has_rules {
+            self.progress.emit(BackupEvent::MayBeInconsistent(reason));
+        }
+        Ok(has_rules)
+    }
+
     /// Starts a quorum that includes the newest copy, and waits until its members have the blocks of that copy. `copied` has the
-    /// nodes in the order of the backup, and `left_stopped` those that were stopped when the backup was made.
-    pub(super) async fn start_quorum(
+    /// nodes to start in the order of the backup, and `left_stopped` those that were stopped when the backup was made.
+    async fn start_quorum(
         &self,
-        copied: &[String],
+        copied: &[&String],
         left_stopped: &BTreeSet<String>,
-    ) -> anyhow::Result<()> {
+    ) -> Result<()> {
         let hooks = NetworkHooks::new(self.chain)?;
-        let copied: Vec<&String> = copied
-            .iter()
-            .filter(|id| !left_stopped.contains(*id))
-            .collect();
-        let stages = Stages::new(&hooks.quorums(&[]).await?, &copied);
+        let stages = Stages::new(&hooks.quorums(&[]).await?, copied);
         if stages.quorum.is_empty() {
             return Ok(());
         }
         let mut wanted = Heights::new();
-        for heights in stages.newest.iter().filter_map(|id| self.recorded.get(id)) {
+        let recorded = self.plan.saved.heights.as_ref();
+        for heights in stages.newest.iter().filter_map(|id| recorded?.get(id)) {
             raise(&mut wanted, heights);
         }
         for (stage, is_alone) in [(&stages.newest, true), (&stages.quorum, false)] {
-            self.start(stage, left_stopped).await?;
+            self.start_voters(stage, left_stopped).await?;
             let waiting = self.wait(&hooks, stage, &wanted, is_alone);
             for heights in self.interrupt.during(waiting).await?.values() {
                 raise(&mut wanted, heights);
@@ -94,11 +144,11 @@ impl Starter<'_> {
     }
 
     /// Starts `voters` and the nodes without a ledger, which voters may depend on. Nodes that run already keep running.
-    async fn start(
+    async fn start_voters(
         &self,
         voters: &BTreeSet<String>,
         left_stopped: &BTreeSet<String>,
-    ) -> anyhow::Result<()> {
+    ) -> Result<()> {
         let stopped = self.chain.stopped()?;
         let kinds: BTreeSet<&str> = self
             .subjects(voters)
@@ -111,10 +161,8 @@ impl Starter<'_> {
             let is_later = has_ledger(node) && !voters.contains(&node.id);
             left_stopped.contains(&node.id) || (is_later && stopped.contains(&node.id))
         });
-        let mut file = self.file.clone();
-        file.spec.stopped = Some(Stopped::Some(waiting.map(|node| node.id.clone()).collect()));
-        Box::pin(run_stored(self.context, file, &self.restore.change())).await?;
-        Ok(())
+        let waiting = waiting.map(|node| node.id.clone()).collect();
+        self.apply(Stopped::Some(waiting), false).await
     }
 
     fn subjects<'b>(&'b self, ids: &'b BTreeSet<String>) -> impl Iterator<Item = &'b Subject> {
@@ -129,14 +177,14 @@ impl Starter<'_> {
         stage: &BTreeSet<String>,
         wanted: &Heights,
         is_alone: bool,
-    ) -> anyhow::Result<BTreeMap<String, Heights>> {
-        let (name, printer) = (&self.chain.head.chain, &self.context.printer);
+    ) -> Result<BTreeMap<String, Heights>> {
+        let (name, timeout) = (&self.chain.head.chain, self.plan.request.timeout);
         let nodes: Vec<Subject> = self.subjects(stage).cloned().collect();
-        let (start, progress) = (Instant::now(), DistinctNotes::default());
+        let (start, mut awaited) = (Instant::now(), BTreeSet::new());
         loop {
             let ready = ready_nodes(&self.chain.clusters, name, &nodes).await?;
             let answers = hooks.heights(stage.iter().cloned().collect()).await?;
-            let may_skip = is_alone && start.elapsed() >= ALONE.min(self.restore.timeout);
+            let may_skip = is_alone && start.elapsed() >= ALONE.min(timeout);
             if answers.is_empty() && (ready.len() == nodes.len() || may_skip) {
                 return Ok(answers);
             }
@@ -147,27 +195,25 @@ impl Starter<'_> {
                     Some(heights) if heights.is_empty() && !ready.contains(&node.id) => {
                         Some("it is not ready".to_owned())
                     }
-                    Some(heights) => lag(heights, wanted),
+                    Some(heights) => lag(heights, wanted).map(|lag| lag.to_string()),
                 };
                 Some((&node.name, reason?))
             });
             let Some((node, reason)) = pending else {
                 return Ok(answers);
             };
-            if start.elapsed() >= self.restore.timeout {
-                let namespace = &self.chain.resolved.namespace;
-                bail!(
-                    "{node} does not have the newest blocks of the backup ({reason}), so the other nodes were not \
-                     started\nhint: check `{}`, then run the same restore again\nhint: to start all nodes anyway, which \
-                     may replace those blocks, run: {}",
-                    suggest!("logs", node, "--chain", name).in_namespace(namespace),
-                    suggest!("start", name, "--all").in_namespace(namespace)
-                );
+            if start.elapsed() >= timeout {
+                return Err(RestoreError::BlocksMissing {
+                    node: node.clone(),
+                    reason,
+                    chain: name.clone(),
+                    home: self.chain.resolved.namespace.clone(),
+                }
+                .into());
             }
-            progress.once(
-                printer,
-                format!("waiting for {node} to load the newest blocks of the backup"),
-            );
+            if awaited.insert(node) {
+                self.progress.emit(BackupEvent::WaitingForBlocks(node));
+            }
             tokio::time::sleep(POLL_INTERVAL).await;
         }
     }

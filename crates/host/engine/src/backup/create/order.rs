@@ -6,13 +6,14 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use anyhow::bail;
+use chain_process::suggestion::suggest;
 use tokio::time::Instant;
 
-use super::nodes::{Node, Way};
-use crate::commands::shared::chain_context::ChainContext;
-use crate::commands::shared::network_hooks::{Heights, NetworkHooks, lag, raise};
-use chain_process::suggestion::suggest;
+use super::nodes::{Method, Node};
+use crate::Result;
+use crate::backup::BackupError;
+use crate::operate::network_hooks::{Heights, NetworkHooks, lag, raise};
+use crate::stored::ChainContext;
 
 /// Pause between two requests for a node's height.
 const POLL_INTERVAL: Duration = Duration::from_millis(500);
@@ -42,18 +43,19 @@ impl<'a> CopyOrder<'a> {
         chain: &'a ChainContext,
         nodes: &[Node],
         timeout: Duration,
-    ) -> anyhow::Result<Self> {
+    ) -> Result<Self> {
         let hooks = NetworkHooks::new(chain)?;
         let rules = hooks.backup_rules().await?;
-        let running = nodes.iter().filter(|node| node.way != Way::Stopped);
+        let running = nodes.iter().filter(|node| node.method != Method::Stopped);
         let running: Vec<String> = running.map(|node| node.own.id.clone()).collect();
         if !running.is_empty() && !rules.requires_stop.is_empty() {
             let (name, home) = (&chain.head.chain, &chain.resolved.namespace);
-            bail!(
-                "chain `{name}` cannot be backed up while it runs: {}\nhint: to stop it for the backup, run: {}",
-                rules.requires_stop,
-                suggest!("stop", name, "--all").in_namespace(home)
-            );
+            return Err(BackupError::RequiresStop {
+                chain: name.clone(),
+                reason: rules.requires_stop,
+                stop: suggest!("stop", name, "--all").in_namespace(home),
+            }
+            .into());
         }
         let quorums = hooks.quorums(&running).await?.into_iter();
         let mut floor = Heights::new();
@@ -79,7 +81,11 @@ impl<'a> CopyOrder<'a> {
             let id = &node.own.id;
             let kind = self.chain.head.subjects.get(id).map(|record| &record.kind);
             let position = self.kinds.iter().position(|listed| Some(listed) == kind);
-            let key = (node.way != Way::Stopped, position, self.voters.contains(id));
+            let key = (
+                node.method != Method::Stopped,
+                position,
+                self.voters.contains(id),
+            );
             groups.entry(key).or_default().push(node);
         }
         groups.into_values().collect()
@@ -89,8 +95,8 @@ impl<'a> CopyOrder<'a> {
     ///
     /// # Errors
     /// The voter does not get those blocks in time.
-    pub(super) async fn before_copy(&mut self, node: &Node) -> anyhow::Result<()> {
-        if node.way == Way::Stopped {
+    pub(super) async fn before_copy(&mut self, node: &Node) -> Result<()> {
+        if node.method == Method::Stopped {
             return Ok(());
         }
         let id = &node.own.id;
@@ -107,13 +113,9 @@ impl<'a> CopyOrder<'a> {
                 break;
             };
             if Instant::now() >= deadline {
-                let (name, home) = (&self.chain.head.chain, &self.chain.resolved.namespace);
-                bail!(
-                    "{} is not catching up with the other nodes ({lag}), so the backup would be inconsistent and was not \
-                     written\nhint: to diagnose the chain, run: {}",
-                    node.own.name,
-                    suggest!("doctor", name).in_namespace(home)
-                );
+                let (node, chain) = (node.own.name.clone(), &self.chain.resolved);
+                let doctor = suggest!("doctor", chain.chain).in_namespace(&chain.namespace);
+                return Err(BackupError::Lagging { node, lag, doctor }.into());
             }
             tokio::time::sleep(POLL_INTERVAL).await;
         }

@@ -1,23 +1,23 @@
-//! What of a chain's records changes when it is restored: where it is. Its identity stays.
+//! Adapts a chain's records to the place where it is restored. Its identity does not change.
 
-use anyhow::bail;
-
-use chain_engine::backup::places::fixed_address;
-use chain_engine::backup::{Origin, Records};
 use chain_model::spec::{ChainSpec, Nodes};
 use chain_model::state::{Head, Phase};
 use chain_render::exclusive::is_node_port;
 
-/// The head for the namespace `home`. The chain is stopped, and says that it is being restored from the backup `id`.
+use super::RestoreError;
+use crate::backup::places::fixed_address;
+use crate::backup::{Origin, Records};
+
+/// The state record for the namespace `home`. It marks the chain as stopped and as being restored from the backup `id`.
 pub(super) fn head(saved: &Head, origin: &Origin, home: &str, id: &str) -> Head {
     let mut head = saved.clone();
     head.phase = Phase::Stopped;
     head.lock = None;
     head.applied = 0;
-    // Node ports that others have here are chosen anew.
+    // Node ports that are taken in this cluster are chosen again.
     head.claims.retain(|claim| !is_node_port(claim));
     for cluster in head.clusters.values_mut() {
-        // A namespace that was made again has another.
+        // A recreated namespace has another UID.
         cluster.uid.clear();
     }
     for record in head.subjects.values_mut() {
@@ -36,43 +36,33 @@ pub(super) fn head(saved: &Head, origin: &Origin, home: &str, id: &str) -> Head 
     head
 }
 
-/// The records for any other place. What was applied there is not the restored chain's to remove.
-pub(super) fn records(mut records: Records) -> Records {
-    for revision in &mut records.revisions {
-        revision.inventory.clear();
-    }
-    records
-}
-
-/// Refuses another namespace where something that never changes has an address in the old one.
+/// Refuses another namespace if an immutable item has an address in the original namespace.
 pub(super) fn check_address(
     records: &Records,
     saved: &Head,
     origin: &Origin,
     home: &str,
-) -> anyhow::Result<()> {
+) -> Result<(), RestoreError> {
     let old = &origin.namespace;
-    let revision = records.revisions.iter();
-    let revision = revision.clone().find(|it| it.number == saved.revision);
-    let public = revision.and_then(|it| records.public.get(&it.public));
-    let found = public
-        .filter(|_| home != old)
-        .and_then(|it| fixed_address(it, old));
-    if let Some(what) = found {
-        bail!(
-            "chain `{}` cannot move from namespace `{old}` to `{home}`: {what} is immutable and has an address in the old \
-             namespace\nhint: restore with `-n {old}`, in this cluster or another cluster",
-            saved.chain
-        );
+    let mut revisions = records.revisions.iter();
+    let revision = revisions.find(|revision| revision.number == saved.revision && home != old);
+    let public = revision.and_then(|revision| records.public.get(&revision.public));
+    match public.and_then(|public| fixed_address(public, old)) {
+        None => Ok(()),
+        Some(item) => Err(RestoreError::FixedAddress {
+            chain: saved.chain.clone(),
+            old: old.clone(),
+            new: home.to_owned(),
+            item,
+        }),
     }
-    Ok(())
 }
 
 /// Gives all volumes one storage class.
 pub(super) fn set_storage_class(spec: &mut ChainSpec, class: &str) {
     let mut own = vec![&mut spec.storage];
     if let Some(Nodes::List(nodes)) = &mut spec.nodes {
-        own.extend(nodes.iter_mut().map(|it| &mut it.storage));
+        own.extend(nodes.iter_mut().map(|node| &mut node.storage));
     }
     for storage in own {
         for of_kind in storage.by_kind.values_mut() {
@@ -89,7 +79,7 @@ mod tests {
     use serde_json::json;
 
     #[test]
-    fn a_head_moves_with_its_home_and_keeps_who_it_is() {
+    fn the_state_record_moves_and_keeps_its_identity() {
         let subject = |namespace: &str| json!({"kind": "node", "ordinal": 0, "bornMs": 1, "namespace": namespace, "due": ["gate"]});
         let saved: Head = serde_json::from_value(json!({
             "schema": 1, "minimumHost": "0.1.0", "uid": "u", "chain": "c", "stack": "s", "release": "r",
@@ -114,7 +104,7 @@ mod tests {
     }
 
     #[test]
-    fn one_class_is_for_all_volumes() {
+    fn one_class_applies_to_all_volumes() {
         let mut spec: ChainSpec = serde_json::from_value(json!({
             "storage": {"class": "a", "byKind": {"peer": {"class": "b"}}},
             "nodes": [{"name": "x", "storage": {"class": "c", "size": "1Gi"}}],

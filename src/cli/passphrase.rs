@@ -6,8 +6,7 @@ use std::path::Path;
 use age::secrecy::{ExposeSecret as _, SecretString};
 use anyhow::{Context as _, bail};
 
-use super::question;
-use crate::ui::{Printer, sanitize};
+use crate::ui::{Printer, question, sanitize};
 
 const NO_TERMINAL: &str = "standard input is not a terminal";
 

@@ -1,0 +1,173 @@
+//! Writes a chain's state, keys and data to an encrypted file.
+
+mod copying;
+mod nodes;
+mod order;
+mod pauses;
+
+use std::path::PathBuf;
+use std::time::Duration;
+
+use chain_cluster::Connection;
+use chain_model::state::Phase;
+use chain_process::log_target::STEP;
+
+use self::copying::Copier;
+use self::nodes::{Method, Node};
+use self::order::CopyOrder;
+use self::pauses::Pauses;
+use super::age::encrypt;
+use super::contents::{FORMAT, HEIGHTS};
+use super::{AgeError, ArchiveWriter, BackupError, Contents, Lock, Records, TargetFile};
+use crate::run_inputs::draw;
+use crate::stored::ChainContext;
+use crate::stored::other_copies::place_of;
+use crate::{Engine, ErrorContext as _, Interrupt, Progress, Result};
+
+/// How to back up a chain.
+pub struct Request {
+    /// The file to write. An existing file is replaced once the backup is complete.
+    pub output: PathBuf,
+    /// How the file is encrypted.
+    pub lock: Lock,
+    /// Writes ASCII text (PEM) instead of binary.
+    pub armor: bool,
+    /// How volumes are copied.
+    pub volumes: VolumeMethod,
+    /// An image with `sh` and `tar` to use instead of each node's image.
+    pub image: Option<String>,
+    /// How long a node may take to stop, start or send data.
+    pub timeout: Duration,
+    /// Stops nodes even if the chain loses quorum.
+    pub allow_quorum_loss: bool,
+}
+
+/// How the volumes of running nodes are copied.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum VolumeMethod {
+    /// From a snapshot if the node has one volume and its storage supports snapshots, otherwise as `Stop`.
+    Auto,
+    /// From snapshots.
+    Snapshot,
+    /// While the node is stopped.
+    Stop,
+    /// The backup has no volumes.
+    None,
+}
+
+/// A complete backup.
+#[derive(Debug)]
+pub struct Outcome {
+    /// The size of the file.
+    pub bytes: u64,
+}
+
+/// Refuses a chain that was deleted or is being restored. [`create`] does the same; call this before you ask for a passphrase.
+pub fn check(chain: &ChainContext) -> Result<()> {
+    let head = &chain.head;
+    if head.phase == Phase::Tombstone {
+        return Err(BackupError::Deleted(head.chain.clone()).into());
+    }
+    if head.restored_backup().is_some() {
+        return Err(BackupError::BeingRestored(head.chain.clone()).into());
+    }
+    Ok(())
+}
+
+/// Backs up a chain that was read through `connection`. Nodes that are stopped for the copy are started again, also after an
+/// error or an interruption.
+pub async fn create(
+    engine: &mut Engine,
+    connection: &Connection,
+    mut chain: ChainContext,
+    request: &Request,
+    interrupt: &Interrupt,
+    progress: &Progress,
+) -> Result<Outcome> {
+    check(&chain)?;
+    // An unwritable file must fail the backup before a node is stopped.
+    let target = TargetFile::create(&request.output)?;
+    let pauses = Pauses {
+        engine,
+        chain: &chain,
+        request,
+        progress,
+    };
+    if pauses.start_left_nodes().await? {
+        chain = ChainContext::read(engine, connection, Some(&chain.head.chain), progress).await?;
+    }
+    let nodes = nodes::find(&chain, request.volumes, progress).await?;
+    let order = CopyOrder::new(&chain, &nodes, request.timeout).await?;
+    let groups = order.groups(&nodes);
+    tracing::info!(target: STEP, "reading the state and keys");
+    let records = Records::read(&chain.store, chain.head.clone()).await?;
+    let contents = contents(&chain, &nodes).await?;
+    let not_written = format!("{}: the backup was not written", request.output.display());
+    let encryptor = match encrypt(target, &request.lock, request.armor) {
+        Ok(encryptor) => encryptor,
+        Err(AgeError::File(source)) => return Err(source).context(not_written),
+        Err(error) => {
+            let path = request.output.clone();
+            return Err(BackupError::Encrypt { path, error }.into());
+        }
+    };
+    let mut archive = ArchiveWriter::new(encryptor);
+    let contents = serde_json::to_vec(&contents)?;
+    archive
+        .add("backup.json", &contents)
+        .context(&not_written)?;
+    records.save(&mut archive).context(&not_written)?;
+    let mut copier = Copier {
+        request,
+        uid: &chain.head.uid,
+        progress,
+        interrupt,
+        archive: &mut archive,
+        order,
+    };
+    let is_paused = |node: &&Node| node.method == Method::Pause;
+    let pauses = Pauses {
+        engine,
+        chain: &chain,
+        request,
+        progress,
+    };
+    if let Some(node) = nodes.iter().find(is_paused) {
+        pauses.check_others_run(node)?;
+    }
+    for node in &nodes {
+        copier.check(node).await?;
+    }
+    for group in groups {
+        let (stopping, others): (Vec<&Node>, Vec<&Node>) = group.into_iter().partition(is_paused);
+        for node in others {
+            copier.prepare(node).await?;
+            copier.copy(node).await?;
+        }
+        pauses.copy_each(&stopping, &mut copier).await?;
+    }
+    interrupt.check()?;
+    let heights = serde_json::to_vec(&copier.order.heights)?;
+    archive.add(HEIGHTS, &heights).context(&not_written)?;
+    archive.finish().context(not_written)?.commit()?;
+    let bytes = std::fs::metadata(&request.output).map_or(0, |file| file.len());
+    Ok(Outcome { bytes })
+}
+
+async fn contents(chain: &ChainContext, nodes: &[Node]) -> Result<Contents> {
+    let entropy = draw()?;
+    Ok(Contents {
+        format: FORMAT,
+        id: entropy.id(),
+        chain: chain.head.chain.clone(),
+        uid: chain.head.uid.clone(),
+        created_ms: entropy.now_ms,
+        by: entropy.by,
+        tool: env!("CARGO_PKG_VERSION").to_owned(),
+        origin: place_of(chain.clusters.of("")?).await?,
+        volumes: nodes
+            .iter()
+            .flat_map(|node| node.own.volumes.clone())
+            .collect(),
+    })
+}

@@ -1,0 +1,83 @@
+//! Why a backup is refused, or a volume cannot be copied.
+
+use std::path::PathBuf;
+
+use chain_model::state::ObjectId;
+use chain_process::suggestion::{Suggestion, suggest};
+
+use super::AgeError;
+use crate::operate::network_hooks::Lag;
+
+/// Why a backup is refused, or a volume cannot be copied.
+#[derive(Debug, thiserror::Error)]
+#[allow(missing_docs, reason = "each variant has a message")]
+pub enum BackupError {
+    #[error("chain `{0}` was deleted; only its keys and volumes remain\nhint: to recreate it before the backup, run: {create}",
+        create = suggest!("create", .0))]
+    Deleted(String),
+    #[error("chain `{0}` is being restored, and its data is incomplete\nhint: if the restore was interrupted, resume it \
+        with the same file: {restore}", restore = suggest!("restore", "FILE"))]
+    BeingRestored(String),
+    #[error(
+        "chain `{chain}` cannot be backed up while it runs: {reason}\nhint: to stop it for the backup, run: {stop}"
+    )]
+    RequiresStop {
+        chain: String,
+        reason: String,
+        stop: Suggestion,
+    },
+    #[error(
+        "chain `{chain}` would halt while the data of {node} is copied, because no other node is running\nhint: use \
+        --allow-quorum-loss to back it up anyway; the node is started again afterward"
+    )]
+    WouldHalt { chain: String, node: String },
+    #[error(
+        "cannot snapshot volume {claim} of {node}: no VolumeSnapshotClass matches its storage, or you lack permission to \
+        read it\nhint: use --volumes stop to copy the volume while the node is stopped"
+    )]
+    NoSnapshotClass { claim: String, node: String },
+    #[error(
+        "{node} is not catching up with the other nodes ({lag}), so the backup would be inconsistent and was not \
+        written\nhint: to diagnose the chain, run: {doctor}"
+    )]
+    Lagging {
+        node: String,
+        lag: Lag,
+        doctor: Suggestion,
+    },
+    #[error(
+        "{node} was removed from chain `{chain}` before its data was copied: the backup was not written\nhint: run the \
+        same command again"
+    )]
+    NodeRemoved { node: String, chain: String },
+    #[error(
+        "{0} was started while its data was being copied, so the backup would be inconsistent and was not \
+        written\nhint: run the same command again"
+    )]
+    NodeStarted(String),
+    #[error("chain `{0}` was deleted during the backup")]
+    DeletedMeanwhile(String),
+    #[error("{path} {error}")]
+    Encrypt { path: PathBuf, error: AgeError },
+    #[error("{0} has no workload")]
+    NoWorkload(String),
+    #[error("cannot find the data of {node}: {workload} is missing\nhint: to recreate it, run: {}", suggest!("apply", .chain))]
+    WorkloadMissing {
+        node: String,
+        workload: ObjectId,
+        chain: String,
+    },
+    #[error(
+        "the image of {node} lacks the programs to copy its volume: {error}\nhint: pass an image that has sh and tar, \
+        such as --image busybox"
+    )]
+    NoTar {
+        node: String,
+        error: Box<crate::Error>,
+    },
+    #[error(
+        "the backup of {0} has sparse files, which the image's tar cannot extract\nhint: run the command again with an \
+        image that has GNU tar, such as --image debian"
+    )]
+    SparseFiles(String),
+}

@@ -1,0 +1,42 @@
+//! The progress of a backup or a restore.
+
+use chain_cluster::ClusterError;
+use chain_model::state::{ClusterNamespace, StoreError};
+use chain_render::Resolved;
+
+/// Something that happened during a backup or a restore.
+#[allow(
+    missing_docs,
+    reason = "the comment of each variant explains its fields"
+)]
+#[derive(Debug)]
+pub enum BackupEvent<'a> {
+    /// The nodes with these IDs, which an interrupted backup left stopped, are started.
+    StartingLeftNodes(&'a [String]),
+    /// A node uses a PVC that the chain does not manage. Its data is not copied.
+    UnmanagedClaim { node: &'a str, claim: &'a str },
+    /// The data of a PVC was copied into or out of the backup.
+    Copied {
+        node: &'a str,
+        claim: &'a str,
+        bytes: u64,
+    },
+    /// The snapshot of a PVC could not be deleted.
+    SnapshotLeft(&'a str, &'a ClusterError),
+    /// The restore created a namespace.
+    NamespaceCreated(ClusterNamespace<'a>),
+    /// The restore could not be recorded with another copy of the chain, which can therefore still be started.
+    CopyNotMarked {
+        chain: &'a str,
+        namespace: &'a str,
+        error: &'a StoreError,
+    },
+    /// The restore waits for this node to load the newest blocks of the backup.
+    WaitingForBlocks(&'a str),
+    /// The chain was stopped when it was backed up, so it is not started.
+    StaysStopped(&'a Resolved),
+    /// The backup ignored the plugins' rules, so the network is checked. Holds the plugins' reason to require a stopped chain.
+    MayBeInconsistent(Option<&'a str>),
+    /// The data is restored, but the network failed its check.
+    Unhealthy(&'a Resolved),
+}

@@ -1,0 +1,197 @@
+//! Finds the nodes of a chain that have their own volumes, from the PVCs that their pods use.
+
+use std::collections::BTreeSet;
+use std::error::Error as StdError;
+
+use chain_cluster::copy::CopyError;
+use chain_cluster::live::{LiveObjects, is_of_chain};
+use chain_cluster::object_api::ApiKind;
+use chain_cluster::volume_pod::{self, VolumePod};
+use chain_cluster::{ClusterError, Connection};
+use chain_model::state::{ObjectId, SubjectRecord};
+use chain_runtime::contract::Subject;
+use serde_json::Value;
+
+use super::{BackupError, BackupEvent, SavedVolume};
+use crate::stored::ChainContext;
+use crate::{Error, Progress, Result};
+
+/// The exit code of a shell for a missing program.
+const NO_PROGRAM: i32 = 127;
+/// How the tar of `BusyBox` reports a GNU sparse entry.
+const SPARSE_UNSUPPORTED: &str = "unknown typeflag: 0x53";
+
+/// A node with volumes.
+pub struct NodeVolumes {
+    pub id: String,
+    pub name: String,
+    /// The connection to the node's cluster and namespace.
+    pub connection: Connection,
+    /// The live workload.
+    pub workload: Value,
+    pub volumes: Vec<SavedVolume>,
+}
+
+impl NodeVolumes {
+    /// The node's own PVC for a volume of its pod.
+    pub fn claim(&self, volume: &str) -> Option<&str> {
+        let workload = self.workload.pointer("/metadata/name")?.as_str()?;
+        let name = format!("{workload}-{volume}");
+        let mut claims = self.volumes.iter().map(|saved| saved.claim.as_str());
+        claims.find(|claim| *claim == name)
+    }
+
+    /// The mounts of a pod that has each of the node's PVCs in a folder of the same name.
+    pub fn mounts(&self) -> Vec<(String, String)> {
+        let claims = self.volumes.iter().map(|volume| &volume.claim);
+        claims.map(|claim| (claim.clone(), claim.clone())).collect()
+    }
+
+    /// Describes a temporary pod that mounts `claims` in place of the node.
+    pub fn pod<'a>(
+        &'a self,
+        uid: &'a str,
+        claims: &'a [(String, String)],
+        image: Option<&'a str>,
+    ) -> VolumePod<'a> {
+        VolumePod {
+            workload: &self.workload,
+            uid,
+            claims,
+            image,
+        }
+    }
+
+    /// Adds a hint to the error of a copy if the image lacks a suitable program.
+    pub fn explain(&self, error: Error) -> Error {
+        let node = self.name.clone();
+        let mut causes = std::iter::successors(error.source(), |&cause| cause.source());
+        match causes.find_map(<dyn StdError>::downcast_ref::<CopyError>) {
+            Some(CopyError::Failed {
+                code: NO_PROGRAM, ..
+            }) => {
+                let error = Box::new(error);
+                BackupError::NoTar { node, error }.into()
+            }
+            Some(CopyError::Failed { said, .. }) if said.contains(SPARSE_UNSUPPORTED) => {
+                BackupError::SparseFiles(node).into()
+            }
+            _ => error,
+        }
+    }
+}
+
+/// Deletes the temporary pods that a killed run left on the volumes of the nodes with these IDs, so that the nodes can start.
+pub async fn remove_left_pods(chain: &ChainContext, nodes: &[String]) -> Result<(), ClusterError> {
+    let head = &chain.head;
+    let records = nodes.iter().filter_map(|id| head.subjects.get(id));
+    let places: BTreeSet<_> = records.map(SubjectRecord::location).collect();
+    for place in places {
+        let connection = chain.clusters.of(place.cluster)?;
+        volume_pod::remove_left(connection, place.namespace, &head.uid).await?;
+    }
+    Ok(())
+}
+
+/// Returns the connection to a node's namespace, and the node's live workload.
+pub async fn workload(chain: &ChainContext, node: &Subject) -> Result<(Connection, Value)> {
+    let connection = chain
+        .clusters
+        .of(&node.cluster)?
+        .in_namespace(&node.namespace);
+    let missing = || BackupError::NoWorkload(node.name.clone());
+    let id = workload_id(node).ok_or_else(missing)?;
+    let kind = connection.kind_of_id(&id).await?;
+    let workload = connection.get(&kind, &id.namespace, &id.name).await?;
+    Ok((connection, workload.ok_or_else(missing)?))
+}
+
+/// Returns the nodes that have their own volumes. Fails if a workload is missing.
+pub async fn find(chain: &ChainContext, progress: &Progress) -> Result<Vec<NodeVolumes>> {
+    let subjects = &chain.topology.subjects;
+    let mut nodes = Vec::new();
+    for (cluster, connection) in chain.clusters.all() {
+        let own: Vec<(&Subject, ObjectId)> = subjects
+            .iter()
+            .filter(|subject| !subject.foreign && subject.cluster == cluster)
+            .filter_map(|subject| Some((subject, workload_id(subject)?)))
+            .collect();
+        let live = list(connection, cluster, &chain.head.chain, &own).await;
+        let live = live.map_err(|error| error.of_cluster(cluster))?;
+        for (subject, id) in own {
+            let Some(workload) = live.get(&id) else {
+                return Err(BackupError::WorkloadMissing {
+                    node: subject.name.clone(),
+                    workload: id,
+                    chain: chain.head.chain.clone(),
+                }
+                .into());
+            };
+            let place = if cluster.is_empty() {
+                subject.namespace.clone()
+            } else {
+                format!("{cluster}.{}", subject.namespace)
+            };
+            let mut volumes = Vec::new();
+            for claim in volume_pod::claims(workload) {
+                let is_own = live
+                    .get(&object_id(subject, "", "PersistentVolumeClaim", &claim))
+                    .is_some_and(|object| is_of_chain(object, &chain.head.uid));
+                if is_own {
+                    volumes.push(SavedVolume::new(&subject.id, &place, &claim));
+                } else {
+                    let (node, claim) = (&subject.name, &claim);
+                    progress.emit(BackupEvent::UnmanagedClaim { node, claim });
+                }
+            }
+            if volumes.is_empty() {
+                continue;
+            }
+            nodes.push(NodeVolumes {
+                id: subject.id.clone(),
+                name: subject.name.clone(),
+                connection: connection.in_namespace(&subject.namespace),
+                workload: workload.clone(),
+                volumes,
+            });
+        }
+    }
+    Ok(nodes)
+}
+
+/// The workloads and claims of a chain in the namespaces of these subjects.
+async fn list(
+    connection: &Connection,
+    cluster: &str,
+    chain: &str,
+    own: &[(&Subject, ObjectId)],
+) -> Result<LiveObjects, ClusterError> {
+    let mut wanted = BTreeSet::new();
+    for (subject, id) in own {
+        let workloads = ApiKind::known(&id.group, &id.kind);
+        let claims = ApiKind::known("", "PersistentVolumeClaim");
+        let kinds = workloads.into_iter().chain(claims);
+        wanted.extend(kinds.map(|kind| (kind, subject.namespace.clone())));
+    }
+    LiveObjects::list(connection, cluster, chain, &wanted).await
+}
+
+/// The ID of a subject's Deployment or StatefulSet.
+pub fn workload_id(subject: &Subject) -> Option<ObjectId> {
+    let (kind, name) = subject.workload.as_deref()?.split_once('/')?;
+    let kind = match kind {
+        "deployment" => "Deployment",
+        _ => "StatefulSet",
+    };
+    Some(object_id(subject, "apps", kind, name))
+}
+
+fn object_id(subject: &Subject, group: &str, kind: &str, name: &str) -> ObjectId {
+    ObjectId {
+        group: group.to_owned(),
+        kind: kind.to_owned(),
+        namespace: subject.namespace.clone(),
+        name: name.to_owned(),
+        cluster: subject.cluster.clone(),
+    }
+}

@@ -1,0 +1,36 @@
+//! Cancellation of requests that must clean up before they return.
+
+use tokio::sync::watch;
+
+use crate::{Error, Result};
+
+/// Asks a request to end early. The request cleans up and returns [`Error::Interrupted`]. Clones share their state.
+#[derive(Debug, Clone, Default)]
+pub struct Interrupt(watch::Sender<bool>);
+
+impl Interrupt {
+    /// Interrupts the requests that use this token.
+    pub fn trigger(&self) {
+        self.0.send_replace(true);
+    }
+
+    /// Fails if the request was interrupted.
+    pub(crate) fn check(&self) -> Result<()> {
+        if *self.0.borrow() {
+            return Err(Error::Interrupted);
+        }
+        Ok(())
+    }
+
+    /// Runs `work` to its end, or drops it when the request is interrupted.
+    pub(crate) async fn during<T, E: Into<Error>>(
+        &self,
+        work: impl Future<Output = Result<T, E>>,
+    ) -> Result<T> {
+        let mut receiver = self.0.subscribe();
+        tokio::select! {
+            result = work => result.map_err(Into::into),
+            _ = receiver.wait_for(|is_triggered| *is_triggered) => Err(Error::Interrupted),
+        }
+    }
+}

@@ -1,0 +1,364 @@
+//! Brings back nodes that lost their data, or whose data no longer matches the network.
+
+mod node_steps;
+
+use std::collections::BTreeSet;
+use std::time::Duration;
+
+use chain_cluster::attach::Terminal;
+use chain_cluster::status::repair_command;
+use chain_cluster::wait::{WaitCondition, WaitError, WaitTarget, wait};
+use chain_plugin_sdk::repair::{Arguments, Plan};
+use chain_process::suggestion::{Suggestion, suggest};
+use chain_render::operate::{GATE, REPAIR, about, hooks};
+use chain_render::secrets::Secrets;
+use chain_runtime::contract::Subject;
+use chain_runtime::contract::operate::Report;
+use serde_json::json;
+use tokio::time::Instant;
+
+use self::node_steps::NodeSteps;
+use crate::change::{self, Options, ready_nodes};
+use crate::head::edit_head;
+use crate::operate::cluster_executor::{Amend as _, Amendment};
+use crate::operate::network_hooks::NetworkHooks;
+use crate::operate::{ServiceOperation, health};
+use crate::stored::{ChainContext, lost_volumes};
+use crate::{Engine, ErrorContext as _, Event, Progress, Result, node_arguments};
+
+/// How long a node gets to start on a new volume before plugins examine it. Some nodes cannot start until they are repaired.
+const FIRST_START: Duration = Duration::from_secs(20);
+/// How long the network gets to become healthy once the repaired nodes have caught up.
+const SETTLE: Duration = Duration::from_mins(1);
+
+/// What to repair.
+pub struct Request<'a> {
+    /// The names or IDs of the nodes, optionally after the chain's name.
+    pub nodes: &'a [String],
+    /// Only shows the plans to the operator.
+    pub dry_run: bool,
+    /// How long a node may take to stop or to become ready.
+    pub timeout: Duration,
+    /// Stops a node even if the chain loses quorum.
+    pub allow_quorum_loss: bool,
+    /// An image with `sh` to use instead of the node's image.
+    pub image: Option<&'a str>,
+    /// Approves the plans and receives the reports.
+    pub operator: &'a dyn Operator,
+    /// The terminal for interactive steps of plugins.
+    pub terminal: Option<&'a dyn Terminal>,
+}
+
+/// Why an [`Operator`] could not answer.
+pub type OperatorError = Box<dyn std::error::Error + Send + Sync>;
+
+/// The person or program that supervises a repair.
+pub trait Operator {
+    /// Decides whether the repair of `node` continues. A plan may grow during the repair; `plan` has only its new entries.
+    fn approve(&self, node: &str, plan: &Plan) -> Result<bool, OperatorError>;
+
+    /// Receives the report of a plugin. Its files are meant for other parties.
+    fn receive(&self, report: &Report) -> Result<(), OperatorError>;
+}
+
+/// Why a repair is refused or cannot continue.
+#[derive(Debug, thiserror::Error)]
+#[allow(missing_docs, reason = "each variant has a message")]
+pub enum RepairError {
+    #[error("`{0}` is a chain; specify the node to repair\nhint: to list the nodes, run: {1}")]
+    NoNode(String, Suggestion),
+    #[error("`{0}` is not a node\nhint: to list the nodes, run: {1}")]
+    NotANode(String, Suggestion),
+    #[error("{node} was not repaired\nhint: to accept the data loss, run: {command} -y")]
+    NotApproved { node: String, command: String },
+    #[error(
+        "the repair of {node} cannot continue until other parties act on that file\nhint: when they are done, run: {command}"
+    )]
+    AwaitsParties { node: String, command: String },
+    #[error("the chain's plugins changed during the repair")]
+    PluginsChanged,
+    #[error("{error}\nhint: to see the logs, run: {logs}")]
+    NotReady { error: WaitError, logs: Suggestion },
+    #[error("the repair of {node} may not stop or change {other}")]
+    OtherNode { node: String, other: String },
+    #[error("cannot discard data: {0}")]
+    InvalidPath(String),
+    #[error("{node} has no PVC of its own for volume {volume}\nhint: stop the node, move these paths out of its folder on the \
+        shared volume, and run the repair again: {}", .paths.join(" "))]
+    SharedVolume {
+        node: String,
+        volume: String,
+        paths: Vec<String>,
+    },
+    #[error("cannot move data on {claim} of {node}: {}", .stderr.trim())]
+    MoveFailed {
+        claim: String,
+        node: String,
+        stderr: String,
+    },
+    #[error("{0}")]
+    Operator(#[source] OperatorError),
+}
+
+/// Repairs nodes one at a time, and then checks the network. Returns the IDs of the nodes that needed a repair.
+pub async fn repair(
+    engine: &Engine,
+    chain: &ChainContext,
+    request: &Request<'_>,
+    progress: &Progress,
+) -> Result<Vec<String>> {
+    let mut damaged = Vec::new();
+    for node in selected_nodes(chain, request.nodes)? {
+        let mut repair = NodeRepair {
+            engine,
+            request,
+            progress,
+            node,
+            chain: chain.reload(engine).await?,
+            reviewed: Plan::default(),
+        };
+        Box::pin(repair.run()).await?;
+        if repair.reviewed.actions.is_empty() && repair.reviewed.losses.is_empty() {
+            progress.emit(Event::NeedsNoRepair(node));
+            continue;
+        }
+        if !request.dry_run {
+            progress.emit(Event::Repaired(node));
+        }
+        damaged.push(node.id.clone());
+    }
+    if !request.dry_run {
+        let chain = chain.reload(engine).await?;
+        health::wait(&chain, request.timeout.min(SETTLE), progress).await?;
+    }
+    Ok(damaged)
+}
+
+fn selected_nodes<'a>(chain: &'a ChainContext, words: &[String]) -> Result<Vec<&'a Subject>> {
+    let name = &chain.head.chain;
+    let status = suggest!("status", name).in_namespace(&chain.resolved.namespace);
+    let words = node_arguments::without_chain(words, &chain.head);
+    if words.is_empty() {
+        return Err(RepairError::NoNode(name.clone(), status).into());
+    }
+    let find = |word: &String| {
+        let id = chain_render::stopped::find(word, &chain.topology.subjects)?;
+        let node = chain.nodes().find(|node| node.id == id);
+        node.ok_or_else(|| RepairError::NotANode(word.clone(), status.clone()).into())
+    };
+    words.iter().map(find).collect()
+}
+
+/// Removes from `entries` those that are in `known` or repeated, and adds the rest to `known`.
+fn retain_new(entries: &mut Vec<String>, known: &mut Vec<String>) {
+    entries.retain(|entry| {
+        let is_new = !known.contains(entry);
+        known.extend(is_new.then(|| entry.clone()));
+        is_new
+    });
+}
+
+/// The repair of one node.
+struct NodeRepair<'a> {
+    engine: &'a Engine,
+    request: &'a Request<'a>,
+    progress: &'a Progress,
+    node: &'a Subject,
+    /// Read again after each change.
+    chain: ChainContext,
+    /// The entries that the operator has seen.
+    reviewed: Plan,
+}
+
+impl NodeRepair<'_> {
+    async fn run(&mut self) -> Result<()> {
+        let (id, request) = (&self.node.id, self.request);
+        let missing = lost_volumes::of_node(&self.chain, id).await?;
+        if !missing.is_empty() {
+            // The operator sees the losses before the node starts on an empty volume.
+            self.review(&missing).await?;
+            if request.dry_run {
+                return Ok(());
+            }
+            self.create_volumes().await?;
+        }
+        let needed = self.review(&BTreeSet::new()).await?;
+        if request.dry_run {
+            return Ok(());
+        }
+        for &index in &needed {
+            let mut report = self.call(index, false, &BTreeSet::new()).await?;
+            report.table.clear();
+            request
+                .operator
+                .receive(&report)
+                .map_err(RepairError::Operator)?;
+            if !report.files.is_empty() {
+                let (node, command) = (self.node.name.clone(), self.command_line());
+                return Err(RepairError::AwaitsParties { node, command }.into());
+            }
+            self.chain = self.chain.reload(self.engine).await?;
+        }
+        self.steps().start().await?;
+        if !needed.is_empty() {
+            // Applies the chain again, so that its disruption budgets count the votes that the hooks have restored.
+            self.steps().amend(Amendment::Spec(json!({}))).await?;
+        }
+        self.chain = self.chain.reload(self.engine).await?;
+        self.wait_until_ready(request.timeout).await?;
+        self.wait_until_caught_up().await?;
+        if !self.chain.head.lost_volumes(id).is_empty() {
+            edit_head(&self.chain.store, |head| head.mark_repaired(id)).await?;
+        }
+        Ok(())
+    }
+
+    /// The hooks of one name for this node.
+    fn hooks<'b>(&'b self, hook: &'b str) -> impl Iterator<Item = ServiceOperation<'b>> {
+        hooks(&self.chain.services, hook)
+            .filter(|(_, operation)| about(operation) == self.node.kind)
+    }
+
+    fn steps(&self) -> NodeSteps<'_> {
+        NodeSteps {
+            engine: self.engine,
+            request: self.request,
+            progress: self.progress,
+            chain: &self.chain,
+            node: self.node,
+        }
+    }
+
+    /// Asks the operator to approve the plan. Returns the positions of the `repair` hooks that have actions.
+    async fn review(&mut self, missing: &BTreeSet<String>) -> Result<Vec<usize>> {
+        let volumes = missing.iter();
+        let mut whole = Plan {
+            actions: volumes
+                .map(|name| format!("create an empty PVC for volume {name}"))
+                .collect(),
+            losses: Vec::new(),
+        };
+        let mut needed = Vec::new();
+        for index in 0..self.hooks(REPAIR).count() {
+            let report = self.call(index, true, missing).await?;
+            let plan: Plan = serde_json::from_str(&report.table)
+                .context("a plugin returned an invalid repair plan")?;
+            if !plan.actions.is_empty() {
+                needed.push(index);
+            }
+            whole.actions.extend(plan.actions);
+            whole.losses.extend(plan.losses);
+        }
+        if self.chain.stopped()?.contains(&self.node.id) {
+            whole.actions.push("start the node".to_owned());
+        }
+        retain_new(&mut whole.actions, &mut self.reviewed.actions);
+        retain_new(&mut whole.losses, &mut self.reviewed.losses);
+        let approved = self.request.operator.approve(&self.node.name, &whole);
+        if !approved.map_err(RepairError::Operator)? {
+            let (node, command) = (self.node.name.clone(), self.command_line());
+            return Err(RepairError::NotApproved { node, command }.into());
+        }
+        Ok(needed)
+    }
+
+    fn command_line(&self) -> String {
+        let chain = &self.chain.resolved;
+        repair_command(&self.node.name, &chain.chain, &chain.namespace)
+    }
+
+    /// Applies the stored spec, which creates the missing PVCs and records the loss.
+    async fn create_volumes(&mut self) -> Result<()> {
+        let options = Options {
+            timeout: self.request.timeout,
+            command: Some(self.steps().revision_name()),
+            ..Options::default()
+        };
+        let request = change::Request::new(self.chain.file().await?, options);
+        self.engine.change(request, self.progress).await?;
+        self.chain = self.chain.reload(self.engine).await?;
+        // The plugins examine a node that does not start, too.
+        let _ = self.wait_until_ready(FIRST_START).await;
+        Ok(())
+    }
+
+    /// Calls the `repair` hook at `index`. Only a call without `plan` may change the chain.
+    async fn call(&self, index: usize, plan: bool, missing: &BTreeSet<String>) -> Result<Report> {
+        let (chain, id) = (&self.chain, &self.node.id);
+        let hook = self.hooks(REPAIR).nth(index);
+        let hook = hook.ok_or(RepairError::PluginsChanged)?;
+        let nodes: Vec<Subject> = chain.nodes().cloned().collect();
+        let ready = ready_nodes(&chain.clusters, &chain.head.chain, &nodes).await?;
+        let args = Arguments {
+            plan,
+            ready: ready.into_iter().collect(),
+            lost_volumes: chain
+                .head
+                .lost_volumes(id)
+                .union(missing)
+                .cloned()
+                .collect(),
+        };
+        let network = NetworkHooks::new(chain)?;
+        let secrets = network.secrets(hook, id).await?;
+        let steps = self.steps();
+        let mut executor = network.quiet_executor();
+        if !plan {
+            executor = network.executor(self.progress, Some(&steps));
+            executor.terminal = self.request.terminal;
+        }
+        network
+            .call(hook, id, json!(args), secrets, &executor)
+            .await
+    }
+
+    async fn wait_until_ready(&self, timeout: Duration) -> Result<()> {
+        let node = self.node;
+        let workload = node.workload.as_deref().unwrap_or_default();
+        let Some(name) = workload.strip_prefix("statefulset/") else {
+            return Ok(());
+        };
+        let connection = self.chain.clusters.of(&node.cluster)?;
+        let target = WaitTarget::StatefulSet(name.to_owned());
+        let ready = wait(
+            connection,
+            &node.namespace,
+            &target,
+            WaitCondition::Ready,
+            timeout,
+        );
+        ready.await.map_err(|error| {
+            let chain = &self.chain.resolved;
+            let logs = suggest!("logs", node.name, "--chain", chain.chain, "--tail", "20");
+            let logs = logs.in_namespace(&chain.namespace);
+            RepairError::NotReady { error, logs }.into()
+        })
+    }
+
+    /// Runs the health checks that follow a restart. They wait until the node has the blocks of the others.
+    async fn wait_until_caught_up(&self) -> Result<()> {
+        let network = NetworkHooks::new(&self.chain)?;
+        let executor = network.executor(self.progress, None);
+        // Syncing a whole ledger can take long, so the plugin's own limit applies unless the engine has one.
+        let deadline = self.engine.hook_timeout.map(|limit| Instant::now() + limit);
+        for hook in self.hooks(GATE) {
+            let call = network.call(
+                hook,
+                &self.node.id,
+                json!({}),
+                Secrets::default(),
+                &executor,
+            );
+            match deadline {
+                None => call.await?,
+                Some(deadline) => {
+                    let late = format!("{} has not caught up with the other nodes", self.node.name);
+                    tokio::time::timeout_at(deadline, call)
+                        .await
+                        .context(late)??
+                }
+            };
+        }
+        Ok(())
+    }
+}

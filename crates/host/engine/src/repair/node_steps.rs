@@ -1,0 +1,207 @@
+//! The steps that only a `repair` hook may take: stop the node, take data out of use, and start the node again.
+
+use std::collections::BTreeMap;
+
+use chain_cluster::exec::{ExecRequest, exec};
+use chain_cluster::volume_pod;
+use chain_render::manifest::names::check_relative_path;
+use chain_runtime::contract::Subject;
+use futures::future::LocalBoxFuture;
+use serde_json::json;
+
+use super::{RepairError, Request};
+use crate::backup::volumes::{self, remove_left_pods};
+use crate::operate::cluster_executor::{Amend, Amendment, NodeStep};
+use crate::stop::changed;
+use crate::stored::ChainContext;
+use crate::{Engine, Progress, Result, change};
+
+/// Moves paths into `.discarded`. The arguments are the paths and, last, the volume's folder. `.` stands for all entries.
+const DISCARD: &str = r#"set -e
+for folder; do :; done
+cd "$folder"
+discard() {
+	[ -e "./$1" ] || [ -L "./$1" ] || return 0
+	case $1 in .discarded | lost+found) return 0 ;; esac
+	rm -rf ".discarded/$1"
+	case $1 in */*) mkdir -p ".discarded/${1%/*}" ;; *) mkdir -p .discarded ;; esac
+	mv "./$1" ".discarded/$1"
+}
+while [ $# -gt 1 ]; do
+	if [ "$1" = . ]; then
+		for entry in * .[!.]* ..?*; do discard "$entry"; done
+	else
+		discard "$1"
+	fi
+	shift
+done"#;
+
+/// Changes the chain on behalf of the `repair` hooks of one node.
+#[derive(Clone, Copy)]
+pub(super) struct NodeSteps<'a> {
+    pub engine: &'a Engine,
+    pub request: &'a Request<'a>,
+    pub progress: &'a Progress,
+    pub chain: &'a ChainContext,
+    pub node: &'a Subject,
+}
+
+impl Amend for NodeSteps<'_> {
+    fn amend(&self, amendment: Amendment) -> LocalBoxFuture<'_, Result<()>> {
+        Box::pin(async move {
+            // Earlier steps may have changed the chain.
+            let chain = &self.chain.reload(self.engine).await?;
+            let steps = NodeSteps { chain, ..*self };
+            match amendment {
+                Amendment::Node { subject: other, .. } if other != self.node.id => {
+                    let node = self.node.name.clone();
+                    Err(RepairError::OtherNode { node, other }.into())
+                }
+                Amendment::Node { step, .. } => match step {
+                    NodeStep::Start => steps.start().await,
+                    NodeStep::Stop => steps.stop().await,
+                    NodeStep::Discard(data) => steps.discard(&data.volumes).await,
+                },
+                amendment => steps.apply(&amendment).await,
+            }
+        })
+    }
+}
+
+impl NodeSteps<'_> {
+    /// The command as the chain's history shows it.
+    pub(super) fn revision_name(self) -> String {
+        format!("repair {}", self.node.name)
+    }
+
+    /// Starts the node if it is stopped.
+    pub(super) async fn start(self) -> Result<()> {
+        if !self.chain.stopped()?.contains(&self.node.id) {
+            return Ok(());
+        }
+        remove_left_pods(self.chain, std::slice::from_ref(&self.node.id)).await?;
+        self.apply(&Amendment::Spec(self.stopped_patch(false)?))
+            .await
+    }
+
+    async fn stop(self) -> Result<()> {
+        self.apply(&Amendment::Stop(self.stopped_patch(true)?))
+            .await?;
+        let (connection, workload) = volumes::workload(self.chain, self.node).await?;
+        Ok(volume_pod::wait_stopped(&connection, &workload, self.request.timeout).await?)
+    }
+
+    fn stopped_patch(self, stop: bool) -> Result<serde_json::Value> {
+        let current = self.chain.resolved.spec.stopped.clone().unwrap_or_default();
+        let node = std::slice::from_ref(&self.node.id);
+        Ok(json!({"stopped": changed(node, stop, &current, &self.chain.topology.subjects)?}))
+    }
+
+    async fn apply(self, amendment: &Amendment) -> Result<()> {
+        let (engine, chain, progress) = (self.engine, self.chain, self.progress);
+        let (name, allow_quorum_loss) = (self.revision_name(), self.request.allow_quorum_loss);
+        change::amend(engine, chain, amendment, &name, allow_quorum_loss, progress).await
+    }
+
+    async fn discard(self, volumes: &BTreeMap<String, Vec<String>>) -> Result<()> {
+        let (chain, name) = (self.chain, &self.node.name);
+        for path in volumes.values().flatten().filter(|path| *path != ".") {
+            check_relative_path(path).map_err(RepairError::InvalidPath)?;
+        }
+        let nodes = volumes::find(chain, &Progress::default()).await?;
+        let own = nodes.iter().find(|own| own.id == self.node.id);
+        let mut claims = Vec::new();
+        for (volume, paths) in volumes {
+            let Some(claim) = own.and_then(|own| own.claim(volume)) else {
+                let (node, volume, paths) = (name.clone(), volume.clone(), paths.clone());
+                return Err(RepairError::SharedVolume {
+                    node,
+                    volume,
+                    paths,
+                }
+                .into());
+            };
+            claims.push((claim.to_owned(), claim.to_owned()));
+        }
+        let Some(own) = own else {
+            return Ok(());
+        };
+        let pod = own.pod(&chain.head.uid, &claims, self.request.image);
+        let is_running = !chain.stopped()?.contains(&self.node.id);
+        volume_pod::check(&own.connection, pod, is_running).await?;
+        self.stop().await?;
+        let pod = volume_pod::start(&own.connection, pod, self.request.timeout).await?;
+        let moving = async {
+            for ((claim, _), paths) in claims.iter().zip(volumes.values()) {
+                let request = ExecRequest {
+                    command: discard_command(paths, claim),
+                    ..pod.clone()
+                };
+                let output = exec(&own.connection.client, &request).await?;
+                if output.code != 0 {
+                    let (claim, node) = (claim.clone(), name.clone());
+                    let stderr = String::from_utf8_lossy(&output.stderr).into_owned();
+                    return Err(RepairError::MoveFailed {
+                        claim,
+                        node,
+                        stderr,
+                    }
+                    .into());
+                }
+            }
+            Ok(())
+        };
+        let moved: Result<()> = moving.await;
+        let removed = volume_pod::remove(&own.connection, &pod).await;
+        moved?;
+        Ok(removed?)
+    }
+}
+
+fn discard_command(paths: &[String], folder: &str) -> Vec<String> {
+    let shell = ["sh", "-c", DISCARD, "sh"].into_iter();
+    let words = shell
+        .chain(paths.iter().map(String::as_str))
+        .chain([folder]);
+    words.map(ToOwned::to_owned).collect()
+}
+
+#[cfg(test)]
+#[cfg(unix)]
+mod tests {
+    use std::path::Path;
+
+    use super::*;
+
+    fn discard(volume: &Path, paths: &[&str]) {
+        let paths: Vec<String> = paths.iter().map(|path| (*path).to_owned()).collect();
+        let command = discard_command(&paths, volume.to_str().unwrap());
+        let status = std::process::Command::new(&command[0])
+            .args(&command[1..])
+            .status();
+        assert!(status.unwrap().success());
+    }
+
+    #[test]
+    fn discarded_data_is_moved_and_a_second_run_keeps_it() {
+        let volume = tempfile::tempdir().unwrap();
+        let path = |name: &str| volume.path().join(name);
+        std::fs::create_dir_all(path("geth/raft-wal")).unwrap();
+        std::fs::create_dir(path("lost+found")).unwrap();
+        for name in ["geth/raft-wal/0", "geth/nodekey", "-rf", ".hidden"] {
+            std::fs::write(path(name), name).unwrap();
+        }
+        for _ in 0..2 {
+            discard(volume.path(), &["geth/raft-wal", "-rf", "missing"]);
+        }
+        assert!(path(".discarded/geth/raft-wal/0").exists() && path(".discarded/-rf").exists());
+        assert!(!path("geth/raft-wal").exists() && path("geth/nodekey").exists());
+
+        discard(volume.path(), &["."]);
+        let entries = std::fs::read_dir(volume.path()).unwrap();
+        let mut left: Vec<_> = entries.map(|entry| entry.unwrap().file_name()).collect();
+        left.sort();
+        assert_eq!(left, [".discarded", "lost+found"]);
+        assert!(path(".discarded/.hidden").exists() && path(".discarded/geth/nodekey").exists());
+    }
+}

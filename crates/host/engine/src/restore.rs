@@ -1,0 +1,224 @@
+//! Recreates a chain from a backup, in its original place or in another one.
+
+mod checks;
+mod error;
+mod filling;
+mod moving;
+mod opening;
+mod original;
+mod starting;
+
+use std::collections::BTreeSet;
+use std::path::PathBuf;
+use std::time::Duration;
+
+use chain_cluster::preflight::ensure_namespace;
+use chain_cluster::{ClusterStore, Clusters, Connection};
+use chain_model::spec::{ChainFile, Stopped};
+use chain_model::state::{ClusterNamespace, Head, HeadCreation, Store as _, SubjectRecord};
+use chain_process::log_target::STEP;
+
+use self::checks::Stage;
+pub use self::error::RestoreError;
+use self::opening::Saved;
+pub use self::opening::unlock;
+use self::starting::Starter;
+use crate::backup::{BackupEvent, Unlock};
+use crate::change::{self, Options};
+use crate::head::edit_head;
+use crate::stored::ChainContext;
+use crate::stored::chain_context::connect_clusters;
+use crate::stored::other_copies::OtherCopy;
+use crate::stored::stored_spec::file_of;
+use crate::{Engine, Interrupt, Progress, Result};
+
+/// What to restore. The chain returns to its original namespace unless the engine's connection names another one.
+pub struct Request {
+    /// The backup file.
+    pub file: PathBuf,
+    /// Decrypts the file.
+    pub unlock: Unlock,
+    /// The name that the chain in the backup must have.
+    pub chain: Option<String>,
+    /// Replaces the StorageClass of all volumes.
+    pub storage_class: Option<String>,
+    /// Confirms that the original chain will never run again, if that cannot be checked.
+    pub original_is_gone: bool,
+    /// An image with `sh` and `tar` to use instead of each node's image.
+    pub image: Option<String>,
+    /// Waits until the network can commit transactions.
+    pub wait: bool,
+    /// The timeout of each step.
+    pub timeout: Duration,
+    /// The plugins whose available build may replace the recorded build.
+    pub accept_plugins: Vec<String>,
+}
+
+impl Request {
+    /// The options of the changes that the restore applies.
+    fn options(&self) -> Options {
+        Options {
+            timeout: self.timeout,
+            accept_plugins: self.accept_plugins.clone(),
+            command: Some("restore".to_owned()),
+            ..Options::default()
+        }
+    }
+}
+
+/// A restore that has passed its checks.
+pub struct Plan {
+    request: Request,
+    saved: Saved,
+    /// The state record in the backup.
+    saved_head: Head,
+    /// The state record of the restored chain.
+    head: Head,
+    file: ChainFile,
+    stage: Stage,
+    clusters: Clusters,
+    store: ClusterStore,
+    other_copies: Vec<OtherCopy>,
+}
+
+/// A restored chain.
+pub struct Outcome {
+    /// The chain's name.
+    pub chain: String,
+    /// Its primary namespace.
+    pub namespace: String,
+    /// The stopped or deleted copies of the chain in other places. They must not start again.
+    pub other_copies: Vec<OtherCopy>,
+}
+
+/// Verifies the whole backup, and checks that the chain can be restored. Writes nothing.
+pub async fn plan(engine: &Engine, request: Request) -> Result<Plan> {
+    tracing::info!(target: STEP, "verifying the backup");
+    let mut saved = opening::read(&request.file, &request.unlock)?;
+    let (contents, records) = (&saved.contents, &mut saved.records);
+    let (chain, origin) = (&contents.chain, &contents.origin);
+    if let Some(expected) = request.chain.clone().filter(|name| name != chain) {
+        let (path, found) = (request.file, chain.clone());
+        return Err(RestoreError::OtherChain {
+            path,
+            found,
+            expected,
+        }
+        .into());
+    }
+    let saved_head = records.check()?.clone();
+    let connection = Connection::open(&engine.connect).await?;
+    let home = engine
+        .connect
+        .namespace
+        .as_ref()
+        .unwrap_or(&origin.namespace);
+    let connection = connection.in_namespace(home);
+    let head = moving::head(&saved_head, origin, home, &contents.id);
+    moving::check_address(records, &saved_head, origin, home)?;
+    let store = ClusterStore::new(&connection, chain, &head.uid, home);
+    let stage = checks::name(&store, &head, home).await?;
+    let other_copies =
+        original::find(engine, &connection, contents, request.original_is_gone).await?;
+    let clusters = connect_clusters(engine, &connection, &head).await?;
+    if stage == Stage::NotBegun {
+        checks::other_namespaces(&clusters, &head, home, request.original_is_gone).await?;
+    }
+    let store = store.reaching(&clusters).with_births(&head);
+    // The restored chain must not prune the objects that were applied in the original place.
+    for revision in &mut records.revisions {
+        revision.inventory.clear();
+    }
+    let mut revisions = records.revisions.iter();
+    let revision = revisions.find(|revision| revision.number == head.revision);
+    let revision = revision.ok_or(RestoreError::RevisionMissing(head.revision))?;
+    let mut file = file_of(&connection, &head, revision).await?;
+    if let Some(class) = &request.storage_class {
+        moving::set_storage_class(&mut file.spec, class);
+    }
+    checks::storage_classes(&clusters, &file.spec).await?;
+    Ok(Plan {
+        request,
+        saved,
+        saved_head,
+        head,
+        file,
+        stage,
+        clusters,
+        store,
+        other_copies,
+    })
+}
+
+/// Writes the chain's state, keys and data, and starts its nodes. After an interruption, the same request resumes the restore.
+pub async fn apply(
+    engine: &mut Engine,
+    plan: Plan,
+    interrupt: &Interrupt,
+    progress: &Progress,
+) -> Result<Outcome> {
+    let (connection, store) = (plan.clusters.of("")?, &plan.store);
+    let (chain, home) = (
+        plan.saved.contents.chain.clone(),
+        connection.namespace.clone(),
+    );
+    if plan.stage == Stage::NotBegun {
+        create_namespaces(&plan.clusters, &plan.head, progress).await?;
+        if let HeadCreation::Exists(_) = store.create_head(&plan.head).await? {
+            return Err(RestoreError::CreatedMeanwhile { chain, home }.into());
+        }
+    }
+    interrupt.check()?;
+    original::link(&plan.other_copies, connection, store, progress).await?;
+    if plan.stage != Stage::Starting {
+        tracing::info!(target: STEP, "writing the state and keys");
+        plan.saved.records.write(store, &plan.head).await?;
+        // Creates all objects of the chain, without pods.
+        let (mut file, mut options) = (plan.file.clone(), plan.request.options());
+        file.spec.stopped = Some(Stopped::All(true));
+        options.only_stops = true;
+        engine
+            .change(change::Request::new(file, options), progress)
+            .await?;
+        let created = ChainContext::read(engine, connection, Some(&chain), progress).await?;
+        let contents = &plan.saved.contents;
+        filling::fill(&plan.request, contents, &created, interrupt, progress).await?;
+        let marking = edit_head(store, |head| {
+            head.mark_restored(None);
+            head.mark_starting(Some(&contents.id));
+        });
+        marking.await?;
+    }
+    let starter = Starter {
+        engine,
+        plan: &plan,
+        chain: &ChainContext::current(engine, connection, &chain).await?,
+        interrupt,
+        progress,
+    };
+    tracing::info!(target: STEP, "starting the nodes");
+    Box::pin(starter.start()).await?;
+    Ok(Outcome {
+        chain,
+        namespace: home,
+        other_copies: plan.other_copies,
+    })
+}
+
+/// Creates the missing namespaces of the chain.
+async fn create_namespaces(clusters: &Clusters, head: &Head, progress: &Progress) -> Result<()> {
+    let mut places: BTreeSet<_> = head
+        .subjects
+        .values()
+        .map(SubjectRecord::location)
+        .collect();
+    places.insert(ClusterNamespace::home(&clusters.of("")?.namespace));
+    for place in places {
+        let ensured = ensure_namespace(clusters.of(place.cluster)?, place.namespace).await;
+        let (_, is_new) = ensured.map_err(|error| error.of_cluster(place.cluster))?;
+        if is_new {
+            progress.emit(BackupEvent::NamespaceCreated(place));
+        }
+    }
+    Ok(())
+}

@@ -1,0 +1,123 @@
+//! Checks before a restore: the name and the namespaces are free, and the storage classes exist.
+
+use std::collections::BTreeSet;
+
+use chain_cluster::object_api::ApiKind;
+use chain_cluster::{ClusterError, ClusterStore, Clusters, home_of};
+use chain_model::spec::{ChainSpec, Nodes};
+use chain_model::state::{
+    ClusterNamespace, Head, HeadVersion, Phase, Store as _, StoreError, SubjectRecord,
+};
+use chain_process::suggestion::suggest;
+
+use super::RestoreError;
+use crate::Result;
+
+/// How far an earlier run got with the same backup.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Stage {
+    /// There was no earlier run.
+    NotBegun,
+    /// The volumes may lack data.
+    Filling,
+    /// The volumes have their data, and some nodes may run.
+    Starting,
+}
+
+/// Checks that a namespace has no chain of this name, except for an interrupted restore of the same backup.
+pub(super) async fn name(store: &ClusterStore, head: &Head, home: &str) -> Result<Stage> {
+    HeadVersion::of("", head).check()?;
+    let Some(existing) = store.load_head().await?.map(|stored| stored.head) else {
+        return Ok(Stage::NotBegun);
+    };
+    let (chain, home) = (head.chain.clone(), home.to_owned());
+    let (is_same, backup) = (existing.uid == head.uid, head.restored_backup());
+    let error = match existing.restored_backup() {
+        Some(id) if is_same && Some(id) == backup => return Ok(Stage::Filling),
+        Some(_) => RestoreError::OtherRestore { chain, home },
+        None if is_same && existing.phase == Phase::Tombstone => {
+            RestoreError::Deleted { chain, home }
+        }
+        None if is_same && existing.starting_backup() == backup => return Ok(Stage::Starting),
+        None => RestoreError::Exists { chain, home },
+    };
+    Err(error.into())
+}
+
+/// Checks that no other chain, such as the original, uses the chain's other namespaces. The restore would overwrite its keys and
+/// volumes, and deleting that chain would later take them from the restored chain.
+pub(super) async fn other_namespaces(
+    clusters: &Clusters,
+    head: &Head,
+    home: &str,
+    original_is_gone: bool,
+) -> Result<()> {
+    let chain = &head.chain;
+    let places = head.subjects.values().map(SubjectRecord::location);
+    let others = places.filter(|place| *place != ClusterNamespace::home(home));
+    for place in others.collect::<BTreeSet<_>>() {
+        let there = clusters.of(place.cluster)?.in_namespace(place.namespace);
+        let store = ClusterStore::new(&there, chain, &head.uid, place.namespace);
+        let reference = match store.load_head().await {
+            Ok(None) => continue,
+            Ok(Some(_)) => {
+                let (chain, place) = (chain.clone(), place.to_string());
+                return Err(RestoreError::ExistsElsewhere { chain, place }.into());
+            }
+            Err(StoreError::HomeElsewhere { home_reference, .. }) => home_reference,
+            Err(error) => return Err(error.into()),
+        };
+        let is_free = match home_of(&there, &reference).await {
+            Ok(_) => false,
+            Err(ClusterError::HomeMissing { .. }) => true,
+            Err(ClusterError::HomeInOtherCluster { .. } | ClusterError::HomeForbidden { .. }) => {
+                original_is_gone
+            }
+            Err(error) => return Err(error.into()),
+        };
+        if !is_free || reference.uid != head.uid {
+            let owner = &reference.home;
+            return Err(RestoreError::WouldOverwrite {
+                place: place.to_string(),
+                chain: chain.clone(),
+                owner: owner.to_string(),
+                purge: suggest!("delete", chain, "--purge")
+                    .in_context(owner.context.as_deref().unwrap_or_default())
+                    .in_namespace(&owner.namespace),
+            }
+            .into());
+        }
+    }
+    Ok(())
+}
+
+/// Checks that the storage classes in the spec exist.
+pub(super) async fn storage_classes(clusters: &Clusters, spec: &ChainSpec) -> Result<()> {
+    let Some(kind) = ApiKind::known("storage.k8s.io", "StorageClass") else {
+        return Ok(());
+    };
+    let mut settings = vec![&spec.storage];
+    if let Some(Nodes::List(nodes)) = &spec.nodes {
+        // Nodes in other clusters use the classes of those clusters.
+        let here = nodes.iter().filter(|node| node.cluster.is_none());
+        settings.extend(here.map(|node| &node.storage));
+    }
+    let of_kinds: Vec<_> = settings
+        .iter()
+        .flat_map(|storage| storage.by_kind.values())
+        .collect();
+    settings.extend(of_kinds);
+    let names: BTreeSet<&String> = settings
+        .iter()
+        .filter_map(|storage| storage.class.as_ref())
+        .collect();
+    let home = clusters.of("")?;
+    for name in names {
+        match home.get(&kind, "", name).await {
+            Ok(None) => return Err(RestoreError::StorageClassMissing(name.clone()).into()),
+            Err(error) if !error.is_forbidden() => return Err(error.into()),
+            _ => {}
+        }
+    }
+    Ok(())
+}

@@ -1,0 +1,97 @@
+//! Opens a backup and reads it to its end, so that damage is reported before anything is written.
+
+use std::collections::BTreeMap;
+use std::path::Path;
+
+use super::RestoreError;
+use crate::backup::age::Identity;
+use crate::backup::contents::{FORMAT, HEIGHTS};
+use crate::backup::{AgeError, ArchiveReader, Contents, Records, Unlock};
+use crate::operate::network_hooks::Heights;
+use crate::{Error, ErrorContext as _, Result};
+
+/// What a backup has besides volumes.
+pub(super) struct Saved {
+    pub contents: Contents,
+    pub records: Records,
+    /// IDs of the nodes with data, in the order in which they were copied.
+    pub copied: Vec<String>,
+    /// The heights of the copies, by node. Backups without them were not copied in a consistent order.
+    pub heights: Option<BTreeMap<String, Heights>>,
+}
+
+/// Checks that one of `keys` decrypts the backup. Returns `None` if there are no keys and the backup needs a passphrase.
+pub fn unlock(path: &Path, keys: Vec<Identity>) -> Result<Option<Unlock>> {
+    let has_keys = !keys.is_empty();
+    let unlock = Unlock::keys(keys);
+    match ArchiveReader::open(path, &unlock) {
+        Ok(_) => Ok(Some(unlock)),
+        Err(AgeError::NeedsPassphrase) if !has_keys => Ok(None),
+        Err(AgeError::WrongKey) if !has_keys => Err(unreadable(path, AgeError::NeedsKey)),
+        Err(error) => Err(unreadable(path, error)),
+    }
+}
+
+/// Reads all of a backup.
+pub(super) fn read(path: &Path, unlock: &Unlock) -> Result<Saved> {
+    let named = |error| unreadable(path, error);
+    let mut archive = ArchiveReader::open(path, unlock).map_err(named)?;
+    let mut contents: Option<Contents> = None;
+    let mut records = Records::default();
+    let (mut folders, mut heights) = (Vec::new(), None);
+    while let Some((name, length)) = archive.next_file().map_err(named)? {
+        if name.starts_with("volumes/") {
+            let folder = name.rsplit_once('/').map_or("", |(folder, _)| folder);
+            if folders.last().map(String::as_str) != Some(folder) {
+                folders.push(folder.to_owned());
+            }
+            continue;
+        }
+        let content = archive.content(length).map_err(named)?;
+        if name == "backup.json" {
+            let found: Contents = serde_json::from_slice(&content)
+                .context(format!("{} is not a chain backup", path.display()))?;
+            if found.format > FORMAT {
+                let (path, version) = (path.to_owned(), found.tool);
+                return Err(RestoreError::NewerFormat { path, version }.into());
+            }
+            contents = Some(found);
+        } else if name == HEIGHTS {
+            let parsed = serde_json::from_slice(&content);
+            heights = Some(parsed.context(format!("{HEIGHTS} in the backup is invalid"))?);
+        } else {
+            records.take(&name, &content)?;
+        }
+    }
+    archive.finish().map_err(named)?;
+    let contents = contents.ok_or_else(|| named(AgeError::NoArchive))?;
+    let mut copied: Vec<String> = folders
+        .iter()
+        .filter_map(|folder| {
+            contents
+                .volumes
+                .iter()
+                .find(|volume| volume.folder == *folder)
+        })
+        .map(|volume| volume.subject.clone())
+        .collect();
+    copied.dedup();
+    Ok(Saved {
+        contents,
+        records,
+        copied,
+        heights,
+    })
+}
+
+/// Adds the name of the backup file to an error.
+pub(super) fn unreadable(path: &Path, error: AgeError) -> Error {
+    let path = path.to_owned();
+    match error {
+        AgeError::File(source) => Error::Step {
+            message: format!("cannot read {}", path.display()),
+            source: source.into(),
+        },
+        error => RestoreError::Unreadable { path, error }.into(),
+    }
+}

@@ -1,0 +1,78 @@
+//! The progress of `backup` and `restore` as text.
+
+use chain_engine::backup::BackupEvent;
+use chain_process::suggestion::suggest;
+
+use crate::ui::{Printer, cluster_suffix};
+
+pub(super) fn show(event: BackupEvent<'_>, printer: &Printer) {
+    match event {
+        BackupEvent::StartingLeftNodes(nodes) => printer.note(&format!(
+            "starting {}, which an interrupted backup left stopped",
+            nodes.join(", ")
+        )),
+        BackupEvent::UnmanagedClaim { node, claim } => printer.warning(&format!(
+            "PVC {claim} of {node} is not managed by the chain; back up its data separately"
+        )),
+        BackupEvent::Copied { node, claim, bytes } => {
+            printer.note(&format!("{node}: {claim} {}", size(bytes)));
+        }
+        BackupEvent::SnapshotLeft(claim, error) => {
+            printer.warning(&format!("cannot delete the snapshot of {claim}: {error}"));
+        }
+        BackupEvent::NamespaceCreated(place) => {
+            let suffix = cluster_suffix(place.cluster);
+            let _ = printer.line(&format!("namespace/{} created{suffix}", place.namespace));
+        }
+        BackupEvent::CopyNotMarked { chain, namespace, error } => printer.warning(&format!(
+            "cannot record the restore in namespace `{namespace}`, so chain `{chain}` could still be started there: {error}"
+        )),
+        BackupEvent::WaitingForBlocks(node) => printer.note(&format!(
+            "waiting for {node} to load the newest blocks of the backup"
+        )),
+        BackupEvent::StaysStopped(chain) => printer.note(&format!(
+            "the chain was stopped when it was backed up, and stays stopped; to start it, run: {}",
+            suggest!("start", chain.chain, "--all").in_namespace(&chain.namespace)
+        )),
+        BackupEvent::MayBeInconsistent(reason) => printer.warning(&format!(
+            "an older release created this backup while the chain was running: {}; checking the network",
+            reason.unwrap_or("some nodes may have blocks that the voters lack")
+        )),
+        BackupEvent::Unhealthy(chain) => printer.note(&format!(
+            "the data is restored; to find the nodes that need a repair, run: {}",
+            suggest!("doctor", chain.chain).in_namespace(&chain.namespace)
+        )),
+    }
+}
+
+/// Formats a number of bytes: `312 B`, `1.5 GiB`.
+pub fn size(bytes: u64) -> String {
+    const UNITS: [&str; 5] = ["KiB", "MiB", "GiB", "TiB", "PiB"];
+    if bytes < 1024 {
+        return format!("{bytes} B");
+    }
+    let (mut tenths, mut unit) = (bytes.saturating_mul(10) / 1024, 0);
+    while tenths >= 10_240 && unit + 1 < UNITS.len() {
+        tenths /= 1024;
+        unit += 1;
+    }
+    let unit = UNITS.get(unit).copied().unwrap_or_default();
+    format!("{}.{} {unit}", tenths / 10, tenths % 10)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn sizes_are_short() {
+        for (bytes, shown) in [
+            (0, "0 B"),
+            (1536, "1.5 KiB"),
+            (5 << 20, "5.0 MiB"),
+            (3 << 40, "3.0 TiB"),
+        ] {
+            assert_eq!(size(bytes), shown);
+        }
+    }
+}
