@@ -6,9 +6,12 @@ use anyhow::{Context as _, bail};
 use clap::Args;
 
 use super::Context;
-use super::rollback::Rollback;
-use super::shared::change::{Change, DryRun, FailedRevision};
+use super::change::{self, Input};
+use super::rollback::roll_back;
+use crate::cli::change::{Change, DryRun, Settings};
+use crate::cli::spec_flags::Overlay;
 use crate::ui::Message;
+use chain_engine::change::{FailedRevision, Options};
 use chain_render::chain_update::Verb;
 
 /// Create or update a chain
@@ -48,17 +51,19 @@ pub struct Apply {
 
 impl Apply {
     /// Applies it.
-    pub async fn run(mut self, context: &mut Context) -> anyhow::Result<bool> {
-        self.change.wait |= self.rollback_on_failure;
-        let (timeout, accept_plugin) = (self.change.timeout, self.change.accept_plugin.clone());
-        let applying = self
-            .change
-            .run(Verb::Apply, self.name, &self.filename, None, context);
-        let error = match applying.await {
+    pub async fn run(self, context: &mut Context) -> anyhow::Result<bool> {
+        let (flags, mut settings) = self.change.into_settings(Verb::Apply);
+        settings.options.wait |= self.rollback_on_failure;
+        let input = Input {
+            name: self.name,
+            files: self.filename,
+            flags: Overlay::new(flags, &context.matches),
+        };
+        let error = match change::run(input, &settings, context).await {
             Err(error) if self.rollback_on_failure => error,
             result => return result,
         };
-        let Some(failed) = error.downcast_ref::<FailedRevision>().cloned() else {
+        let Some(failed) = FailedRevision::of(error.as_ref()).cloned() else {
             return Err(error);
         };
         let target = failed.rollback_to;
@@ -70,18 +75,14 @@ impl Apply {
             .note(&format!("rolling back to revision {target}"));
         // The file may have named the namespace.
         context.engine.connect.namespace = Some(failed.namespace.clone());
-        let rollback = Rollback {
-            name: failed.chain.clone(),
-            revision: Some(target),
-            to_revision: None,
-            dry_run: DryRun::None,
+        let options = Options {
             wait: true,
-            timeout,
-            allow_quorum_loss: false,
-            accept_plugin,
-            plugins: Vec::new(),
+            timeout: settings.options.timeout,
+            accept_plugins: settings.options.accept_plugins,
+            ..Options::default()
         };
-        let undoing = Box::pin(rollback.run(context)).await;
+        let settings = Settings::new(options, DryRun::None);
+        let undoing = roll_back(&failed.chain, Some(target), settings, context).await;
         undoing.with_context(|| format!("{failed}, and the rollback also failed"))?;
         bail!("{failed} and was rolled back to revision {target}")
     }

@@ -6,9 +6,8 @@ use clap::Args;
 use serde_json::Value;
 
 use super::Context;
-use super::shared::{files, notes};
-use crate::ui::Printer;
-use chain_render::convert::{Converted, ConvertedFile};
+use crate::cli::files;
+use chain_render::convert::ConvertedFile;
 use chain_render::manifest::yaml;
 
 /// Convert another tool's files to chain.yaml
@@ -42,7 +41,12 @@ impl Convert {
     /// Converts them.
     pub fn run(mut self, context: &Context) -> anyhow::Result<bool> {
         self.files.append(&mut self.filename);
-        let tree = match files::read(&self.files, self.from.as_deref(), context)? {
+        let tree = match files::read(
+            &self.files,
+            self.from.as_deref(),
+            &context.engine,
+            &context.printer,
+        )? {
             ConvertedFile::Chain(loaded) => serde_json::to_value(&loaded.file)?,
             ConvertedFile::Bundle(bundle) => serde_json::to_value(&bundle)?,
         };
@@ -71,12 +75,5 @@ fn names_a_file(tree: &Value, folder: &Path) -> bool {
         Value::Array(all) => all.iter().any(|it| names_a_file(it, folder)),
         Value::Object(all) => all.values().any(|it| names_a_file(it, folder)),
         _ => false,
-    }
-}
-
-/// Prints what the plugin notes about a file that it read.
-pub fn print_notes(converted: &Converted, printer: &Printer) {
-    for note in &converted.notes {
-        notes::show(&converted.plugin, note, printer);
     }
 }

@@ -5,7 +5,9 @@ use std::path::PathBuf;
 use clap::Args;
 
 use super::Context;
-use super::shared::change::Change;
+use super::change::{self, Input};
+use crate::cli::change::Change;
+use crate::cli::spec_flags::Overlay;
 use chain_render::chain_update::Verb;
 
 /// Create a chain
@@ -42,8 +44,12 @@ pub struct Create {
 impl Create {
     /// Creates it.
     pub async fn run(self, context: &mut Context) -> anyhow::Result<bool> {
-        self.change
-            .run(Verb::Create, self.name, &self.filename, None, context)
-            .await
+        let (flags, settings) = self.change.into_settings(Verb::Create);
+        let input = Input {
+            name: self.name,
+            files: self.filename,
+            flags: Overlay::new(flags, &context.matches),
+        };
+        change::run(input, &settings, context).await
     }
 }

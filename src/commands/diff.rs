@@ -6,10 +6,15 @@ use anyhow::bail;
 use clap::Args;
 
 use super::Context;
-use super::shared::change::{Change, DryRun, Goal, run_stored};
-use super::shared::spec_flags::SpecFlags;
-use super::shared::{earlier_revision, number};
-use chain_render::chain_update::Verb;
+use super::change::{self, Input};
+use super::rollback::print_kept;
+use crate::cli::change::{DryRun, Settings};
+use crate::cli::number;
+use crate::cli::spec_flags::{Overlay, SpecFlags};
+use crate::ui::Message;
+use crate::ui::events::change::print_diff;
+use chain_engine::change::{Options, Request};
+use chain_engine::revision;
 
 /// Show what apply would change
 ///
@@ -72,32 +77,51 @@ pub struct Diff {
 impl Diff {
     /// Prints the differences. True when there are none.
     pub async fn run(self, context: &mut Context) -> anyhow::Result<bool> {
-        let change = Change {
-            spec: self.spec,
+        let options = Options {
             adopt: self.adopt,
             force_conflicts: self.force_conflicts,
             no_prune: self.no_prune,
-            grant: self.grant,
-            accept_plugin: self.accept_plugin,
-            dry_run: DryRun::Server,
-            goal: Goal::Diff,
-            ..Change::plain()
+            grants: self.grant,
+            accept_plugins: self.accept_plugin,
+            allow_gitops: true,
+            ..Options::default()
         };
-        let Some(number) = self.revision else {
-            let running = change.run(Verb::Apply, self.name, &self.filename, None, context);
-            return Box::pin(running).await;
+        let settings = Settings::new(options, DryRun::Server);
+        let request = if let Some(number) = self.revision {
+            let typed = context.matches.subcommand().map(|(_, matches)| matches);
+            let mut typed = typed.into_iter().flat_map(clap::ArgMatches::ids);
+            if let Some(flag) = typed.find_map(|id| id.as_str().strip_prefix("spec:")) {
+                bail!(
+                    "--{flag} cannot be used with --revision {number}, which sets the whole configuration"
+                );
+            }
+            let (engine, progress) = (&context.engine, &context.progress);
+            let earlier =
+                revision::earlier(engine, self.name.as_deref(), Some(number), progress).await?;
+            print_kept(&earlier, context);
+            engine
+                .resolve(Request::new(earlier.file, settings.options), progress)
+                .await?
+        } else {
+            let input = Input {
+                name: self.name,
+                files: self.filename,
+                flags: Overlay::new(self.spec, &context.matches),
+            };
+            Box::pin(change::resolve(input, &settings, context))
+                .await?
+                .0
         };
-        let typed = context.matches.subcommand().map(|(_, matches)| matches);
-        let mut typed = typed.into_iter().flat_map(clap::ArgMatches::ids);
-        if let Some(flag) = typed.find_map(|id| id.as_str().strip_prefix("spec:")) {
-            bail!(
-                "--{flag} cannot be used with --revision {number}, which sets the whole configuration"
-            );
+        let (printer, progress) = (&context.printer, &context.progress);
+        request.register_plugin_files(false, progress);
+        let plan = request.plan(&context.engine, progress).await?;
+        for line in plan.spec_changes().await? {
+            printer.note(&format!("plan: configuration: {line}"));
         }
-        let earlier = earlier_revision::read(context, self.name.as_deref(), Some(number)).await?;
-        for line in &earlier.stays {
-            context.printer.note(&format!("plan: keep {line}"));
+        // A change that `apply` would refuse can still be shown.
+        for refusal in plan.refusals(progress).await {
+            printer.message(&Message::from_error(&refusal).as_warning());
         }
-        Box::pin(run_stored(context, earlier.file, &change)).await
+        print_diff(&plan.diff().await?, printer)
     }
 }

@@ -11,16 +11,15 @@ use clap::{Args, ValueEnum};
 use serde_json::{Value, json};
 
 use super::Context;
-use super::shared::chain_context::ChainContext;
-use super::shared::change::{Change, Examined, Goal, run_stored};
-use super::shared::home_connection;
 use super::status::probe::{Probe, probe};
-use super::status::{self, Status};
-use crate::ui::{program, sanitize};
+use super::status::{self, Selection};
+use crate::ui::{Printer, program, sanitize};
 use chain_cluster::preflight::{Finding, Severity};
 use chain_cluster::reasons::{Reason, group_by_reason};
 use chain_cluster::status::{ChainStatus, Fault};
 use chain_cluster::{Connection, error::one_line};
+use chain_engine::change::{Options, Request};
+use chain_engine::stored::{ChainContext, home_connection};
 use chain_process::suggestion::{self, suggest};
 use chain_render::manifest::yaml;
 
@@ -83,115 +82,128 @@ impl Doctor {
         for path in &self.plugins {
             context.engine.catalog.add_file(path)?;
         }
-        let mut diagnosis = Box::pin(self.examine(context)).await?;
+        let mut diagnosis =
+            Box::pin(examine(self.chain.as_deref(), !self.no_probe, context)).await?;
         if self.fix && diagnosis.is_fixable {
             let chain = diagnosis.chain.clone();
             context.printer.note(&format!(
                 "reapplying the stored configuration of chain {chain}"
             ));
             let connection = Connection::open(&context.engine.connect).await?;
-            let stored = ChainContext::read(context, &connection, Some(&chain)).await?;
-            let change = Change {
-                command: "doctor --fix".to_owned(),
-                ..Change::plain()
+            let stored = context.read_chain(&connection, Some(&chain)).await?;
+            let options = Options {
+                command: Some("doctor --fix".to_owned()),
+                ..Options::default()
             };
-            let file = stored.file().await?;
-            Box::pin(run_stored(context, file, &change)).await?;
-            diagnosis = Box::pin(self.examine(context)).await?;
+            let request = Request::new(stored.file().await?, options);
+            context.engine.change(request, &context.progress).await?;
+            diagnosis = Box::pin(examine(self.chain.as_deref(), !self.no_probe, context)).await?;
         } else if self.fix {
             context
                 .printer
                 .note("found nothing that is safe to fix automatically");
         }
-        let printer = &context.printer;
-        match self.output {
-            Some(DoctorOutput::Json) => {
-                let document = document(&diagnosis);
-                printer.line(&serde_json::to_string_pretty(&document)?)?;
-            }
-            Some(DoctorOutput::Yaml) => {
-                printer.data(yaml::value(&document(&diagnosis))?.as_bytes())?;
-            }
-            None => printer.data(text(&diagnosis).as_bytes())?,
-        }
-        let is_wrong = |it: &Finding| it.severity == Severity::Error;
-        Ok(!diagnosis.findings.iter().any(is_wrong))
+        print(&diagnosis, self.output, &context.printer)
     }
+}
 
-    async fn examine(&self, context: &mut Context) -> anyhow::Result<Diagnosis> {
-        let connection = Connection::open(&context.engine.connect).await?;
-        let name = self.chain.as_deref();
-        let found = home_connection::find(&connection, name, &context.printer).await?;
-        let (home, head) = (found.connection, found.head);
-        let command = Status {
-            chain: Some(head.chain.clone()),
-            ..Status::default()
-        };
-        let (chains, _) = status::look(&command, context, &home).await?;
-        let mut findings = Vec::new();
-        let mut is_fixable = false;
-        for status in &chains {
-            findings.extend(of_status(status));
-            is_fixable |= can_be_applied(status);
+/// Prints the findings about a chain without querying its nodes. Returns true if there are no errors.
+pub(super) async fn print_findings(context: &mut Context, chain: &str) -> anyhow::Result<bool> {
+    let diagnosis = Box::pin(examine(Some(chain), false, context)).await?;
+    print(&diagnosis, None, &context.printer)
+}
+
+fn print(
+    diagnosis: &Diagnosis,
+    output: Option<DoctorOutput>,
+    printer: &Printer,
+) -> anyhow::Result<bool> {
+    match output {
+        Some(DoctorOutput::Json) => {
+            let document = document(diagnosis);
+            printer.line(&serde_json::to_string_pretty(&document)?)?;
         }
-        findings.extend(identities::check(&home, &head, &chains).await?);
-        if status::can_be_probed(&head) {
-            match ChainContext::of(context, &home, head.clone()).await {
-                Ok(stored) => {
-                    for status in chains.iter().filter(|_| !self.no_probe) {
-                        findings.extend(of_probe(probe(&stored, status, &context.printer).await?));
-                    }
-                    findings.extend(certificates::check(&stored));
-                    findings.extend(clocks::check(&stored, &chains).await);
-                    let mut differences = of_change(context, &stored).await;
-                    // Nodes that a failed rollout did not reach differ from the revision, and must not be updated.
-                    if let Some(hint) = head.rollback_hint(&home.namespace) {
-                        for difference in &mut differences {
-                            difference.hint = Some(hint.clone());
-                        }
-                    }
-                    findings.extend(differences);
-                }
-                Err(fault) => findings.push(of_error(&fault)),
-            }
+        Some(DoctorOutput::Yaml) => {
+            printer.data(yaml::value(&document(diagnosis))?.as_bytes())?;
         }
-        findings.sort_by_key(|it| std::cmp::Reverse(it.severity));
-        for hint in findings
-            .iter_mut()
-            .filter_map(|finding| finding.hint.as_mut())
-        {
-            *hint = suggestion::complete(hint).into_owned();
-        }
-        let mut seen = BTreeSet::new();
-        findings.retain(|it| seen.insert(it.message.clone()));
-        Ok(Diagnosis {
-            chain: head.chain,
-            namespace: home.namespace,
-            findings,
-            is_fixable,
-        })
+        None => printer.data(text(diagnosis).as_bytes())?,
     }
+    let is_wrong = |finding: &Finding| finding.severity == Severity::Error;
+    Ok(!diagnosis.findings.iter().any(is_wrong))
+}
+
+async fn examine(
+    name: Option<&str>,
+    probes: bool,
+    context: &mut Context,
+) -> anyhow::Result<Diagnosis> {
+    let connection = Connection::open(&context.engine.connect).await?;
+    let found = home_connection::find(&connection, name, &context.progress).await?;
+    let (home, head) = (found.connection, found.head);
+    let selection = Selection::named(Some(&head.chain));
+    let reading = selection.read_chains(&context.engine.connect, &home, &context.printer);
+    let chains = reading.await?.chains;
+    let mut findings = Vec::new();
+    let mut is_fixable = false;
+    for status in &chains {
+        findings.extend(of_status(status));
+        is_fixable |= can_be_applied(status);
+    }
+    findings.extend(identities::check(&home, &head, &chains).await?);
+    if status::can_be_probed(&head) {
+        match ChainContext::of(&mut context.engine, &home, head.clone(), &context.progress).await {
+            Ok(stored) => {
+                for status in chains.iter().filter(|_| probes) {
+                    findings.extend(of_probe(probe(&stored, status, &context.printer).await?));
+                }
+                findings.extend(certificates::check(&stored));
+                findings.extend(clocks::check(&stored, &chains).await);
+                let mut differences = of_change(context, &stored).await;
+                // Nodes that a failed rollout did not reach differ from the revision, and must not be updated.
+                if let Some(hint) = head.rollback_hint(&home.namespace) {
+                    for difference in &mut differences {
+                        difference.hint = Some(hint.clone());
+                    }
+                }
+                findings.extend(differences);
+            }
+            Err(error) => findings.push(of_error(&error.into())),
+        }
+    }
+    findings.sort_by_key(|it| std::cmp::Reverse(it.severity));
+    for hint in findings
+        .iter_mut()
+        .filter_map(|finding| finding.hint.as_mut())
+    {
+        *hint = suggestion::complete(hint).into_owned();
+    }
+    let mut seen = BTreeSet::new();
+    findings.retain(|it| seen.insert(it.message.clone()));
+    Ok(Diagnosis {
+        chain: head.chain,
+        namespace: home.namespace,
+        findings,
+        is_fixable,
+    })
 }
 
 /// What computing the chain and comparing it with the cluster finds.
 async fn of_change(context: &Context, stored: &ChainContext) -> Vec<Finding> {
-    let found = Examined::default();
     let examined = async {
-        let change = Change {
-            goal: Goal::Examine(found.clone()),
-            ..Change::plain()
+        let options = Options {
+            dry_run: true,
+            ..Options::default()
         };
-        let file = stored.file().await?;
-        Box::pin(run_stored(context, file, &change)).await
+        let request = Request::new(stored.file().await?, options);
+        let plan = context
+            .engine
+            .plan_unchecked(request, &context.progress)
+            .await?;
+        anyhow::Ok(plan.examine().await)
     };
-    let failed = examined.await.err();
-    let mut findings = std::mem::take(
-        &mut *found
-            .lock()
-            .unwrap_or_else(std::sync::PoisonError::into_inner),
-    );
-    findings.extend(failed.as_ref().map(of_error));
-    findings
+    examined
+        .await
+        .unwrap_or_else(|error| vec![of_error(&error)])
 }
 
 /// What the nodes report. If no request reaches any node, the nodes' state is unknown, and only their pods can be judged.

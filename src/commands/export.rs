@@ -4,10 +4,10 @@ use anyhow::bail;
 use clap::Args;
 
 use super::Context;
-use super::shared::address_finder::AddressFinder;
-use super::shared::chain_context::ChainContext;
 use chain_cluster::Connection;
 use chain_cluster::addresses::Reach;
+use chain_engine::stored::ChainContext;
+use chain_engine::stored::address_finder::AddressFinder;
 use chain_model::spec::names::invalid_label;
 use chain_model::state::bundle::{Bundle, ForeignEndpoint, ForeignSubject, Party};
 use chain_render::convert;
@@ -40,7 +40,7 @@ pub struct Export {
     #[arg(long, value_name = "HOST")]
     pub host: Option<String>,
     /// Where the other parties connect from
-    #[arg(long, value_enum, default_value = "outside")]
+    #[arg(long, value_parser = crate::cli::choice::reach(), default_value = "outside")]
     pub reach: Reach,
     /// Export in another tool's format instead of a bundle
     #[arg(short, long, value_name = "FORMAT")]
@@ -51,7 +51,9 @@ impl Export {
     /// Prints it.
     pub async fn run(self, context: &mut Context) -> anyhow::Result<bool> {
         let connection = Connection::open(&context.engine.connect).await?;
-        let chain = ChainContext::read(context, &connection, self.chain.as_deref()).await?;
+        let chain = context
+            .read_chain(&connection, self.chain.as_deref())
+            .await?;
         let party = self
             .party
             .clone()

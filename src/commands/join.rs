@@ -6,13 +6,12 @@ use anyhow::bail;
 use clap::Args;
 
 use super::Context;
-use super::shared::change::{Change, DryRun, apply_party_change};
-use super::shared::files;
-use super::shared::stored_spec::file_of;
-use chain_cluster::{ClusterStore, Connection};
-use chain_model::spec::ChainFile;
+use super::change::{self, Input, run_stored};
+use crate::cli::change::{Change, DryRun};
+use crate::cli::files;
+use crate::cli::spec_flags::Overlay;
+use chain_engine::target::stored_file;
 use chain_model::state::bundle::{Bundle, BundleMetadata};
-use chain_model::state::{Phase, Store as _};
 use chain_process::suggestion::suggest;
 use chain_render::chain_update::Verb;
 use chain_render::parties::PartyChange;
@@ -71,21 +70,21 @@ pub struct Join {
 impl Join {
     /// Joins.
     pub async fn run(self, context: &mut Context) -> anyhow::Result<bool> {
-        let mut change = self.change;
+        let (mut flags, mut settings) = self.change.into_settings(Verb::Apply);
         if let (Some(party), Some(chain)) = (self.remove, self.chain.as_deref()) {
-            let Some(file) = stored_file(context, chain).await? else {
+            let Some(file) = stored_file(&context.engine, chain).await? else {
                 bail!(
                     "chain `{chain}` does not exist in this namespace\nhint: to list the chains, run: {}",
                     suggest!("get")
                 );
             };
-            if change.dry_run == DryRun::Client {
+            if settings.dry_run == DryRun::Client {
                 bail!(
                     "--remove cannot use --dry-run=client: only the cluster knows which parties have joined\nhint: use --dry-run=server"
                 );
             }
-            let party_change = PartyChange::Leaves(party);
-            return apply_party_change(context, file, party_change, &change).await;
+            settings.options.party = Some(PartyChange::Leaves(party));
+            return run_stored(file, &settings, context).await;
         }
         if self.filename.is_empty() {
             bail!(
@@ -98,11 +97,11 @@ impl Join {
             bundle.metadata.party = party;
         }
         let chain = self.chain.unwrap_or_else(|| bundle.metadata.name.clone());
-        if let Some(file) = stored_file(context, &chain).await? {
-            let party_change = PartyChange::Joins(Box::new(bundle));
-            return apply_party_change(context, file, party_change, &change).await;
+        if let Some(file) = stored_file(&context.engine, &chain).await? {
+            settings.options.party = Some(PartyChange::Joins(Box::new(bundle)));
+            return run_stored(file, &settings, context).await;
         }
-        if change.spec.stack.is_none() {
+        if flags.stack.is_none() {
             // The other party's file says how its stack is installed.
             outside::stack(
                 &bundle.spec.stack,
@@ -110,39 +109,22 @@ impl Join {
                 &context.engine.catalog,
             )?;
         }
-        change.spec.stack.get_or_insert(bundle.spec.stack.clone());
-        change
-            .spec
-            .release
-            .get_or_insert(bundle.spec.release.clone());
-        let party = Some(PartyChange::Joins(Box::new(bundle)));
-        change
-            .run(Verb::Create, Some(chain), &[], party, context)
-            .await
+        flags.stack.get_or_insert(bundle.spec.stack.clone());
+        flags.release.get_or_insert(bundle.spec.release.clone());
+        settings.options.verb = Verb::Create;
+        settings.options.party = Some(PartyChange::Joins(Box::new(bundle)));
+        let input = Input {
+            name: Some(chain),
+            files: Vec::new(),
+            flags: Overlay::new(flags, &context.matches),
+        };
+        change::run(input, &settings, context).await
     }
-}
-
-/// The stored file of a chain in this namespace; none if it does not exist, or was deleted.
-async fn stored_file(context: &Context, chain: &str) -> anyhow::Result<Option<ChainFile>> {
-    let connection = Connection::open(&context.engine.connect).await?;
-    let store = ClusterStore::new(&connection, chain, "", &connection.namespace);
-    let head = store
-        .load_head()
-        .await?
-        .map(|stored| stored.head)
-        .filter(|head| head.revision > 0 && head.phase != Phase::Tombstone);
-    Ok(match head {
-        Some(head) => {
-            let revision = store.read_revision(head.revision).await?;
-            Some(file_of(&connection, &head, &revision).await?)
-        }
-        None => None,
-    })
 }
 
 /// Reads a file of `kubectl chain export`, or another tool's file that describes nodes elsewhere.
 fn read(filename: &[PathBuf], context: &Context) -> anyhow::Result<Bundle> {
-    let bundle = files::bundle(filename, context)?;
+    let bundle = files::bundle(filename, &context.engine, &context.printer)?;
     if bundle.metadata == BundleMetadata::default() {
         bail!(
             "the file has no chain name or party name\nhint: use a file that the `export` command wrote"

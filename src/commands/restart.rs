@@ -7,10 +7,9 @@ use anyhow::bail;
 use clap::Args;
 
 use super::Context;
-use super::shared::chain_context::ChainContext;
-use super::shared::change::{Change, Goal, run_stored};
-use super::shared::node_arguments;
 use chain_cluster::Connection;
+use chain_engine::change::{Options, Request};
+use chain_engine::node_arguments;
 use chain_model::spec::Stopped;
 use chain_process::suggestion::suggest;
 use chain_render::stopped::{find, stopped};
@@ -40,7 +39,7 @@ pub struct Restart {
     #[arg(long, value_name = "NAME")]
     pub chain: Option<String>,
     /// How long to wait for each node, e.g. 90s or 10m
-    #[arg(long, value_name = "DURATION", default_value = "5m", value_parser = super::logs::parse_duration)]
+    #[arg(long, value_name = "DURATION", default_value = "5m", value_parser = crate::cli::number::duration)]
     pub timeout: Duration,
     /// Restart the nodes even if the chain loses quorum
     #[arg(long)]
@@ -58,8 +57,9 @@ impl Restart {
         }
         let connection = Connection::open(&context.engine.connect).await?;
         let chain = self.chain.as_deref();
-        let stored =
-            ChainContext::read_for_arguments(context, &connection, chain, &self.nodes).await?;
+        let stored = context
+            .read_chain_for(&connection, chain, &self.nodes)
+            .await?;
         let subjects = &stored.topology.subjects;
         let nodes = node_arguments::without_chain(&self.nodes, &stored.head);
         let wanted = match (self.all, nodes) {
@@ -83,13 +83,17 @@ impl Restart {
             }
         };
         // What is below a subject stops with it, and so it restarts with it.
-        let change = Change {
-            goal: Goal::Restart(stopped(&wanted, subjects)?),
+        let subjects = stopped(&wanted, subjects)?;
+        let options = Options {
             timeout: self.timeout,
             allow_quorum_loss: self.allow_quorum_loss,
-            ..Change::plain()
+            ..Options::default()
         };
-        let file = stored.file().await?;
-        Box::pin(run_stored(context, file, &change)).await
+        let request = Request::new(stored.file().await?, options);
+        context
+            .engine
+            .restart(request, &subjects, &context.progress)
+            .await?;
+        Ok(true)
     }
 }

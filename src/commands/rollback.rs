@@ -5,8 +5,11 @@ use std::time::Duration;
 use clap::Args;
 
 use super::Context;
-use super::shared::change::{Change, DryRun, run_stored};
-use super::shared::{earlier_revision, number};
+use super::change::run_stored;
+use crate::cli::change::{DryRun, Settings};
+use crate::cli::number;
+use chain_engine::change::Options;
+use chain_engine::revision::{self, EarlierRevision};
 
 /// Roll back a chain to an earlier configuration
 ///
@@ -39,7 +42,7 @@ pub struct Rollback {
     #[arg(long)]
     pub wait: bool,
     /// How long to wait, e.g. 90s or 10m
-    #[arg(long, value_name = "DURATION", default_value = "5m", value_parser = super::logs::parse_duration)]
+    #[arg(long, value_name = "DURATION", default_value = "5m", value_parser = crate::cli::number::duration)]
     pub timeout: Duration,
     /// Change nodes even if the chain loses quorum
     #[arg(long)]
@@ -59,26 +62,47 @@ impl Rollback {
         for path in &self.plugins {
             context.engine.catalog.add_file(path)?;
         }
-        let wanted = self.revision.or(self.to_revision);
-        let earlier = earlier_revision::read(context, Some(&self.name), wanted).await?;
-        let number = earlier.number;
-        if earlier.is_current {
-            context.printer.warning(&format!(
-                "revision {number} has no configuration change that a rollback can undo"
-            ));
-        }
-        for line in &earlier.stays {
-            context.printer.note(&format!("plan: keep {line}"));
-        }
-        let change = Change {
-            dry_run: self.dry_run,
+        let options = Options {
             wait: self.wait,
             timeout: self.timeout,
             allow_quorum_loss: self.allow_quorum_loss,
-            accept_plugin: self.accept_plugin,
-            command: format!("rollback to {number}"),
-            ..Change::plain()
+            accept_plugins: self.accept_plugin,
+            ..Options::default()
         };
-        Box::pin(run_stored(context, earlier.file, &change)).await
+        let settings = Settings::new(options, self.dry_run);
+        roll_back(
+            &self.name,
+            self.revision.or(self.to_revision),
+            settings,
+            context,
+        )
+        .await
+    }
+}
+
+/// Applies the spec of an earlier revision. The default is the previous configuration that did not fail.
+pub(super) async fn roll_back(
+    chain: &str,
+    number: Option<u32>,
+    mut settings: Settings,
+    context: &Context,
+) -> anyhow::Result<bool> {
+    let earlier =
+        revision::earlier(&context.engine, Some(chain), number, &context.progress).await?;
+    let number = earlier.number;
+    if earlier.is_current {
+        context.printer.warning(&format!(
+            "revision {number} has no configuration change that a rollback can undo"
+        ));
+    }
+    print_kept(&earlier, context);
+    settings.options.command = Some(format!("rollback to {number}"));
+    run_stored(earlier.file, &settings, context).await
+}
+
+/// Prints what a rollback does not restore.
+pub(super) fn print_kept(earlier: &EarlierRevision, context: &Context) {
+    for line in &earlier.stays {
+        context.printer.note(&format!("plan: keep {line}"));
     }
 }

@@ -6,14 +6,16 @@ use anyhow::bail;
 use clap::{Arg, ArgGroup, Args, Command};
 
 use super::Context;
-use super::shared::change::{Change, DryRun};
-use super::shared::spec_flags::SpecFlags;
-use super::shared::{home_connection, number};
-use crate::ui::Printer;
+use super::change::{self, Input};
+use crate::cli::change::{DryRun, Settings};
+use crate::cli::number;
+use crate::cli::spec_flags::Overlay;
 use chain_cluster::Connection;
+use chain_engine::Progress;
+use chain_engine::change::Options;
+use chain_engine::stored::home_connection;
 use chain_model::state::Phase;
 use chain_process::suggestion::suggest;
-use chain_render::chain_update::Verb;
 use chain_runtime::Catalog;
 
 /// The group of the flags that set a count.
@@ -46,7 +48,7 @@ pub struct Scale {
     #[arg(long)]
     pub wait: bool,
     /// Timeout for each wait, e.g. 90s or 10m
-    #[arg(long, value_name = "DURATION", default_value = "5m", value_parser = super::logs::parse_duration)]
+    #[arg(long, value_name = "DURATION", default_value = "5m", value_parser = crate::cli::number::duration)]
     pub timeout: Duration,
     /// Remove nodes even if the chain loses quorum
     #[arg(long)]
@@ -100,7 +102,7 @@ impl Scale {
         }
         let connection = Connection::open(&context.engine.connect).await?;
         // The change prints the note about the primary namespace itself.
-        let silent = Printer::silent();
+        let silent = Progress::default();
         let found = home_connection::find(&connection, self.chain.as_deref(), &silent).await?;
         let name = found.head.chain;
         if found.head.phase == Phase::Tombstone {
@@ -109,17 +111,17 @@ impl Scale {
                 suggest!("create", name)
             );
         }
-        let change = Change {
-            spec: SpecFlags {
-                nodes: self.nodes,
-                ..SpecFlags::default()
-            },
-            dry_run: self.dry_run,
+        let options = Options {
             wait: self.wait,
             timeout: self.timeout,
             allow_quorum_loss: self.allow_quorum_loss,
-            ..Change::plain()
+            ..Options::default()
         };
-        Box::pin(change.run(Verb::Apply, Some(name), &[], None, context)).await
+        let input = Input {
+            name: Some(name),
+            files: Vec::new(),
+            flags: Overlay::of_counts(self.nodes, &context.matches),
+        };
+        change::run(input, &Settings::new(options, self.dry_run), context).await
     }
 }

@@ -7,10 +7,9 @@ use clap::{Args, Subcommand};
 use serde_json::{Map, Value, json};
 
 use super::Context;
-use super::shared::chain_context::ChainContext;
-use super::shared::change::{Change, run_stored};
-use super::shared::node_arguments;
 use chain_cluster::Connection;
+use chain_engine::change::{Options, Request};
+use chain_engine::node_arguments;
 use chain_render::ResolvedService;
 
 /// Change one setting of a chain
@@ -47,7 +46,7 @@ pub struct SetImage {
     #[arg(long)]
     pub wait: bool,
     /// Timeout for each wait, e.g. 90s or 10m
-    #[arg(long, value_name = "DURATION", default_value = "5m", value_parser = super::logs::parse_duration)]
+    #[arg(long, value_name = "DURATION", default_value = "5m", value_parser = crate::cli::number::duration)]
     pub timeout: Duration,
     /// Change nodes even if the chain loses quorum
     #[arg(long)]
@@ -73,8 +72,9 @@ impl SetImage {
         }
         let connection = Connection::open(&context.engine.connect).await?;
         let chain = self.chain.as_deref();
-        let stored =
-            ChainContext::read_for_arguments(context, &connection, chain, &self.images).await?;
+        let stored = context
+            .read_chain_for(&connection, chain, &self.images)
+            .await?;
         let words = node_arguments::without_chain(&self.images, &stored.head);
         if words.is_empty() {
             bail!(
@@ -109,14 +109,16 @@ impl SetImage {
         }
         file.spec.services = serde_json::from_value(Value::Object(services))
             .context("the chain's spec is not valid after this change")?;
-        let change = Change {
+        let options = Options {
             wait: self.wait,
             timeout: self.timeout,
             allow_quorum_loss: self.allow_quorum_loss,
-            command: format!("set image {}", roles.join(" ")),
-            ..Change::plain()
+            command: Some(format!("set image {}", roles.join(" "))),
+            ..Options::default()
         };
-        Box::pin(run_stored(context, file, &change)).await
+        let request = Request::new(file, options);
+        context.engine.change(request, &context.progress).await?;
+        Ok(true)
     }
 }
 

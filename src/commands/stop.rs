@@ -1,27 +1,24 @@
 //! `kubectl chain stop` and `start`: takes pods down and brings them back; everything else of the chain stays.
 
-use std::collections::BTreeSet;
 use std::time::Duration;
 
 use anyhow::bail;
 use clap::Args;
 
 use super::Context;
-use super::shared::chain_context::ChainContext;
-use super::shared::change::{Change, DryRun, run_stored};
-use super::shared::other_copies::CopySearch;
-use super::shared::volume_copy::remove_left_pods;
-use super::shared::{key_check, node_arguments};
-use super::status::Status;
+use super::change::run_stored;
+use super::status;
 use super::wait::{self, Condition};
+use crate::cli::change::{DryRun, Settings};
 use chain_cluster::Connection;
 use chain_cluster::vaults::KnownSecrets;
+use chain_engine::change::Options;
+use chain_engine::node_arguments;
+use chain_engine::stop::{changed, forget_backup, is_chain, is_whole, stopped_file};
+use chain_engine::stored::other_copies::CopySearch;
+use chain_engine::stored::{ChainContext, key_check};
 use chain_model::spec::Stopped;
-use chain_model::state::store::update_head;
-use chain_model::state::{Head, StoreError};
 use chain_process::suggestion::suggest;
-use chain_render::stopped::{find, stopped};
-use chain_runtime::contract::Subject;
 
 /// Stop nodes or a whole chain, and keep their data
 ///
@@ -48,7 +45,7 @@ pub struct Stop {
     #[arg(long)]
     pub wait: bool,
     /// Timeout for each wait, e.g. 90s or 10m
-    #[arg(long, value_name = "DURATION", default_value = "5m", value_parser = super::logs::parse_duration)]
+    #[arg(long, value_name = "DURATION", default_value = "5m", value_parser = crate::cli::number::duration)]
     pub timeout: Duration,
     /// Stop nodes even if the chain loses quorum
     #[arg(long)]
@@ -72,7 +69,7 @@ pub struct Start {
     #[arg(long)]
     pub wait: bool,
     /// Timeout for each wait, e.g. 90s or 10m
-    #[arg(long, value_name = "DURATION", default_value = "5m", value_parser = super::logs::parse_duration)]
+    #[arg(long, value_name = "DURATION", default_value = "5m", value_parser = crate::cli::number::duration)]
     pub timeout: Duration,
     /// Confirm that the copy which was restored from this chain will never run again
     #[arg(long)]
@@ -100,14 +97,17 @@ impl Stop {
     /// Stops them.
     pub async fn run(self, context: &mut Context) -> anyhow::Result<bool> {
         let stored = self.who.read_chain(context).await?;
-        let change = Change {
-            stops: true,
-            dry_run: self.dry_run,
+        let options = Options {
+            only_stops: true,
             timeout: self.timeout,
             allow_quorum_loss: self.allow_quorum_loss,
-            ..Change::plain()
+            ..Options::default()
         };
-        Box::pin(self.who.set_stopped(&stored, change, context)).await?;
+        Box::pin(
+            self.who
+                .set_stopped(&stored, Settings::new(options, self.dry_run), context),
+        )
+        .await?;
         if self.wait && self.dry_run == DryRun::None {
             wait_for(&Condition::Terminated, &stored, self.timeout, context).await?;
         }
@@ -128,11 +128,16 @@ impl Start {
             };
             Box::pin(search.forget_missing(&stored.head, &stored.store)).await?;
         }
-        let change = Change {
+        let options = Options {
             timeout: self.timeout,
-            ..Change::plain()
+            ..Options::default()
         };
-        let remaining = Box::pin(self.who.set_stopped(&stored, change, context)).await?;
+        let remaining = Box::pin(self.who.set_stopped(
+            &stored,
+            Settings::new(options, DryRun::None),
+            context,
+        ))
+        .await?;
         if self.wait {
             // With stopped nodes, the network may lack quorum on purpose.
             let condition = match remaining {
@@ -157,10 +162,7 @@ async fn wait_for(
     timeout: Duration,
     context: &Context,
 ) -> anyhow::Result<()> {
-    let chain = Status {
-        chain: Some(stored.head.chain.clone()),
-        ..Status::default()
-    };
+    let chain = status::Selection::named(Some(&stored.head.chain));
     let home = stored.clusters.of("")?;
     Box::pin(wait::until(condition, &chain, timeout, home, context)).await?;
     Ok(())
@@ -173,18 +175,23 @@ impl Selection {
         }
         let connection = Connection::open(&context.engine.connect).await?;
         let chain = self.chain.as_deref();
-        ChainContext::read_for_arguments(context, &connection, chain, &self.nodes).await
+        context
+            .read_chain_for(&connection, chain, &self.nodes)
+            .await
     }
 
-    /// Changes the list of stopped nodes in the chain's spec, and applies that. `change.stops` tells `stop` from `start`.
+    /// Changes the list of stopped nodes in the chain's spec, and applies that. `only_stops` tells `stop` from `start`.
     /// Returns the new list.
     async fn set_stopped(
         &self,
         stored: &ChainContext,
-        mut change: Change,
+        mut settings: Settings,
         context: &Context,
     ) -> anyhow::Result<Stopped> {
-        let (stop, writes) = (change.stops, change.dry_run == DryRun::None);
+        let (stop, writes) = (
+            settings.options.only_stops,
+            settings.dry_run == DryRun::None,
+        );
         let current = stored.resolved.spec.stopped.clone().unwrap_or_default();
         let chain = &stored.head.chain;
         let nodes = self.selected_nodes(stop, &current, stored)?;
@@ -204,7 +211,7 @@ impl Selection {
         if wanted == current {
             if !stop {
                 let secrets = KnownSecrets::list(&stored.clusters, &stored.head).await?;
-                key_check::check(&secrets, &stored.head, stop, &context.printer)?;
+                key_check::check(&secrets, &stored.head, stop, &context.progress)?;
             }
             if writes {
                 forget_backup(nodes, stored).await?;
@@ -215,13 +222,9 @@ impl Selection {
                 .line(&format!("{names} unchanged (already {word})"))?;
             return Ok(wanted);
         }
-        if !stop {
-            remove_left_pods(stored, &stored.head.stopped_for_backup()).await?;
-        }
-        let mut file = stored.file().await?;
-        file.spec.stopped = Some(wanted.clone());
-        change.command = format!("{} {names}", if stop { "stop" } else { "start" });
-        Box::pin(run_stored(context, file, &change)).await?;
+        let file = stopped_file(stored, wanted.clone(), stop).await?;
+        settings.options.command = Some(format!("{} {names}", if stop { "stop" } else { "start" }));
+        run_stored(file, &settings, context).await?;
         if writes {
             forget_backup(nodes, stored).await?;
         }
@@ -259,96 +262,4 @@ impl Selection {
         }
         Ok(None)
     }
-}
-
-/// A backup that was killed has left nodes stopped, and the next one starts them. Not those of which the user says himself what
-/// becomes of them; none is the whole chain.
-async fn forget_backup(nodes: Option<&[String]>, stored: &ChainContext) -> anyhow::Result<()> {
-    let left = stored.head.stopped_for_backup();
-    if left.is_empty() {
-        return Ok(());
-    }
-    let named = match nodes {
-        None => Stopped::All(true),
-        Some(nodes) => Stopped::Some(nodes.iter().cloned().collect()),
-    };
-    let named = stopped(&named, &stored.topology.subjects)?;
-    let forgetting = update_head(&stored.store, |head: &mut Head| {
-        for id in left.iter().filter(|id| named.contains(*id)) {
-            head.mark_for_backup(id, false);
-        }
-        Ok::<(), StoreError>(())
-    });
-    forgetting.await?;
-    Ok(())
-}
-
-/// The list of stopped nodes for the spec, after these nodes are stopped or started.
-pub(super) fn changed(
-    nodes: &[String],
-    stop: bool,
-    current: &Stopped,
-    subjects: &[Subject],
-) -> anyhow::Result<Stopped> {
-    let mut ids = BTreeSet::new();
-    for name in nodes {
-        ids.insert(find(name, subjects)?.to_owned());
-    }
-    let whole = stopped(&Stopped::Some(ids.clone()), subjects)?;
-    let has_pods = subjects
-        .iter()
-        .any(|it| whole.contains(&it.id) && it.workload.is_some());
-    if !has_pods {
-        bail!("{} has no pods", nodes.join(", "));
-    }
-    let mut now: BTreeSet<String> = match current {
-        current if is_whole(current, subjects) => {
-            if stop {
-                return Ok(current.clone());
-            }
-            // The whole chain is stopped, and some nodes are started: the others stay stopped.
-            let own = subjects.iter().filter(|it| !it.foreign);
-            let pods = own.filter(|it| it.workload.is_some());
-            pods.map(|it| it.id.clone()).collect()
-        }
-        Stopped::All(_) => BTreeSet::new(),
-        Stopped::Some(names) => {
-            let ids = names.iter().map(|name| find(name, subjects));
-            ids.map(|id| id.map(ToOwned::to_owned))
-                .collect::<Result<_, _>>()?
-        }
-    };
-    if stop {
-        let before = stopped(&Stopped::Some(now.clone()), subjects)?;
-        now.extend(ids.into_iter().filter(|id| !before.contains(id)));
-    } else {
-        now.retain(|id| !whole.contains(id));
-        let left = stopped(&Stopped::Some(now.clone()), subjects)?;
-        if let Some(still) = ids.iter().find(|id| left.contains(*id)) {
-            let stopped: Vec<&str> = now.iter().map(String::as_str).collect();
-            bail!(
-                "{still} cannot start alone because it belongs to a stopped group (stopped: {})\nhint: start the group instead",
-                stopped.join(", ")
-            );
-        }
-    }
-    Ok(if now.is_empty() {
-        Stopped::All(false)
-    } else {
-        Stopped::Some(now)
-    })
-}
-
-/// Whether the whole chain is stopped. A spec may say that with the chain's own name, too.
-fn is_whole(current: &Stopped, subjects: &[Subject]) -> bool {
-    match current {
-        Stopped::All(all) => *all,
-        Stopped::Some(names) => names.iter().any(|name| is_chain(name, subjects)),
-    }
-}
-
-/// Whether this is the name of the chain itself.
-fn is_chain(name: &str, subjects: &[Subject]) -> bool {
-    let mut chains = subjects.iter().filter(|it| it.kind == "chain");
-    chains.any(|chain| find(name, subjects) == Ok(&chain.id))
 }

@@ -10,9 +10,9 @@ use tokio_rustls::rustls::pki_types::pem::PemObject as _;
 use x509_cert::Certificate;
 use x509_cert::der::Decode as _;
 
-use crate::commands::shared::chain_context::ChainContext;
 use chain_cluster::preflight::{Finding, Severity};
 use chain_cluster::reasons::list;
+use chain_engine::stored::ChainContext;
 use chain_model::state::PublicData;
 use chain_process::suggestion::suggest;
 use chain_render::operate::about;

@@ -8,10 +8,10 @@ use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use futures::future::join_all;
 
-use crate::commands::shared::chain_context::ChainContext;
 use chain_cluster::exec::{ExecRequest, exec};
 use chain_cluster::preflight::{Finding, Severity};
 use chain_cluster::status::ChainStatus;
+use chain_engine::stored::ChainContext;
 
 /// Seconds by which clocks may differ.
 const TOLERATED: f64 = 2.0;

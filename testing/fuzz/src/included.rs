@@ -20,7 +20,7 @@ pub(crate) mod link;
 pub(crate) mod names;
 #[path = "../../../crates/host/process/src/proxy/no_proxy.rs"]
 pub(crate) mod no_proxy;
-#[path = "../../../src/commands/shared/files/pattern.rs"]
+#[path = "../../../src/cli/files/pattern.rs"]
 pub(crate) mod pattern;
 #[path = "../../../crates/host/registry/src/reference.rs"]
 pub(crate) mod reference;

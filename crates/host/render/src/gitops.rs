@@ -26,7 +26,7 @@ use chain_model::object::{list, set, text};
 use chain_model::state::labels::{HEAD, RECORD};
 use chain_runtime::contract::Subject;
 
-pub use self::previous::PreviousFolder;
+pub use self::previous::{PreviousFolder, PreviousFolderError};
 
 /// The folder with one file for each Secret, beside the other secret files.
 pub const VAULTS: &str = "vaults";

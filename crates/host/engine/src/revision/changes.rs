@@ -9,21 +9,21 @@ use chain_model::state::Revision;
 
 /// The differences: first those of the chain's file, then other builds of plugins, then what neither of them shows.
 pub fn between(before: &Revision, after: &Revision) -> Vec<String> {
-    let mut all = changes(&before.spec, &after.spec);
+    let mut lines = changes(&before.spec, &after.spec);
     if let (Some(was), Some(is)) = (&before.metadata, &after.metadata) {
-        all.extend(changes(&json!(was), &json!(is)));
+        lines.extend(changes(&json!(was), &json!(is)));
     }
-    all.extend(plugins(before, after));
-    if all.is_empty() && before.public != after.public {
-        all.push("plugin data, such as certificates".to_owned());
-    } else if all.is_empty() && before.inventory != after.inventory {
-        all.push("objects".to_owned());
+    lines.extend(plugins(before, after));
+    if lines.is_empty() && before.public != after.public {
+        lines.push("plugin data, such as certificates".to_owned());
+    } else if lines.is_empty() && before.inventory != after.inventory {
+        lines.push("objects".to_owned());
     }
-    all
+    lines
 }
 
 /// Plugins of which the later revision has another build.
-pub fn plugins(before: &Revision, after: &Revision) -> Vec<String> {
+pub(super) fn plugins(before: &Revision, after: &Revision) -> Vec<String> {
     let changed = after.lock.iter().filter_map(|(role, is)| {
         let was = before.lock.get(role)?;
         let (name, old, new) = (&is.plugin, &was.version, &is.version);
@@ -57,13 +57,13 @@ mod tests {
     #[test]
     fn a_revision_says_what_is_new_in_it() {
         let first = revision(json!({"nodes": 3}), "a", "p");
-        let told = |later: &Revision| between(&first, later);
+        let changed = |later: &Revision| between(&first, later);
         assert_eq!(
-            told(&revision(json!({"nodes": 4}), "b", "q")),
+            changed(&revision(json!({"nodes": 4}), "b", "q")),
             ["nodes: 3 -> 4", "another build of plugin kms_sm 0.1.0"]
         );
-        let renewed = told(&revision(json!({"nodes": 3}), "a", "q"));
+        let renewed = changed(&revision(json!({"nodes": 3}), "a", "q"));
         assert_eq!(renewed, ["plugin data, such as certificates"]);
-        assert_eq!(told(&first), [""; 0]);
+        assert_eq!(changed(&first), [""; 0]);
     }
 }

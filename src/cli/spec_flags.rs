@@ -23,6 +23,7 @@ use self::chosen::{plugin_of, single_service, stack_of};
 use self::environment::{from_environment, variable};
 use self::plugin_flag::{CountedKind, FlagEffect, PluginFlag, plugin_flags};
 use super::number;
+use chain_engine::change::SpecOverlay;
 use chain_model::spec::{ChainSpec, LoadedSpec};
 use chain_render::options::{from_text, is_file, is_secret, properties};
 use chain_runtime::flags::{RESERVED, kebab};
@@ -106,12 +107,67 @@ pub fn augment(mut command: Command, catalog: &Catalog, stack: Option<&str>) -> 
     command
 }
 
-impl SpecFlags {
-    /// Sets in the spec of a file what the flags say, and records which flag set which field. Returns warnings.
-    pub fn overlay_flags(
+/// The values that a command line sets in the spec.
+pub struct Overlay {
+    own: SpecFlags,
+    /// The values of the flags of plugins, by the name of the flag.
+    of_plugins: BTreeMap<String, Vec<String>>,
+}
+
+impl Overlay {
+    /// Combines the host's flags with the flags of plugins in the parsed command line.
+    pub fn new(own: SpecFlags, matches: &ArgMatches) -> Self {
+        let matches = matches.subcommand().map_or(matches, |(_, command)| command);
+        let values = matches.ids().filter_map(|id| {
+            let name = id.as_str().strip_prefix("spec:")?;
+            let values = matches.get_many::<String>(id.as_str())?;
+            Some((name.to_owned(), values.cloned().collect()))
+        });
+        let of_plugins = values.collect();
+        Self { own, of_plugins }
+    }
+
+    /// Like [`Self::new`], for a command that accepts only counts.
+    pub fn of_counts(nodes: Option<u64>, matches: &ArgMatches) -> Self {
+        let mut overlay = Self::new(SpecFlags::default(), matches);
+        overlay.own.nodes = nodes;
+        overlay
+    }
+
+    /// Sets the values in the spec of a file, and records which flag set which field. Returns warnings.
+    pub fn set(
         &self,
         loaded: &mut LoadedSpec,
-        matches: &ArgMatches,
+        catalog: &mut Catalog,
+    ) -> anyhow::Result<Vec<String>> {
+        let typed = TypedFlags {
+            values: &self.of_plugins,
+            folder: loaded.folder(),
+        };
+        self.own.overlay_flags(loaded, &typed, catalog)
+    }
+}
+
+impl SpecOverlay for Overlay {
+    fn names_stack(&self) -> bool {
+        self.own.stack.is_some()
+    }
+
+    fn apply(
+        &self,
+        spec: &mut LoadedSpec,
+        catalog: &mut Catalog,
+    ) -> Result<(), Box<dyn std::error::Error + Send + Sync>> {
+        self.set(spec, catalog)?;
+        Ok(())
+    }
+}
+
+impl SpecFlags {
+    fn overlay_flags(
+        &self,
+        loaded: &mut LoadedSpec,
+        typed: &TypedFlags<'_>,
         catalog: &mut Catalog,
     ) -> anyhow::Result<Vec<String>> {
         if let Some(stack) = &self.stack {
@@ -119,7 +175,6 @@ impl SpecFlags {
         }
         let stack = stack_of(&loaded.file.spec, catalog)?;
         let mut warnings = unused::check(self, loaded, &stack)?;
-        let typed = TypedFlags::read(matches, loaded.folder());
         let LoadedSpec { file, flags, .. } = loaded;
         let spec = &mut file.spec;
         let mut note = |pointer: &str, flag: &str| {
@@ -174,26 +229,14 @@ fn removal_warning(
 }
 
 /// The values that were typed for flags of plugins.
-struct TypedFlags {
+struct TypedFlags<'a> {
     /// The values by the name of the flag.
-    values: BTreeMap<String, Vec<String>>,
+    values: &'a BTreeMap<String, Vec<String>>,
     /// The folder of the chain file.
     folder: PathBuf,
 }
 
-impl TypedFlags {
-    fn read(matches: &ArgMatches, folder: PathBuf) -> Self {
-        let values = matches.ids().filter_map(|id| {
-            let name = id.as_str().strip_prefix("spec:")?;
-            let values = matches.get_many::<String>(id.as_str())?;
-            Some((name.to_owned(), values.cloned().collect()))
-        });
-        Self {
-            values: values.collect(),
-            folder,
-        }
-    }
-
+impl TypedFlags<'_> {
     fn overlay_flags(
         &self,
         spec: &mut ChainSpec,
@@ -205,7 +248,7 @@ impl TypedFlags {
         let mut warnings = Vec::new();
         let mut options = Vec::new();
         // First the plugins of the roles, since options belong to them.
-        for (name, values) in &self.values {
+        for (name, values) in self.values {
             let Some(flag) = flags.get(name) else {
                 bail!("{}", wrong_stack(name, stack, catalog));
             };

@@ -4,10 +4,8 @@ use std::collections::BTreeSet;
 use std::io;
 use std::path::{Path, PathBuf};
 
-use anyhow::Context as _;
 use cap_std::ambient_authority;
 use cap_std::fs::Dir;
-
 use chain_cluster::record_manifests;
 use chain_model::state::Store;
 use chain_render::Resolved;
@@ -16,17 +14,18 @@ use chain_render::gitops::{FIRST_START, GitOpsSource, PreviousFolder, folder_of}
 use chain_render::manifest::Object;
 use chain_render::output_dir::OutputDir;
 
+use crate::{ErrorContext as _, Result};
+
 /// Writes `gitops/` below `folder`, and returns the paths that changed. The records are read from `store`, so that a run which
 /// changes nothing gives the same bytes.
-pub(super) async fn write_gitops<S: Store>(
+pub(super) async fn write<S: Store>(
     folder: &Path,
     store: &S,
     resolved: &Resolved,
     prepared: &Prepared,
-    namespaces: &[Object],
-    objects: &[Object],
+    objects: Vec<&Object>,
     secrets: &[Object],
-) -> anyhow::Result<Vec<PathBuf>> {
+) -> Result<Vec<PathBuf>> {
     let Some(stored) = store.load_head().await? else {
         return Ok(Vec::new());
     };
@@ -39,8 +38,11 @@ pub(super) async fn write_gitops<S: Store>(
         .into_iter()
         .map(|(cluster, value)| Object { cluster, value })
         .collect();
-    let mut objects: Vec<&Object> = namespaces.iter().chain(objects).chain(&records).collect();
-    let clusters: BTreeSet<&str> = objects.iter().map(|it| it.cluster.as_str()).collect();
+    let mut objects: Vec<&Object> = objects.into_iter().chain(&records).collect();
+    let clusters: BTreeSet<&str> = objects
+        .iter()
+        .map(|object| object.cluster.as_str())
+        .collect();
     let previous = PreviousFolder::read(folder, &clusters)?;
     let is_running = head.revision > 1 || previous.needs_rollout(&objects);
     let retained = previous.retained(&objects, head.revision);
@@ -63,11 +65,11 @@ pub(super) async fn write_gitops<S: Store>(
     Ok(written)
 }
 
-fn remove_first_start(folder: &Path, cluster: &str) -> anyhow::Result<()> {
+fn remove_first_start(folder: &Path, cluster: &str) -> Result<()> {
     let path = Path::new(&folder_of(cluster)).join(FIRST_START);
     let root = Dir::open_ambient_dir(folder, ambient_authority());
     match root.and_then(|root| root.remove_dir_all(&path)) {
         Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(()),
-        result => result.with_context(|| format!("cannot remove {}", folder.join(&path).display())),
+        result => result.context(format!("cannot remove {}", folder.join(&path).display())),
     }
 }

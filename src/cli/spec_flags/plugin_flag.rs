@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use chain_plugin_sdk::descriptor::Descriptor;
 use serde_json::Value;
 
-use crate::commands::shared::schema_text;
+use crate::ui::schema_text;
 use chain_render::options::{is_secret, properties};
 use chain_render::resolve::STACK_ROLE;
 use chain_runtime::Catalog;
@@ -227,7 +227,7 @@ fn summary(schema: &Value) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::commands::shared::spec_flags::augment;
+    use crate::cli::spec_flags::augment;
     use chain_runtime::Plugin;
     use chain_runtime::builtin::Code;
 

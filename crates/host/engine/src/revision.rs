@@ -1,50 +1,88 @@
-//! An earlier revision of a chain, for `rollback` and `diff --revision`: its file, and what cannot go back with it.
+//! The revisions of a chain: what changed between them, and what a rollback can restore.
 
+mod changes;
 mod volume_sizes;
 
-use anyhow::bail;
-
-use super::revision_changes::plugins;
-use super::{home_connection, stored_spec};
-use crate::commands::{Context, history};
 use chain_cluster::{ClusterStore, Connection};
 use chain_model::spec::ChainFile;
 use chain_model::state::{Head, PublicData, Revision, Store, StoreError};
 use chain_process::suggestion::suggest;
 use chain_runtime::recorded::was_built_in;
 
+pub use self::changes::between;
+use self::changes::plugins;
+use crate::stored::{home_connection, stored_spec};
+use crate::{Engine, Progress, Result};
+
 /// Names that one line has room for.
 const MAX_NAMED: usize = 6;
+
+/// Why a revision cannot be used.
+#[derive(Debug, thiserror::Error)]
+#[allow(missing_docs, reason = "each variant has a message")]
+pub enum RevisionError {
+    #[error("chain `{0}` has no revisions yet")]
+    NoneYet(String),
+    #[error("chain `{0}` has no earlier configuration to return to\nhint: to list the revisions, run: {history}", history = suggest!("history", .0))]
+    NoEarlier(String),
+    #[error("revision {number} is the current revision of chain `{chain}`\nhint: to list the revisions, run: {}", suggest!("history", .chain))]
+    Current { chain: String, number: u32 },
+    #[error("chain `{chain}` has no revision {number}\nhint: its revisions are {}; to see their changes, run: {}", .known.join(", "), suggest!("history", .chain))]
+    Missing {
+        chain: String,
+        number: u32,
+        known: Vec<String>,
+    },
+}
 
 /// An earlier revision.
 pub struct EarlierRevision {
     /// Its number.
     pub number: u32,
-    /// The chain's file as it was. Who is stopped is not in it: that stays as it is.
+    /// The chain's file as it was. It lists no stopped nodes, because a rollback does not change them.
     pub file: ChainFile,
-    /// What stays as it is today, a line each.
+    /// What a rollback does not restore.
     pub stays: Vec<String>,
     /// Whether `file` has the current configuration, so that a rollback changes nothing.
     pub is_current: bool,
 }
 
-/// Reads revision `number` of the chain called `name`, or of the only one; without a number, the [`previous_configuration`].
+/// Reads a revision. If it is missing, the error lists the existing revisions.
+pub async fn read(store: &ClusterStore, head: &Head, number: u32) -> Result<Revision> {
+    match store.read_revision(number).await {
+        Err(StoreError::Missing { .. }) => {
+            let known = store.list_revisions().await?;
+            let known = known.iter().map(ToString::to_string).collect();
+            let chain = head.chain.clone();
+            Err(RevisionError::Missing {
+                chain,
+                number,
+                known,
+            }
+            .into())
+        }
+        found => Ok(found?),
+    }
+}
+
+/// Reads revision `number` of the chain called `name`, or of the only chain. The default is the last configuration before the
+/// current one that did not fail.
 ///
 /// # Errors
 /// There is no such chain or revision, or it is the current one.
-pub async fn read(
-    context: &Context,
+pub async fn earlier(
+    engine: &Engine,
     name: Option<&str>,
     number: Option<u32>,
-) -> anyhow::Result<EarlierRevision> {
-    let connection = Connection::open(&context.engine.connect).await?;
-    let found = home_connection::find(&connection, name, &context.printer).await?;
+    progress: &Progress,
+) -> Result<EarlierRevision> {
+    let connection = Connection::open(&engine.connect).await?;
+    let found = home_connection::find(&connection, name, progress).await?;
     let (home, head) = (found.connection, found.head);
     let store = ClusterStore::new(&home, &head.chain, &head.uid, &home.namespace);
-    let chain = &head.chain;
-    let hint = format!("to list the revisions, run: {}", suggest!("history", chain));
+    let chain = head.chain.clone();
     if head.revision == 0 {
-        bail!("chain `{chain}` has no revisions yet");
+        return Err(RevisionError::NoneYet(chain).into());
     }
     let now = store.read_revision(head.revision).await?;
     let number = match number {
@@ -52,12 +90,12 @@ pub async fn read(
         None => previous_configuration(&store, &head, &now).await?,
     };
     let Some(number) = number else {
-        bail!("chain `{chain}` has no earlier configuration to return to\nhint: {hint}");
+        return Err(RevisionError::NoEarlier(chain).into());
     };
     if number == head.revision {
-        bail!("revision {number} is the current revision of chain `{chain}`\nhint: {hint}");
+        return Err(RevisionError::Current { chain, number }.into());
     }
-    let mut then = history::read(&store, &head, number).await?;
+    let mut then = read(&store, &head, number).await?;
     let public_now = store.read_public(&now.public).await?;
     let public_then = store.read_public(&then.public).await?;
     let mut stays = stays((&then, &public_then), (&now, &public_now));
@@ -78,7 +116,7 @@ pub async fn read(
 
 /// Returns the revision that introduced the last configuration before that of `current`. Failed revisions are skipped, and so
 /// are revisions that change no configuration, such as those of `stop` and `start`.
-pub async fn previous_configuration<S: Store>(
+pub(crate) async fn previous_configuration<S: Store>(
     store: &S,
     head: &Head,
     current: &Revision,
@@ -97,8 +135,8 @@ pub async fn previous_configuration<S: Store>(
     Ok(changes.last().map(|(number, ..)| *number))
 }
 
-/// What a rollback does not bring back: keys and genesis are made once, certificates are not made older, other parties decide
-/// for themselves, and a build of a plugin is not in the cluster.
+/// Lists what a rollback does not restore. Keys and the genesis block are created once, renewed certificates stay, other parties
+/// decide for themselves, and a cluster stores no plugin builds.
 fn stays(then: (&Revision, &PublicData), now: (&Revision, &PublicData)) -> Vec<String> {
     let mut lines = vec!["keys, the genesis block and all data of the chain".to_owned()];
     let (old, new) = (then.1, now.1);
@@ -114,7 +152,7 @@ fn stays(then: (&Revision, &PublicData), now: (&Revision, &PublicData)) -> Vec<S
     let joined = new
         .parties
         .keys()
-        .filter(|it| !old.parties.contains_key(*it));
+        .filter(|party| !old.parties.contains_key(*party));
     lines.extend(joined.map(|party| {
         let remove = suggest!("join", "--remove", party);
         format!("party {party}, which joined later; to remove it, run: {remove}")
@@ -122,7 +160,7 @@ fn stays(then: (&Revision, &PublicData), now: (&Revision, &PublicData)) -> Vec<S
     let left = old
         .parties
         .keys()
-        .filter(|it| !new.parties.contains_key(*it));
+        .filter(|party| !new.parties.contains_key(*party));
     lines.extend(left.map(|party| {
         let join = suggest!("join", "-f", "FILE");
         format!("the removal of party {party}; to add it again, run: {join}")
@@ -158,9 +196,9 @@ mod tests {
         };
         let item = |bytes: &str| json!({"peer/a": {"msp": {"cert": bytes}}});
         let (old, new) = (public(item("x")), public(item("y")));
-        let told = stays((&revision("a"), &old), (&revision("b"), &new));
+        let lines = stays((&revision("a"), &old), (&revision("b"), &new));
         assert_eq!(
-            told,
+            lines,
             [
                 "keys, the genesis block and all data of the chain",
                 "certificates that were renewed later: peer/a",

@@ -8,7 +8,8 @@ use std::process::Command;
 
 use anyhow::{Context as _, bail};
 
-use super::run_inputs::draw;
+use chain_engine::run_inputs::draw;
+
 use crate::ui::Printer;
 use crate::ui::object_changes::ChangedFile;
 
@@ -20,8 +21,8 @@ const VARIABLE: &str = "KUBECTL_EXTERNAL_DIFF";
 /// # Errors
 /// It cannot be started, or ends with another code than 0 and 1.
 pub fn show(files: &[ChangedFile], printer: &Printer) -> anyhow::Result<Option<bool>> {
-    let said = std::env::var(VARIABLE).unwrap_or_default();
-    let mut words = said.split_whitespace();
+    let command = std::env::var(VARIABLE).unwrap_or_default();
+    let mut words = command.split_whitespace();
     let Some(program) = words.next() else {
         return Ok(None);
     };
@@ -41,11 +42,11 @@ pub fn show(files: &[ChangedFile], printer: &Printer) -> anyhow::Result<Option<b
         .args(words)
         .args([&live.0, &merged.0])
         .status()
-        .with_context(|| format!("cannot run `{said}` (from {VARIABLE})"))?;
+        .with_context(|| format!("cannot run `{command}` (from {VARIABLE})"))?;
     match status.code() {
         Some(0) => Ok(Some(true)),
         Some(1) => Ok(Some(false)),
-        _ => bail!("`{said}` (from {VARIABLE}) failed: {status}"),
+        _ => bail!("`{command}` (from {VARIABLE}) failed: {status}"),
     }
 }
 

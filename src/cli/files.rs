@@ -9,8 +9,8 @@ use std::path::PathBuf;
 use anyhow::{Context as _, bail};
 
 use self::paths::{Place, places};
-use crate::commands::Context;
-use crate::commands::convert::print_notes;
+use crate::ui::{Printer, plugin_notes};
+use chain_engine::Engine;
 use chain_model::spec::{LoadedSpec, RawFile, SpecError};
 use chain_model::state::bundle::Bundle;
 use chain_process::suggestion::suggest;
@@ -22,8 +22,8 @@ use chain_runtime::Catalog;
 ///
 /// # Errors
 /// They describe no chain, several chains, or another party.
-pub fn chain(files: &[PathBuf], context: &Context) -> anyhow::Result<LoadedSpec> {
-    match read(files, None, context)? {
+pub fn chain(files: &[PathBuf], engine: &Engine, printer: &Printer) -> anyhow::Result<LoadedSpec> {
+    match read(files, None, engine, printer)? {
         ConvertedFile::Chain(loaded) => Ok(*loaded),
         ConvertedFile::Bundle(_) => {
             let file = typed(files);
@@ -39,9 +39,9 @@ pub fn chain(files: &[PathBuf], context: &Context) -> anyhow::Result<LoadedSpec>
 ///
 /// # Errors
 /// The files are something else, such as a chain.
-pub fn bundle(files: &[PathBuf], context: &Context) -> anyhow::Result<Bundle> {
+pub fn bundle(files: &[PathBuf], engine: &Engine, printer: &Printer) -> anyhow::Result<Bundle> {
     let file = typed(files);
-    match read(files, None, context)? {
+    match read(files, None, engine, printer)? {
         ConvertedFile::Bundle(bundle) => Ok(*bundle),
         ConvertedFile::Chain(_) => bail!(
             "{file} describes a chain, not another party's nodes\nhint: to create the chain, run: {}",
@@ -52,7 +52,10 @@ pub fn bundle(files: &[PathBuf], context: &Context) -> anyhow::Result<Bundle> {
 
 /// The files as they were typed, with `-f` between them.
 fn typed(files: &[PathBuf]) -> String {
-    let names: Vec<String> = files.iter().map(|it| it.display().to_string()).collect();
+    let names: Vec<String> = files
+        .iter()
+        .map(|file| file.display().to_string())
+        .collect();
     names.join(" -f ")
 }
 
@@ -80,9 +83,10 @@ struct SortedDocuments<'a> {
 pub fn read(
     files: &[PathBuf],
     format: Option<&str>,
-    context: &Context,
+    engine: &Engine,
+    printer: &Printer,
 ) -> anyhow::Result<ConvertedFile> {
-    let catalog = &context.engine.catalog;
+    let catalog = &engine.catalog;
     let mut sorted = SortedDocuments::default();
     for Place { path, named } in places(files, catalog)? {
         let raw = RawFile::read(&path)?;
@@ -97,31 +101,35 @@ pub fn read(
                 FileKind::Chain => sorted.chains.push(raw),
                 FileKind::Bundle => sorted.bundles.push(raw),
                 FileKind::Other(reader) => sorted.others.push((reader, raw)),
-                FileKind::Faulty(fault) => return Err(fault.into()),
+                FileKind::Faulty(error) => return Err(error.into()),
                 FileKind::Unknown => sorted.unknown.push((raw, named)),
             }
         }
     }
-    sorted.into_chain_or_bundle(context)
+    sorted.into_chain_or_bundle(engine, printer)
 }
 
 impl SortedDocuments<'_> {
-    fn into_chain_or_bundle(mut self, context: &Context) -> anyhow::Result<ConvertedFile> {
+    fn into_chain_or_bundle(
+        mut self,
+        engine: &Engine,
+        printer: &Printer,
+    ) -> anyhow::Result<ConvertedFile> {
         // Unknown files in a folder are ignored. Those that the user named must belong to the others.
         let known = !(self.chains.is_empty() && self.bundles.is_empty() && self.others.is_empty());
         if known {
             for (raw, _) in self.unknown.iter().filter(|(_, named)| !named) {
                 let path = raw.path.display();
                 let text = format!("ignoring {path}: it does not describe a chain");
-                context.printer.note(&text);
+                printer.note(&text);
             }
             self.unknown.retain(|(_, named)| *named);
         }
         match (self.chains.len(), self.bundles.len(), self.others.len()) {
-            (0, 0, 0) => Err(unknown(&self.unknown, &context.engine.catalog)),
-            (0, 0, _) => self.converted(context),
+            (0, 0, 0) => Err(unknown(&self.unknown, &engine.catalog)),
+            (0, 0, _) => self.converted(engine, printer),
             (1, 0, 0) | (0, 1, 0) if !self.unknown.is_empty() => {
-                Err(unknown(&self.unknown, &context.engine.catalog))
+                Err(unknown(&self.unknown, &engine.catalog))
             }
             (1, 0, 0) => {
                 let raw = self.chains.remove(0);
@@ -139,7 +147,7 @@ impl SortedDocuments<'_> {
     }
 
     /// The files of other tools, by the one plugin that reads them all.
-    fn converted(self, context: &Context) -> anyhow::Result<ConvertedFile> {
+    fn converted(self, engine: &Engine, printer: &Printer) -> anyhow::Result<ConvertedFile> {
         let mut others = self.others.into_iter();
         let Some((reader, first)) = others.next() else {
             bail!("no input files");
@@ -148,12 +156,12 @@ impl SortedDocuments<'_> {
         for (other, raw) in others {
             if other.0.name() != reader.0.name() {
                 let (one, two) = (
-                    files.first().map(|it| it.path.display()),
+                    files.first().map(|raw| raw.path.display()),
                     raw.path.display(),
                 );
                 bail!(
                     "{} is for stack `{}` and {two} is for stack `{}`, but a chain has only one stack\nhint: pass only one of them with -f",
-                    one.map(|it| it.to_string()).unwrap_or_default(),
+                    one.map(|path| path.to_string()).unwrap_or_default(),
                     reader.0.descriptor.stack,
                     other.0.descriptor.stack,
                 );
@@ -161,15 +169,17 @@ impl SortedDocuments<'_> {
             files.push(raw);
         }
         files.extend(self.unknown.into_iter().map(|(raw, _)| raw));
-        let converted = convert::convert(reader, files, &context.engine.runtime()?)?;
-        print_notes(&converted, &context.printer);
+        let converted = convert::convert(reader, files, &engine.runtime()?)?;
+        for note in &converted.notes {
+            plugin_notes::show(&converted.plugin, note, printer);
+        }
         Ok(converted.made)
     }
 
     /// The error for files that describe more than one command can create.
     fn too_many(&self) -> anyhow::Error {
         let others = self.others.iter().map(|(_, raw)| raw);
-        let all: Vec<&RawFile> = self
+        let documents: Vec<&RawFile> = self
             .chains
             .iter()
             .chain(&self.bundles)
@@ -180,9 +190,9 @@ impl SortedDocuments<'_> {
             let line = first.map_or(1, |line| line.saturating_add(1));
             format!("{}:{line}", raw.path.display())
         };
-        let places: Vec<String> = all.iter().map(place).collect();
-        let files: BTreeSet<&PathBuf> = all.iter().map(|raw| &raw.path).collect();
-        let hint = if files.len() < all.len() {
+        let places: Vec<String> = documents.iter().map(place).collect();
+        let files: BTreeSet<&PathBuf> = documents.iter().map(|raw| &raw.path).collect();
+        let hint = if files.len() < documents.len() {
             "put each in its own file, and pass one file at a time"
         } else {
             "pass one file at a time with -f"
@@ -206,8 +216,8 @@ fn unknown(files: &[(RawFile, bool)], catalog: &Catalog) -> anyhow::Error {
         let is_object = raw
             .tree()
             .is_ok_and(|tree| tree.get("apiVersion").is_some());
-        if is_object && let Err(fault) = LoadedSpec::parse(raw.clone()) {
-            return fault.into();
+        if is_object && let Err(error) = LoadedSpec::parse(raw.clone()) {
+            return error.into();
         }
     }
     let names: BTreeSet<String> = files

@@ -1,0 +1,100 @@
+//! Renders a chain without a cluster: in memory, or into a folder.
+
+mod folder;
+mod gitops;
+
+use std::path::PathBuf;
+
+use chain_model::state::memory::MemoryStore;
+use chain_model::state::{ClusterNamespace, Vault};
+use chain_process::parallel;
+use chain_render::Resolved;
+use chain_render::chain_update::{Prepared, Verb};
+use chain_render::manifest::{Finished, Object};
+use chain_render::shape::vault_name;
+
+pub use self::folder::{Folder, Written};
+use crate::change::{PrepareOptions, ResolvedRequest};
+use crate::{Progress, Result};
+
+/// Why a folder cannot take a chain. With new keys, it would contain another chain of the same name.
+#[derive(Debug, thiserror::Error)]
+#[allow(missing_docs, reason = "each variant has a message")]
+pub enum FolderError {
+    #[error(
+        "chain `{chain}` in {folder} was created {} --no-secrets, and its keys are in {keys}\nhint: {} --no-secrets, or use another directory",
+        if *.were_separate { "with" } else { "without" },
+        if *.were_separate { "add" } else { "remove" }
+    )]
+    KeysElsewhere {
+        chain: String,
+        folder: PathBuf,
+        keys: PathBuf,
+        were_separate: bool,
+    },
+    #[error(
+        "{folder} contains chain `{chain}`, but its keys are missing from {keys}\nhint: restore the keys, or use another \
+         directory to create a chain with new keys"
+    )]
+    KeysMissing {
+        chain: String,
+        folder: PathBuf,
+        keys: PathBuf,
+    },
+}
+
+/// Checks that the chain renders, so that a caller saves no spec that `create` would refuse. A stored spec needs no check.
+pub async fn validate(request: &ResolvedRequest) -> Result<()> {
+    let (resolved, verb) = (&request.resolved, request.options.verb);
+    if verb == Verb::Apply && resolved.source.path.is_none() {
+        return Ok(());
+    }
+    let clusters = resolved.clusters();
+    let options = PrepareOptions {
+        placeholder_addresses: true,
+        ..request.prepare_options(&clusters)
+    };
+    let store = MemoryStore::new(&resolved.chain);
+    request.prepare(&store, verb, &options).await?;
+    Ok(())
+}
+
+/// Renders a new chain in memory.
+pub async fn render(request: &ResolvedRequest, progress: &Progress) -> Result<Prepared> {
+    let store = MemoryStore::new(&request.resolved.chain);
+    let clusters = request.resolved.clusters();
+    let options = request.prepare_options(&clusters);
+    let prepared = request
+        .prepare(&store, request.options.verb, &options)
+        .await?;
+    request.report_notes(&prepared, progress);
+    Ok(prepared)
+}
+
+/// Returns the Secrets with the keys that this run created. They complete the manifest of the other objects.
+pub fn new_key_secrets(prepared: &Prepared, resolved: &Resolved) -> Result<Vec<Finished>> {
+    let locations = prepared.locations();
+    let secrets = parallel::map(&prepared.outcome.vaults, 32, |vault| {
+        let location = locations
+            .get(vault.subject.as_str())
+            .copied()
+            .unwrap_or(ClusterNamespace::home(&resolved.namespace));
+        let name = vault_name(&resolved.chain, &vault.subject, vault.version);
+        key_secret(resolved, location, &name, vault).map(Finished::from)
+    });
+    secrets.into_iter().collect()
+}
+
+/// Returns the Secret that `create` writes for these keys.
+fn key_secret(
+    resolved: &Resolved,
+    location: ClusterNamespace<'_>,
+    name: &str,
+    vault: &Vault,
+) -> Result<Object> {
+    let value = chain_cluster::vault_manifest(&resolved.chain, location.namespace, name, vault)?;
+    Ok(Object {
+        cluster: location.cluster.to_owned(),
+        value,
+    })
+}

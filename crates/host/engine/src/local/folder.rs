@@ -1,0 +1,230 @@
+//! Writes the files, manifests and keys of a chain into a folder.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::path::PathBuf;
+
+use chain_model::state::directory::DirectoryStore;
+use chain_model::state::{Store, SubjectRecord, Vault};
+use chain_process::parallel;
+use chain_render::Resolved;
+use chain_render::chain_update::{self, Prepared, Verb};
+use chain_render::gitops::vault_files;
+use chain_render::manifest::{Finished, Object, yaml};
+use chain_render::output_dir::{OutputDir, OutputFile, manifests_of, subject_files};
+use chain_render::quorum::broken_quorums;
+use serde_json::json;
+
+use super::{FolderError, gitops, key_secret};
+use crate::change::{PrepareOptions, ResolvedRequest};
+use crate::{Event, Progress, Result};
+
+/// A folder that stores chains instead of a cluster.
+#[derive(Debug, Clone)]
+pub struct Folder {
+    /// The path of the folder.
+    pub path: PathBuf,
+    /// Whether secrets go to `PATH.secrets`.
+    pub separate_secrets: bool,
+}
+
+/// The result of [`Folder::write`].
+pub struct Written {
+    /// The `.gitignore` file that excludes the keys, if it changed.
+    pub gitignore: Option<PathBuf>,
+    /// The other files that changed.
+    pub paths: Vec<PathBuf>,
+    /// The rendered data. Freeing it takes a twentieth of a run, which a program that exits next can skip.
+    _rendered: (Prepared, Vec<Object>, Vec<OutputFile>),
+}
+
+impl Folder {
+    pub(crate) fn output(&self) -> OutputDir {
+        OutputDir::new(&self.path, self.separate_secrets)
+    }
+
+    /// Creates or changes the chain in this folder.
+    pub async fn write(&self, request: &ResolvedRequest, progress: &Progress) -> Result<Written> {
+        let (resolved, output) = (&request.resolved, self.output());
+        let chain = &resolved.chain;
+        self.check_keys(chain)?;
+        let store = DirectoryStore::open(&output.state(chain), chain)?;
+        // Nobody else works on a folder, so `create` may change an existing chain, like `apply`.
+        let verb = match (store.load_head().await?, request.options.verb) {
+            (Some(_), Verb::Create) => Verb::Apply,
+            (_, verb) => verb,
+        };
+        let clusters = resolved.clusters();
+        let options = PrepareOptions {
+            keep_files: true,
+            ..request.prepare_options(&clusters)
+        };
+        let mut prepared = request.prepare(&store, verb, &options).await?;
+        request.report_notes(&prepared, progress);
+        if !request.options.allow_quorum_loss {
+            // This is no error: the folder may never have been applied, and the voters may have changed in the cluster.
+            for problem in &broken_quorums(resolved, &prepared, &request.runtime).await? {
+                progress.emit(Event::FolderBreaksQuorum { chain, problem });
+            }
+        }
+        let lock_request = request.entropy.lock_request("create");
+        // `.gitignore` comes before the first key.
+        let gitignore = output.ignore_secrets(&[])?;
+        if prepared.writes() {
+            prepared.commit(&store, resolved, &lock_request).await?;
+        }
+        // An earlier run may have stopped after it stored the keys. Read them all, so that no file is missing.
+        let vaults = all_vaults(&store).await?;
+        let kept = vaults.iter().map(|(_, _, vault)| vault);
+        let mut files = subject_files(&prepared, &prepared.outcome.files, kept);
+        let mut secrets = vaults
+            .iter()
+            .map(|(record, name, vault)| key_secret(resolved, record.location(), name, vault))
+            .collect::<Result<Vec<_>>>()?;
+        secrets.sort_by(|a, b| a.cluster.cmp(&b.cluster));
+        let objects = std::mem::take(&mut prepared.objects);
+        let objects = parallel::map(objects, 64, Finished::into_object);
+        files.extend(manifests(resolved, "", &objects, false)?);
+        files.extend(manifests(resolved, "-secrets", &secrets, true)?);
+        let is_secret = |object: &&Object| object.kind() == "Secret";
+        secrets.extend(objects.iter().filter(is_secret).cloned());
+        secrets.sort_by(|a, b| a.cluster.cmp(&b.cluster));
+        files.extend(vault_files(&secrets)?);
+        let namespaces = namespaces(resolved, objects.iter().chain(&secrets));
+        files.extend(namespace_files(resolved, &namespaces)?);
+        let gitignore = output.ignore_secrets(&files)?.or(gitignore);
+        let mut paths = output.write(&files)?;
+        chain_update::finish(&store, &prepared.revision, &lock_request.holder, None).await?;
+        // The GitOps files contain the final state records, so they come last.
+        let applied = namespaces.iter().chain(&objects).collect();
+        paths.extend(
+            gitops::write(&self.path, &store, resolved, &prepared, applied, &secrets).await?,
+        );
+        Ok(Written {
+            gitignore,
+            paths,
+            _rendered: (prepared, objects, files),
+        })
+    }
+
+    /// Refuses a chain whose keys are not where this run would look for them.
+    fn check_keys(&self, chain: &str) -> Result<(), FolderError> {
+        let state = self.output().state(chain);
+        if state.join("head.json").exists() {
+            return Ok(());
+        }
+        let were_separate = !self.separate_secrets;
+        let other = OutputDir::new(&self.path, were_separate).state(chain);
+        let (chain, folder) = (chain.to_owned(), self.path.clone());
+        if other.join("head.json").exists() {
+            return Err(FolderError::KeysElsewhere {
+                chain,
+                folder,
+                keys: other,
+                were_separate,
+            });
+        }
+        if folder.join(format!("{chain}.yaml")).exists() {
+            return Err(FolderError::KeysMissing {
+                chain,
+                folder,
+                keys: state,
+            });
+        }
+        Ok(())
+    }
+}
+
+/// Returns the namespaces of the objects, without the primary ones, sorted by cluster.
+fn namespaces<'a>(resolved: &Resolved, objects: impl Iterator<Item = &'a Object>) -> Vec<Object> {
+    let mut by_cluster: BTreeMap<&str, BTreeSet<&str>> = BTreeMap::new();
+    let clusters = resolved.clusters();
+    for object in objects {
+        let primary = clusters
+            .get(&object.cluster)
+            .map(|record| &record.namespace);
+        let namespace = object.namespace();
+        if !namespace.is_empty() && *namespace != **primary.unwrap_or(&resolved.namespace) {
+            by_cluster
+                .entry(&object.cluster)
+                .or_default()
+                .insert(namespace);
+        }
+    }
+    let mut objects = Vec::new();
+    for (cluster, names) in by_cluster {
+        objects.extend(names.into_iter().map(|name| Object {
+            cluster: cluster.to_owned(),
+            value: json!({"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": name}}),
+        }));
+    }
+    objects
+}
+
+/// Namespaces in one file for each cluster that has some. `kubectl apply` needs them first: the names of the files sort
+/// that way.
+fn namespace_files(resolved: &Resolved, namespaces: &[Object]) -> Result<Vec<OutputFile>> {
+    let clusters = namespaces.chunk_by(|a, b| a.cluster == b.cluster);
+    let file = |objects: &[Object]| {
+        let folder = manifests_of(objects.first().map_or("", |object| object.cluster.as_str()));
+        Ok(OutputFile {
+            path: format!("{folder}/{}-namespaces.yaml", resolved.chain),
+            bytes: Some(yaml::documents(objects)?),
+            ..OutputFile::default()
+        })
+    };
+    clusters.map(file).collect()
+}
+
+/// Objects as files, one for each cluster: `CHAIN.yaml` for the primary cluster, `CHAIN.CLUSTER.yaml` for others. Each is linked
+/// from the folder that has the manifests of that cluster alone.
+fn manifests(
+    resolved: &Resolved,
+    suffix: &str,
+    objects: &[Object],
+    secret: bool,
+) -> Result<Vec<OutputFile>> {
+    // Objects are sorted by their clusters, the primary cluster first.
+    let (primary, others) =
+        objects.split_at(objects.partition_point(|object| object.cluster.is_empty()));
+    let others = others.chunk_by(|a, b| a.cluster == b.cluster);
+    let parts = std::iter::once(("", primary))
+        .chain(others.filter_map(|part| Some((part.first()?.cluster.as_str(), part))));
+    let mut files = Vec::new();
+    for (cluster, objects) in parts {
+        let dot = if cluster.is_empty() { "" } else { "." };
+        let name = format!("{}{dot}{cluster}{suffix}.yaml", resolved.chain);
+        files.push(OutputFile {
+            path: format!("{}/{name}", manifests_of(cluster)),
+            secret,
+            link: Some(name.clone()),
+            ..OutputFile::default()
+        });
+        files.push(OutputFile {
+            path: name,
+            bytes: Some(yaml::documents(objects)?),
+            secret,
+            ..OutputFile::default()
+        });
+    }
+    Ok(files)
+}
+
+/// Reads all keys of the chain, each with the record of its subject and the name of its Secret. Keys are never read back from
+/// a cluster.
+async fn all_vaults<S: Store>(store: &S) -> Result<Vec<(SubjectRecord, String, Vault)>> {
+    let mut vaults = Vec::new();
+    if let Some(stored) = store.load_head().await? {
+        for (id, record) in stored
+            .head
+            .subjects
+            .iter()
+            .filter(|(_, record)| !record.retired)
+        {
+            for listed in &record.vaults {
+                let vault = store.read_vault(record.location(), id, listed).await?;
+                vaults.push((record.clone(), listed.name.clone(), vault));
+            }
+        }
+    }
+    Ok(vaults)
+}

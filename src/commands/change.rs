@@ -1,0 +1,284 @@
+//! Turns files and flags into a request, and applies, previews or writes it. All commands that change a spec use this.
+
+mod target;
+
+use std::path::PathBuf;
+use std::sync::Arc;
+
+use anyhow::bail;
+use chain_cluster::namespace_of;
+use chain_engine::change::{Comparison, Request, ResolvedRequest, SpecOverlay as _};
+use chain_engine::plugin_builds::{self, Source};
+use chain_engine::target::{Target, is_stored};
+use chain_engine::{Progress, local};
+use chain_model::spec::names::invalid_namespace;
+use chain_model::spec::{ChainFile, LoadedSpec, Metadata};
+use chain_process::suggestion::{Scope, suggest};
+use chain_render::chain_update::{Prepared, Verb};
+use chain_render::manifest::{Finished, yaml};
+use chain_render::{Inputs, Resolved, resolve_pinned};
+
+use super::{Context, leave_to_exit};
+use crate::cli::change::{DryRun, Output, Settings};
+use crate::cli::files;
+use crate::cli::spec_flags::Overlay;
+use crate::ui::events::change::print_preview;
+use crate::ui::events::local::print_written;
+use crate::ui::{Printer, events};
+
+/// The arguments that describe a chain.
+pub struct Input {
+    /// The name of the chain, if the files do not set it.
+    pub name: Option<String>,
+    /// The values of `-f`. Without files, `apply` starts from the stored spec.
+    pub files: Vec<PathBuf>,
+    /// The flags that set fields of the spec.
+    pub flags: Overlay,
+}
+
+/// Creates or changes the chain that the arguments describe.
+pub async fn run(input: Input, settings: &Settings, context: &mut Context) -> anyhow::Result<bool> {
+    if let Some(folder) = &settings.folder {
+        let mut flags = vec!["--output-dir".to_owned(), folder.path.display().to_string()];
+        flags.extend(folder.separate_secrets.then(|| "--no-secrets".to_owned()));
+        Scope::select_folder(flags);
+    }
+    let (request, is_stored) = Box::pin(resolve(input, settings, context)).await?;
+    Box::pin(execute(request, is_stored, settings, context)).await?;
+    Ok(true)
+}
+
+/// Changes an existing chain to `file`, which derives from one of its revisions.
+pub async fn run_stored(
+    file: ChainFile,
+    settings: &Settings,
+    context: &Context,
+) -> anyhow::Result<bool> {
+    let request = Request::new(file, settings.options.clone());
+    let request = context.engine.resolve(request, &context.progress).await?;
+    Box::pin(execute(request, None, settings, context)).await?;
+    Ok(true)
+}
+
+/// Returns the request that the arguments describe, and whether a cluster stores the chain, if one was asked.
+pub async fn resolve(
+    input: Input,
+    settings: &Settings,
+    context: &mut Context,
+) -> anyhow::Result<(ResolvedRequest, Option<bool>)> {
+    let Input { name, files, flags } = input;
+    let mut options = settings.options.clone();
+    let target = if files.is_empty() && options.verb == Verb::Apply {
+        target::find(name.as_deref(), flags.names_stack(), settings, context).await?
+    } else {
+        Target::default()
+    };
+    let Context {
+        engine,
+        printer,
+        progress,
+        ..
+    } = context;
+    let mut loaded = if files.is_empty() {
+        LoadedSpec {
+            file: target.file,
+            ..LoadedSpec::default()
+        }
+    } else {
+        files::chain(&files, engine, printer)?
+    };
+    if let Some(name) = name
+        && let Some(other) = loaded.file.metadata.name.replace(name.clone())
+        && other != name
+    {
+        bail!("the chain name is `{other}` in the file, but `{name}` on the command line");
+    }
+    loaded.accepted_plugins = options.accept_plugins.iter().cloned().collect();
+    let needs_cluster = settings.dry_run != DryRun::Client && settings.output != Some(Output::Spec);
+    let source = match &settings.folder {
+        Some(folder) => Source::Folder(folder),
+        None if needs_cluster => Source::Cluster,
+        None if options.verb == Verb::Apply => Source::ClusterIfReachable,
+        None => Source::Nowhere,
+    };
+    plugin_builds::select(
+        &engine.connect,
+        &mut engine.catalog,
+        source,
+        &loaded,
+        progress,
+    )
+    .await?;
+    for warning in flags.set(&mut loaded, &mut engine.catalog)? {
+        printer.warning(&warning);
+    }
+    let flag = engine.connect.namespace.clone();
+    let namespace = match (
+        target.namespace,
+        flag,
+        loaded.file.metadata.namespace.clone(),
+    ) {
+        (None, Some(flag), Some(file)) if flag != file => {
+            bail!("the namespace is `{file}` in the file, but `{flag}` on the command line")
+        }
+        (Some(name), _, _) | (_, Some(name), _) | (_, None, Some(name)) => name,
+        (None, None, None) => namespace_of(&engine.connect)?,
+    };
+    if let Some(reason) = invalid_namespace(&namespace) {
+        bail!("invalid namespace `{namespace}`: {reason}");
+    }
+    let pins = loaded.file.spec.plugins.clone();
+    let resolved = resolve_pinned(Inputs { loaded, namespace }, &mut engine.catalog)?;
+    plugin_builds::check_accepted(&options.accept_plugins, &resolved)?;
+    if settings.locked {
+        plugin_builds::check_locked(&pins, &resolved)?;
+    }
+    for (name, label) in &resolved.written {
+        printer.note(&format!(
+            "{name} is named `{label}` in Kubernetes, which requires ASCII names"
+        ));
+    }
+    if files.is_empty() {
+        options.overlay = Some(Arc::new(flags));
+    }
+    let request = ResolvedRequest::new(engine, resolved, options, progress)?;
+    Ok((request, target.is_stored))
+}
+
+/// Prints the chain, writes it into a folder, or applies it.
+async fn execute(
+    request: ResolvedRequest,
+    known_stored: Option<bool>,
+    settings: &Settings,
+    context: &Context,
+) -> anyhow::Result<()> {
+    let (engine, printer) = (&context.engine, &context.printer);
+    let (dry_run, output) = (settings.dry_run, settings.output);
+    let progress = &events::styled(printer, settings.style);
+    let writes = dry_run == DryRun::None && output != Some(Output::Spec);
+    request.register_plugin_files(writes, progress);
+    if output == Some(Output::Spec) {
+        local::validate(&request).await?;
+        return print_spec(&request.resolved, printer);
+    }
+    if let Some(folder) = &settings.folder {
+        if dry_run != DryRun::None {
+            bail!(
+                "--output-dir cannot be combined with --dry-run: it writes files and does not contact a cluster"
+            );
+        }
+        if output.is_some() {
+            bail!(
+                "--output-dir cannot be combined with -o: it writes files and prints their names"
+            );
+        }
+        let written = folder.write(&request, progress).await?;
+        print_written(&folder.path, &written, printer)?;
+        leave_to_exit(written);
+        return Ok(());
+    }
+    let verb = request.options.verb;
+    let (plan, comparison) = match dry_run {
+        DryRun::None => {
+            let plan = request.plan(engine, progress).await?;
+            let outcome = engine.apply(plan, progress).await?;
+            if let Some(format) = output {
+                print_objects(format, &outcome.objects, printer)?;
+            } else if verb == Verb::Create && !settings.options.wait {
+                let status = suggest!("status", outcome.chain);
+                printer.note(&format!("to check its status, run: {status}"));
+            }
+            return Ok(());
+        }
+        DryRun::Server => {
+            let plan = request.plan(engine, progress).await?;
+            plan.check_safety(progress).await?;
+            (plan, Comparison::Server)
+        }
+        DryRun::Client => {
+            let exists = match known_stored {
+                Some(exists) => exists,
+                None => verb == Verb::Apply && is_stored(engine, &request.resolved).await,
+            };
+            if !exists {
+                return preview_new_chain(&request, output, progress, printer).await;
+            }
+            (
+                request.plan_unchecked(engine, progress).await?,
+                Comparison::Client,
+            )
+        }
+    };
+    match (output, dry_run) {
+        (Some(format), DryRun::Client) => {
+            print_with_keys(format, plan.prepared(), plan.resolved(), printer)
+        }
+        (Some(format), _) => print_objects(format, &plan.prepared().objects, printer),
+        (None, _) => Ok(print_preview(
+            &plan.preview(comparison).await?,
+            settings.style,
+            printer,
+        )?),
+    }
+}
+
+/// Prints the objects of a new chain, or their names.
+async fn preview_new_chain(
+    request: &ResolvedRequest,
+    output: Option<Output>,
+    progress: &Progress,
+    printer: &Printer,
+) -> anyhow::Result<()> {
+    let prepared = local::render(request, progress).await?;
+    if let Some(format) = output {
+        print_with_keys(format, &prepared, &request.resolved, printer)?;
+    } else {
+        for object in &prepared.objects {
+            printer.line(&format!("{} created (dry run)", object.display()))?;
+        }
+    }
+    leave_to_exit(prepared);
+    Ok(())
+}
+
+fn print_spec(resolved: &Resolved, printer: &Printer) -> anyhow::Result<()> {
+    let file = ChainFile {
+        metadata: Metadata {
+            name: Some(resolved.chain.clone()),
+            namespace: Some(resolved.namespace.clone()),
+            labels: resolved.labels.clone(),
+            annotations: resolved.annotations.clone(),
+        },
+        spec: resolved.spec.clone(),
+        ..ChainFile::default()
+    };
+    Ok(printer.data(yaml::value(&serde_json::to_value(file)?)?.as_bytes())?)
+}
+
+/// Prints all objects, and the Secrets with the keys that this run created.
+fn print_with_keys(
+    format: Output,
+    prepared: &Prepared,
+    resolved: &Resolved,
+    printer: &Printer,
+) -> anyhow::Result<()> {
+    let secrets = local::new_key_secrets(prepared, resolved)?;
+    if printer.out_is_terminal() && format != Output::Name && !secrets.is_empty() {
+        printer.warning(
+            "the output contains private keys; use -o name to omit them, or --output-dir to write them to files",
+        );
+    }
+    print_objects(format, secrets.iter().chain(&prepared.objects), printer)
+}
+
+fn print_objects<'a>(
+    format: Output,
+    objects: impl IntoIterator<Item = &'a Finished>,
+    printer: &Printer,
+) -> anyhow::Result<()> {
+    Ok(printer.pieces(|out| match format {
+        Output::Json => yaml::write_json_list(objects, out),
+        Output::Name => yaml::write_names(objects, out),
+        Output::Yaml | Output::Spec => yaml::write_documents(objects, out),
+    })?)
+}

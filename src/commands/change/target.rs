@@ -1,0 +1,177 @@
+//! Finds the chain that `apply NAME` changes. A mistyped name or a forgotten `-n` does not create a new chain.
+
+use anyhow::{anyhow, bail};
+use chain_cluster::Connection;
+use chain_cluster::error::one_line;
+use chain_engine::Error;
+use chain_engine::target::{self, LOOKUP_TIMEOUT, Target};
+use chain_process::suggestion::suggest;
+
+use crate::cli::change::{DryRun, Settings};
+use crate::commands::Context;
+use crate::ui::{Level, Message, question};
+
+/// Finds the chain called `name`. With `names_stack`, the user means to create the chain if it is missing.
+///
+/// # Errors
+/// No name is given and none can be assumed; the name is one typo away from that of an existing chain; the chain
+/// was deleted.
+pub(super) async fn find(
+    name: Option<&str>,
+    names_stack: bool,
+    settings: &Settings,
+    context: &Context,
+) -> anyhow::Result<Target> {
+    let engine = &context.engine;
+    let (target, place) = if let Some(folder) = &settings.folder {
+        let mut target = target::in_folder(folder, name).await?;
+        target
+            .namespace
+            .take_if(|_| engine.connect.namespace.is_some());
+        (target, folder.path.display().to_string())
+    } else {
+        let target = if settings.dry_run == DryRun::Client {
+            find_if_reachable(name, names_stack, context).await?
+        } else {
+            target::in_cluster(engine, name, !names_stack, &context.progress).await?
+        };
+        let namespace = target.namespace.as_deref().unwrap_or_default();
+        let place = format!("namespace `{namespace}`");
+        (target, place)
+    };
+    if target.file.metadata.name.is_some() {
+        return Ok(target);
+    }
+    let Some(name) = name else {
+        return Err(name_needed(&target.others, &engine.command));
+    };
+    if !names_stack {
+        refuse_typo(name, &target.others, &place)?;
+        if target.is_stored == Some(false) {
+            confirm_new_chain(name, &place, settings.dry_run, context).await?;
+        }
+    }
+    Ok(target)
+}
+
+/// Guards against a forgotten `-n` when `apply` would create a chain of the default stack.
+async fn confirm_new_chain(
+    name: &str,
+    place: &str,
+    dry_run: DryRun,
+    context: &Context,
+) -> anyhow::Result<()> {
+    let missing = format!("chain `{name}` does not exist in {place}");
+    let (command, printer) = (&context.engine.command, &context.printer);
+    let connection = Connection::open(&context.engine.connect).await?;
+    if context.engine.connect.namespace.is_none() {
+        let namespaces = target::namespaces_with(&connection, name).await?;
+        if let Some(first) = namespaces.first() {
+            bail!(
+                "{missing}, but exists in `{}`\nhint: add `-n {first}` to your command, as in: {}\nhint: to create a second chain with this name, add `-n {}`",
+                namespaces.join("`, `"),
+                suggest!(command, name).in_namespace(first),
+                connection.namespace
+            );
+        }
+    }
+    if command == "apply" && dry_run == DryRun::None && question::is_interactive(printer) {
+        let question = format!("{missing}. Create it with the default stack? [y/N]");
+        let answer = question::ask(printer, &question, "")?.to_lowercase();
+        if !["y", "yes"].contains(&answer.as_str()) {
+            bail!("chain `{name}` was not created");
+        }
+    } else {
+        let text = format!("{missing}, so this command uses a new chain of the default stack");
+        let hint = "to avoid this warning, pass --stack or -f, or use `create`";
+        printer.message(&Message::new(Level::Warning, text).hint(Some(hint)));
+    }
+    Ok(())
+}
+
+/// Finds the chain for a client dry run, because only the cluster knows what the flags leave out. Continues with a warning if
+/// the cluster does not respond.
+async fn find_if_reachable(
+    name: Option<&str>,
+    names_stack: bool,
+    context: &Context,
+) -> chain_engine::Result<Target> {
+    let lookup = target::in_cluster(&context.engine, name, !names_stack, &context.progress);
+    let reason = match tokio::time::timeout(LOOKUP_TIMEOUT, lookup).await {
+        Ok(result @ (Ok(_) | Err(Error::Update(_)))) => return result,
+        Ok(Err(error)) => one_line(&error),
+        Err(_) => "the cluster does not respond".to_owned(),
+    };
+    if let Some(name) = name {
+        let text = format!(
+            "cannot check whether chain `{name}` exists, so the output shows a new chain with default settings and your flags: {reason}"
+        );
+        let hint = format!(
+            "for an existing chain, pass its file with -f; to print that file, run: {}",
+            suggest!("get", name, "-o", "yaml")
+        );
+        let warning = Message::new(Level::Warning, text).hint(Some(hint));
+        context.printer.message(&warning);
+    }
+    Ok(Target::default())
+}
+
+/// The error of `apply` and `diff` without a name and a file.
+fn name_needed(others: &[String], command: &str) -> anyhow::Error {
+    let existing = match others {
+        [one] => suggest!(command, one),
+        _ => suggest!(command, "NAME"),
+    };
+    let chains = match others {
+        [_, _, ..] => format!(" ({})", others.join(", ")),
+        _ => String::new(),
+    };
+    anyhow!(
+        "{command} needs a chain name, or a file with -f\nhint: for an existing chain{chains}, run: {existing}\nhint: to create a chain, run: {}",
+        suggest!("create", "NAME")
+    )
+}
+
+/// Refuses a name that is one typo away from that of an existing chain.
+fn refuse_typo(name: &str, others: &[String], place: &str) -> anyhow::Result<()> {
+    let is_near = |other: &&String| strsim::damerau_levenshtein(name, other) == 1;
+    if let Some(near) = others.iter().find(is_near) {
+        bail!(
+            "chain `{name}` does not exist in {place}; did you mean `{near}`?\nhint: to change that chain, run: {}\nhint: to create a new chain, run: {}",
+            suggest!("apply", near),
+            suggest!("create", name)
+        );
+    }
+    Ok(())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_added_removed_changed_or_swapped_letter_is_a_typo() {
+        let here = ["shop".to_owned()];
+        for name in ["shpo", "sho", "shopp", "ship"] {
+            let message = refuse_typo(name, &here, "x").unwrap_err().to_string();
+            let commands = [
+                "kubectl chain apply shop".to_owned(),
+                format!("kubectl chain create {name}"),
+            ];
+            assert!(
+                commands.iter().all(|command| message.contains(command)),
+                "{message}"
+            );
+        }
+        for name in ["store", "shop-eu", "s"] {
+            assert!(refuse_typo(name, &here, "x").is_ok(), "{name}");
+        }
+    }
+
+    #[test]
+    fn a_missing_name_suggests_apply_and_create() {
+        let message = name_needed(&["shop".to_owned()], "apply").to_string();
+        assert!(message.contains("kubectl chain apply shop"), "{message}");
+        assert!(message.contains("kubectl chain create NAME"), "{message}");
+    }
+}

@@ -1,0 +1,32 @@
+//! Reports on a chain that is written into a folder.
+
+use std::io;
+use std::path::Path;
+
+use chain_engine::local::Written;
+
+use crate::ui::{Level, Message, Printer};
+
+pub(super) fn warn_of_quorum_loss(chain: &str, problem: &str, printer: &Printer) {
+    let text =
+        format!("chain `{chain}` loses quorum and halts if you apply these manifests: {problem}");
+    let hint = "restore the nodes, or remove their votes from the running chain first; --allow-quorum-loss turns this warning off";
+    printer.message(&Message::new(Level::Warning, text).hint(Some(hint)));
+}
+
+/// Prints the files that changed.
+pub fn print_written(folder: &Path, written: &Written, printer: &Printer) -> io::Result<()> {
+    if let Some(path) = written.gitignore.as_deref().map(Path::display) {
+        printer.line(&format!("{path} written"))?;
+        printer.note(&format!(
+            "{path} excludes the private keys in its directory from Git"
+        ));
+    }
+    for path in &written.paths {
+        printer.line(&format!("{} written", path.display()))?;
+    }
+    if written.paths.is_empty() {
+        printer.line(&format!("{} unchanged", folder.display()))?;
+    }
+    Ok(())
+}
