@@ -1,5 +1,7 @@
 //! Compares an existing chain with the spec that is asked for, and names the fields that differ.
 
+use std::fmt;
+
 use serde_json::{Map, Value, json};
 
 use super::ChainUpdateError;
@@ -11,6 +13,23 @@ use chain_process::suggestion::suggest;
 const NAMED: usize = 3;
 /// Longest value that is shown whole, in characters.
 const LONGEST: usize = 40;
+
+/// The keys of a spec that cannot change after the chain is created.
+const IMMUTABLE: [&str; 2] = ["stack", "release"];
+
+/// A field that has different values in two specs.
+struct Difference {
+    /// The path in the chain file, such as `expose.type`.
+    path: String,
+    was: String,
+    asked: String,
+}
+
+impl fmt::Display for Difference {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{} is {}, not {}", self.path, self.was, self.asked)
+    }
+}
 
 /// Fails when the spec of an existing chain (`was`, resolved from its last revision) differs from `asked`. `stopped` is only
 /// compared where `asked` has it.
@@ -86,23 +105,26 @@ pub(super) fn is_upgrade(head: &Head, resolved: &Resolved) -> bool {
 /// Fails when the chain has another stack or release than `resolved`: those do not change, but for an
 /// [upgrade](is_upgrade).
 pub(super) fn check_stack(head: &Head, resolved: &Resolved) -> Result<(), ChainUpdateError> {
-    let asked = &resolved.stack.plugin.descriptor.stack;
-    let mut all = Vec::new();
-    if head.stack != *asked {
-        all.push(format!("stack is {}, not {asked}", head.stack));
-    } else if head.release != resolved.release {
-        let (is, asked) = (&head.release, &resolved.release);
-        all.push(format!("release is {is}, not {asked}"));
-    }
-    refuse(head, all)
+    let stack = &resolved.stack.plugin.descriptor.stack;
+    let fields = [
+        ("stack", &head.stack, stack),
+        ("release", &head.release, &resolved.release),
+    ];
+    let changed = fields.into_iter().filter(|(_, was, asked)| was != asked);
+    let differences = changed.map(|(path, was, asked)| Difference {
+        path: path.to_owned(),
+        was: was.clone(),
+        asked: asked.clone(),
+    });
+    refuse(head, differences.collect())
 }
 
-fn refuse(head: &Head, differences: Vec<String>) -> Result<(), ChainUpdateError> {
+fn refuse(head: &Head, differences: Vec<Difference>) -> Result<(), ChainUpdateError> {
     let Some(first) = differences.first() else {
         return Ok(());
     };
     let chain = &head.chain;
-    let for_life = first.starts_with("stack is ") || first.starts_with("release is ");
+    let is_immutable = IMMUTABLE.contains(&first.path.as_str());
     let (state, way) = if head.phase == Phase::Tombstone {
         (
             "was deleted, but its keys and volumes were kept, and it has",
@@ -113,7 +135,7 @@ fn refuse(head: &Head, differences: Vec<String>) -> Result<(), ChainUpdateError>
             "is still being created with",
             "run the original `create` command again to finish it".to_owned(),
         )
-    } else if for_life {
+    } else if is_immutable {
         (
             "already exists with",
             "the stack and release of a chain cannot be changed".to_owned(),
@@ -125,10 +147,14 @@ fn refuse(head: &Head, differences: Vec<String>) -> Result<(), ChainUpdateError>
         )
     };
     let more = differences.len().saturating_sub(NAMED);
-    let named: Vec<&str> = differences.iter().map(String::as_str).take(NAMED).collect();
+    let named: Vec<String> = differences
+        .iter()
+        .take(NAMED)
+        .map(ToString::to_string)
+        .collect();
     let mut what = named.join(", ");
-    if for_life {
-        first.clone_into(&mut what);
+    if is_immutable {
+        what = first.to_string();
     } else if more > 0 {
         what = format!("{what}, and {more} more");
     }
@@ -140,18 +166,17 @@ fn refuse(head: &Head, differences: Vec<String>) -> Result<(), ChainUpdateError>
 }
 
 /// What is not the same in two specs, by the paths of the file: `nodes is 4, not 5`. A stack that differs comes first.
-fn differences(was: &Value, asked: &Value) -> Vec<String> {
+fn differences(was: &Value, asked: &Value) -> Vec<Difference> {
     let mut all = Vec::new();
     if let (Value::Object(was), Value::Object(asked)) = (was, asked) {
-        let first = ["stack", "release"];
         let of = |map: &Map<String, Value>, key: &str| map.get(key).cloned().unwrap_or_default();
-        for key in first {
+        for key in IMMUTABLE {
             compare(key, &of(was, key), &of(asked, key), &mut all);
         }
         let rest = was
             .keys()
             .chain(asked.keys().filter(|key| !was.contains_key(*key)));
-        for key in rest.filter(|key| !first.contains(&key.as_str())) {
+        for key in rest.filter(|key| !IMMUTABLE.contains(&key.as_str())) {
             if key != "stopped" || asked.contains_key(key) {
                 compare(key, &of(was, key), &of(asked, key), &mut all);
             }
@@ -160,7 +185,7 @@ fn differences(was: &Value, asked: &Value) -> Vec<String> {
     all
 }
 
-fn compare(path: &str, was: &Value, asked: &Value, into: &mut Vec<String>) {
+fn compare(path: &str, was: &Value, asked: &Value, into: &mut Vec<Difference>) {
     if was == asked {
         return;
     }
@@ -172,7 +197,11 @@ fn compare(path: &str, was: &Value, asked: &Value, into: &mut Vec<String>) {
         _ => None,
     };
     let Some((was, asked)) = maps else {
-        into.push(format!("{path} is {}, not {}", shown(was), shown(asked)));
+        into.push(Difference {
+            path: path.to_owned(),
+            was: shown(was),
+            asked: shown(asked),
+        });
         return;
     };
     let keys = was
@@ -211,7 +240,8 @@ mod tests {
                 .as_object_mut()
                 .unwrap()
                 .extend(more.as_object().unwrap().clone());
-            differences(&was, &asked)
+            let found = differences(&was, &asked);
+            found.iter().map(ToString::to_string).collect::<Vec<_>>()
         };
         assert_eq!(asked(json!({})), [""; 0], "who is stopped is not asked");
         assert_eq!(
