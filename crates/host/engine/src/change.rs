@@ -1,0 +1,186 @@
+//! Creates and changes chains in their clusters.
+//!
+//! [`Engine::plan`] turns a [`Request`] into a [`Plan`] and writes nothing to a cluster. You can read the plan, or pass it to
+//! [`Engine::apply`]. See `examples/create_chain.rs`.
+
+mod checks;
+mod diff;
+mod disruption;
+mod error;
+mod event;
+mod examine;
+mod failure;
+mod free_values;
+mod hosts;
+mod images;
+mod initial_state;
+mod lost_record;
+mod lost_volumes;
+mod multi_cluster;
+mod part;
+mod plan;
+mod preflight;
+mod preview;
+mod quorum;
+mod reporter;
+mod request;
+mod restart;
+mod rollout;
+mod safety;
+mod summary;
+mod turn;
+mod updates;
+mod wait;
+
+use std::collections::BTreeSet;
+
+pub use chain_cluster::apply::Outcome as ObjectOutcome;
+pub use chain_cluster::difference::ObjectChange;
+use chain_render::manifest::Finished;
+
+pub use self::diff::{Diff, RestartGroup};
+pub use self::error::ChangeError;
+pub use self::event::ChangeEvent;
+pub use self::failure::FailedRevision;
+pub use self::free_values::Choice;
+pub use self::images::UnpulledImage;
+pub use self::plan::Plan;
+use self::plan::Status;
+pub use self::preview::{Comparison, Preview};
+pub use self::quorum::{RemovedVoter, ready_nodes};
+pub(crate) use self::request::PrepareOptions;
+pub use self::request::{Options, Request, ResolvedRequest, SpecOverlay};
+use self::rollout::Rollout;
+pub use self::summary::Summary;
+pub use self::updates::Updates;
+use crate::operate::cluster_executor::Amendment;
+use crate::plugin_builds::{self, Source};
+use crate::stored::ChainContext;
+use crate::{Engine, ErrorContext as _, Progress, Result};
+
+/// The result of applying a plan.
+pub struct Outcome {
+    /// The name of the chain.
+    pub chain: String,
+    /// The revision that is now applied.
+    pub revision: u32,
+    /// The objects of the chain, without its key Secrets.
+    pub objects: Vec<Finished>,
+}
+
+impl Engine {
+    /// Selects the plugins of a request, and fills in the defaults of its spec.
+    pub async fn resolve(&self, request: Request, progress: &Progress) -> Result<ResolvedRequest> {
+        let Request { mut spec, options } = request;
+        spec.accepted_plugins
+            .extend(options.accept_plugins.iter().cloned());
+        let mut catalog = self.catalog.clone();
+        // A stored spec pins the plugin builds of its chain, but a file may not.
+        if spec.path.is_some() {
+            let selecting = plugin_builds::select(
+                &self.connect,
+                &mut catalog,
+                Source::Cluster,
+                &spec,
+                progress,
+            );
+            Box::pin(selecting).await?;
+        }
+        let resolved = request::resolve(self, spec, catalog)?;
+        ResolvedRequest::new(self, resolved, options, progress)
+    }
+
+    /// Reads the chain's state, renders its objects and runs the preflight checks. Writes nothing to a cluster.
+    pub async fn plan(&self, request: Request, progress: &Progress) -> Result<Plan> {
+        let request = self.resolve(request, progress).await?;
+        request.register_plugin_files(!request.options.dry_run, progress);
+        Box::pin(request.plan(self, progress)).await
+    }
+
+    /// Like [`Engine::plan`], but without the preflight checks, so it also works for a chain that cannot be applied.
+    pub async fn plan_unchecked(&self, request: Request, progress: &Progress) -> Result<Plan> {
+        let request = self.resolve(request, progress).await?;
+        request.register_plugin_files(false, progress);
+        Box::pin(request.plan_unchecked(self, progress)).await
+    }
+
+    /// Stores the plan as a revision, and applies and prunes its objects. If this is interrupted, the same request completes it.
+    ///
+    /// The request is planned again if the plan is unchecked, or if another chain has taken one of its free values since.
+    pub async fn apply(&self, mut plan: Plan, progress: &Progress) -> Result<Outcome> {
+        if plan.request.options.dry_run {
+            return Err(ChangeError::DryRun.into());
+        }
+        loop {
+            match &plan.status {
+                Status::Unchecked => {}
+                Status::StateLost(keys) => plan.recreate_head(keys, progress).await?,
+                Status::Checked => {
+                    let result = Box::pin(Rollout::new(&mut plan, progress).run(self)).await;
+                    let Err(error) = result else {
+                        return Ok(Outcome {
+                            chain: plan.request.resolved.chain,
+                            revision: plan.prepared.revision.number,
+                            objects: plan.prepared.objects,
+                        });
+                    };
+                    plan.request.prepare_retry(error)?;
+                }
+            }
+            plan = Box::pin(plan.request.plan(self, progress)).await?;
+        }
+    }
+
+    /// Plans a request and applies the plan.
+    pub async fn change(&self, request: Request, progress: &Progress) -> Result<Outcome> {
+        let plan = Box::pin(self.plan(request, progress)).await?;
+        Box::pin(self.apply(plan, progress)).await
+    }
+
+    /// Restarts the pods of the subjects with these IDs, and changes nothing else. Stopped nodes stay stopped.
+    pub async fn restart(
+        &self,
+        request: Request,
+        subjects: &BTreeSet<String>,
+        progress: &Progress,
+    ) -> Result<()> {
+        let mut plan = Box::pin(self.plan_unchecked(request, progress)).await?;
+        Box::pin(Rollout::new(&mut plan, progress).restart(subjects)).await
+    }
+}
+
+/// Merges a patch (RFC 7396) into the spec of a stored chain, or renews items, and applies the result. `command` names the
+/// revision in the history.
+pub async fn amend(
+    engine: &Engine,
+    chain: &ChainContext,
+    amendment: &Amendment,
+    command: &str,
+    allow_quorum_loss: bool,
+    progress: &Progress,
+) -> Result<()> {
+    let mut file = chain.file().await?;
+    let mut options = Options {
+        only_stops: matches!(amendment, Amendment::Stop(_)),
+        allow_quorum_loss,
+        command: Some(command.to_owned()),
+        ..Options::default()
+    };
+    match amendment {
+        Amendment::Spec(patch) | Amendment::Stop(patch) => {
+            let mut spec = serde_json::to_value(&file.spec)?;
+            json_patch::merge(&mut spec, patch);
+            file.spec = serde_json::from_value(spec)
+                .context("this change makes the chain's spec invalid")?;
+        }
+        Amendment::Renew(renewal) => options.renew.clone_from(renewal),
+        Amendment::Node { subject, .. } => {
+            return Err(ChangeError::RepairOnly(subject.clone()).into());
+        }
+    }
+    let request = engine
+        .resolve(Request::new(file, options), progress)
+        .await?;
+    let plan = Box::pin(request.plan(engine, progress)).await?;
+    Box::pin(engine.apply(plan, progress)).await.map(drop)
+}

@@ -1,0 +1,207 @@
+//! Checks permissions, quotas, claims and admission in each cluster before the first write.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::io;
+
+use chain_cluster::preflight::{self, ClaimChecks, Finding, NamespaceState, Severity};
+use chain_cluster::{ClusterError, Connection};
+use chain_model::state::{Head, Phase};
+use chain_render::chain_update::Prepared;
+use chain_render::exclusive::is_node_port;
+use futures::future::{join, try_join_all};
+use tokio::task::JoinHandle;
+
+use super::free_values::Replacement;
+use super::part::Part;
+use super::{ChangeError, ChangeEvent, Plan};
+use crate::operate::hooks::pod_rights;
+use crate::{Progress, Result};
+
+/// The pending request for the state of the primary namespace.
+pub(super) type NamespaceTask = JoinHandle<Result<NamespaceState, ClusterError>>;
+
+/// The state of each namespace, by (cluster, name).
+type NamespaceStates = BTreeMap<(String, String), NamespaceState>;
+
+/// The checks of one plan.
+pub(super) struct ClusterChecks<'a> {
+    plan: &'a Plan,
+    progress: &'a Progress,
+    /// Findings about values that other chains use and that may be replaced.
+    replaceable: Vec<Finding>,
+}
+
+impl<'a> ClusterChecks<'a> {
+    pub fn new(plan: &'a Plan, progress: &'a Progress) -> Self {
+        Self {
+            plan,
+            progress,
+            replaceable: Vec::new(),
+        }
+    }
+
+    /// Checks each cluster. Also returns free values, if other chains use some of the plan's values.
+    pub async fn run(
+        mut self,
+        primary: NamespaceTask,
+    ) -> Result<(NamespaceStates, Option<Replacement>)> {
+        let plan = self.plan;
+        plan.request.attempts.report_choices(self.progress);
+        let mut primary = Some(primary);
+        let mut states = NamespaceStates::new();
+        for part in &plan.parts {
+            let primary = primary.take().filter(|_| part.cluster.is_empty());
+            for (name, state) in self.check_part(part, primary).await? {
+                states.insert((part.cluster.clone(), name), state);
+            }
+        }
+        if self.replaceable.is_empty() {
+            return Ok((states, None));
+        }
+        Ok((
+            states,
+            Some(plan.choose_free_values(&self.replaceable).await?),
+        ))
+    }
+
+    /// Checks one cluster, and returns the state of its namespaces.
+    async fn check_part(
+        &mut self,
+        part: &Part,
+        primary: Option<NamespaceTask>,
+    ) -> Result<BTreeMap<String, NamespaceState>> {
+        let (prepared, connection) = (&self.plan.prepared, &part.connection);
+        let plan = self.plan.apply_plan(part);
+        let claims = new_claims(prepared);
+        let makes_vaults = !prepared.outcome.vaults.is_empty();
+        // Both rounds only read, so they run concurrently. The findings of the first round are reported first.
+        let first = check_claims(
+            prepared,
+            connection,
+            &part.namespaces,
+            part.claims(&claims),
+            makes_vaults,
+        );
+        let second = async {
+            let unread = part
+                .namespaces
+                .iter()
+                .filter(|name| primary.is_none() || **name != connection.namespace);
+            let mut states = namespace_states(connection, unread).await?;
+            if let Some(primary) = primary {
+                states.insert(
+                    connection.namespace.clone(),
+                    primary.await.map_err(io::Error::from)??,
+                );
+            }
+            let findings = preflight::before_apply(connection, &plan, &states).await?;
+            Result::<_>::Ok((states, findings))
+        };
+        let (first, second) = join(first, second).await;
+        let first = first.map_err(|error| error.of_cluster(&part.cluster))?;
+        // If the second round finds the Service that uses a taken node port, its finding replaces the one about the claim.
+        let (ports, first): (Vec<Finding>, Vec<Finding>) = first
+            .into_iter()
+            .partition(|finding| finding.claim.as_deref().is_some_and(is_node_port));
+        self.report(&part.cluster, first).await?;
+        let (states, mut findings) = second?;
+        if findings.iter().all(|finding| finding.claim.is_none()) {
+            findings.extend(ports);
+        }
+        self.report(&part.cluster, findings).await?;
+        Ok(states)
+    }
+
+    /// Reports warnings and collects replaceable values. Fails if there are other errors.
+    async fn report(&mut self, cluster: &str, findings: Vec<Finding>) -> Result<()> {
+        let (mut problems, mut hints) = (Vec::new(), Vec::new());
+        for mut finding in findings {
+            if self.plan.may_replace(&finding) {
+                self.replaceable.push(finding);
+                continue;
+            }
+            if let (Some(claim), Severity::Error) = (&finding.claim, finding.severity) {
+                finding.hint = Some(self.plan.conflict_hint(claim).await?);
+            }
+            if !cluster.is_empty() {
+                finding.message = format!("cluster {cluster:?}: {}", finding.message);
+            }
+            match finding.severity {
+                Severity::Warning if self.plan.request.attempts.is_new_warning(&finding) => {
+                    self.progress.emit(ChangeEvent::PreflightWarning(&finding));
+                }
+                // The user may set a value that a deleted chain has reserved.
+                Severity::Reserved | Severity::Warning => {}
+                Severity::Error => {
+                    problems.push(finding.message);
+                    // Several errors may have the same hint.
+                    let hint = finding.hint.filter(|hint| !hints.contains(hint));
+                    hints.extend(hint);
+                }
+            }
+        }
+        if problems.is_empty() {
+            return Ok(());
+        }
+        Err(ChangeError::Preflight { problems, hints }.into())
+    }
+}
+
+/// Reads the state of namespaces concurrently.
+pub(super) async fn namespace_states(
+    connection: &Connection,
+    names: impl Iterator<Item = &String>,
+) -> Result<BTreeMap<String, NamespaceState>, ClusterError> {
+    let states = names.map(|name| async move {
+        let state = preflight::namespace_state(connection, name).await?;
+        Ok::<_, ClusterError>((name.clone(), state))
+    });
+    Ok(try_join_all(states).await?.into_iter().collect())
+}
+
+/// Checks the user's permissions in `namespaces`, and that no other chain has one of `claims`.
+pub(super) async fn check_claims(
+    prepared: &Prepared,
+    connection: &Connection,
+    namespaces: &BTreeSet<String>,
+    claims: &[String],
+    makes_vaults: bool,
+) -> Result<Vec<Finding>, ClusterError> {
+    let ids = prepared.revision.inventory.iter().chain(&prepared.previous);
+    let checks = ClaimChecks {
+        chain: &prepared.head.chain,
+        uid: &prepared.head.uid,
+        namespaces,
+        kinds: &ids.map(|id| (id.group.clone(), id.kind.clone())).collect(),
+        claims,
+        makes_vaults,
+        plugin_rights: &pod_rights(&prepared.outcome.services),
+    };
+    preflight::before_claim(connection, &checks).await
+}
+
+/// Fails with all missing permissions at once, for a user who may not even read whether the chain exists.
+pub(super) async fn check_permissions(connection: &Connection, prepared: &Prepared) -> Result<()> {
+    let namespaces = BTreeSet::from([connection.namespace.clone()]);
+    let findings = check_claims(prepared, connection, &namespaces, &[], true).await?;
+    let Some(error) = findings
+        .into_iter()
+        .find(|finding| finding.severity == Severity::Error)
+    else {
+        return Ok(());
+    };
+    let (problems, hints) = (vec![error.message], vec![error.hint.unwrap_or_default()]);
+    Err(ChangeError::Preflight { problems, hints }.into())
+}
+
+/// Returns the exclusive claims that the chain does not own yet.
+fn new_claims(prepared: &Prepared) -> Vec<String> {
+    let exists = |head: &&Head| head.revision > 0 && head.phase != Phase::Tombstone;
+    let stored = prepared.stored.as_ref().map(|stored| &stored.head);
+    let owned = stored.filter(exists).map(|head| head.claims.as_slice());
+    let claims = prepared.claims.iter();
+    claims
+        .filter(|claim| !owned.unwrap_or_default().contains(claim))
+        .cloned()
+        .collect()
+}

@@ -1,0 +1,105 @@
+//! The reasons for which a change is refused or fails.
+
+use chain_process::suggestion::{Suggestion, suggest};
+
+use super::quorum::OVERRIDE_FLAG;
+use super::{FailedRevision, RemovedVoter};
+use crate::Error;
+
+/// Why a change was refused or failed.
+#[derive(Debug, thiserror::Error)]
+#[non_exhaustive]
+#[allow(missing_docs, reason = "each variant has a message")]
+pub enum ChangeError {
+    #[error("the plan of a dry run cannot be applied")]
+    DryRun,
+    #[error("only the `repair` command may stop {0} or discard its data")]
+    RepairOnly(String),
+    #[error("nothing to restart: none of the selected nodes is running")]
+    NothingToRestart,
+    #[error(
+        "namespace `{namespace}` has objects of another chain named `{chain}`, which is managed from \
+         {primary}\nhint: choose another name or namespace for the new chain; to change the existing chain, \
+         run: {command}"
+    )]
+    ManagedElsewhere {
+        chain: String,
+        namespace: String,
+        primary: String,
+        command: String,
+    },
+    /// Preflight checks failed. Each problem and each hint is one line.
+    #[error("{}{}{}", problems.join("\n"), if hints.is_empty() { "" } else { "\nhint: " }, hints.join("\n"))]
+    Preflight {
+        problems: Vec<String>,
+        hints: Vec<String>,
+    },
+    #[error("{}\nhint: change the value in one of the two chains, or delete the other chain", .0.join("\n"))]
+    ReplacementRefused(Vec<String>),
+    #[error(
+        "{}\nhint: the conflict remains with a different value; check whether `patches` in the chain file sets the old value",
+        .0.join("\n")
+    )]
+    ConflictRemains(Vec<String>),
+    #[error(
+        "found key Secrets of {count} different chains named `{chain}`, but no state ConfigMap\nhint: delete the \
+         Secrets that you do not need, or choose another name; to list them, run: {}",
+        Suggestion::kubectl(["get", "secrets", "-L", "chain.dev/uid", "-l"]).with([format!("chain.dev/chain={chain}")])
+    )]
+    KeysOfSeveralChains { chain: String, count: usize },
+    #[error(
+        "found key Secrets of chain `{chain}` but no state ConfigMap, and the keys of {} are missing\nhint: restore \
+         those Secrets too, or specify only the nodes that the chain had when it was saved; you can add nodes afterward",
+        subjects.join(", ")
+    )]
+    KeysIncomplete {
+        chain: String,
+        subjects: Vec<String>,
+    },
+    #[error(
+        "found key Secrets of chain `{0}` but no state ConfigMap\nhint: to recreate the chain with these keys, run \
+         the `create` or `apply` command without --dry-run"
+    )]
+    StateLost(String),
+    #[error(
+        "{workload} is still running, and a node of the chain uses the same key and volume\nhint: to stop that \
+         workload and start the node, run: {}",
+        suggest!("take-over", chain)
+    )]
+    PredecessorRunning { chain: String, workload: String },
+    /// Too few voters would run. The text has the counts and how to proceed.
+    #[error("{0}")]
+    QuorumLoss(String),
+    #[error("{voter}\nhint: {advice}\nhint: to remove the node anyway, pass {OVERRIDE_FLAG}")]
+    StillVoter { voter: RemovedVoter, advice: String },
+    #[error(
+        "nodes in other clusters cannot reach {}: no external address\nhint: expose the chain with --expose-type \
+         NodePort or LoadBalancer, or set `host` for the node or its cluster",
+        .0.join(", ")
+    )]
+    NoExternalAddress(Vec<String>),
+    #[error(
+        "timed out after {seconds} s waiting for a load balancer address for {}\nhint: check the events with `{}`, \
+         then run the same command again to resume",
+        ports.join(", "),
+        Suggestion::kubectl(["describe", "service"])
+    )]
+    AddressTimeout { seconds: u64, ports: Vec<String> },
+    /// The rollout failed, and a rollback can undo it.
+    #[error("{revision}")]
+    RevisionFailed {
+        revision: FailedRevision,
+        source: Box<Error>,
+    },
+}
+
+/// Returns the error of type `T` that `error` wraps. Looks through added context, but not into the causes of other errors.
+pub(super) fn wrapped<T: std::error::Error + 'static>(error: &Error) -> Option<&T> {
+    match error {
+        Error::Change(ChangeError::RevisionFailed { source, .. }) => wrapped(source),
+        Error::Step { source, .. } => source
+            .downcast_ref()
+            .or_else(|| wrapped(source.downcast_ref()?)),
+        _ => std::error::Error::source(error)?.downcast_ref(),
+    }
+}

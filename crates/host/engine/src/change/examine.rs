@@ -1,0 +1,80 @@
+//! Finds what would prevent a chain from being applied, and which objects have drifted.
+
+use chain_cluster::preflight::{self, Finding, Severity};
+use chain_cluster::{ClusterError, capacity};
+use chain_model::spec::changes;
+use chain_process::suggestion::suggest;
+
+use super::Plan;
+use super::checks::{check_claims, namespace_states};
+use super::part::Part;
+
+/// How many differences of one object a finding names.
+const MAX_NAMED: usize = 3;
+
+impl Plan {
+    /// Returns the problems in all clusters of the chain, without stopping at the first error.
+    pub async fn examine(&self) -> Vec<Finding> {
+        let mut found = Vec::new();
+        for part in &self.parts {
+            let mut findings = match Box::pin(self.examine_part(part)).await {
+                Ok(findings) => findings,
+                // One cluster that does not answer does not hide the others.
+                Err(error) => vec![Finding {
+                    severity: Severity::Error,
+                    hint: error.hint(),
+                    message: chain_cluster::error::one_line(&error),
+                    claim: None,
+                }],
+            };
+            if !part.cluster.is_empty() {
+                for finding in &mut findings {
+                    finding.message = format!("{} in {}", finding.message, part.cluster);
+                }
+            }
+            found.extend(findings);
+        }
+        found
+    }
+
+    async fn examine_part(&self, part: &Part) -> Result<Vec<Finding>, ClusterError> {
+        let connection = &part.connection;
+        let states = namespace_states(connection, part.namespaces.iter()).await?;
+        let claims: Vec<String> = self.prepared.claims.iter().cloned().collect();
+        let claims = part.claims(&claims);
+        let mut findings =
+            check_claims(&self.prepared, connection, &part.namespaces, claims, false).await?;
+        let plan = self.apply_plan(part);
+        findings.extend(preflight::before_apply(connection, &plan, &states).await?);
+        findings.retain(|finding| finding.severity != Severity::Reserved);
+        findings.extend(capacity::check(connection, &part.objects, &self.chain.uid).await?);
+        // The checks above have reported the objects that the API server refuses.
+        let changed = self.changed_objects(part).await.unwrap_or_default();
+        let chain = &self.request.resolved.chain;
+        let diff = suggest!("diff", chain);
+        let hint = if part.from_git {
+            format!(
+                "to see all differences, run `{diff}`; to revert them, sync the chain with Argo CD or Flux"
+            )
+        } else {
+            let apply = suggest!("apply", chain);
+            format!("to see all differences, run `{diff}`; to revert them, run `{apply}`")
+        };
+        for change in changed {
+            let (Some(live), Some(merged)) = (&change.live, &change.merged) else {
+                continue;
+            };
+            let fields = changes::summary(&changes::changes(live, merged), MAX_NAMED);
+            findings.push(Finding {
+                severity: Severity::Warning,
+                message: format!(
+                    "{} differs from the chain's configuration: {fields}",
+                    change.id
+                ),
+                hint: Some(hint.clone()),
+                claim: None,
+            });
+        }
+        Ok(findings)
+    }
+}

@@ -1,0 +1,121 @@
+//! Records that nodes failed after a configuration change, so that later commands advise `rollback` instead of `apply`.
+
+use std::fmt;
+
+use chain_cluster::ClusterError;
+use chain_model::state::{Store as _, StoreError};
+use chain_process::suggestion::{Suggestion, suggest};
+
+use super::error::wrapped;
+use super::{ChangeError, Plan};
+use crate::Result;
+use crate::head::edit_head;
+use crate::revision::previous_configuration;
+
+/// Commands whose failure a rollback can undo. An operation may have changed the ledger too, so it must be run again instead.
+const REVERSIBLE: [&str; 6] = ["apply", "rollback", "scale", "set", "start", "stop"];
+
+/// A revision whose rollout failed, and that a rollback can undo.
+#[derive(Debug, Clone)]
+pub struct FailedRevision {
+    /// The chain's name.
+    pub chain: String,
+    /// The chain's primary namespace.
+    pub namespace: String,
+    /// The revision that failed.
+    pub number: u32,
+    /// The revision to return to.
+    pub rollback_to: u32,
+}
+
+impl FailedRevision {
+    /// Finds the failed revision in an error or its causes.
+    pub fn of<'a>(error: &'a (dyn std::error::Error + 'static)) -> Option<&'a Self> {
+        match error.downcast_ref() {
+            Some(ChangeError::RevisionFailed { revision, .. }) => Some(revision),
+            _ => Self::of(error.source()?),
+        }
+    }
+
+    /// The command that undoes the change.
+    pub fn rollback_command(&self) -> Suggestion {
+        suggest!("rollback", self.chain, self.rollback_to).in_namespace(&self.namespace)
+    }
+}
+
+impl fmt::Display for FailedRevision {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let Self { chain, number, .. } = self;
+        write!(f, "revision {number} of chain `{chain}` failed")
+    }
+}
+
+/// Whether the error is about nodes that did not come up, as opposed to the API server or permissions.
+fn is_about_nodes(error: &ClusterError) -> bool {
+    match error {
+        ClusterError::NotReady { .. }
+        | ClusterError::ManyNotReady { .. }
+        | ClusterError::GroupStopped { .. }
+        | ClusterError::HealthGate { .. } => true,
+        ClusterError::InCluster { source, .. } => is_about_nodes(source),
+        ClusterError::Multiple(errors) => errors.iter().any(is_about_nodes),
+        _ => false,
+    }
+}
+
+impl Plan {
+    /// Records the result of applying the revision. `applied` is the last revision that was applied before this command.
+    pub(super) async fn record_result(&self, result: Result<()>, applied: u32) -> Result<()> {
+        let number = self.prepared.revision.number;
+        let Err(error) = result else {
+            let is_verified = self.request.options.wait || applied < number;
+            if is_verified && self.prepared.head.has_failed(number) {
+                edit_head(&self.chain.store, |head| head.clear_failure(number)).await?;
+            }
+            return Ok(());
+        };
+        let command = self.request.command.name.split(' ').next();
+        let is_reversible = command.is_some_and(|name| REVERSIBLE.contains(&name));
+        // Hooks and the health check do not fail with a `ClusterError`.
+        let blames_nodes = wrapped(&error).is_none_or(is_about_nodes);
+        if !is_reversible || !blames_nodes {
+            return Err(error);
+        }
+        // If the failure cannot be recorded, the original error is still the one to report.
+        match self.mark_failed(applied).await {
+            Ok(Some(revision)) => {
+                let source = Box::new(error);
+                Err(ChangeError::RevisionFailed { revision, source }.into())
+            }
+            Ok(None) | Err(_) => Err(error),
+        }
+    }
+
+    /// Marks the revision as failed, unless its configuration has worked before.
+    async fn mark_failed(&self, applied: u32) -> Result<Option<FailedRevision>, StoreError> {
+        let (head, revision) = (&self.prepared.head, &self.prepared.revision);
+        let stored = self.prepared.stored.as_ref();
+        if applied == 0 || stored.is_some_and(|stored| stored.version.is_from_git()) {
+            return Ok(None);
+        }
+        let working = self.chain.store.read_revision(applied).await?;
+        if working.configuration() == revision.configuration() && !head.has_failed(applied) {
+            return Ok(None);
+        }
+        let Some(rollback_to) = previous_configuration(&self.chain.store, head, revision).await?
+        else {
+            return Ok(None);
+        };
+        let number = revision.number;
+        edit_head(&self.chain.store, |head| {
+            head.mark_failure(number, rollback_to);
+        })
+        .await?;
+        Ok(Some(FailedRevision {
+            chain: head.chain.clone(),
+            namespace: self.chain.primary.namespace.clone(),
+            number,
+            rollback_to,
+        }))
+    }
+}

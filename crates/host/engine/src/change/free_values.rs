@@ -1,0 +1,267 @@
+//! Values that no two chains may share, such as node ports. If the user sets no value and another chain uses the default, the
+//! request is planned again with a free value. A conflict with a value that the user set is an error.
+//!
+//! The preflight checks find most conflicts. But two chains that are created at the same time may both find a port free. The
+//! API server then refuses the Services of one chain, and that chain is applied again with other ports.
+
+use std::cell::RefCell;
+use std::collections::BTreeSet;
+
+use chain_cluster::ClusterError;
+use chain_cluster::preflight::{Finding, NodePortBlock, find_free_node_ports, fixed_node_ports};
+use chain_model::state::Head;
+use chain_render::chain_update::{ChainUpdateError, Verb};
+use chain_render::exclusive::{FIRST_PORT, Source, is_node_port, is_settled};
+use serde_json::Value;
+
+use super::error::wrapped;
+use super::{ChangeError, ChangeEvent, Plan, ResolvedRequest};
+use crate::{Error, Progress, Result};
+
+/// How many taken values are replaced for one request.
+const MAX_REPLACED: usize = 16;
+
+/// How often a request is retried after an API server refused its node ports.
+const MAX_REFUSALS: u32 = 8;
+
+/// A free value that replaces a default.
+#[derive(Debug)]
+pub struct Choice {
+    /// The JSON pointer of the value in the spec.
+    pub place: String,
+    /// The new value.
+    pub value: Value,
+    /// The conflict that the default caused.
+    pub conflict: String,
+}
+
+/// The free values for the next attempt.
+#[derive(Default)]
+pub(super) struct Replacement {
+    choices: Vec<Choice>,
+    /// The claims that other chains have.
+    claims: BTreeSet<String>,
+}
+
+/// What a request remembers of its earlier attempts.
+#[derive(Default)]
+pub(super) struct Attempts {
+    pub has_reported_notes: bool,
+    /// How often an API server refused node ports that had been free.
+    refusals: u32,
+    replaced_claims: BTreeSet<String>,
+    /// The conflicts that the last replacement resolved.
+    conflicts: Vec<String>,
+    unreported_choices: RefCell<Vec<Choice>>,
+    reported_warnings: RefCell<BTreeSet<String>>,
+}
+
+impl Attempts {
+    /// Returns whether an API server refused the node ports. They must then be checked even for an unchanged chain.
+    pub fn were_ports_refused(&self) -> bool {
+        self.refusals > 0
+    }
+
+    pub fn report_choices(&self, progress: &Progress) {
+        for choice in &self.unreported_choices.take() {
+            progress.emit(ChangeEvent::ValueChosen(choice));
+        }
+    }
+
+    /// Returns true the first time that any attempt finds this warning.
+    pub fn is_new_warning(&self, warning: &Finding) -> bool {
+        self.reported_warnings
+            .borrow_mut()
+            .insert(warning.message.clone())
+    }
+
+    /// If a plugin refuses a chosen value, returns the conflict that caused the choice. Returns other errors unchanged.
+    pub fn explain(&self, error: Error) -> Error {
+        if matches!(wrapped(&error), Some(ChainUpdateError::Pipeline(_)))
+            && !self.conflicts.is_empty()
+        {
+            return ChangeError::ReplacementRefused(self.conflicts.clone()).into();
+        }
+        error
+    }
+}
+
+impl ResolvedRequest {
+    /// Changes the request for another attempt if it lost a race for a value. Returns any other error.
+    pub(super) fn prepare_retry(&mut self, error: Error) -> Result<()> {
+        if wrapped(&error).is_some_and(ClusterError::is_about_node_ports)
+            && self.attempts.refusals < MAX_REFUSALS
+        {
+            // The chain's state is already written, so the next attempt changes an existing chain.
+            self.attempts.refusals += 1;
+            self.options.verb = Verb::Apply;
+            return Ok(());
+        }
+        match wrapped(&error).and_then(|error| self.replacement_for(error)) {
+            Some(replacement) => self.use_replacement(replacement),
+            None => Err(self.attempts.explain(error)),
+        }
+    }
+
+    /// Chooses a value in place of one that another chain has claimed since the checks.
+    fn replacement_for(&self, error: &ChainUpdateError) -> Option<Replacement> {
+        let ChainUpdateError::Claimed { claim, .. } = error else {
+            return None;
+        };
+        let source = self
+            .resolved
+            .source_of(claim, false)
+            .filter(|source| !source.given)?;
+        let choice = Choice {
+            place: source.place,
+            value: self.resolved.another(claim)?,
+            conflict: error.to_string().lines().next()?.to_owned(),
+        };
+        Some(Replacement {
+            choices: vec![choice],
+            claims: BTreeSet::from([claim.clone()]),
+        })
+    }
+
+    /// Writes free values into the spec. Fails if an earlier replacement did not resolve the same conflict.
+    pub(super) fn use_replacement(&mut self, replacement: Replacement) -> Result<()> {
+        let Replacement { choices, claims } = replacement;
+        let attempts = &mut self.attempts;
+        let conflicts = choices
+            .iter()
+            .map(|choice| choice.conflict.clone())
+            .collect();
+        if !claims.is_disjoint(&attempts.replaced_claims)
+            || attempts.replaced_claims.len() > MAX_REPLACED
+        {
+            return Err(ChangeError::ConflictRemains(conflicts).into());
+        }
+        for choice in &choices {
+            self.resolved.choose(&choice.place, &choice.value);
+        }
+        attempts.unreported_choices.get_mut().extend(choices);
+        attempts.replaced_claims.extend(claims);
+        attempts.conflicts = conflicts;
+        Ok(())
+    }
+}
+
+impl Plan {
+    /// Returns the stored head if the chain was created earlier.
+    fn existing_head(&self) -> Option<&Head> {
+        let stored = self.prepared.stored.as_ref().map(|stored| &stored.head);
+        stored.filter(|head| head.revision > 0)
+    }
+
+    fn claim_source(&self, claim: &str) -> Option<Source> {
+        self.request
+            .resolved
+            .source_of(claim, self.existing_head().is_some())
+    }
+
+    /// Returns whether a finding is about a default that may be replaced with a free value.
+    pub(super) fn may_replace(&self, finding: &Finding) -> bool {
+        finding.claim.as_ref().is_some_and(|claim| {
+            let is_default = self.claim_source(claim).is_some_and(|source| !source.given);
+            is_default && !is_settled(claim, self.existing_head())
+        })
+    }
+
+    /// Returns the hint for a conflict that cannot be resolved automatically.
+    pub(super) async fn conflict_hint(&self, claim: &str) -> Result<String, ClusterError> {
+        let Some(source) = self.claim_source(claim) else {
+            return Ok(
+                "change the value in one of the two chains, or delete the other chain".to_owned(),
+            );
+        };
+        let (flag, settled) = (&source.flag, is_settled(claim, self.existing_head()));
+        if !is_node_port(claim) {
+            return Ok(if settled {
+                "the value cannot change after the chain is created; delete one of the two chains"
+                    .to_owned()
+            } else {
+                format!(
+                    "choose another value with {flag}, or omit {flag} to select a free value automatically"
+                )
+            });
+        }
+        Ok(match self.free_port().await? {
+            None => format!(
+                "no free block of ports is large enough: use fewer nodes, or --expose-type ClusterIP, or set the first port with {flag}"
+            ),
+            Some(port) if settled => format!(
+                "ports from {port} are free; use {flag} {port} to move all ports of the chain"
+            ),
+            Some(port) => format!(
+                "ports from {port} are free; use {flag} {port}, or omit {flag} to select free ports automatically"
+            ),
+        })
+    }
+
+    /// Chooses free values in place of the values that other chains use. Fails if no value is free.
+    pub(super) async fn choose_free_values(&self, taken: &[Finding]) -> Result<Replacement> {
+        let mut replacement = Replacement::default();
+        for finding in taken {
+            let Some((claim, source)) = finding
+                .claim
+                .as_ref()
+                .and_then(|claim| Some((claim, self.claim_source(claim)?)))
+            else {
+                continue;
+            };
+            replacement.claims.insert(claim.clone());
+            if replacement
+                .choices
+                .iter()
+                .any(|choice| choice.place == source.place)
+            {
+                continue;
+            }
+            let value = if source.place == FIRST_PORT {
+                self.free_port().await?.map(Value::from)
+            } else {
+                self.request.resolved.another(claim)
+            };
+            let conflict = finding.message.clone();
+            let Some(value) = value else {
+                let (problems, hints) = (vec![conflict], vec![self.conflict_hint(claim).await?]);
+                return Err(ChangeError::Preflight { problems, hints }.into());
+            };
+            replacement.choices.push(Choice {
+                place: source.place,
+                value,
+                conflict,
+            });
+        }
+        Ok(replacement)
+    }
+
+    /// Returns the first port of a block that is free in every cluster of the chain.
+    async fn free_port(&self) -> Result<Option<u16>, ClusterError> {
+        let blocks: Vec<NodePortBlock<'_>> = self
+            .parts
+            .iter()
+            .map(|part| NodePortBlock {
+                connection: &part.connection,
+                namespaces: &part.namespaces,
+                ports: part.objects.iter().flat_map(fixed_node_ports).collect(),
+            })
+            .collect();
+        let ports = blocks.iter().flat_map(|block| &block.ports);
+        let Some(first) = self.request.resolved.first_port().or(ports.min().copied()) else {
+            return Ok(None);
+        };
+        let head = &self.prepared.head;
+        // Chains that are created at the same moment see the same free blocks: the UID decides which one each takes.
+        let skip = match self.request.attempts.refusals {
+            0 => 0,
+            times => {
+                head.uid
+                    .bytes()
+                    .fold(times, |sum, byte| sum * 31 % 251 + u32::from(byte))
+                    % 8
+            }
+        };
+        find_free_node_ports(&head.chain, &head.uid, first, &blocks, skip).await
+    }
+}

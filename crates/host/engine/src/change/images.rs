@@ -1,0 +1,81 @@
+//! Finds the images that a cluster cannot pull.
+
+use std::collections::BTreeSet;
+
+use chain_cluster::readiness::is_image_pull_error;
+use chain_render::ResolvedService;
+use chain_runtime::flags::image_flag;
+
+/// An image that the cluster cannot pull.
+#[derive(Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub struct UnpulledImage<'a> {
+    /// The image reference.
+    pub image: &'a str,
+    /// The flag that sets the image, without dashes. Only the main container of a role has one.
+    pub flag: Option<String>,
+    /// The role that uses the image.
+    pub role: &'a str,
+    /// The key of the image in the role's `images`.
+    pub name: &'a str,
+}
+
+/// Returns the images of `services` that Kubernetes names in the `reason` for a failed pull.
+pub(super) fn unpulled_images<'a>(
+    services: &'a [ResolvedService],
+    reason: &str,
+) -> BTreeSet<UnpulledImage<'a>> {
+    let mut found = BTreeSet::new();
+    for service in services.iter().filter(|_| is_image_pull_error(reason)) {
+        for (name, image) in service
+            .images
+            .iter()
+            .filter(|(_, image)| reason.contains(image.as_str()))
+        {
+            let role = &service.role;
+            let flag = (*name == service.plugin.descriptor.container).then(|| image_flag(role));
+            found.insert(UnpulledImage {
+                image,
+                flag,
+                role,
+                name,
+            });
+        }
+    }
+    found
+}
+
+#[cfg(test)]
+mod tests {
+    use std::sync::Arc;
+
+    use super::*;
+    use chain_render::options::Options;
+    use chain_runtime::Plugin;
+    use chain_runtime::builtin::Code;
+
+    #[test]
+    fn an_image_that_cannot_be_pulled_is_named_with_the_flag_for_another() {
+        let descriptor =
+            r#"{"name": "p", "stack": "s", "role": "controller", "container": "controller"}"#;
+        let plugin = Plugin::built_in(descriptor, "sha256:0", Code::Ready(b"")).unwrap();
+        let image = |name: &str, image: &str| (name.to_owned(), image.to_owned());
+        let services = [ResolvedService {
+            role: "controller".to_owned(),
+            instance: "controller".to_owned(),
+            plugin: Arc::new(plugin),
+            options: Options::default(),
+            images: vec![
+                image("controller", "old/controller:4"),
+                image("tool", "t:1"),
+            ],
+            resources: serde_json::Value::Null,
+        }];
+        let reason = "pod c-0-0: container controller: ImagePullBackOff: Back-off pulling image \"old/controller:4\"";
+        let found = unpulled_images(&services, reason);
+        assert_eq!(found.len(), 1);
+        let first = found.first().unwrap();
+        assert_eq!(first.image, "old/controller:4");
+        assert_eq!(first.flag.as_deref(), Some("controller-image"));
+        assert!(unpulled_images(&services, "CrashLoopBackOff of old/controller:4").is_empty());
+    }
+}

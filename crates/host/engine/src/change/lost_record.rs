@@ -1,0 +1,124 @@
+//! Recreates a chain whose key Secrets were restored without its state ConfigMap. The recreated head looks like that of an
+//! interrupted `create`, so the next attempt completes it.
+
+use std::collections::BTreeSet;
+
+use chain_cluster::ClusterError;
+use chain_cluster::lost_record::{FoundVault, find};
+use chain_model::state::{Head, HeadCreation, Phase, Store as _};
+use chain_render::chain_update::ChainUpdateError;
+
+use super::{ChangeError, ChangeEvent, Plan};
+use crate::{Progress, Result};
+
+impl Plan {
+    /// Finds the key Secrets of a chain of this name, if the chain has no state.
+    pub(super) fn find_keys_without_state(
+        &self,
+    ) -> impl Future<Output = Result<Vec<FoundVault>, ClusterError>> + use<> {
+        let head = &self.prepared.head;
+        let (clusters, chain) = (self.chain.clusters.clone(), head.chain.clone());
+        let places = head.subjects.values().map(|record| {
+            let place = record.location();
+            (place.cluster.to_owned(), place.namespace.to_owned())
+        });
+        let places: BTreeSet<(String, String)> =
+            places.filter(|_| self.prepared.stored.is_none()).collect();
+        async move { find(&clusters, &chain, &places).await }
+    }
+
+    /// Fails if the chain cannot be recreated from these key Secrets.
+    pub(super) async fn check_keys_without_state(&self, keys: &[FoundVault]) -> Result<()> {
+        let chain = self.prepared.head.chain.clone();
+        if self.chain.store.load_head().await?.is_some() {
+            // Another command is creating the chain, and has written these keys.
+            return Err(ChainUpdateError::HeadConflict { chain }.into());
+        }
+        let uids: BTreeSet<&str> = keys.iter().map(|key| key.chain_uid.as_str()).collect();
+        let needed = self.prepared.outcome.vaults.iter();
+        let subjects: Vec<String> = needed
+            .map(|vault| vault.subject.clone())
+            .filter(|id| !keys.iter().any(|key| key.subject == *id))
+            .collect();
+        let refusal = match uids.len() {
+            count @ 2.. => ChangeError::KeysOfSeveralChains { chain, count },
+            _ if !subjects.is_empty() => ChangeError::KeysIncomplete { chain, subjects },
+            _ if self.request.options.dry_run => ChangeError::StateLost(chain),
+            _ => return Ok(()),
+        };
+        Err(refusal.into())
+    }
+
+    /// Writes the head of the chain that these key Secrets belong to.
+    pub(super) async fn recreate_head(
+        &self,
+        keys: &[FoundVault],
+        progress: &Progress,
+    ) -> Result<()> {
+        let head = recreated_head(&self.prepared.head, keys);
+        if let HeadCreation::Exists(_) = self.chain.store.create_head(&head).await? {
+            return Err(ChainUpdateError::HeadConflict { chain: head.chain }.into());
+        }
+        progress.emit(ChangeEvent::StateRecreated(&head.chain));
+        Ok(())
+    }
+}
+
+/// Returns the head of a chain whose key Secrets are written but not listed yet.
+fn recreated_head(new: &Head, vaults: &[FoundVault]) -> Head {
+    let mut head = new.clone();
+    head.phase = Phase::Forming;
+    head.lock = None;
+    let births = || {
+        vaults
+            .iter()
+            .filter_map(|vault| Some((vault, vault.birth?)))
+    };
+    if let Some(first) = vaults.first() {
+        head.uid.clone_from(&first.chain_uid);
+    }
+    if let Some((_, birth)) = births().next() {
+        head.born_ms = birth.chain_ms;
+    }
+    for (id, record) in &mut head.subjects {
+        record.pending = true;
+        record.born_ms = head.born_ms;
+        if let Some((_, birth)) = births().find(|(vault, _)| vault.subject == *id) {
+            (record.born_ms, record.ordinal) = (birth.subject_ms, birth.ordinal);
+        }
+    }
+    head
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use chain_cluster::lost_record::Birth;
+
+    #[test]
+    fn subjects_with_keys_keep_their_identity() {
+        let new: Head = serde_json::from_value(serde_json::json!({
+            "schema": 1, "minimumHost": "0.1.0", "uid": "new", "chain": "c", "stack": "s", "release": "r",
+            "phase": "forming", "next": {}, "bornMs": 100, "revision": 0, "subjects": {
+                "chain": {"kind": "chain", "ordinal": 0, "bornMs": 100, "namespace": "n"},
+                "node/a": {"kind": "node", "ordinal": 0, "bornMs": 100, "namespace": "n"},
+            },
+        }))
+        .unwrap();
+        let birth = Birth {
+            chain_ms: 7,
+            subject_ms: 9,
+            ordinal: 3,
+        };
+        let vault = FoundVault {
+            subject: "node/a".to_owned(),
+            chain_uid: "old".to_owned(),
+            birth: Some(birth),
+        };
+        let head = recreated_head(&new, &[vault]);
+        let of = |id: &str| (head.subjects[id].born_ms, head.subjects[id].ordinal);
+        assert_eq!((head.uid.as_str(), head.born_ms), ("old", 7));
+        assert_eq!((of("chain"), of("node/a")), ((7, 0), (9, 3)));
+        assert!(head.subjects.values().all(|record| record.pending));
+    }
+}

@@ -1,0 +1,79 @@
+//! The part of a chain that is in one cluster.
+
+use std::collections::BTreeSet;
+use std::time::{Duration, Instant};
+
+use serde_json::Value;
+
+use chain_cluster::live::LiveObjects;
+use chain_cluster::{ClusterError, Clusters, Connection};
+use chain_process::parallel;
+use chain_render::chain_update::Prepared;
+use chain_render::manifest::Finished;
+
+/// How long a list of live objects is reused. Hooks between the checks and the rollout may take longer.
+const LIST_VALID_FOR: Duration = Duration::from_secs(2);
+
+/// The objects and namespaces of a chain in one cluster.
+pub(super) struct Part {
+    /// The name in the spec. It is empty for the primary cluster.
+    pub cluster: String,
+    pub connection: Connection,
+    /// The objects, as they are sent.
+    pub objects: Vec<Value>,
+    /// The namespaces that contain objects of the chain.
+    pub namespaces: BTreeSet<String>,
+    /// The live objects, and when they were listed.
+    pub listed: Option<(LiveObjects, Instant)>,
+    /// Whether a tool applies the chain from Git.
+    pub from_git: bool,
+}
+
+impl Part {
+    /// Returns the live objects if their list is recent.
+    pub fn recently_listed(&self) -> Option<&LiveObjects> {
+        let (live, time) = self.listed.as_ref()?;
+        (time.elapsed() < LIST_VALID_FOR).then_some(live)
+    }
+
+    /// Returns the claims to check in this cluster. Other chains record theirs in the primary cluster only.
+    pub fn claims<'a>(&self, claims: &'a [String]) -> &'a [String] {
+        if self.cluster.is_empty() { claims } else { &[] }
+    }
+}
+
+/// Splits a chain by cluster, with the primary cluster first. A cluster that has only objects to prune is included.
+pub(super) fn parts(prepared: &Prepared, clusters: &Clusters) -> Result<Vec<Part>, ClusterError> {
+    let own = || {
+        prepared
+            .outcome
+            .subjects
+            .iter()
+            .filter(|subject| !subject.foreign)
+    };
+    let mut names: BTreeSet<&str> = own().map(|subject| subject.cluster.as_str()).collect();
+    names.extend(prepared.previous.iter().map(|id| id.cluster.as_str()));
+    names.extend(prepared.objects.iter().map(Finished::cluster));
+    names.insert("");
+    let stored = prepared.stored.as_ref();
+    let part = |name: &str| {
+        let connection = clusters.of(name)?;
+        let here = own().filter(|subject| subject.cluster == name);
+        let mut namespaces: BTreeSet<String> =
+            here.map(|subject| subject.namespace.clone()).collect();
+        namespaces.insert(connection.namespace.clone());
+        let objects = prepared
+            .objects
+            .iter()
+            .filter(|object| object.cluster() == name);
+        Ok(Part {
+            cluster: name.to_owned(),
+            connection: connection.clone(),
+            objects: parallel::map(objects, 64, |object| object.object().into_owned().value),
+            namespaces,
+            listed: None,
+            from_git: stored.is_some_and(|stored| stored.version.is_from_git()),
+        })
+    };
+    names.into_iter().map(part).collect()
+}

@@ -1,0 +1,217 @@
+//! A rendered chain together with the state of its clusters.
+
+use chain_cluster::ClusterStore;
+use chain_cluster::apply::{ApplyOptions, ApplyPlan, DisruptionGroup};
+use chain_cluster::lost_record::FoundVault;
+use chain_cluster::prune::PrunePlan;
+use chain_cluster::stop_order::StopOrder;
+use chain_model::state::{Phase, PublicData};
+use chain_render::Resolved;
+use chain_render::chain_update::{Prepared, Verb};
+use chain_render::operate::OperationScope;
+use chain_render::options::name_taken;
+use chain_runtime::contract::{Subject, Topology};
+
+use super::checks::NamespaceTask;
+use super::disruption::disruption_groups;
+use super::initial_state::ConnectedChain;
+use super::part::{Part, parts};
+use super::preflight::Preflight;
+use super::{ChangeEvent, ResolvedRequest};
+use crate::operate::cluster_executor::ClusterExecutor;
+use crate::operate::hooks::HookRun;
+use crate::{Engine, Progress, Result};
+
+/// What a request would change, and what the clusters contain now.
+pub struct Plan {
+    pub(super) request: ResolvedRequest,
+    pub(super) chain: ConnectedChain,
+    pub(super) prepared: Prepared,
+    /// The objects by cluster.
+    pub(super) parts: Vec<Part>,
+    pub(super) groups: Vec<DisruptionGroup>,
+    pub(super) preflight: Preflight,
+    pub(super) status: Status,
+    apply_options: ApplyOptions,
+}
+
+/// Whether a plan can be applied as it is.
+pub(super) enum Status {
+    /// The preflight checks have not run.
+    Unchecked,
+    /// The preflight checks have passed.
+    Checked,
+    /// The plan has new keys, but these key Secrets of the chain exist. The chain's state must be recreated from them first.
+    StateLost(Vec<FoundVault>),
+}
+
+impl ResolvedRequest {
+    /// See [`Engine::plan`]. Where another chain uses a default value, such as a node port, this chooses a free value.
+    pub async fn plan(mut self, engine: &Engine, progress: &Progress) -> Result<Plan> {
+        loop {
+            let (mut plan, namespace) = Box::pin(Plan::read(self, engine, progress)).await?;
+            match Box::pin(plan.run_preflight(namespace, engine, progress)).await {
+                Ok(None) => return Ok(plan),
+                Ok(Some(replacement)) => plan.request.use_replacement(replacement)?,
+                Err(error) => plan.request.prepare_retry(error)?,
+            }
+            self = plan.request;
+        }
+    }
+
+    /// See [`Engine::plan_unchecked`].
+    pub async fn plan_unchecked(self, engine: &Engine, progress: &Progress) -> Result<Plan> {
+        let (mut plan, _) = Box::pin(Plan::read(self, engine, progress)).await?;
+        plan.report_notes(progress);
+        Ok(plan)
+    }
+}
+
+impl Plan {
+    /// Returns the spec with all defaults and chosen values.
+    pub fn resolved(&self) -> &Resolved {
+        &self.request.resolved
+    }
+
+    /// Returns the rendered objects, and the state that would be stored.
+    pub fn prepared(&self) -> &Prepared {
+        &self.prepared
+    }
+
+    /// Reads the chain's state and renders its objects. Also returns the pending request for the primary namespace.
+    async fn read(
+        mut request: ResolvedRequest,
+        engine: &Engine,
+        progress: &Progress,
+    ) -> Result<(Self, NamespaceTask)> {
+        let state = request.read_initial_state(engine, progress).await;
+        let (chain, prepared, namespace) =
+            state.map_err(|error| request.attempts.explain(error))?;
+        let (options, stack) = (&request.options, &request.resolved.stack.plugin.descriptor);
+        let apply_options = ApplyOptions {
+            force_conflicts: options.force_conflicts,
+            adopt: options.adopt,
+            name_taken: name_taken(&stack.options).to_owned(),
+            timeout: options.timeout,
+            fresh: prepared.stored.is_none(),
+            stop_order: StopOrder::new(stack.rollout.iter().map(|group| group.kinds.as_slice())),
+            ..ApplyOptions::default()
+        };
+        let plan = Self {
+            parts: parts(&prepared, &chain.clusters)?,
+            groups: disruption_groups(&request.resolved, &prepared),
+            request,
+            chain,
+            prepared,
+            preflight: Preflight::default(),
+            status: Status::Unchecked,
+            apply_options,
+        };
+        Ok((plan, namespace))
+    }
+
+    /// Reports the notes of plugins, and that a chain to create exists. Later attempts do not repeat this.
+    pub(super) fn report_notes(&mut self, progress: &Progress) {
+        if std::mem::replace(&mut self.request.attempts.has_reported_notes, true) {
+            return;
+        }
+        let prepared = &self.prepared;
+        progress.emit(
+            self.request
+                .notes_event(prepared, prepared.changes.added.is_empty()),
+        );
+        match prepared.stored.as_ref().map(|stored| &stored.head) {
+            Some(head) if head.phase == Phase::Tombstone => {
+                progress.emit(ChangeEvent::Recreating(head));
+            }
+            Some(head) if self.chain.verb == Verb::KeepRecordedSpec => {
+                progress.emit(ChangeEvent::AlreadyExists(head));
+            }
+            _ => {}
+        }
+    }
+
+    /// Replaces the objects with ones that were rendered from newer state.
+    pub(super) fn replace_objects(&mut self, prepared: Prepared) -> Result<()> {
+        self.prepared = prepared;
+        self.parts = parts(&self.prepared, &self.chain.clusters)?;
+        self.preflight.is_sampled = false;
+        Ok(())
+    }
+
+    /// Returns the subjects that do not belong to another party.
+    pub(super) fn own_subjects(&self) -> impl Iterator<Item = &Subject> {
+        self.prepared
+            .outcome
+            .subjects
+            .iter()
+            .filter(|subject| !subject.foreign)
+    }
+
+    pub(super) fn apply_plan<'a>(&'a self, part: &'a Part) -> ApplyPlan<'a> {
+        ApplyPlan {
+            listed: part.recently_listed(),
+            cluster: &part.cluster,
+            chain: &self.request.resolved.chain,
+            uid: &self.chain.uid,
+            objects: &part.objects,
+            groups: &self.groups,
+            clusters: Some(&self.chain.clusters),
+            options: ApplyOptions {
+                from_git: part.from_git,
+                ..self.apply_options.clone()
+            },
+        }
+    }
+
+    /// Returns what to prune in each cluster, unless pruning is turned off.
+    pub(super) fn prune_plans(&self) -> impl Iterator<Item = (&Part, PrunePlan<'_>)> {
+        let parts = self.parts.iter().filter(|_| !self.request.options.no_prune);
+        parts.map(|part| {
+            let plan = PrunePlan {
+                cluster: &part.cluster,
+                chain: &self.request.resolved.chain,
+                uid: &self.chain.uid,
+                previous: &self.prepared.previous,
+                current: &self.prepared.revision.inventory,
+            };
+            (part, plan)
+        })
+    }
+
+    pub(super) fn hooks<'a>(&'a self, progress: &'a Progress) -> HookRun<'a, ClusterStore> {
+        HookRun {
+            clusters: &self.chain.clusters,
+            store: &self.chain.store,
+            resolved: &self.request.resolved,
+            prepared: &self.prepared,
+            runtime: &self.request.runtime,
+            progress,
+            granted: &self.request.permissions,
+            consents: &self.request.consents,
+            seed: self.request.entropy.seed,
+            timeout: self.request.hook_timeout,
+        }
+    }
+
+    pub(super) fn executor<'a>(
+        &'a self,
+        progress: &'a Progress,
+    ) -> ClusterExecutor<'a, ClusterStore> {
+        ClusterExecutor::new(&self.chain.clusters, &self.chain.store, progress)
+    }
+
+    pub(super) fn operation_scope<'a>(
+        &'a self,
+        topology: &'a Topology,
+        public: &'a PublicData,
+    ) -> OperationScope<'a> {
+        OperationScope {
+            topology,
+            public,
+            head: Some(&self.prepared.head),
+            granted: &self.request.permissions,
+            consents: &self.request.consents,
+        }
+    }
+}

@@ -1,0 +1,181 @@
+//! The order of the checks that complete a plan.
+
+use std::collections::BTreeSet;
+use std::io;
+use std::time::Instant;
+
+use chain_cluster::apply;
+use chain_cluster::preflight::NamespaceState;
+use chain_model::state::StoreError;
+use chain_process::log_target::STEP;
+use futures::future::{join, join3};
+
+use super::checks::{ClusterChecks, NamespaceTask};
+use super::error::wrapped;
+use super::free_values::Replacement;
+use super::plan::Status;
+use super::{ChangeEvent, Plan, hosts};
+use crate::stored::other_copies::{CopySearch, is_down};
+use crate::{Engine, Progress, Result};
+
+/// What the preflight checks found out. Namespaces are given as (cluster, name).
+#[derive(Default)]
+pub(super) struct Preflight {
+    /// Namespaces that are not known to exist.
+    pub unconfirmed: BTreeSet<(String, String)>,
+    /// Namespaces that are known to be missing.
+    pub absent: BTreeSet<(String, String)>,
+    /// The UID of the primary namespace, if it was read.
+    pub primary_uid: Option<String>,
+    /// Whether a namespace of the chain lacks its reference ConfigMap.
+    pub lacks_references: bool,
+    /// Whether a server dry run has accepted samples of the current objects.
+    pub is_sampled: bool,
+}
+
+/// Returns the UID of a namespace that exists and may be read.
+pub(super) fn namespace_uid(state: &NamespaceState) -> Option<String> {
+    match state {
+        NamespaceState::Exists { uid, .. } => Some(uid.clone()),
+        _ => None,
+    }
+}
+
+impl Plan {
+    /// Runs the checks and reports the plan. If other chains use some of its values, returns the values for the next attempt.
+    pub(super) async fn run_preflight(
+        &mut self,
+        namespace: NamespaceTask,
+        engine: &Engine,
+        progress: &Progress,
+    ) -> Result<Option<Replacement>> {
+        tracing::info!(target: STEP, "running preflight checks");
+        self.check_other_copies(engine, progress).await?;
+        self.record_lost_volumes(progress).await?;
+        let finding_keys = self.find_keys_without_state();
+        let makes_revision = self.prepared.changed && !self.request.options.dry_run;
+        let connection = makes_revision.then(|| self.chain.primary.clone());
+        let finding_user = async move { connection?.user_name().await };
+        let checks = join3(
+            self.check_clusters(namespace, progress),
+            finding_keys,
+            finding_user,
+        );
+        let (checked, keys, user) = Box::pin(checks).await;
+        if let Some(user) = user {
+            self.request.command.user.get_or_insert(user);
+            self.prepared.revision.command = Some(self.request.command.clone());
+        }
+        let keys = keys?;
+        // If another chain of this name uses the namespace, the keys belong to that chain, and its state is elsewhere.
+        let store_error = checked.as_ref().err().and_then(wrapped::<StoreError>);
+        if !keys.is_empty() && !matches!(store_error, Some(StoreError::NamespaceTaken { .. })) {
+            // The checks were about a chain with new keys, so their result does not apply.
+            self.check_keys_without_state(&keys).await?;
+            self.status = Status::StateLost(keys);
+            return Ok(None);
+        }
+        if let Some(replacement) = checked? {
+            return Ok(Some(replacement));
+        }
+        self.status = Status::Checked;
+        // The notes may name a port, so they wait until the ports are final.
+        self.report_notes(progress);
+        if let Some(summary) = self.summary() {
+            progress.emit(ChangeEvent::Planned(&summary));
+        }
+        hosts::report_unresolved(&self.prepared.added_hosts, progress).await;
+        Ok(None)
+    }
+
+    /// Refuses to start a stopped or deleted chain while a restored copy of it runs.
+    async fn check_other_copies(&self, engine: &Engine, progress: &Progress) -> Result<()> {
+        let Some(stored) = &self.prepared.stored else {
+            return Ok(());
+        };
+        if !is_down(stored.head.phase) || is_down(self.prepared.phase) {
+            return Ok(());
+        }
+        let search = CopySearch {
+            flags: &engine.connect,
+            here: &self.chain.primary,
+            chain: &stored.head.chain,
+            uid: &self.chain.uid,
+        };
+        Box::pin(search.check_start(&stored.head, progress)).await
+    }
+
+    /// Checks the clusters and finds the missing namespaces. For an unchanged chain, checks only that each reference ConfigMap exists.
+    async fn check_clusters(
+        &mut self,
+        namespace: NamespaceTask,
+        progress: &Progress,
+    ) -> Result<Option<Replacement>> {
+        if !self.request.options.allow_gitops {
+            self.prepared.check_not_from_git()?;
+        }
+        self.list_live_objects().await;
+        for part in &self.parts {
+            let places = part
+                .namespaces
+                .iter()
+                .map(|name| (part.cluster.clone(), name.clone()));
+            self.preflight.unconfirmed.extend(places);
+        }
+        let (prepared, store) = (&self.prepared, &self.chain.store);
+        let kinds_by_namespace = prepared.kinds_by_namespace();
+        let references = store.has_home_references(&prepared.head, &kinds_by_namespace);
+        if prepared.stored.is_some()
+            && !prepared.writes()
+            && !self.request.attempts.were_ports_refused()
+        {
+            if !references.await? {
+                self.preflight.lacks_references = true;
+                self.preflight.primary_uid =
+                    namespace_uid(&namespace.await.map_err(io::Error::from)??);
+            }
+            return Ok(None);
+        }
+        let checking = ClusterChecks::new(self, progress).run(namespace);
+        let (checked, references) = Box::pin(join(checking, references)).await;
+        if !matches!(checked, Ok((_, None))) || references.is_err() {
+            // If another command has started in the meantime, that is the error to report.
+            prepared.check_head_unchanged(store).await?;
+        }
+        // A namespace that belongs to another chain explains the conflicts with its objects, so that error comes first.
+        let references = match references {
+            Err(taken @ StoreError::NamespaceTaken { .. }) => return Err(taken.into()),
+            references => references,
+        };
+        let (states, replacement) = checked?;
+        if replacement.is_some() {
+            return Ok(replacement);
+        }
+        references?;
+        let preflight = &mut self.preflight;
+        preflight.is_sampled = true;
+        preflight.primary_uid = states
+            .get(&(String::new(), self.chain.primary.namespace.clone()))
+            .and_then(namespace_uid);
+        for (place, state) in states {
+            if matches!(state, NamespaceState::Exists { .. }) {
+                preflight.unconfirmed.remove(&place);
+            } else if state == NamespaceState::Missing {
+                preflight.absent.insert(place);
+            }
+        }
+        Ok(None)
+    }
+
+    /// Lists the live objects once, for both the checks and the rollout. A chain in several clusters cannot share the list,
+    /// because its Services are applied in between. Errors are left to the checks, which name all missing permissions at once.
+    async fn list_live_objects(&mut self) {
+        let ([part], true) = (self.parts.as_slice(), self.prepared.writes()) else {
+            return;
+        };
+        let listed = apply::list(&part.connection, &self.apply_plan(part)).await;
+        if let (Ok(listed), Some(part)) = (listed, self.parts.first_mut()) {
+            part.listed = Some((listed, Instant::now()));
+        }
+    }
+}

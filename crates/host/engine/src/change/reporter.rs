@@ -1,0 +1,109 @@
+//! Connects the code that applies objects to the events, the operation lock and the hooks of plugins.
+
+use std::cell::Cell;
+use std::collections::BTreeSet;
+
+use chain_cluster::apply::{DownLimit, Hooks, Outcome};
+use chain_cluster::{ClusterError, ClusterStore};
+use chain_model::state::ObjectId;
+use chain_render::chain_update;
+
+use super::ChangeEvent;
+use super::rollout::Rollout;
+use crate::operate::hooks::HookRun;
+use crate::run_inputs::{now_ms, renew_lock};
+
+type HookResult<T> = Result<T, Box<dyn std::error::Error + Send + Sync>>;
+
+/// Reports each object, renews the lock before writes, and calls the hooks around restarts.
+pub(super) struct ApplyReporter<'a> {
+    rollout: &'a Rollout<'a>,
+    hooks: HookRun<'a, ClusterStore>,
+    lock: Cell<LockState>,
+}
+
+/// Whether the rollout holds the operation lock.
+#[derive(Clone, Copy)]
+enum LockState {
+    /// Nothing was written yet.
+    NotTaken,
+    /// The head was just written, so the first wave needs no renewal.
+    JustTaken,
+    /// The lock was held when the head was last read.
+    Held,
+}
+
+impl<'a> ApplyReporter<'a> {
+    /// Reports that applying begins.
+    pub fn start(rollout: &'a Rollout<'a>, is_repeated: bool) -> Self {
+        let objects = rollout.plan.prepared.objects.len();
+        rollout.progress.emit(ChangeEvent::ApplyStarted {
+            objects,
+            is_repeated,
+        });
+        let lock = match rollout.written {
+            Some(_) => LockState::JustTaken,
+            None => LockState::NotTaken,
+        };
+        Self {
+            rollout,
+            hooks: rollout.plan.hooks(rollout.progress),
+            lock: Cell::new(lock),
+        }
+    }
+}
+
+impl Hooks for ApplyReporter<'_> {
+    fn done(&self, id: &ObjectId, outcome: Outcome) {
+        self.rollout.progress.emit(ChangeEvent::Object(id, outcome));
+    }
+
+    fn waiting(&self, id: &ObjectId, reason: &str) {
+        self.rollout
+            .progress
+            .emit(ChangeEvent::WaitingForObject { id, reason });
+    }
+
+    async fn update_last(
+        &self,
+        _group: &str,
+        members: &[ObjectId],
+    ) -> HookResult<BTreeSet<ObjectId>> {
+        Ok(self.hooks.restarts_last(members).await?)
+    }
+
+    async fn limits(
+        &self,
+        _group: &str,
+        members: &BTreeSet<ObjectId>,
+        down: &BTreeSet<ObjectId>,
+    ) -> HookResult<Vec<DownLimit>> {
+        let Rollout { plan, progress, .. } = self.rollout;
+        Ok(plan.quorum_limits(members, down, progress).await?)
+    }
+
+    async fn before_update(&self, _group: &str, member: &ObjectId) -> Result<(), ClusterError> {
+        Ok(self.hooks.record_restart(member).await?)
+    }
+
+    fn is_gate_pending(&self, member: &ObjectId) -> bool {
+        self.hooks.is_gate_pending(member)
+    }
+
+    async fn gate(&self, _group: &str, member: &ObjectId) -> HookResult<()> {
+        Ok(self.hooks.gate(member).await?)
+    }
+
+    async fn fence(&self) -> Result<(), ClusterError> {
+        let (store, lock) = (&self.rollout.plan.chain.store, &self.rollout.lock);
+        // A rollout that does not get the lock ends, so the lock is held from here on.
+        match self.lock.replace(LockState::Held) {
+            LockState::JustTaken => {}
+            LockState::Held => renew_lock(store, &lock.holder).await?,
+            LockState::NotTaken => {
+                chain_update::acquire(store, lock, now_ms().unwrap_or_default()).await?;
+            }
+        }
+        Ok(())
+    }
+}

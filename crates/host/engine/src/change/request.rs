@@ -1,0 +1,280 @@
+//! What a caller asks for, and how the request is rendered into objects.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+use chain_cluster::namespace_of;
+use chain_model::spec::{ChainFile, LoadedSpec};
+use chain_model::state::{ClusterRecord, RevisionCommand, Store, StoredHead};
+use chain_render::chain_update::{ChainUpdateError, Prepared, RunSettings, Verb, prepare_from};
+use chain_render::parties::PartyChange;
+use chain_render::run::Renewal;
+use chain_render::secrets::Consents;
+use chain_render::{Inputs, Resolved, resolve_pinned};
+use chain_runtime::{Catalog, Runtime};
+
+use super::ChangeEvent;
+use super::free_values::Attempts;
+use crate::grants::{self, Grants};
+use crate::run_inputs::{RunEntropy, draw};
+use crate::stored::given_by_path;
+use crate::{Engine, Progress, Result};
+
+/// The chain that should exist, and how to apply it.
+pub struct Request {
+    /// The chain file. If it names no namespace, the namespace of the engine's connection is used.
+    pub spec: LoadedSpec,
+    /// How to apply it.
+    pub options: Options,
+}
+
+impl Request {
+    /// Creates a request for a chain file that was not read from disk.
+    pub fn new(file: ChainFile, options: Options) -> Self {
+        let spec = LoadedSpec {
+            file,
+            ..LoadedSpec::default()
+        };
+        Self { spec, options }
+    }
+}
+
+/// How to plan and apply a request.
+#[derive(Clone)]
+pub struct Options {
+    /// Whether an existing chain may be changed. Defaults to [`Verb::Apply`].
+    pub verb: Verb,
+    /// The name of the change in the chain's history. Defaults to [`Engine::command`].
+    pub command: Option<String>,
+    /// The plan will only be read. [`Engine::apply`] refuses it.
+    pub dry_run: bool,
+    /// Plan a change of a chain that Argo CD or Flux applies. Such a plan cannot be applied.
+    pub allow_gitops: bool,
+    /// Wait until all nodes are ready and the network is healthy.
+    pub wait: bool,
+    /// Stop waiting when the nodes are ready, even if the network is not healthy.
+    pub skip_health_check: bool,
+    /// The timeout of each wait. Defaults to 5 minutes.
+    pub timeout: Duration,
+    /// Adopt existing objects that belong to no chain.
+    pub adopt: bool,
+    /// Take ownership of fields from other field managers.
+    pub force_conflicts: bool,
+    /// Change nodes even if the chain loses quorum.
+    pub allow_quorum_loss: bool,
+    /// Keep objects that are no longer part of the chain.
+    pub no_prune: bool,
+    /// The change only stops pods, which is allowed even if keys of the chain are lost.
+    pub only_stops: bool,
+    /// Permissions for this request, each as `PLUGIN=PERMISSION`.
+    pub grants: Vec<String>,
+    /// Plugins that switch to the build in the catalog.
+    pub accept_plugins: Vec<String>,
+    /// Another party that joins or leaves.
+    pub party: Option<PartyChange>,
+    /// Items to generate again, such as certificates.
+    pub renew: Renewal,
+    /// The settings that the caller chose, if the spec consists of these settings and defaults.
+    pub overlay: Option<Arc<dyn SpecOverlay>>,
+}
+
+impl Default for Options {
+    fn default() -> Self {
+        Self {
+            verb: Verb::Apply,
+            command: None,
+            dry_run: false,
+            allow_gitops: false,
+            wait: false,
+            skip_health_check: false,
+            timeout: Duration::from_mins(5),
+            adopt: false,
+            force_conflicts: false,
+            allow_quorum_loss: false,
+            no_prune: false,
+            only_stops: false,
+            grants: Vec::new(),
+            accept_plugins: Vec::new(),
+            party: None,
+            renew: Renewal::new(),
+            overlay: None,
+        }
+    }
+}
+
+/// Individual settings of a chain. If [`Verb::Create`] finds an existing chain, only these settings must match its spec.
+pub trait SpecOverlay: Send + Sync {
+    /// Returns whether the settings select a stack.
+    fn names_stack(&self) -> bool;
+
+    /// Writes the settings into `spec`.
+    fn apply(
+        &self,
+        spec: &mut LoadedSpec,
+        catalog: &mut Catalog,
+    ) -> Result<(), Box<dyn std::error::Error + Send + Sync>>;
+}
+
+/// A request with its plugins, permissions and entropy: everything that is needed to render its objects.
+pub struct ResolvedRequest {
+    /// The spec with all defaults.
+    pub resolved: Resolved,
+    /// How to apply it.
+    pub options: Options,
+    pub(crate) entropy: RunEntropy,
+    pub(crate) runtime: Runtime,
+    /// What the user granted, and what built-in plugins ask for.
+    pub(super) permissions: Grants,
+    pub(super) consents: Consents,
+    pub(super) hook_timeout: Option<Duration>,
+    /// The author of the revision.
+    pub(super) command: RevisionCommand,
+    pub(super) attempts: Attempts,
+}
+
+/// How [`ResolvedRequest::prepare`] renders the objects. One request may be rendered several times.
+pub(crate) struct PrepareOptions<'a> {
+    /// Keep the rendered files beside the objects, for an output directory.
+    pub keep_files: bool,
+    /// Items to generate again, such as certificates.
+    pub renew: &'a Renewal,
+    /// The other clusters, as they are known now.
+    pub clusters: &'a BTreeMap<String, ClusterRecord>,
+    /// Use a placeholder for each address between clusters that is not known yet.
+    pub placeholder_addresses: bool,
+}
+
+/// Fills in the defaults of a spec, with the plugins of `catalog`.
+pub(super) fn resolve(
+    engine: &Engine,
+    loaded: LoadedSpec,
+    mut catalog: Catalog,
+) -> Result<Resolved> {
+    let namespace = match &loaded.file.metadata.namespace {
+        Some(namespace) => namespace.clone(),
+        None => namespace_of(&engine.connect)?,
+    };
+    Ok(resolve_pinned(Inputs { loaded, namespace }, &mut catalog)?)
+}
+
+impl ResolvedRequest {
+    /// Reads the user's grants, and reports the secrets that plugins request without a grant.
+    pub fn new(
+        engine: &Engine,
+        resolved: Resolved,
+        options: Options,
+        progress: &Progress,
+    ) -> Result<Self> {
+        let granted = grants::read(&resolved, &options.grants)?;
+        let entropy = draw()?;
+        let runtime = engine.runtime()?;
+        for (plugin, permission) in &grants::missing_grants(&resolved, &granted) {
+            let origin = &resolved.origin(plugin);
+            progress.emit(ChangeEvent::MissingGrant {
+                plugin,
+                origin,
+                permission,
+            });
+        }
+        let name = options.command.as_ref().unwrap_or(&engine.command).clone();
+        // Revisions with one ID are merged, but a failed revision must stay in the history beside its automatic rollback.
+        let suffix = if name.starts_with("rollback") {
+            "-rollback"
+        } else {
+            ""
+        };
+        let id = format!("{}{suffix}", engine.change_id(|| entropy.id()));
+        Ok(Self {
+            consents: grants::consents(&resolved, &granted),
+            permissions: grants::permissions(&resolved, &granted),
+            resolved,
+            options,
+            entropy,
+            runtime,
+            hook_timeout: engine.hook_timeout,
+            command: RevisionCommand {
+                id,
+                name,
+                user: None,
+            },
+            attempts: Attempts::default(),
+        })
+    }
+
+    /// Warns about plugin files that override built-in plugins. With `keep_copies`, copies each file for later commands.
+    pub fn register_plugin_files(&self, keep_copies: bool, progress: &Progress) {
+        given_by_path::warn_of_overrides(&self.resolved, progress);
+        if keep_copies {
+            given_by_path::keep_copies(&self.resolved, progress);
+        }
+    }
+
+    pub(crate) fn prepare_options<'a>(
+        &'a self,
+        clusters: &'a BTreeMap<String, ClusterRecord>,
+    ) -> PrepareOptions<'a> {
+        PrepareOptions {
+            keep_files: false,
+            renew: &self.options.renew,
+            clusters,
+            placeholder_addresses: false,
+        }
+    }
+
+    /// Renders the chain's objects from the request and the state in `store`. Writes nothing.
+    pub(crate) async fn prepare<S: Store>(
+        &self,
+        store: &S,
+        verb: Verb,
+        options: &PrepareOptions<'_>,
+    ) -> Result<Prepared, ChainUpdateError> {
+        let stored = store.load_head().await?;
+        self.prepare_from(stored, store, verb, options).await
+    }
+
+    /// Like [`ResolvedRequest::prepare`], with a head that is already read. A new chain has none.
+    pub(super) async fn prepare_from<S: Store>(
+        &self,
+        stored: Option<StoredHead>,
+        store: &S,
+        verb: Verb,
+        options: &PrepareOptions<'_>,
+    ) -> Result<Prepared, ChainUpdateError> {
+        let mut inputs = self.entropy.run_inputs(self.consents.clone());
+        inputs.renew.clone_from(options.renew);
+        let settings = RunSettings {
+            runtime: &self.runtime,
+            run_inputs: &inputs,
+            granted: &self.permissions,
+            fresh_uid: self.entropy.uid.clone(),
+            by: self.entropy.by.clone(),
+            keep_files: options.keep_files,
+            party: self.options.party.as_ref(),
+            clusters: options.clusters,
+            placeholder_addresses: options.placeholder_addresses,
+        };
+        let mut prepared =
+            Box::pin(prepare_from(stored, store, &self.resolved, verb, &settings)).await?;
+        prepared.revision.command = Some(self.command.clone());
+        Ok(prepared)
+    }
+
+    /// Reports the notes and warnings of plugins, and for a new chain their notices.
+    pub(crate) fn report_notes(&self, prepared: &Prepared, progress: &Progress) {
+        progress.emit(self.notes_event(prepared, false));
+    }
+
+    pub(super) fn notes_event<'a>(
+        &'a self,
+        prepared: &'a Prepared,
+        adds_no_node: bool,
+    ) -> ChangeEvent<'a> {
+        let services = self.resolved.all().filter(|_| prepared.stored.is_none());
+        ChangeEvent::PluginNotes {
+            new_plugins: services.map(|service| &service.plugin.descriptor).collect(),
+            notes: &prepared.outcome.notes,
+            adds_no_node,
+        }
+    }
+}

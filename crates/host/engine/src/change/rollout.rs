@@ -1,0 +1,267 @@
+//! Applies a checked plan. The order of the writes lets the same request complete the work after a crash at any point.
+
+use chain_cluster::apply;
+use chain_cluster::preflight::ensure_namespace;
+use chain_cluster::prune::prune;
+use chain_model::state::lock::{self, LockRequest};
+use chain_model::state::{Store as _, StoredHead};
+use chain_process::log_target::STEP;
+use chain_render::chain_update::draining::{is_drained, is_draining};
+use chain_render::chain_update::{self, Verb};
+use chain_render::run::Renewal;
+
+use super::preflight::namespace_uid;
+use super::reporter::ApplyReporter;
+use super::{ChangeEvent, Plan, PrepareOptions};
+use crate::operate::health;
+use crate::stored::ChainContext;
+use crate::{Engine, Progress, Result};
+
+/// One attempt to apply a plan.
+pub(super) struct Rollout<'a> {
+    pub plan: &'a mut Plan,
+    pub progress: &'a Progress,
+    /// How this rollout asks for the operation lock.
+    pub lock: LockRequest,
+    /// The head that this rollout wrote last. `None` if it wrote none, or if hooks may have changed the head since.
+    pub written: Option<StoredHead>,
+}
+
+impl<'a> Rollout<'a> {
+    pub fn new(plan: &'a mut Plan, progress: &'a Progress) -> Self {
+        let is_create = plan.request.options.verb == Verb::Create;
+        let operation = if is_create { "create" } else { "apply" };
+        Self {
+            lock: plan.request.entropy.lock_request(operation),
+            plan,
+            progress,
+            written: None,
+        }
+    }
+
+    pub async fn run(mut self, engine: &Engine) -> Result<()> {
+        self.plan.check_safety(self.progress).await?;
+        self.plan.prepared.check_not_from_git()?;
+        self.create_namespaces().await?;
+        Box::pin(self.exchange_addresses()).await?;
+        let applied = self.plan.prepared.head.applied;
+        tracing::info!(target: STEP, "storing the state and keys");
+        self.write_state().await?;
+        let result = Box::pin(self.apply_revision(engine)).await;
+        Box::pin(self.plan.record_result(result, applied)).await
+    }
+
+    /// Creates the missing namespaces. This is the first write.
+    async fn create_namespaces(&mut self) -> Result<()> {
+        let Plan {
+            chain,
+            prepared,
+            preflight,
+            ..
+        } = &mut *self.plan;
+        let mut primary_uid = preflight.primary_uid.take();
+        if prepared.writes() && !preflight.unconfirmed.is_empty() {
+            for (cluster, name) in &preflight.unconfirmed {
+                let ensured = ensure_namespace(chain.clusters.of(cluster)?, name).await;
+                let (state, is_created) = ensured.map_err(|error| error.of_cluster(cluster))?;
+                if is_created {
+                    self.progress
+                        .emit(ChangeEvent::NamespaceCreated { cluster, name });
+                }
+                if cluster.is_empty() && *name == chain.primary.namespace {
+                    primary_uid = primary_uid.or(namespace_uid(&state));
+                }
+            }
+            // The UIDs of new namespaces identify their clusters from now on.
+            chain.clusters.identify(&mut chain.records).await?;
+            chain_update::record_clusters(&mut prepared.head, &chain.records);
+        }
+        chain.store = chain
+            .store
+            .clone()
+            .at_home(&primary_uid.unwrap_or_default());
+        Ok(())
+    }
+
+    /// Writes the head, the key Secrets and the revision. For an unchanged chain, only restores each missing reference ConfigMap. Any
+    /// write also takes the lock.
+    async fn write_state(&mut self) -> Result<()> {
+        let Plan {
+            request,
+            chain,
+            prepared,
+            preflight,
+            ..
+        } = &mut *self.plan;
+        let (store, resolved) = (&chain.store, &request.resolved);
+        let lacks_references = std::mem::take(&mut preflight.lacks_references);
+        if prepared.writes() {
+            self.written = Some(prepared.commit(store, resolved, &self.lock).await?);
+        } else if lacks_references {
+            self.written = Some(prepared.claim(store, resolved, &self.lock).await?);
+        }
+        Ok(())
+    }
+
+    /// Runs the steps that follow the stored revision.
+    async fn apply_revision(&mut self, engine: &Engine) -> Result<()> {
+        let called = Box::pin(self.call_hooks_before_apply()).await;
+        self.unlock_if_failed(called).await?;
+        tracing::info!(target: STEP, "applying {} objects", self.plan.prepared.objects.len());
+        self.apply_and_prune(false).await?;
+        self.recheck_draining();
+        self.wait_until_ready().await?;
+        self.remove_drained().await?;
+        tracing::info!(target: STEP, "recording revision {} as applied", self.plan.prepared.revision.number);
+        self.finish(engine).await
+    }
+
+    /// Calls the hooks that precede the objects. The objects include what the hooks store, so they are rendered again.
+    async fn call_hooks_before_apply(&mut self) -> Result<()> {
+        let hooks = self.plan.hooks(self.progress);
+        if hooks.run("before-remove").await? + hooks.run("before-add").await? == 0 {
+            return Ok(());
+        }
+        self.render_again().await
+    }
+
+    /// Renders the objects from the state that hooks have changed, and stores the result.
+    async fn render_again(&mut self) -> Result<()> {
+        let Plan { request, chain, .. } = &*self.plan;
+        let options = PrepareOptions {
+            renew: &Renewal::new(),
+            ..request.prepare_options(&chain.records)
+        };
+        let prepared = request.prepare(&chain.store, Verb::Apply, &options).await?;
+        self.plan.replace_objects(prepared)?;
+        self.written = None;
+        self.write_state().await
+    }
+
+    /// Applies the objects, and prunes the objects that are no longer part of the chain.
+    async fn apply_and_prune(&self, is_repeated: bool) -> Result<()> {
+        let plan = &*self.plan;
+        let reporter = ApplyReporter::start(self, is_repeated);
+        let applying = async {
+            for part in &plan.parts {
+                let mut objects = plan.apply_plan(part);
+                objects.options.checked =
+                    plan.preflight.is_sampled && plan.preflight.unconfirmed.is_empty();
+                apply::apply(&part.connection, &objects, &reporter)
+                    .await
+                    .map_err(|error| error.of_cluster(&part.cluster))?;
+            }
+            for (part, unused) in plan.prune_plans() {
+                tracing::info!(target: STEP, "pruning objects in context {}", part.connection.context_name);
+                prune(&part.connection, &unused, &reporter)
+                    .await
+                    .map_err(|error| error.of_cluster(&part.cluster))?;
+            }
+            Ok(())
+        };
+        let result = Box::pin(applying).await;
+        self.progress.emit(ChangeEvent::ApplyEnded);
+        self.unlock_if_failed(result).await
+    }
+
+    /// Releases the operation lock after a failed step, so that the next command does not have to wait for it.
+    pub async fn unlock_if_failed<T>(&self, result: Result<T>) -> Result<T> {
+        if result.is_err() {
+            lock::release(&self.plan.chain.store, &self.lock.holder)
+                .await
+                .ok();
+        }
+        result
+    }
+
+    /// With `wait`, makes the hook `after-ready` due for draining subjects. An earlier rollout may have kept them because it was
+    /// waiting for other parties. The hook needs all nodes, so nothing is due while a node is stopped.
+    fn recheck_draining(&mut self) {
+        if !self.plan.request.options.wait || !self.plan.prepared.changes.stopped.is_empty() {
+            return;
+        }
+        let records = self.plan.prepared.head.subjects.values_mut();
+        for record in records.filter(|record| is_draining(record)) {
+            record.due.insert("after-ready".to_owned());
+        }
+    }
+
+    /// Waits until all workloads are ready, if the request asks for that or if hooks are due afterward.
+    async fn wait_until_ready(&self) -> Result<()> {
+        let (plan, hooks) = (&*self.plan, self.plan.hooks(self.progress));
+        let has_due_hooks = !hooks.due("after-ready").is_empty();
+        if !plan.request.options.wait && !has_due_hooks {
+            return Ok(());
+        }
+        tracing::info!(target: STEP, "waiting for the nodes to become ready");
+        let waiting = async {
+            plan.wait_for_workloads(self.progress).await?;
+            if has_due_hooks {
+                hooks.run("after-ready").await?;
+            }
+            if plan.request.options.wait {
+                hooks.wait_until_working().await?;
+            }
+            Result::<()>::Ok(())
+        };
+        let result = Box::pin(waiting).await;
+        if result.is_err() {
+            // All objects are applied even so. Record that, and release the lock.
+            let finishing = chain_update::finish(
+                &plan.chain.store,
+                &plan.prepared.revision,
+                &self.lock.holder,
+                None,
+            );
+            if let Err(error) = finishing.await {
+                self.progress.emit(ChangeEvent::FinishNotRecorded(&error));
+            }
+        }
+        result
+    }
+
+    /// Removes the subjects that the hook `after-ready` has marked as drained, and prunes their objects.
+    async fn remove_drained(&mut self) -> Result<()> {
+        if !self.plan.prepared.head.subjects.values().any(is_draining) {
+            return Ok(());
+        }
+        let Some(stored) = self.plan.chain.store.load_head().await? else {
+            return Ok(());
+        };
+        if stored.version.is_from_git() || !stored.head.subjects.values().any(is_drained) {
+            return Ok(());
+        }
+        let rendered = Box::pin(self.render_again()).await;
+        self.unlock_if_failed(rendered).await?;
+        self.apply_and_prune(true).await
+    }
+
+    /// Records the revision as applied and releases the lock. With `wait`, then waits until the network is healthy.
+    async fn finish(&mut self, engine: &Engine) -> Result<()> {
+        let Plan {
+            request,
+            chain,
+            prepared,
+            ..
+        } = &*self.plan;
+        chain_update::finish(
+            &chain.store,
+            &prepared.revision,
+            &self.lock.holder,
+            self.written.take(),
+        )
+        .await?;
+        if request.options.wait && !request.options.skip_health_check {
+            let name = &request.resolved.chain;
+            let current = Box::pin(ChainContext::current(engine, &chain.primary, name)).await?;
+            Box::pin(health::wait(
+                &current,
+                request.options.timeout,
+                self.progress,
+            ))
+            .await?;
+            self.progress.emit(ChangeEvent::Ready(name));
+        }
+        Ok(())
+    }
+}

@@ -1,0 +1,114 @@
+//! The checks that protect a running network. They run after planning and before the first write.
+
+use chain_cluster::predecessor::{Predecessor, Running};
+use chain_plugin_sdk::change::Arguments;
+use chain_process::log_target::STEP;
+use chain_render::expand::topology;
+use chain_render::operate::{BEFORE_CHANGE, OperationCall, about, hooks, run_operation};
+use chain_render::secrets::Secrets;
+use chain_runtime::contract::Subject;
+use serde_json::json;
+
+use super::{ChangeError, ChangeEvent, Plan};
+use crate::{Error, Event, Progress, Result};
+
+impl Plan {
+    /// Refuses a change that would run a key twice, lose quorum, or set options that a plugin rejects for the running chain.
+    /// [`Engine::apply`](crate::Engine::apply) calls this first.
+    pub async fn check_safety(&self, progress: &Progress) -> Result<()> {
+        tracing::info!(target: STEP, "checking quorum and changed options");
+        self.check_predecessors().await?;
+        Box::pin(self.check_quorum(progress)).await?;
+        Box::pin(self.check_changed_options(progress)).await
+    }
+
+    /// Returns the errors that GitOps, quorum and changed options would cause if the plan were applied.
+    pub async fn refusals(&self, progress: &Progress) -> Vec<Error> {
+        let results = [
+            self.prepared.check_not_from_git().map_err(Error::from),
+            Box::pin(self.check_quorum(progress)).await,
+            Box::pin(self.check_changed_options(progress)).await,
+        ];
+        results.into_iter().filter_map(Result::err).collect()
+    }
+
+    /// Refuses to start a node while the workload of another tool that it replaces still runs. Both use one key and one volume.
+    async fn check_predecessors(&self) -> Result<()> {
+        // Stopping nodes is always allowed.
+        for part in self
+            .parts
+            .iter()
+            .filter(|_| !self.request.options.only_stops)
+        {
+            for object in &part.objects {
+                let will_run = Running::of(Some(object)) != Running::No;
+                let Some(predecessor) = Predecessor::of(object).filter(|_| will_run) else {
+                    continue;
+                };
+                let running = match predecessor.running(&part.connection).await {
+                    Err(error) if error.is_forbidden() => continue,
+                    running => running?,
+                };
+                if running != Running::No {
+                    let (chain, workload) =
+                        (self.request.resolved.chain.clone(), predecessor.to_string());
+                    return Err(ChangeError::PredecessorRunning { chain, workload }.into());
+                }
+            }
+        }
+        Ok(())
+    }
+
+    /// Calls the hook `before-change` of each service whose options change. Fails if a plugin refuses its options.
+    async fn check_changed_options(&self, progress: &Progress) -> Result<()> {
+        let (request, prepared) = (&self.request, &self.prepared);
+        let outcome = &prepared.outcome;
+        let due: Vec<_> = hooks(&outcome.services, BEFORE_CHANGE)
+            .filter_map(|(service, operation)| {
+                let before = prepared.changed_options.get(&service.key())?;
+                Some((service, operation, before))
+            })
+            .collect();
+        if due.is_empty() {
+            return Ok(());
+        }
+        let existing: Vec<Subject> = self
+            .own_subjects()
+            .filter(|node| node.workload.is_some() && !prepared.changes.added.contains(&node.id))
+            .cloned()
+            .collect();
+        let ready = self.ready_nodes(&existing).await?;
+        let topology = topology(&request.resolved, outcome.subjects.clone());
+        let scope = self.operation_scope(&topology, &outcome.public);
+        let executor = self.executor(progress);
+        for (service, operation, before) in due {
+            let kind = about(operation);
+            let Some(subject) = outcome.subjects.iter().find(|subject| subject.kind == kind) else {
+                continue;
+            };
+            let arguments = Arguments {
+                before: before.clone(),
+                ready: ready.iter().cloned().collect(),
+                allow_quorum_loss: request.options.allow_quorum_loss,
+            };
+            let call = OperationCall {
+                service,
+                services: &outcome.services,
+                operation,
+                subject: &subject.id,
+                args: json!(arguments),
+                files: Vec::new(),
+                seed: request.entropy.seed,
+                // The hook judges only public options.
+                secrets: Secrets::default(),
+            };
+            let report = run_operation(call, &scope, &request.runtime, &executor).await?;
+            progress.emit(ChangeEvent::OptionsChanging(&report.text));
+            let plugin = service.plugin.name();
+            for note in &report.notes {
+                progress.emit(Event::PluginNote { plugin, note });
+            }
+        }
+        Ok(())
+    }
+}

@@ -1,0 +1,52 @@
+//! The order in which nodes are stopped one at a time: group by group, as the stack declares them. Within a group, plugins
+//! choose the nodes that go last, such as a leader.
+
+use std::collections::BTreeSet;
+
+use chain_model::state::ObjectId;
+
+use super::Plan;
+use super::disruption::workload;
+use crate::{Progress, Result};
+
+impl Plan {
+    /// Waits until the node `returned` passes its health check, and chooses the next of the `waiting` nodes. Nodes are subject IDs.
+    pub async fn next_to_stop(
+        &self,
+        waiting: &BTreeSet<String>,
+        returned: Option<&str>,
+        progress: &Progress,
+    ) -> Result<Option<String>> {
+        let hooks = self.hooks(progress);
+        let returned = self
+            .own_subjects()
+            .find(|node| returned == Some(node.id.as_str()));
+        if let Some(member) = returned.and_then(workload) {
+            Box::pin(hooks.gate(&member)).await?;
+        }
+        let waiting: Vec<(&String, ObjectId)> = self
+            .own_subjects()
+            .filter(|node| waiting.contains(&node.id))
+            .filter_map(|node| Some((&node.id, workload(node)?)))
+            .collect();
+        let mut members: Vec<ObjectId> = waiting.iter().map(|(_, id)| id.clone()).collect();
+        let first_group = self
+            .groups
+            .iter()
+            .find(|group| members.iter().any(|id| group.members.contains(id)));
+        if let Some(group) = first_group {
+            members.retain(|id| group.members.contains(id));
+        }
+        let last = if members.len() > 1 {
+            Box::pin(hooks.restarts_last(&members)).await?
+        } else {
+            BTreeSet::new()
+        };
+        let chosen = members
+            .iter()
+            .find(|id| !last.contains(id))
+            .or(members.first());
+        let next = waiting.iter().find(|(_, id)| Some(id) == chosen);
+        Ok(next.map(|(node, _)| (*node).clone()))
+    }
+}

@@ -1,0 +1,117 @@
+//! Predicts which existing objects a change updates and which pods it restarts. It uses the live objects that the preflight
+//! checks listed, so it sends no request.
+
+use serde_json::{Value, json};
+
+use super::part::Part;
+use chain_cluster::apply::DisruptionGroup;
+use chain_cluster::compare::is_unchanged;
+use chain_cluster::object_api::identify;
+use chain_render::chain_update::Prepared;
+use chain_render::disruption::AllowedDown;
+
+/// The effect of a change on existing objects.
+#[derive(Debug)]
+pub struct Updates {
+    /// The number of objects that are updated.
+    pub objects: usize,
+    /// The number of workloads whose running pods are replaced.
+    pub restarts: usize,
+    /// Whether at most one of these workloads is down at a time.
+    pub is_sequential: bool,
+}
+
+impl Updates {
+    /// Returns `None` if the live objects were not listed, as for a chain in several clusters.
+    pub(super) fn find(
+        prepared: &Prepared,
+        parts: &[Part],
+        groups: &[DisruptionGroup],
+    ) -> Option<Self> {
+        let mut objects = 0;
+        let mut restarted = Vec::new();
+        for part in parts {
+            let (listed, _) = part.listed.as_ref()?;
+            for sent in &part.objects {
+                let id = identify(sent, &part.cluster, &part.connection.namespace).ok()?;
+                let Some(live) = listed.get(&id) else {
+                    continue;
+                };
+                // Secret values are never read, and the name of an immutable object contains a hash of its content.
+                let is_immutable = sent.get("immutable") == Some(&Value::Bool(true));
+                if id.kind == "Secret" || is_immutable || is_unchanged(sent, live) {
+                    continue;
+                }
+                objects += 1;
+                if id.group == "apps" && replaces_pods(sent, live) {
+                    restarted.push(id);
+                }
+            }
+        }
+        let is_one_group = groups.iter().any(|group| {
+            group.max_unavailable <= 1 && restarted.iter().all(|id| group.members.contains(id))
+        });
+        // For voters, the quorum replaces the limit of their group.
+        let has_spare_voters = prepared.quorums.iter().any(|quorum| {
+            let allowed = AllowedDown::of(quorum, |_: &str| true, &prepared.changes.stopped);
+            matches!(allowed, AllowedDown::KeepsQuorum(2..))
+        });
+        Some(Self {
+            objects,
+            restarts: restarted.len(),
+            is_sequential: is_one_group && !has_spare_voters,
+        })
+    }
+}
+
+/// Whether a workload runs before and after the change, and its pod template changes.
+fn replaces_pods(sent: &Value, live: &Value) -> bool {
+    let is_stopped =
+        |object: &Value| object.pointer("/spec/replicas").and_then(Value::as_i64) == Some(0);
+    if is_stopped(sent) || is_stopped(live) {
+        return false;
+    }
+    // Reduce the sent fields and the owned fields to the template, so that only the template is compared.
+    let template = json!({
+        "apiVersion": sent.get("apiVersion"),
+        "spec": {"template": sent.pointer("/spec/template")},
+    });
+    let mut reduced = live.clone();
+    if let Some(Value::Array(entries)) = reduced.pointer_mut("/metadata/managedFields") {
+        for fields in entries
+            .iter_mut()
+            .filter_map(|entry| entry.get_mut("fieldsV1"))
+        {
+            let owned = fields.pointer("/f:spec/f:template").cloned();
+            *fields = json!({"f:spec": {"f:template": owned}});
+        }
+    }
+    !is_unchanged(&template, &reduced)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use chain_cluster::request::FIELD_MANAGER;
+
+    #[test]
+    fn only_a_changed_template_of_a_running_workload_replaces_pods() {
+        let live = json!({
+            "metadata": {"managedFields": [{
+                "manager": FIELD_MANAGER, "operation": "Apply", "apiVersion": "apps/v1",
+                "fieldsV1": {"f:spec": {"f:replicas": {}, "f:template": {"f:spec": {"f:hostname": {}}}}},
+            }]},
+            "spec": {"replicas": 1, "template": {"spec": {"hostname": "a", "dnsPolicy": "ClusterFirst"}}},
+        });
+        for (replicas, pod, expected) in [
+            (2, json!({"hostname": "a"}), false),
+            (1, json!({"hostname": "b"}), true),
+            (1, json!({}), true),
+            (0, json!({"hostname": "b"}), false),
+        ] {
+            let spec = json!({"replicas": replicas, "template": {"spec": pod}});
+            let sent = json!({"apiVersion": "apps/v1", "spec": spec});
+            assert_eq!(replaces_pods(&sent, &live), expected, "{sent}");
+        }
+    }
+}

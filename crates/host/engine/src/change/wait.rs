@@ -1,0 +1,121 @@
+//! Waits until all workloads are ready.
+
+use std::collections::BTreeSet;
+
+use chain_cluster::watch;
+use chain_model::state::ObjectId;
+use chain_render::chain_update::draining::is_draining;
+use chain_runtime::contract::Subject;
+use futures::future::try_join_all;
+
+use super::disruption::workload;
+use super::images::unpulled_images;
+use super::{ChangeEvent, Plan};
+use crate::operate::hooks::subject_of;
+use crate::{Progress, Result, with_causes};
+
+/// Reports the end of a wait when it is dropped, so that a canceled wait ends too.
+struct WaitGuard<'a>(&'a Progress);
+
+impl Drop for WaitGuard<'_> {
+    fn drop(&mut self) {
+        self.0.emit(ChangeEvent::WaitEnded);
+    }
+}
+
+impl Plan {
+    /// Waits until all workloads of the chain are ready. Fails after the timeout of the request.
+    pub(super) async fn wait_for_workloads(&self, progress: &Progress) -> Result<()> {
+        let (head, outcome) = (&self.prepared.head, &self.prepared.outcome);
+        let subjects = &outcome.subjects;
+        // A draining workload that cannot start must not block the hook that removes it.
+        let draining: BTreeSet<ObjectId> = subjects
+            .iter()
+            .filter(|subject| head.subjects.get(&subject.id).is_some_and(is_draining))
+            .filter_map(workload)
+            .collect();
+        let inventory = self.prepared.revision.inventory.iter();
+        let expected = inventory.filter(|id| id.group == "apps" && !draining.contains(*id));
+        let names: Vec<String> = expected.clone().map(|id| name_of(subjects, id)).collect();
+        progress.emit(ChangeEvent::WaitStarted(&names));
+        let guard = WaitGuard(progress);
+        let report = |steps: &[watch::Progress]| {
+            let states: Vec<_> = steps
+                .iter()
+                .map(|step| {
+                    (
+                        name_of(subjects, &step.id),
+                        step.why.as_ref().filter(|_| !step.ready),
+                    )
+                })
+                .collect();
+            progress.emit(ChangeEvent::Readiness(&states));
+        };
+        let waits = self.chain.clusters.all().map(|(cluster, connection)| {
+            let here = expected.clone().filter(|id| id.cluster == cluster);
+            let here: Vec<ObjectId> = here.cloned().collect();
+            async move {
+                watch::wait_ready(
+                    connection,
+                    &head.chain,
+                    &here,
+                    self.request.options.timeout,
+                    report,
+                )
+                .await
+                .map_err(|error| error.of_cluster(cluster))
+            }
+        });
+        let result = try_join_all(waits).await;
+        drop(guard);
+        if let Err(error) = &result {
+            for image in &unpulled_images(&outcome.services, &with_causes(error)) {
+                progress.emit(ChangeEvent::ImageNotPulled(image));
+            }
+        }
+        Ok(result.map(drop)?)
+    }
+}
+
+/// Returns the name of the subject that has the workload `id`, or else the name of the workload.
+pub(super) fn name_of(subjects: &[Subject], id: &ObjectId) -> String {
+    subject_of(subjects, id).map_or_else(|| id.name.clone(), |node| node.name.clone())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn peer(org: &str) -> Subject {
+        Subject {
+            id: format!("peer/peer0.{org}"),
+            kind: "peer".to_owned(),
+            name: format!("peer0.{org}"),
+            parent: None,
+            ordinal: 0,
+            born_ms: 0,
+            foreign: false,
+            cluster: String::new(),
+            namespace: org.to_owned(),
+            workload: Some("statefulset/c-peer0".to_owned()),
+            endpoints: Vec::new(),
+            folder: String::new(),
+            extra: "{}".to_owned(),
+        }
+    }
+
+    #[test]
+    fn workloads_of_one_name_are_told_apart_by_their_namespace() {
+        let subjects = [peer("org1"), peer("org2")];
+        let id = |namespace: &str, name: &str| ObjectId {
+            group: "apps".to_owned(),
+            kind: "StatefulSet".to_owned(),
+            namespace: namespace.to_owned(),
+            name: name.to_owned(),
+            cluster: String::new(),
+        };
+        assert_eq!(name_of(&subjects, &id("org2", "c-peer0")), "peer0.org2");
+        assert_eq!(name_of(&subjects, &id("org1", "c-peer0")), "peer0.org1");
+        assert_eq!(name_of(&subjects, &id("org3", "c-peer0")), "c-peer0");
+    }
+}
