@@ -2,7 +2,6 @@
 
 use std::time::Duration;
 
-use anyhow::Context as _;
 use clap::Args;
 use jiff::Timestamp;
 
@@ -241,7 +240,7 @@ impl Logs {
             Err(fault) if fault.is_home_unavailable() => one_line(&fault),
             Err(fault) => return Err(fault.into()),
         };
-        note_partial_view(connection, &why, printer);
+        note_partial_view(&connection.namespace, &why, printer);
         here
     }
 

@@ -66,7 +66,7 @@ pub struct Wait {
     pub plugins: Vec<std::path::PathBuf>,
 }
 
-fn parse_timeout(text: &str) -> anyhow::Result<Duration> {
+fn parse_timeout(text: &str) -> Result<Duration, String> {
     match text {
         "0" | "0s" => Ok(Duration::ZERO),
         _ => crate::cli::number::duration(text),

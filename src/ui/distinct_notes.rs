@@ -19,10 +19,10 @@ impl DistinctNotes {
 
     /// Prints a note unless it was printed before.
     pub fn once(&self, printer: &Printer, text: String) {
-        let mut printed = self.0.lock().unwrap_or_else(PoisonError::into_inner);
-        if !printed.contains(&text) {
+        let mut seen = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        if !seen.contains(&text) {
             printer.note(&text);
-            printed.insert(text);
+            seen.insert(text);
         }
     }
 }

@@ -9,7 +9,7 @@ use kube::api::AttachedProcess;
 use tokio::io::{AsyncRead, AsyncWrite, AsyncWriteExt as _};
 
 use super::Printer;
-use chain_cluster::attach::{Streams, Terminal};
+use chain_engine::operate::{Streams, Terminal};
 
 /// The standard streams of this process.
 pub struct Stdio<'a> {

@@ -86,7 +86,11 @@ async fn read_from_home(
             Ok(Some(seen))
         }
         Err(fault) if fault.is_home_unavailable() || fault.is_forbidden() => {
-            ui::events::stored::note_partial_view(connection, &one_line(&fault), printer);
+            ui::events::stored::note_partial_view(
+                &connection.namespace,
+                &one_line(&fault),
+                printer,
+            );
             Ok(None)
         }
         Err(fault) => Err(fault.into()),

@@ -1,8 +1,6 @@
 //! Prints the events about a stored chain.
 
 use crate::ui::{Level, Message, Printer};
-use chain_cluster::Connection;
-use chain_cluster::vaults::restore_hint;
 use chain_engine::stored::StoredEvent;
 
 pub(super) fn show(event: &StoredEvent<'_>, printer: &Printer) {
@@ -28,7 +26,7 @@ pub(super) fn show(event: &StoredEvent<'_>, printer: &Printer) {
             "cannot check whether the keys of chain {chain} exist: no permission to list Secrets in {place}"
         )),
         StoredEvent::KeysMissing(keys) => {
-            let restore = restore_hint(&keys.lost);
+            let restore = keys.restore_hint();
             let hint = format!("nodes cannot start again without their keys, and {restore}");
             printer.message(&Message::new(Level::Warning, keys.to_string()).hint(Some(hint)));
         }
@@ -39,8 +37,7 @@ pub(super) fn show(event: &StoredEvent<'_>, printer: &Printer) {
     }
 }
 
-/// Prints why only the part of a chain in the connection's namespace is shown.
-pub fn note_partial_view(connection: &Connection, reason: &str, printer: &Printer) {
-    let namespace = &connection.namespace;
+/// Prints why only the part of a chain in this namespace is shown.
+pub fn note_partial_view(namespace: &str, reason: &str, printer: &Printer) {
     printer.note(&format!("{reason}; showing only namespace {namespace}"));
 }

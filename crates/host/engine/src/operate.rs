@@ -14,6 +14,7 @@ use chain_cluster::status::{Fault, repair_command};
 use chain_render::ResolvedService;
 use chain_runtime::contract::{Diagnostic, Subject};
 
+pub use chain_cluster::attach::{Streams, Terminal};
 pub use run::Request;
 
 /// An operation of a plugin, with the service that the plugin provides.

@@ -11,7 +11,6 @@ pub mod stored_spec;
 
 use self::key_check::MissingKeys;
 use crate::backup::Origin;
-use chain_cluster::vaults::restore_hint;
 use chain_model::state::HomeReference;
 use chain_process::suggestion::{Suggestion, suggest};
 
@@ -66,7 +65,7 @@ pub enum StoredError {
         suggest!("create", chain).in_namespace(namespace)
     )]
     Unfinished { chain: String, namespace: String },
-    #[error("{keys}\nhint: {}\nhint: after you restore the keys, run the same command again", restore_hint(&keys.lost))]
+    #[error("{keys}\nhint: {}\nhint: after you restore the keys, run the same command again", keys.restore_hint())]
     KeysMissing { keys: MissingKeys },
     #[error(
         "chain `{chain}` was restored in namespace `{}` of {}, and may be running there with the same keys: {reason}\n\

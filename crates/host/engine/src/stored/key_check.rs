@@ -4,15 +4,21 @@ use std::fmt;
 
 use super::{StoredError, StoredEvent};
 use crate::{Progress, Result};
-use chain_cluster::vaults::{KnownSecrets, LostVault};
+use chain_cluster::vaults::{KnownSecrets, LostVault, restore_hint};
 use chain_model::state::Head;
 
 /// The key Secrets that a chain has lost.
 #[derive(Debug)]
 pub struct MissingKeys {
     chain: String,
-    /// The Secrets.
-    pub lost: Vec<LostVault>,
+    lost: Vec<LostVault>,
+}
+
+impl MissingKeys {
+    /// Explains how to restore the Secrets from a backup.
+    pub fn restore_hint(&self) -> String {
+        restore_hint(&self.lost)
+    }
 }
 
 impl fmt::Display for MissingKeys {
