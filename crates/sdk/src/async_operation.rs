@@ -14,10 +14,12 @@
 //!
 //! Steps that are awaited together with [`join_all`] or [`join`] run in parallel, and each future resumes as soon as
 //! its own step finishes. Store the [`AsyncOperation`] in your [`Operate`](crate::Operate) type and forward
-//! [`ended`](AsyncOperation::ended) to it.
+//! [`ended`](AsyncOperation::ended) to it. Use [`Retry`] for loops that retry or poll.
 //!
 //! Futures do not survive the process. An interrupted operation starts again from the beginning, so it must first check
 //! which work is already done.
+
+mod retry;
 
 use std::cell::RefCell;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
@@ -28,6 +30,8 @@ use std::rc::Rc;
 use std::task::{Context, Poll, Waker};
 
 use crate::{Act, Diagnostics, Outcome, Report, Step, Turn, error};
+
+pub use retry::Retry;
 
 /// The steps of an operation and their outcomes, by the number of the step in the whole run.
 #[derive(Default)]
@@ -123,6 +127,11 @@ impl AsyncOperation {
         }
     }
 
+    /// Creates an operation that needs no steps and ends with `report`.
+    pub fn ready(report: Report) -> Self {
+        Self::new(0, |_| std::future::ready(Ok(report)))
+    }
+
     /// Returns the next turn, given the outcomes of all unfinished steps, in order.
     pub fn next(&mut self, outcomes: Vec<Outcome>) -> Turn {
         let numbers: Vec<u32> = self.queue.borrow().under_way.iter().copied().collect();
@@ -181,6 +190,32 @@ pub async fn join_all<F: Future>(all: impl IntoIterator<Item = F>) -> Vec<F::Out
         } else {
             Poll::Pending
         }
+    })
+    .await
+}
+
+/// Awaits all futures concurrently, and returns the first success. Steps of the other futures keep running, and their
+/// outcomes are ignored.
+///
+/// # Errors
+/// If no future succeeds, returns all errors in the order of the futures.
+pub async fn first_ok<T, E>(
+    futures: impl IntoIterator<Item = impl Future<Output = Result<T, E>>>,
+) -> Result<T, Vec<E>> {
+    let mut attempts: Vec<_> = futures.into_iter().map(|f| (Box::pin(f), None)).collect();
+    poll_fn(move |context| {
+        for (future, failure) in attempts.iter_mut().filter(|(_, failure)| failure.is_none()) {
+            match future.as_mut().poll(context) {
+                Poll::Ready(Ok(value)) => return Poll::Ready(Ok(value)),
+                Poll::Ready(Err(error)) => *failure = Some(error),
+                Poll::Pending => {}
+            }
+        }
+        if attempts.iter().any(|(_, failure)| failure.is_none()) {
+            return Poll::Pending;
+        }
+        let errors = attempts.drain(..).filter_map(|(_, failure)| failure);
+        Poll::Ready(Err(errors.collect()))
     })
     .await
 }
