@@ -12,6 +12,7 @@ pub mod journal;
 pub mod leader;
 pub mod metrics;
 pub mod probe;
+pub mod retry;
 pub mod submit;
 pub mod transport;
 pub mod version;

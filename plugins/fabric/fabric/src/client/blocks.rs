@@ -14,7 +14,6 @@ use fabric_transaction::proposal::{Call, system};
 
 use crate::client::context::{Channel, Node, OperationContext};
 use crate::client::error::NodeError;
-use crate::client::submit::Retry;
 
 /// Which block.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -58,24 +57,17 @@ pub async fn fetch(
     channel: &Channel,
     selector: BlockSelector,
 ) -> Result<Block, Diagnostics> {
-    let mut retry = Retry::new(context);
-    loop {
-        let found = if context.orderers(channel).next().is_some() {
-            from_orderers(
-                context,
-                channel,
-                selector,
-                reader_identity(context, channel)?,
-            )
-            .await
-        } else {
-            from_peers(context, channel, selector).await
-        };
-        match found {
-            Ok(block) => return Ok(block),
-            Err(err) => retry.wait_or_fail(context, &channel.id, err).await?,
-        }
+    if context.orderers(channel).next().is_none() {
+        return context
+            .retry(&channel.id, || from_peers(context, channel, selector))
+            .await;
     }
+    let reader = reader_identity(context, channel)?;
+    context
+        .retry(&channel.id, || {
+            from_orderers(context, channel, selector, reader)
+        })
+        .await
 }
 
 fn no_block_yet(channel: &Channel, number: u64, newest: u64) -> NodeError {

@@ -17,7 +17,7 @@ use serde_json::json;
 use crate::client::context::{Channel, Node, OperationContext};
 use crate::client::error::NodeError;
 use crate::client::journal::{Journal, REMEMBER_FOR_MS, StartedCall, hex};
-use crate::client::submit::Retry;
+use crate::client::retry::NodeRetry;
 
 /// For how long an interrupted call is sent again under its old id, in milliseconds. Peers take a proposal for 15
 /// minutes; after that it cannot be on its way any more.
@@ -69,7 +69,7 @@ impl OperationContext {
         let key = journal.key(call, at.signer.creator());
         let mut started = journal.calls.get(&key).cloned();
         let resumed = started.is_some();
-        let mut retry = Retry::new(self);
+        let mut retry = NodeRetry::new(self);
         let pending = PendingCall {
             context: self,
             at,
@@ -97,7 +97,7 @@ impl OperationContext {
                 },
                 _ => err,
             };
-            if let Err(fault) = retry.wait_or_fail(self, &at.channel.id, err).await {
+            if let Err(fault) = retry.wait_or_fail(&at.channel.id, err).await {
                 if started.is_none() {
                     pending.forget(&mut journal).await;
                 }
@@ -121,7 +121,7 @@ impl PendingCall<'_> {
         journal: &mut Journal,
         started: &mut Option<StartedCall>,
         says: &str,
-        retry: &mut Retry,
+        retry: &mut NodeRetry,
     ) -> Result<CommittedCall, NodeError> {
         let CallSite {
             channel,

@@ -11,7 +11,7 @@ use fabric_transaction::metrics;
 use crate::client::context::{Channel, Node, OperationContext};
 use crate::client::error::NodeError;
 use crate::client::metrics::fetch_metrics;
-use crate::client::submit::Retry;
+use crate::client::retry::NodeRetry;
 
 /// Waits until a channel has a leader, and `orderers` take part in it. Without any there is nobody to ask.
 pub async fn wait_for_leader(
@@ -23,7 +23,7 @@ pub async fn wait_for_leader(
         return Ok(());
     }
     let runner = context.runner()?;
-    let mut retry = Retry::new(context);
+    let mut retry = NodeRetry::new(context);
     loop {
         let asked = orderers.iter().map(|orderer| async move {
             let metrics = fetch_metrics(runner, &orderer.id, port::ORDERER_OPS).await;
@@ -34,7 +34,7 @@ pub async fn wait_for_leader(
             return Ok(());
         };
         let err = NodeError::new(&channel.name, why, Verdict::TryAgain);
-        retry.wait_or_fail(context, &channel.id, err).await?;
+        retry.wait_or_fail(&channel.id, err).await?;
     }
 }
 

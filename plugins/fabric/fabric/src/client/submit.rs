@@ -20,94 +20,7 @@ use fabric_transaction::transaction;
 
 use crate::client::context::{Channel, Node, OperationContext};
 use crate::client::error::{NodeError, error_chain};
-
-/// For how long a call is tried again, in milliseconds: elections take up to 8 seconds.
-pub const GIVE_UP_AFTER_MS: u64 = 90_000;
-/// Pause between two messages about the same wait, in milliseconds.
-const REPORT_EVERY_MS: u64 = 15_000;
-/// The first pause between two attempts, and the longest. Each is one and a half times the one before: a new channel
-/// has its leader after a second, and with pauses that double that moment would be missed by up to another second.
-const PAUSES_MS: (u32, u32) = (100, 1_000);
-
-/// Attempts with growing pauses, until [`GIVE_UP_AFTER_MS`] have passed.
-#[derive(Debug)]
-pub struct Retry {
-    until_ms: u64,
-    pause_ms: u32,
-    reported_ms: Option<u64>,
-}
-
-impl Retry {
-    /// From now on.
-    pub fn new(context: &OperationContext) -> Self {
-        Self {
-            until_ms: context.now_ms().saturating_add(GIVE_UP_AFTER_MS),
-            pause_ms: PAUSES_MS.0,
-            reported_ms: None,
-        }
-    }
-
-    /// The progress message of an attempt: empty from the second attempt on.
-    pub fn says<'a>(&self, text: &'a str) -> &'a str {
-        if self.pause_ms == PAUSES_MS.0 {
-            text
-        } else {
-            ""
-        }
-    }
-
-    /// Waits before another attempt. Fails with the error if a retry cannot help, or the time is up.
-    pub async fn wait_or_fail(
-        &mut self,
-        context: &OperationContext,
-        on: &str,
-        err: NodeError,
-    ) -> Result<(), Diagnostics> {
-        self.wait_or_node_error(context, on, err)
-            .await
-            .map_err(NodeError::into_diagnostics)
-    }
-
-    /// The same for a retry within another one: the error that it returns is final, so that the outer retry ends too.
-    async fn wait_or_node_error(
-        &mut self,
-        context: &OperationContext,
-        on: &str,
-        err: NodeError,
-    ) -> Result<(), NodeError> {
-        if !err.is_retryable() || context.now_ms() >= self.until_ms {
-            return Err(NodeError {
-                verdict: match err.verdict {
-                    Verdict::TryAgain => Verdict::GiveUp,
-                    other => other,
-                },
-                ..err
-            });
-        }
-        // The first attempts fail while a channel starts, which is no news; nor is the same error each second.
-        let now = context.now_ms();
-        let quiet = self.pause_ms < PAUSES_MS.1
-            || self
-                .reported_ms
-                .is_some_and(|last| now < last.saturating_add(REPORT_EVERY_MS));
-        let says = if quiet {
-            String::new()
-        } else {
-            self.reported_ms = Some(now);
-            let whose = if on.ends_with(&err.node) {
-                String::new()
-            } else {
-                format!("{}: ", err.node)
-            };
-            format!("{whose}{}; retrying", err.message)
-        };
-        if let Ok(runner) = context.runner() {
-            runner.sleep(on, &says, self.pause_ms).await;
-        }
-        self.pause_ms = (self.pause_ms / 2 * 3).min(PAUSES_MS.1);
-        Ok(())
-    }
-}
+use crate::client::retry::{NodeRetry, PAUSES_MS};
 
 /// A proposal whose endorsers gave the same result.
 #[derive(Debug, Clone)]
@@ -160,7 +73,7 @@ impl OperationContext {
         endorsers: &[&Node],
         says: &str,
     ) -> Result<(), Diagnostics> {
-        let mut retry = Retry::new(self);
+        let mut retry = NodeRetry::new(self);
         loop {
             let attempt = self.attempt(channel, call, signer, endorsers, says, &mut retry);
             match attempt.await {
@@ -170,7 +83,7 @@ impl OperationContext {
                     self.runner()?.sleep(&channel.id, "", PAUSES_MS.1).await;
                     return Ok(());
                 }
-                Err(err) => retry.wait_or_fail(self, &channel.id, err).await?,
+                Err(err) => retry.wait_or_fail(&channel.id, err).await?,
             }
         }
     }
@@ -185,14 +98,14 @@ impl OperationContext {
         endorsers: &[&Node],
         says: &str,
     ) -> Result<Option<EndorsedProposal>, Diagnostics> {
-        let mut retry = Retry::new(self);
+        let mut retry = NodeRetry::new(self);
         loop {
             let stamp = self.stamp();
             let agreed = self.endorse(channel, call, signer, endorsers, says, &stamp);
             match agreed.await {
                 Ok(agreed) => return Ok(Some(agreed)),
                 Err(err) if err.verdict == Verdict::Done => return Ok(None),
-                Err(err) => retry.wait_or_fail(self, &channel.id, err).await?,
+                Err(err) => retry.wait_or_fail(&channel.id, err).await?,
             }
         }
     }
@@ -272,7 +185,7 @@ impl OperationContext {
         signer: &Identity,
         endorsers: &[&Node],
         says: &str,
-        retry: &mut Retry,
+        retry: &mut NodeRetry,
     ) -> Result<(), NodeError> {
         let stamp = self.stamp();
         let agreed = self.endorse(channel, call, signer, endorsers, says, &stamp);
@@ -293,7 +206,7 @@ impl OperationContext {
         agreed: &EndorsedProposal,
         signer: &Identity,
         endorsers: &[&Node],
-        retry: &mut Retry,
+        retry: &mut NodeRetry,
     ) -> Result<Committed, NodeError> {
         let EndorsedProposal {
             prepared, endorsed, ..
@@ -321,14 +234,14 @@ impl OperationContext {
         endorsers: &[&Node],
     ) -> Result<(), NodeError> {
         let others = endorsers.iter().skip(1).map(|peer| async move {
-            let mut retry = Retry::new(self);
+            let mut retry = NodeRetry::new(self);
             loop {
                 match self
                     .wait_for_block(peer, &channel.name, block, signer)
                     .await
                 {
                     Ok(_) => return Ok::<(), NodeError>(()),
-                    Err(err) => retry.wait_or_node_error(self, &channel.id, err).await?,
+                    Err(err) => retry.wait_or_node_error(&channel.id, err).await?,
                 }
             }
         });
@@ -356,7 +269,7 @@ impl OperationContext {
         tx_id: &str,
         (observer, signer): (&Node, &Identity),
     ) -> Result<(i32, Option<u64>), Diagnostics> {
-        let mut retry = Retry::new(self);
+        let mut retry = NodeRetry::new(self);
         // The height first: a transaction that no block has after that will be in a later block.
         let height = loop {
             let look = async {
@@ -369,7 +282,7 @@ impl OperationContext {
             match look.await {
                 Ok((_, Some(code))) => return Ok((code, None)),
                 Ok((height, None)) => break height,
-                Err(err) => retry.wait_or_fail(self, &channel.id, err).await?,
+                Err(err) => retry.wait_or_fail(&channel.id, err).await?,
             }
         };
         let from = (observer, signer, height);
@@ -386,7 +299,7 @@ impl OperationContext {
         envelope: &Envelope,
         tx_id: &str,
         (observer, signer, height): (&Node, &Identity, u64),
-        retry: &mut Retry,
+        retry: &mut NodeRetry,
     ) -> Result<Committed, NodeError> {
         let mut number = height;
         let mut sent = false;
@@ -395,7 +308,7 @@ impl OperationContext {
             let ordered = self.order_and_find(channel, envelope, tx_id, place, signer, sent);
             match ordered.await {
                 Ok(found) => return Ok(found),
-                Err(err) => retry.wait_or_node_error(self, &channel.id, err).await?,
+                Err(err) => retry.wait_or_node_error(&channel.id, err).await?,
             }
             sent = true;
         }

@@ -6,6 +6,7 @@
 
 use std::collections::BTreeMap;
 
+use chain_plugin_sdk::async_operation::Retry;
 use chain_plugin_sdk::{Blob, Diagnostic, Diagnostics, Report, error, warning};
 use fabric_channel::block::ConfigBlock;
 use fabric_channel::lint::{self, Severity};
@@ -24,7 +25,7 @@ use serde_json::json;
 use crate::client::blocks::{self, reader_identity};
 use crate::client::context::{Channel, OperationContext};
 use crate::client::error::NodeError;
-use crate::client::submit::Retry;
+use crate::client::retry::NodeRetry;
 use crate::config::describe::differences;
 use crate::names::comma_separated;
 use crate::report::report;
@@ -246,7 +247,7 @@ pub async fn submit(
     before: &ConfigBlock,
 ) -> Result<(), Diagnostics> {
     let sent = send_update(context, channel, envelope).await;
-    let until = context.now_ms().saturating_add(COMMIT_TIMEOUT_MS);
+    let mut retry = Retry::new(context.runner()?, PAUSE_MS, COMMIT_TIMEOUT_MS);
     loop {
         let now = blocks::configuration(context, channel).await?;
         if now.config.sequence > before.config.sequence {
@@ -255,10 +256,9 @@ pub async fn submit(
         // A change whose response was lost may still have been taken. One that was refused while the channel stayed the
         // same is refused for good.
         sent.clone()?;
-        if context.now_ms() >= until {
+        if !retry.wait(&channel.id, "").await {
             return Ok(());
         }
-        context.runner()?.sleep(&channel.id, "", PAUSE_MS).await;
     }
 }
 
@@ -269,7 +269,7 @@ async fn send_update(
 ) -> Result<(), Diagnostics> {
     // In maintenance mode orderers take changes only from organisations with orderers.
     let signer = reader_identity(context, channel)?;
-    let mut retry = Retry::new(context);
+    let mut retry = NodeRetry::new(context);
     loop {
         let stamp = context.stamp();
         let whole = submission_envelope(envelope, signer, &stamp.nonce, stamp.time)
@@ -277,7 +277,7 @@ async fn send_update(
         match context.send_to_orderers(channel, &whole).await {
             Ok(()) => return Ok(()),
             Err(err) if err.verdict == Verdict::Done => return Ok(()),
-            Err(err) => retry.wait_or_fail(context, &channel.id, err).await?,
+            Err(err) => retry.wait_or_fail(&channel.id, err).await?,
         }
     }
 }

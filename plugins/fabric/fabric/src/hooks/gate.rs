@@ -8,7 +8,7 @@ mod listener;
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use chain_plugin_sdk::async_operation::{StepRunner, join, join_all};
+use chain_plugin_sdk::async_operation::{Retry, StepRunner, join, join_all};
 use chain_plugin_sdk::{Diagnostics, Host, Report, Request, Subject, Topology, reference, warning};
 use fabric_channel::tree::bft_quorum;
 use fabric_service::facts::NodeIdentity;
@@ -190,14 +190,13 @@ impl Gate {
         if self.channels.is_empty() {
             return Ok(report(format!("{name} is not in any channel"), &json!({})));
         }
-        let started = runner.now_ms();
-        let (mut until, mut reported) = (started.saturating_add(self.patience_ms), started);
-        let mut pause = PAUSES_MS.0;
+        let mut retry = Retry::new(&runner, PAUSES_MS.0, self.patience_ms)
+            .backoff(|ms| (ms * 2).min(PAUSES_MS.1))
+            .report_every(REPORT_AFTER_MS);
         let mut silent = Some(String::new());
         let mut targets = TargetHeights::default();
-        let mut before = String::new();
         let (mut gossip_until, mut has_asked_again) = (None, false);
-        let (mut expired, mut next_expiry_check) = (BTreeSet::new(), started);
+        let (mut expired, mut next_expiry_check) = (BTreeSet::new(), runner.now_ms());
         loop {
             let mut snapshot = self.take_snapshot(&runner, &mut silent).await;
             targets.record(snapshot.as_ref());
@@ -252,28 +251,19 @@ impl Gate {
                     ..report(String::new(), &json!({}))
                 });
             }
-            let now = runner.now_ms();
-            if why != before {
-                before.clone_from(&why);
-                until = now.saturating_add(self.patience_ms);
-            }
-            if now >= until.min(started.saturating_add(GIVE_UP_AFTER_MS)) {
+            if retry.elapsed_ms() >= GIVE_UP_AFTER_MS
+                || !retry
+                    .wait_unless_stalled(&self.subject.id, &why, self.patience_ms)
+                    .await
+            {
                 let because = silent.map_or_else(String::new, |it| format!(" ({it})"));
                 let message = format!(
                     "the pod of {name} is ready, but after {} s {why}{because}",
-                    now.saturating_sub(started) / 1000
+                    retry.elapsed_ms() / 1000
                 );
                 let hint = format!("to find the cause, run: {}", self.logs_command);
                 return Err(refuse_with("gate", "", message, &hint));
             }
-            let says = if now.saturating_sub(reported) >= REPORT_AFTER_MS {
-                reported = now;
-                format!("waiting: {why}")
-            } else {
-                String::new()
-            };
-            runner.sleep(&self.subject.id, &says, pause).await;
-            pause = pause.saturating_mul(2).min(PAUSES_MS.1);
         }
     }
 

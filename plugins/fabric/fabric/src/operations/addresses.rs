@@ -10,7 +10,7 @@ pub mod preflight;
 use std::cell::RefCell;
 use std::collections::BTreeSet;
 
-use chain_plugin_sdk::async_operation::join_all;
+use chain_plugin_sdk::async_operation::{Retry, join_all};
 use chain_plugin_sdk::{Act, Blob, Diagnostic, Diagnostics, Report, Step, warning};
 use fabric_channel::edit;
 use fabric_proto::configuration::ConfigGroup;
@@ -229,7 +229,7 @@ async fn settle(
     let alone = before.active == Some(1);
     let pause = if alone { PAUSE_MS } else { SETTLE_MS };
     runner.sleep(&orderer.id, &says, pause).await;
-    let until = context.now_ms().saturating_add(PATIENCE_MS);
+    let mut retry = Retry::new(runner, PAUSE_MS, PATIENCE_MS);
     // Those that were there at the first look.
     let mut blocks = 0;
     let why = loop {
@@ -240,10 +240,9 @@ async fn settle(
         let Some(fault) = now.fault(before, blocks) else {
             return Ok(());
         };
-        if context.now_ms() >= until {
+        if !retry.wait(&orderer.id, "").await {
             break fault;
         }
-        runner.sleep(&orderer.id, "", PAUSE_MS).await;
     };
     let mut message = format!(
         "{} is not active in channel {} at {}: {why}",

@@ -25,7 +25,7 @@ use serde_json::json;
 use crate::client::blocks;
 use crate::client::context::{Chaincode, Channel, Node, OperationContext, Org};
 use crate::client::error::NodeError;
-use crate::client::submit::Retry;
+use crate::client::retry::NodeRetry;
 use crate::config::policy_check;
 use crate::files::missing_endorsements::{self, Rule};
 use crate::files::pending::{self, Pending, Wanted};
@@ -156,7 +156,7 @@ pub async fn deploy(
     let channel = context.channel(&chaincode.about.channel)?;
     let spec_definition = spec_definition(chaincode)?;
     let peers = CurrentPeers::find(context, channel).await?;
-    let mut retry = Retry::new(context);
+    let mut retry = NodeRetry::new(context);
     loop {
         let state = match state(context, channel, &peers, chaincode, &spec_definition).await {
             Ok(state) => state,
@@ -165,7 +165,7 @@ pub async fn deploy(
                 if err.verdict == Verdict::Done {
                     err.verdict = Verdict::TryAgain;
                 }
-                retry.wait_or_fail(context, &channel.id, err).await?;
+                retry.wait_or_fail(&channel.id, err).await?;
                 continue;
             }
             Err(StateError::Final(diagnostics)) => return Err(diagnostics),
@@ -406,12 +406,12 @@ pub async fn install(
         work.push(async move {
             let call = lifecycle::install(&package.bytes);
             let says = format!("installing {id}");
-            let mut retry = Retry::new(context);
+            let mut retry = NodeRetry::new(context);
             loop {
                 match context.call_peer(peer, &call, admin, &says).await {
                     Ok(_) => return Ok(()),
                     Err(err) if err.verdict == Verdict::Done => return Ok(()),
-                    Err(err) => retry.wait_or_fail(context, &peer.id, err).await?,
+                    Err(err) => retry.wait_or_fail(&peer.id, err).await?,
                 }
             }
         });
@@ -436,13 +436,9 @@ pub async fn install_before_joining(
         .members(channel)
         .filter_map(|(org, admin)| Some((org, admin, chaincode.package_of(org)?)));
     let work = supplies.map(|(org, admin, said)| async move {
-        let mut retry = Retry::new(context);
-        let peers = loop {
-            match installed(context, org, admin).await {
-                Ok(peers) => break peers,
-                Err(err) => retry.wait_or_fail(context, &org.id, err).await?,
-            }
-        };
+        let peers = context
+            .retry(&org.id, || installed(context, org, admin))
+            .await?;
         let organisation = Organisation {
             package_id: Some(said.package_id.clone()),
             peers,

@@ -17,7 +17,7 @@ use serde_json::{Value, json};
 
 use crate::client::context::{Channel, Node, OperationContext, Org};
 use crate::client::error::NodeError;
-use crate::client::submit::Retry;
+use crate::client::retry::NodeRetry;
 use crate::config::change;
 use crate::config::genesis_check;
 use crate::operations::inherited;
@@ -86,7 +86,7 @@ pub async fn join_peers(
     for (org, admin) in context.members(channel) {
         for peer in &org.peers {
             work.push(async move {
-                let mut retry = Retry::new(context);
+                let mut retry = NodeRetry::new(context);
                 let says = format!("joining channel {}", channel.name);
                 loop {
                     match join_peer(context, channel, peer, call, admin, retry.says(&says)).await {
@@ -94,7 +94,7 @@ pub async fn join_peers(
                         Err(err) if err.verdict == Verdict::Done => {
                             return Ok(peer.name.clone());
                         }
-                        Err(err) => retry.wait_or_fail(context, &peer.id, err).await?,
+                        Err(err) => retry.wait_or_fail(&peer.id, err).await?,
                     }
                 }
             });
@@ -146,7 +146,7 @@ async fn from_system_channel(
 /// Block 0 as the orderers made it. Creates the channel if they have none.
 async fn first_block(context: &OperationContext, channel: &Channel) -> Result<Block, Diagnostics> {
     let signer = context.signer(channel)?;
-    let mut retry = Retry::new(context);
+    let mut retry = NodeRetry::new(context);
     let mut asking = CreationRequest::default();
     loop {
         let mut err = match oldest(context, channel, signer).await {
@@ -164,7 +164,7 @@ async fn first_block(context: &OperationContext, channel: &Channel) -> Result<Bl
                 },
             }
         }
-        retry.wait_or_fail(context, &channel.id, err).await?;
+        retry.wait_or_fail(&channel.id, err).await?;
     }
 }
 

@@ -10,7 +10,7 @@ use fabric_transaction::failure::Verdict;
 
 use crate::client::context::{Channel, Node, OperationContext, Org};
 use crate::client::error::NodeError;
-use crate::client::submit::Retry;
+use crate::client::retry::NodeRetry;
 
 /// How often the time limit starts again while a peer is making progress, in milliseconds.
 const PROGRESS_INTERVAL_MS: u64 = 30_000;
@@ -30,13 +30,9 @@ impl<'a> CurrentPeers<'a> {
         context: &'a OperationContext,
         channel: &'a Channel,
     ) -> Result<Self, Diagnostics> {
-        let mut retry = Retry::new(context);
-        let height = loop {
-            match channel_height(context, channel).await {
-                Ok(height) => break height,
-                Err(err) => retry.wait_or_fail(context, &channel.id, err).await?,
-            }
-        };
+        let height = context
+            .retry(&channel.id, || channel_height(context, channel))
+            .await?;
         let searches = context.members(channel).map(|(org, admin)| async move {
             let peer = wait_for_one(context, channel, (org, admin), height).await?;
             Ok::<_, Diagnostics>((org.msp_id.as_str(), peer))
@@ -119,7 +115,7 @@ async fn wait_for_one<'a>(
     (org, admin): (&'a Org, &Identity),
     target: u64,
 ) -> Result<&'a Node, Diagnostics> {
-    let mut retry = Retry::new(context);
+    let mut retry = NodeRetry::new(context);
     let (mut last_height, mut last_ms) = (None, context.now_ms());
     loop {
         let err = match highest_peer(context, channel, (org, admin)).await {
@@ -128,13 +124,13 @@ async fn wait_for_one<'a>(
                 let now_ms = context.now_ms();
                 let has_grown = height > *last_height.get_or_insert(height);
                 if has_grown && now_ms.saturating_sub(last_ms) >= PROGRESS_INTERVAL_MS {
-                    (retry, last_height, last_ms) = (Retry::new(context), Some(height), now_ms);
+                    (retry, last_height, last_ms) = (NodeRetry::new(context), Some(height), now_ms);
                 }
                 catching_up(channel, peer, height, target)
             }
             Err(err) => err,
         };
-        retry.wait_or_fail(context, &channel.id, err).await?;
+        retry.wait_or_fail(&channel.id, err).await?;
     }
 }
 

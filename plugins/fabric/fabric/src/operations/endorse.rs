@@ -23,7 +23,8 @@ use serde_json::json;
 use crate::client::blocks;
 use crate::client::context::{Channel, Node, OperationContext};
 use crate::client::error::NodeError;
-use crate::client::submit::{Retry, endorsement_failure, is_signature_valid};
+use crate::client::retry::NodeRetry;
+use crate::client::submit::{endorsement_failure, is_signature_valid};
 use crate::config::membership::Membership;
 use crate::files::invocation::TransactionKind;
 use crate::files::missing_endorsements::{self, Rule, choose_endorsers};
@@ -73,13 +74,11 @@ pub async fn proposal_state(
     peer_query: PeerQuery<'_>,
 ) -> Result<ProposalState, Diagnostics> {
     let tx_id = &proposed.prepared.tx_id;
-    let mut retry = Retry::new(context);
-    let code = loop {
-        match context.validation_code_of(channel, tx_id, peer_query).await {
-            Ok(code) => break code,
-            Err(err) => retry.wait_or_fail(context, &channel.id, err).await?,
-        }
-    };
+    let code = context
+        .retry(&channel.id, || {
+            context.validation_code_of(channel, tx_id, peer_query)
+        })
+        .await?;
     if let Some(code) = code {
         check_validation_code(channel, proposed, code)?;
         let text = format!("transaction {tx_id} is already in channel {}", channel.name);
@@ -97,7 +96,7 @@ async fn uncommitted_state(
     peer_query: PeerQuery<'_>,
 ) -> Result<ProposalState, Diagnostics> {
     let name = proposed.kind.chaincode();
-    let mut retry = Retry::new(context);
+    let mut retry = NodeRetry::new(context);
     loop {
         let found = async {
             let there = committed_definition(context, channel, name, peer_query).await?;
@@ -120,7 +119,7 @@ async fn uncommitted_state(
                 if err.verdict == Verdict::Done {
                     err.verdict = Verdict::TryAgain;
                 }
-                retry.wait_or_fail(context, &channel.id, err).await?;
+                retry.wait_or_fail(&channel.id, err).await?;
             }
         }
     }
@@ -341,7 +340,7 @@ async fn collect_endorsements(
         }
     }
     let says = format!("endorsing the transaction that {}", proposed.description());
-    let mut retry = Retry::new(context);
+    let mut retry = NodeRetry::new(context);
     loop {
         let asked = async {
             let mut replies = proposed.replies.clone();
@@ -365,7 +364,7 @@ async fn collect_endorsements(
                 proposed.replies = replies;
                 return Ok(());
             }
-            Err(err) => retry.wait_or_fail(context, &channel.id, err).await?,
+            Err(err) => retry.wait_or_fail(&channel.id, err).await?,
         }
     }
 }

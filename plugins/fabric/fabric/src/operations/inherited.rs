@@ -12,7 +12,6 @@ use fabric_transaction::proposal::legacy;
 use crate::client::blocks::{self, BlockSelector};
 use crate::client::context::{Channel, Node, OperationContext};
 use crate::client::error::NodeError;
-use crate::client::submit::Retry;
 use crate::operations::channel::{Joined, join_peers};
 use crate::operations::invoke::committed_definition;
 use crate::operations::orderer_join::join_orderers;
@@ -78,13 +77,11 @@ pub async fn without_definition(
     let Some(place) = peer.filter(|_| is_inherited(channel)) else {
         return Ok(Vec::new());
     };
-    let mut retry = Retry::new(context);
-    loop {
-        match query_without_definition(context, channel, place).await {
-            Ok(names) => return Ok(names),
-            Err(err) => retry.wait_or_fail(context, &channel.id, err).await?,
-        }
-    }
+    context
+        .retry(&channel.id, || {
+            query_without_definition(context, channel, place)
+        })
+        .await
 }
 
 async fn query_without_definition(

@@ -16,7 +16,7 @@ use crate::client::blocks;
 use crate::client::committed_call::CallSite;
 use crate::client::context::{Chaincode, Channel, Node, OperationContext, Org};
 use crate::client::error::NodeError;
-use crate::client::submit::Retry;
+use crate::client::retry::NodeRetry;
 use crate::files::missing_endorsements::Rule;
 use crate::files::pending::{self, Wanted};
 use crate::operations::current_peers::highest_peer;
@@ -165,12 +165,12 @@ async fn missing_endorsers(
     if has_only_instantiation(context, channel, name, place).await {
         return Ok(None);
     }
-    let mut retry = Retry::new(context);
+    let mut retry = NodeRetry::new(context);
     let found = loop {
         match committed_definition(context, channel, name, place).await {
             Ok(None) => wait_until_defined(context, channel, chaincode, place).await?,
             Ok(found) => break found,
-            Err(err) => retry.wait_or_fail(context, &channel.id, err).await?,
+            Err(err) => retry.wait_or_fail(&channel.id, err).await?,
         }
     };
     let by: MemberSet = endorsers

@@ -22,7 +22,7 @@ use serde_json::{Map, Value, json};
 use self::code::{Code, read};
 use self::code_state::{CodeState, first_peer, query_code_state};
 use crate::client::context::{Chaincode, OperationContext};
-use crate::client::submit::Retry;
+use crate::client::retry::NodeRetry;
 use crate::operations::amend::{IN_FILE, amend};
 use crate::operations::spec;
 use crate::report::report;
@@ -98,12 +98,12 @@ async fn install_on(
         .peers_without_code
         .iter()
         .map(|(admin, peer)| async move {
-            let mut retry = Retry::new(context);
+            let mut retry = NodeRetry::new(context);
             loop {
                 match context.call_peer(peer, call, admin, retry.says(says)).await {
                     Ok(_) => return Ok(()),
                     Err(err) if err.verdict == Verdict::Done => return Ok(()),
-                    Err(err) => retry.wait_or_fail(context, &peer.id, err).await?,
+                    Err(err) => retry.wait_or_fail(&peer.id, err).await?,
                 }
             }
         });

@@ -15,7 +15,7 @@ use serde_json::{Value, json};
 
 use crate::client::context::{Channel, OperationContext, Org};
 use crate::client::error::NodeError;
-use crate::client::submit::Retry;
+use crate::client::retry::NodeRetry;
 use crate::config::change::{self, ChangeOutcome, change_report};
 use crate::config::org_definition::read as read_definition;
 use crate::config::roster::Roster;
@@ -253,14 +253,14 @@ pub async fn wait_for_membership(
         .filter(|(it, _)| orgs.contains(&it.id));
     for (org, admin) in members {
         for peer in &org.peers {
-            let mut retry = Retry::new(context);
+            let mut retry = NodeRetry::new(context);
             let call = system::chain_info(&channel.name);
             while let Err(err) = context.call_peer(peer, &call, admin, "").await {
                 let err = NodeError {
                     verdict: Verdict::TryAgain,
                     ..err
                 };
-                retry.wait_or_fail(context, &peer.id, err).await?;
+                retry.wait_or_fail(&peer.id, err).await?;
             }
         }
     }

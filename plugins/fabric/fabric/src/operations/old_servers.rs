@@ -8,7 +8,6 @@ use serde_json::json;
 use crate::client::context::{Chaincode, Channel, OperationContext};
 use crate::client::error::NodeError;
 use crate::client::hint;
-use crate::client::submit::Retry;
 use crate::config::revoked::remember;
 use crate::operations::amend::amend;
 use crate::operations::current_peers::{catching_up, channel_height, peer_heights};
@@ -34,11 +33,9 @@ pub async fn mark_drained(
         return Ok(false);
     }
     let channel = context.channel(&chaincode.about.channel)?;
-    let mut retry = Retry::new(context);
     let mut target = None;
-    while let Err(err) = check_all_peers(context, channel, &mut target).await {
-        retry.wait_or_fail(context, &channel.id, err).await?;
-    }
+    let check = async || check_all_peers(context, channel, &mut target).await;
+    context.retry(&channel.id, check).await?;
     for server in servers {
         remember(context.runner()?, &server.id, &json!({"drained": true})).await?;
     }

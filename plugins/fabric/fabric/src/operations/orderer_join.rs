@@ -20,7 +20,7 @@ use crate::client::blocks::{self, BlockSelector};
 use crate::client::context::{Channel, Node, OperationContext, Org};
 use crate::client::error::NodeError;
 use crate::client::hint;
-use crate::client::submit::Retry;
+use crate::client::retry::NodeRetry;
 use crate::config::consenters::{is_founding_consenter, listed};
 use crate::operations::inherited::is_inherited;
 use crate::operations::orderers::leave_channel;
@@ -96,7 +96,7 @@ pub async fn join_from(
     block: &[u8],
 ) -> Result<Option<Joined>, Diagnostics> {
     let says = format!("joining channel {}", channel.name);
-    let mut retry = Retry::new(context);
+    let mut retry = NodeRetry::new(context);
     loop {
         let error = match context
             .join_orderer(orderer, retry.says(&says), block)
@@ -107,7 +107,7 @@ pub async fn join_from(
             Ok(Err(refusal)) => NodeError::new(&orderer.name, &refusal, refusal.verdict()),
             Err(error) => error,
         };
-        retry.wait_or_fail(context, &orderer.id, error).await?;
+        retry.wait_or_fail(&orderer.id, error).await?;
     }
 }
 
@@ -117,13 +117,11 @@ pub async fn state(
     channel: &Channel,
     orderer: &Node,
 ) -> Result<Option<Joined>, Diagnostics> {
-    let mut retry = Retry::new(context);
-    loop {
-        match context.orderer_channel(orderer, &channel.name).await {
-            Ok(joined) => return Ok(joined),
-            Err(error) => retry.wait_or_fail(context, &orderer.id, error).await?,
-        }
-    }
+    context
+        .retry(&orderer.id, || {
+            context.orderer_channel(orderer, &channel.name)
+        })
+        .await
 }
 
 async fn peers_have_blocks(context: &OperationContext, channel: &Channel) -> bool {
@@ -151,17 +149,12 @@ async fn newest_config(
         Some((joined.height, *orderer))
     });
     let source = consenters.max_by_key(|(height, _)| *height);
-    let mut retry = Retry::new(context);
-    loop {
-        let block = match source {
-            Some((_, orderer)) => blocks::stored_configuration(context, channel, orderer).await,
-            None => blocks::from_peers(context, channel, BlockSelector::Config).await,
-        };
-        match block {
-            Ok(block) => return open_config_block(block).map_err(fault_at("channel", "")),
-            Err(error) => retry.wait_or_fail(context, &channel.id, error).await?,
-        }
-    }
+    let fetch = async || match source {
+        Some((_, orderer)) => blocks::stored_configuration(context, channel, orderer).await,
+        None => blocks::from_peers(context, channel, BlockSelector::Config).await,
+    };
+    let block = context.retry(&channel.id, fetch).await?;
+    open_config_block(block).map_err(fault_at("channel", ""))
 }
 
 fn lost_ledger(context: &OperationContext, channel: &Channel, orderer: &Node) -> Diagnostics {
@@ -217,16 +210,8 @@ async fn check_first_block(
     let Some(admin) = &org.admin else {
         return Ok(());
     };
-    let mut retry = Retry::new(context);
-    let theirs = loop {
-        match context
-            .fetch_stored_block(orderer, &channel.name, Seek::Oldest, admin)
-            .await
-        {
-            Ok(block) => break hash(&block),
-            Err(error) => retry.wait_or_fail(context, &orderer.id, error).await?,
-        }
-    };
+    let fetch = || context.fetch_stored_block(orderer, &channel.name, Seek::Oldest, admin);
+    let theirs = hash(&context.retry(&orderer.id, fetch).await?);
     let ours = hash(&decode_block(&channel.first).map_err(fault_at("channel", ""))?);
     if theirs == ours {
         return Ok(());

@@ -16,7 +16,6 @@ use serde_json::{Value, json};
 
 use crate::client::context::{Channel, Node, OperationContext};
 use crate::client::error::NodeError;
-use crate::client::submit::Retry;
 use crate::config::change::{self, ChangeOutcome, change_report, indented};
 use crate::config::consenters::{
     BFT, RAFT, add_consenter, is_founding_consenter, listed_as, remove_consenter, remove_listed,
@@ -151,24 +150,19 @@ pub async fn wait_until_active(
     channel: &Channel,
     orderer: &Node,
 ) -> Result<(), Diagnostics> {
-    let mut retry = Retry::new(context);
-    loop {
-        let err = match context.orderer_channel(orderer, &channel.name).await {
-            Ok(Some(joined)) if joined.is_active_consenter() => return Ok(()),
-            Ok(joined) => {
-                let state = joined.map_or("not joined".to_owned(), |it| {
-                    format!("{:?}, {:?}", it.relation, it.status).to_lowercase()
-                });
-                let message = format!(
-                    "the orderer is a consenter of channel {}, but is not active yet: {state}",
-                    channel.name
-                );
-                NodeError::new(&orderer.name, message, Verdict::TryAgain)
-            }
-            Err(err) => err,
+    let check = async || {
+        let state = match context.orderer_channel(orderer, &channel.name).await? {
+            Some(joined) if joined.is_active_consenter() => return Ok(()),
+            Some(joined) => format!("{:?}, {:?}", joined.relation, joined.status).to_lowercase(),
+            None => "not joined".to_owned(),
         };
-        retry.wait_or_fail(context, &orderer.id, err).await?;
-    }
+        let message = format!(
+            "the orderer is a consenter of channel {}, but is not active yet: {state}",
+            channel.name
+        );
+        Err(NodeError::new(&orderer.name, message, Verdict::TryAgain))
+    };
+    context.retry(&orderer.id, check).await
 }
 
 /// Refuses types of orderers that cannot be added or removed while the network runs.

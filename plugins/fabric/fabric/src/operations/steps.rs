@@ -9,7 +9,7 @@ use serde_json::{Value, json};
 
 use crate::client::context::{Chaincode, Channel, OperationContext};
 use crate::client::hint;
-use crate::client::submit::Retry;
+use crate::client::retry::NodeRetry;
 use crate::names;
 use crate::operations::amend::{IN_FILE, amend};
 use crate::operations::chaincode::{self, StateError, missing_approvals, spec_definition, state};
@@ -68,7 +68,7 @@ async fn next_step<'a>(
     let channel = context.channel(&chaincode.about.channel)?;
     let spec_definition = spec_definition(chaincode)?;
     let peers = CurrentPeers::find(context, channel).await?;
-    let mut retry = Retry::new(context);
+    let mut retry = NodeRetry::new(context);
     loop {
         match state(context, channel, &peers, chaincode, &spec_definition).await {
             Ok(state) => {
@@ -77,7 +77,7 @@ async fn next_step<'a>(
                 let step = next(&spec_definition, &state).map_err(fault_at("chaincode", ""))?;
                 return Ok((channel, peers, goal, state, step));
             }
-            Err(StateError::Node(err)) => retry.wait_or_fail(context, &channel.id, err).await?,
+            Err(StateError::Node(err)) => retry.wait_or_fail(&channel.id, err).await?,
             Err(StateError::Final(diagnostics)) => return Err(diagnostics),
         }
     }
@@ -305,14 +305,14 @@ async fn upgrade_report(
 ) -> Result<Report, Diagnostics> {
     let (name, version) = (&chaincode.about.name, &chaincode.about.version);
     let channel = context.channel(&chaincode.about.channel)?;
-    let mut retry = Retry::new(context);
+    let mut retry = NodeRetry::new(context);
     let committed = loop {
         let Some(peer) = peer_query(context, channel).await else {
             break None;
         };
         match committed_definition(context, channel, name, peer).await {
             Ok(committed) => break committed,
-            Err(err) => retry.wait_or_fail(context, &channel.id, err).await?,
+            Err(err) => retry.wait_or_fail(&channel.id, err).await?,
         }
     };
     let wanted = spec_definition(chaincode)?;

@@ -11,7 +11,7 @@ use crate::client::blocks;
 use crate::client::context::{Channel, Node, OperationContext};
 use crate::client::error::NodeError;
 use crate::client::leader::wait_for_leader;
-use crate::client::submit::Retry;
+use crate::client::retry::NodeRetry;
 use crate::config::change::{self, ChangeOutcome};
 use crate::config::consenters::listed;
 use crate::config::system_channel::system_channel;
@@ -21,13 +21,10 @@ async fn name_on(
     context: &OperationContext,
     orderer: &Node,
 ) -> Result<Option<String>, Diagnostics> {
-    let mut retry = Retry::new(context);
-    loop {
-        match context.orderer_channels(orderer).await {
-            Ok(channels) => return Ok(channels.system),
-            Err(err) => retry.wait_or_fail(context, &orderer.id, err).await?,
-        }
-    }
+    let channels = context
+        .retry(&orderer.id, || context.orderer_channels(orderer))
+        .await?;
+    Ok(channels.system)
 }
 
 /// This party's orderers that still have a system channel, each with its name.
@@ -111,11 +108,11 @@ async fn consenters_here<'a>(
 }
 
 async fn remove_from(context: &OperationContext, orderer: &Node) -> Result<(), Diagnostics> {
-    let mut retry = Retry::new(context);
+    let mut retry = NodeRetry::new(context);
     loop {
         match try_remove_from(context, orderer, &retry).await {
             Ok(()) => return Ok(()),
-            Err(err) => retry.wait_or_fail(context, &orderer.id, err).await?,
+            Err(err) => retry.wait_or_fail(&orderer.id, err).await?,
         }
     }
 }
@@ -124,7 +121,7 @@ async fn remove_from(context: &OperationContext, orderer: &Node) -> Result<(), D
 async fn try_remove_from(
     context: &OperationContext,
     orderer: &Node,
-    retry: &Retry,
+    retry: &NodeRetry,
 ) -> Result<(), NodeError> {
     let Some(name) = context.orderer_channels(orderer).await?.system else {
         return Ok(());

@@ -13,7 +13,6 @@ use serde_json::json;
 use crate::client::blocks::{self, BlockSelector, reader_identity};
 use crate::client::context::{Channel, OperationContext};
 use crate::client::error::NodeError;
-use crate::client::submit::Retry;
 use crate::config::membership::Membership;
 use crate::files::invocation::TransactionKind;
 use crate::files::missing_endorsements::Rule;
@@ -123,18 +122,12 @@ async fn submit_without_peer(
     let tx_id = &proposed.prepared.tx_id;
     let newest = blocks::fetch(context, channel, BlockSelector::Newest).await?;
     let mut number = newest.header.map_or(0, |it| it.number) + 1;
-    let mut retry = Retry::new(context);
-    loop {
-        match order_and_find(context, channel, envelope, tx_id, &mut number).await {
-            Ok(()) => {
-                return Ok(format!(
-                    "transaction {tx_id} is in block {number} of channel {}; its validity is unknown, because this party has no peer in the channel",
-                    channel.name
-                ));
-            }
-            Err(err) => retry.wait_or_fail(context, &channel.id, err).await?,
-        }
-    }
+    let order = async || order_and_find(context, channel, envelope, tx_id, &mut number).await;
+    context.retry(&channel.id, order).await?;
+    Ok(format!(
+        "transaction {tx_id} is in block {number} of channel {}; its validity is unknown, because this party has no peer in the channel",
+        channel.name
+    ))
 }
 
 async fn order_and_find(

@@ -2,6 +2,7 @@
 //! nobody has begun.
 
 use chain_plugin_sdk::Diagnostics;
+use chain_plugin_sdk::async_operation::Retry;
 use fabric_identity::identity::Identity;
 use fabric_proto::peer::ChaincodeData;
 use fabric_service::fault::refuse_with;
@@ -10,7 +11,7 @@ use fabric_transaction::proposal::legacy;
 
 use crate::client::context::{Chaincode, Channel, Node, OperationContext};
 use crate::client::error::NodeError;
-use crate::client::submit::Retry;
+use crate::client::retry::NodeRetry;
 use crate::operations::chaincode::{approvals, spec_definition};
 use crate::operations::invoke::committed_definition;
 
@@ -98,21 +99,20 @@ pub async fn wait_until_defined(
 ) -> Result<(), Diagnostics> {
     let name = &chaincode.about.name;
     let is_legacy = context.network.release.system_channel();
-    let begun = context.now_ms();
-    let mut retry = Retry::new(context);
-    let mut told = String::new();
+    let mut retry = NodeRetry::new(context);
+    // The timeout depends on the state, so the loop checks it.
+    let mut poll = Retry::new(context.runner()?, PAUSE_MS, u64::MAX).report_changes();
     loop {
         let state = match query(context, channel, chaincode, place).await {
             Ok(None) => return Ok(()),
             Ok(Some(state)) => state,
             Err(err) => {
-                retry.wait_or_fail(context, &channel.id, err).await?;
+                retry.wait_or_fail(&channel.id, err).await?;
                 continue;
             }
         };
         let text = state.text(&channel.name, name, is_legacy);
-        let waited = context.now_ms().saturating_sub(begun);
-        if waited >= state.patience_ms() {
+        if poll.elapsed_ms() >= state.patience_ms() {
             let hint = if is_legacy {
                 format!("to deploy it, run: kubectl chain run chaincode-deploy {name} --file CODE")
             } else {
@@ -122,14 +122,8 @@ pub async fn wait_until_defined(
             };
             return Err(refuse_with("chaincode", "", text, hint));
         }
-        let says = if text == told {
-            String::new()
-        } else {
-            format!("{text}; waiting up to {} s", state.patience_ms() / 1000)
-        };
-        told = text;
-        let runner = context.runner()?;
-        runner.sleep(&chaincode.id, &says, PAUSE_MS).await;
+        let says = format!("{text}; waiting up to {} s", state.patience_ms() / 1000);
+        poll.pause(&chaincode.id, &says).await;
     }
 }
 

@@ -9,7 +9,7 @@ use fabric_service::fault::refuse_with;
 use serde_json::json;
 
 use super::report;
-use super::retry::{COPY_LIMIT_MS, Retry, STALL_LIMIT_MS};
+use super::retry::{COPY_LIMIT_MS, STALL_LIMIT_MS, start_retry};
 use super::servers::{Server, Servers};
 use crate::topics::{self, Plan, Topic, plan};
 
@@ -29,7 +29,7 @@ pub async fn replicate_topics(
     if up.is_empty() {
         return Ok(report("no broker is running", &json!([])));
     }
-    let mut retry = Retry::new(runner);
+    let mut retry = start_retry(runner);
     loop {
         let (why, limit) = match servers.topics(runner, &up).await {
             Err(why) => (why, STALL_LIMIT_MS),
@@ -42,8 +42,8 @@ pub async fn replicate_topics(
                 }
             }
         };
-        if !retry.wait(runner, &why, limit).await {
-            let message = format!("timed out after {}s: {why}", retry.seconds(runner));
+        if !retry.wait_unless_stalled(CHAIN, &why, limit).await {
+            let message = format!("timed out after {}s: {why}", retry.elapsed_ms() / 1000);
             let hint = format!(
                 "replication continues in the background; to check again, run: kubectl chain run {} --chain {}",
                 super::REASSIGN,
@@ -117,7 +117,7 @@ pub async fn prepare_removal(servers: &Servers, runner: &StepRunner) -> Result<(
         return Err(refuse_with("topics", "", message, hint));
     }
     let all = servers.ids();
-    let mut retry = Retry::new(runner);
+    let mut retry = start_retry(runner);
     loop {
         let why = match servers.topics(runner, &up).await {
             Ok(topics) => {
@@ -130,7 +130,7 @@ pub async fn prepare_removal(servers: &Servers, runner: &StepRunner) -> Result<(
             }
             Err(why) => why,
         };
-        if !retry.wait(runner, &why, STALL_LIMIT_MS).await {
+        if !retry.wait_unless_stalled(CHAIN, &why, STALL_LIMIT_MS).await {
             let message = format!("cannot get the topic replicas from any remaining broker: {why}");
             let hint = format!(
                 "to check the brokers, run: kubectl chain status {}",
@@ -151,7 +151,7 @@ pub async fn gate(
     let Some(own) = up.iter().find(|it| it.subject == subject) else {
         return Ok(report("the broker has no pod", &json!({})));
     };
-    let mut retry = Retry::new(runner);
+    let mut retry = start_retry(runner);
     loop {
         let (why, limit) = match servers.topics(runner, &up).await {
             Ok(topics) => match topics::missing_on_broker(&topics, own.number) {
@@ -160,11 +160,11 @@ pub async fn gate(
             },
             Err(why) => (why, STALL_LIMIT_MS),
         };
-        if !retry.wait(runner, &why, limit).await {
+        if !retry.wait_unless_stalled(CHAIN, &why, limit).await {
             let message = format!(
                 "{} is ready again, but its health check timed out after {}s: {why}",
                 own.name,
-                retry.seconds(runner)
+                retry.elapsed_ms() / 1000
             );
             let hint = format!("to find the cause, run: kubectl chain logs {}", own.name);
             return Err(refuse_with("topics", "", message, hint));
@@ -181,7 +181,7 @@ pub async fn wait_until_writable(
     if up.is_empty() {
         return Ok(report("no broker is running", &json!({})));
     }
-    let mut retry = Retry::new(runner);
+    let mut retry = start_retry(runner);
     loop {
         let (why, limit) = match servers.topics(runner, &up).await {
             Ok(topics) => {
@@ -196,10 +196,10 @@ pub async fn wait_until_writable(
             }
             Err(why) => (why, STALL_LIMIT_MS),
         };
-        if !retry.wait(runner, &why, limit).await {
+        if !retry.wait_unless_stalled(CHAIN, &why, limit).await {
             let message = format!(
                 "ordering is still unavailable after {}s: {why}",
-                retry.seconds(runner)
+                retry.elapsed_ms() / 1000
             );
             let hint = format!(
                 "to replicate the topics, run: kubectl chain run {} --chain {}",

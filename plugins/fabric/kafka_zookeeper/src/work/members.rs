@@ -6,7 +6,7 @@ use fabric_service::CHAIN;
 use fabric_service::fault::refuse_with;
 use serde_json::json;
 
-use super::retry::{Retry, STALL_LIMIT_MS};
+use super::retry::{STALL_LIMIT_MS, start_retry};
 use super::servers::{MemberState, Server, Servers};
 use super::{report, report_with};
 use crate::config::Member;
@@ -40,15 +40,15 @@ pub async fn wait_until_all_serve(
     servers: &Servers,
     runner: &StepRunner,
 ) -> Result<(), Diagnostics> {
-    let mut retry = Retry::new(runner);
+    let mut retry = start_retry(runner);
     loop {
         let (silent, _) = members_not_serving(servers, runner).await?;
         let Some(first) = silent.first() else {
             return Ok(());
         };
         let why = format!("the ensemble does not include {} yet", names(&silent));
-        if !retry.wait(runner, &why, STALL_LIMIT_MS).await {
-            let message = format!("timed out after {}s: {why}", retry.seconds(runner));
+        if !retry.wait_unless_stalled(CHAIN, &why, STALL_LIMIT_MS).await {
+            let message = format!("timed out after {}s: {why}", retry.elapsed_ms() / 1000);
             let hint = format!("to find the cause, run: kubectl chain logs {}", first.name);
             return Err(refuse_with("zookeeper", "", message, hint));
         }
@@ -63,7 +63,7 @@ pub async fn gate(
     subject: &str,
 ) -> Result<Report, Diagnostics> {
     let name = subject.rsplit('/').next().unwrap_or(subject);
-    let mut retry = Retry::new(runner);
+    let mut retry = start_retry(runner);
     loop {
         let all = servers.member_states(runner).await?;
         let own = all.iter().find(|(member, _)| member.subject == subject);
@@ -81,10 +81,10 @@ pub async fn gate(
             _ => return Ok(report(format!("{name} is serving"), &json!({}))),
         }
         if !retry
-            .wait(runner, "the server is not serving yet", STALL_LIMIT_MS)
+            .wait_unless_stalled(CHAIN, "the server is not serving yet", STALL_LIMIT_MS)
             .await
         {
-            let seconds = retry.seconds(runner);
+            let seconds = retry.elapsed_ms() / 1000;
             let message =
                 format!("{name} is ready again, but is still not serving after {seconds}s");
             let hint = format!("to find the cause, run: kubectl chain logs {name}");
@@ -149,7 +149,7 @@ pub async fn prepare_removal(
         );
         return Err(refuse_with("zookeeper", "", message, hint));
     }
-    let mut retry = Retry::new(runner);
+    let mut retry = start_retry(runner);
     loop {
         let (silent, serve) = members_not_serving(servers, runner).await?;
         if serve >= majority {
@@ -158,7 +158,7 @@ pub async fn prepare_removal(
         let why = format!(
             "too few of the remaining ZooKeeper servers are serving: {serve} of the {majority} required"
         );
-        if !retry.wait(runner, &why, SHORT_LIMIT_MS).await {
+        if !retry.wait_unless_stalled(CHAIN, &why, SHORT_LIMIT_MS).await {
             let hint = match silent.first() {
                 Some(first) => format!("to find the cause, run: kubectl chain logs {}", first.name),
                 None => {
@@ -192,14 +192,14 @@ pub async fn forget(servers: &Servers, runner: &StepRunner) -> Result<Report, Di
         ));
     }
     wait_until_all_serve(servers, runner).await?;
-    let mut retry = Retry::new(runner);
+    let mut retry = start_retry(runner);
     loop {
         let why = match servers.listening_hosts(runner, &servers.departed).await {
             Ok(hosts) if hosts.is_empty() => break,
             Ok(hosts) => format!("{} is still running", hosts.replace('\n', ", ")),
             Err(failure) => failure.message,
         };
-        if !retry.wait(runner, &why, SHORT_LIMIT_MS).await {
+        if !retry.wait_unless_stalled(CHAIN, &why, SHORT_LIMIT_MS).await {
             let hint = format!(
                 "to finish the removal first, run: kubectl chain apply {}",
                 servers.chain

@@ -1,7 +1,6 @@
-//! Checks a condition again, with growing pauses, until it holds or nothing has changed for too long.
+//! The pauses and timeouts of the loops that wait for brokers and for the ensemble.
 
-use chain_plugin_sdk::async_operation::StepRunner;
-use fabric_service::CHAIN;
+use chain_plugin_sdk::async_operation::{Retry, StepRunner};
 
 /// How long the same reason may hold before a wait ends as failed, in milliseconds. Elections, and timeouts of brokers that
 /// stopped, take up to 30 seconds.
@@ -13,53 +12,9 @@ const PROGRESS_INTERVAL_MS: u64 = 10_000;
 /// The first and the longest pause between two checks, in milliseconds.
 const PAUSES_MS: (u32, u32) = (500, 5_000);
 
-/// The repeated checks of one operation.
-#[derive(Debug)]
-pub struct Retry {
-    started_ms: u64,
-    reason_since_ms: u64,
-    last_progress_ms: u64,
-    why: String,
-    pause: u32,
-}
-
-impl Retry {
-    /// Starts the clock.
-    pub fn new(runner: &StepRunner) -> Self {
-        let now = runner.now_ms();
-        Self {
-            started_ms: now,
-            reason_since_ms: now,
-            last_progress_ms: now,
-            why: String::new(),
-            pause: PAUSES_MS.0,
-        }
-    }
-
-    /// Seconds since it began.
-    pub fn seconds(&self, runner: &StepRunner) -> u64 {
-        runner.now_ms().saturating_sub(self.started_ms) / 1000
-    }
-
-    /// Pauses before the next check, and reports now and then what is waited for. Returns false when `why` has stayed the
-    /// same for `limit` milliseconds.
-    pub async fn wait(&mut self, runner: &StepRunner, why: &str, limit: u64) -> bool {
-        let now = runner.now_ms();
-        if why != self.why {
-            why.clone_into(&mut self.why);
-            self.reason_since_ms = now;
-        }
-        if now.saturating_sub(self.reason_since_ms) >= limit {
-            return false;
-        }
-        let progress = if now.saturating_sub(self.last_progress_ms) >= PROGRESS_INTERVAL_MS {
-            self.last_progress_ms = now;
-            format!("waiting: {why}")
-        } else {
-            String::new()
-        };
-        runner.sleep(CHAIN, &progress, self.pause).await;
-        self.pause = self.pause.saturating_mul(2).min(PAUSES_MS.1);
-        true
-    }
+/// Starts a loop with growing pauses and periodic progress messages.
+pub fn start_retry(runner: &StepRunner) -> Retry {
+    Retry::new(runner, PAUSES_MS.0, STALL_LIMIT_MS)
+        .backoff(|ms| (ms * 2).min(PAUSES_MS.1))
+        .report_every(PROGRESS_INTERVAL_MS)
 }

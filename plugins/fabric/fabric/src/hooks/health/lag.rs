@@ -5,7 +5,7 @@
 
 use std::collections::BTreeMap;
 
-use chain_plugin_sdk::async_operation::join_all;
+use chain_plugin_sdk::async_operation::{Retry, join_all};
 use fabric_service::CHAIN;
 use fabric_transaction::metrics::Channel as Ledger;
 
@@ -82,21 +82,18 @@ async fn wait(
     let Ok(runner) = context.runner() else {
         return ledgers;
     };
-    let deadline = runner.now_ms().saturating_add(GRACE_PERIOD_MS);
-    let mut pause = PAUSES_MS.0;
-    loop {
-        runner.sleep(CHAIN, "", pause).await;
-        pause = pause.saturating_mul(2).min(PAUSES_MS.1);
+    let mut retry =
+        Retry::new(runner, PAUSES_MS.0, GRACE_PERIOD_MS).backoff(|ms| (ms * 2).min(PAUSES_MS.1));
+    while retry.wait(CHAIN, "").await {
         if let Some(metrics) = context.metrics(node).await {
             ledgers = metrics.channels;
         }
         let mut targets = targets.iter();
-        let has_reached =
-            targets.all(|(name, target)| ledgers.get(*name).and_then(height) >= Some(*target));
-        if has_reached || runner.now_ms() >= deadline {
-            return ledgers;
+        if targets.all(|(name, target)| ledgers.get(*name).and_then(height) >= Some(*target)) {
+            break;
         }
     }
+    ledgers
 }
 
 /// Compares the first reading of each node with the `later` one, which exists for the nodes that were behind.

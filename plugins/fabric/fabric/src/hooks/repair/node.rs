@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use chain_plugin_sdk::async_operation::Retry;
 use chain_plugin_sdk::repair::{DISCARD_DATA, DiscardData, start_node, stop_node};
 use chain_plugin_sdk::{Act, Diagnostics};
 use fabric_service::fault::refuse_with;
@@ -52,16 +53,19 @@ pub async fn start(context: &OperationContext, node: &Node) -> Result<(), Diagno
     let Some(org) = orgs.find(|org| Some(org.id.as_str()) == parent) else {
         return Ok(());
     };
-    let mut wait = Wait::new(context, node, START_TIMEOUT_MS);
+    let mut retry = start_retry(context, START_TIMEOUT_MS)?;
     loop {
         match context.probe(org, node).await.availability {
             Availability::Serving => return Ok(()),
             _ if context.has_crashed(node).await => return Ok(()),
             // A peer rebuilds its databases before it listens, which can take hours.
-            Availability::Starting(_) if node.is_peer() => wait.extend(),
+            Availability::Starting(_) if node.is_peer() => retry.reset_timeout(START_TIMEOUT_MS),
             _ => {}
         }
-        wait.pause("does not accept requests yet").await?;
+        let state = "does not accept requests yet";
+        if !retry.wait(&node.id, state).await {
+            return Err(no_progress(context, node, state, START_TIMEOUT_MS));
+        }
     }
 }
 
@@ -72,7 +76,7 @@ pub async fn catch_up(
     channel: &str,
     target: u64,
 ) -> Result<(), Diagnostics> {
-    let mut wait = Wait::new(context, node, NO_PROGRESS_TIMEOUT_MS);
+    let mut retry = start_retry(context, NO_PROGRESS_TIMEOUT_MS)?;
     let mut height = 0;
     loop {
         let newer = context.ledger_height(node, channel).await.unwrap_or(0);
@@ -81,57 +85,30 @@ pub async fn catch_up(
         }
         if newer > height {
             height = newer;
-            wait.extend();
+            retry.reset_timeout(NO_PROGRESS_TIMEOUT_MS);
         }
         let state = format!("has {height} of {target} blocks of channel {channel}");
-        wait.pause(&state).await?;
+        if !retry.wait(&node.id, &state).await {
+            return Err(no_progress(context, node, &state, NO_PROGRESS_TIMEOUT_MS));
+        }
     }
 }
 
-/// Pauses between readings of a node, with progress messages and a timeout.
-struct Wait<'a> {
-    context: &'a OperationContext,
-    node: &'a Node,
+fn start_retry(context: &OperationContext, timeout_ms: u64) -> Result<Retry, Diagnostics> {
+    Ok(Retry::new(context.runner()?, PAUSES_MS.0, timeout_ms)
+        .backoff(|ms| (ms / 2 * 3).min(PAUSES_MS.1))
+        .report_every(REPORT_INTERVAL_MS))
+}
+
+/// The error for a node that stayed in `state` until the timeout.
+fn no_progress(
+    context: &OperationContext,
+    node: &Node,
+    state: &str,
     timeout_ms: u64,
-    progress_ms: u64,
-    reported_ms: u64,
-    pause_ms: u32,
-}
-
-impl<'a> Wait<'a> {
-    fn new(context: &'a OperationContext, node: &'a Node, timeout_ms: u64) -> Self {
-        Self {
-            context,
-            node,
-            timeout_ms,
-            progress_ms: context.now_ms(),
-            reported_ms: context.now_ms(),
-            pause_ms: PAUSES_MS.0,
-        }
-    }
-
-    /// Restarts the timeout after the node has made progress.
-    fn extend(&mut self) {
-        self.progress_ms = self.context.now_ms();
-    }
-
-    /// Sleeps, or fails with the node's `state` after the timeout.
-    async fn pause(&mut self, state: &str) -> Result<(), Diagnostics> {
-        let (now, name) = (self.context.now_ms(), &self.node.name);
-        if now.saturating_sub(self.progress_ms) >= self.timeout_ms {
-            let seconds = self.timeout_ms / 1000;
-            let message = format!("{name} {state}, and made no progress for {seconds} s");
-            let hint = hint::command(&self.context.network, &format!("logs {name}"));
-            return Err(refuse_with("repair", "", message, hint));
-        }
-        let is_due = now.saturating_sub(self.reported_ms) >= REPORT_INTERVAL_MS;
-        if is_due {
-            self.reported_ms = now;
-        }
-        let says = if is_due { state } else { "" };
-        let runner = self.context.runner()?;
-        runner.sleep(&self.node.id, says, self.pause_ms).await;
-        self.pause_ms = (self.pause_ms / 2 * 3).min(PAUSES_MS.1);
-        Ok(())
-    }
+) -> Diagnostics {
+    let (name, seconds) = (&node.name, timeout_ms / 1000);
+    let message = format!("{name} {state}, and made no progress for {seconds} s");
+    let hint = hint::command(&context.network, &format!("logs {name}"));
+    refuse_with("repair", "", message, hint)
 }

@@ -16,7 +16,6 @@ use crate::client::blocks::{self, BlockSelector};
 use crate::client::context::{Channel, Node, OperationContext};
 use crate::client::hint;
 use crate::client::probe::Availability;
-use crate::client::submit::Retry;
 use crate::config::change::{self, ChangeOutcome, change_report};
 use crate::config::consenters::{RAFT, remove_consenter};
 use crate::config::roster::Roster;
@@ -266,13 +265,12 @@ impl Rejoin {
             let block = blocks::fetch(context, channel, BlockSelector::Config).await?;
             return Ok(block.encode_to_vec());
         };
-        let mut retry = Retry::new(context);
-        loop {
-            match blocks::stored_configuration(context, channel, source).await {
-                Ok(block) => return Ok(block.encode_to_vec()),
-                Err(error) => retry.wait_or_fail(context, &channel.id, error).await?,
-            }
-        }
+        let block = context
+            .retry(&channel.id, || {
+                blocks::stored_configuration(context, channel, source)
+            })
+            .await?;
+        Ok(block.encode_to_vec())
     }
 }
 

@@ -12,7 +12,6 @@ use fabric_transaction::proposal::legacy;
 
 use crate::client::context::{Channel, Node, OperationContext, Org};
 use crate::client::error::NodeError;
-use crate::client::submit::Retry;
 
 /// Which peers have the code, and what is instantiated.
 pub(super) struct CodeState<'a> {
@@ -92,11 +91,7 @@ pub(super) async fn query_code_state<'a>(
     channel: &'a Channel,
     about: &extra::Chaincode,
 ) -> Result<CodeState<'a>, Diagnostics> {
-    let mut retry = Retry::new(context);
-    loop {
-        match query_once(context, channel, about).await {
-            Ok(state) => return Ok(state),
-            Err(err) => retry.wait_or_fail(context, &channel.id, err).await?,
-        }
-    }
+    context
+        .retry(&channel.id, || query_once(context, channel, about))
+        .await
 }

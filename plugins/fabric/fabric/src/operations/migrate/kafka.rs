@@ -22,7 +22,6 @@ use crate::client::context::{Channel, Node, OperationContext};
 use crate::client::error::NodeError;
 use crate::client::leader::wait_for_leader;
 use crate::client::metrics::fetch_metrics;
-use crate::client::submit::Retry;
 use crate::config::consenters::RAFT;
 use crate::config::roster::Roster;
 use crate::config::system_channel::system_channel;
@@ -222,22 +221,18 @@ pub(super) async fn wait_until_written(
     let wanted = newest.header.map_or(0, |it| it.number);
     let signer = reader_identity(context, channel)?;
     for (_, node) in context.orderers(channel) {
-        let mut retry = Retry::new(context);
-        loop {
-            let found = context.fetch_block(node, &channel.name, Seek::Newest, signer);
-            let err = match found.await {
-                Ok(block) if last_config_number(&block).is_some_and(|it| it >= wanted) => break,
-                Ok(_) => {
-                    let message = format!(
-                        "the node does not have the newest block of channel {} yet",
-                        channel.name
-                    );
-                    NodeError::new(&node.name, message, Verdict::TryAgain)
-                }
-                Err(err) => err,
-            };
-            retry.wait_or_fail(context, &node.id, err).await?;
-        }
+        let check = async || {
+            let block = context.fetch_block(node, &channel.name, Seek::Newest, signer);
+            if last_config_number(&block.await?).is_some_and(|number| number >= wanted) {
+                return Ok(());
+            }
+            let message = format!(
+                "the node does not have the newest block of channel {} yet",
+                channel.name
+            );
+            Err(NodeError::new(&node.name, message, Verdict::TryAgain))
+        };
+        context.retry(&node.id, check).await?;
     }
     Ok(())
 }

@@ -1,0 +1,95 @@
+//! Retries of calls to orderers and peers.
+
+use chain_plugin_sdk::Diagnostics;
+use chain_plugin_sdk::async_operation::Retry;
+use fabric_transaction::failure::Verdict;
+
+use crate::client::context::OperationContext;
+use crate::client::error::NodeError;
+
+/// How long a call is retried, in milliseconds. Elections take up to 8 seconds.
+const TIMEOUT_MS: u64 = 90_000;
+/// Pause between two messages about the same wait, in milliseconds.
+const REPORT_EVERY_MS: u64 = 15_000;
+/// The first pause between two attempts, and the longest. Each is 1.5 times the previous one: a new channel elects its
+/// leader after a second, and pauses that double would miss that moment by up to another second.
+pub const PAUSES_MS: (u32, u32) = (100, 1_000);
+
+impl OperationContext {
+    /// Repeats `attempt` until it succeeds, fails with an error that is not retryable, or times out. Progress messages are
+    /// about the subject `on`.
+    pub async fn retry<T>(
+        &self,
+        on: &str,
+        mut attempt: impl AsyncFnMut() -> Result<T, NodeError>,
+    ) -> Result<T, Diagnostics> {
+        let mut retry = NodeRetry::new(self);
+        loop {
+            match attempt().await {
+                Ok(value) => return Ok(value),
+                Err(error) => retry.wait_or_fail(on, error).await?,
+            }
+        }
+    }
+}
+
+/// Decides which errors of nodes are retried and reported. For a simple loop, use [`OperationContext::retry`].
+#[derive(Debug)]
+pub struct NodeRetry {
+    /// `None` before the operation has started.
+    retry: Option<Retry>,
+    next_report_ms: u64,
+}
+
+impl NodeRetry {
+    /// Starts the timeout.
+    pub fn new(context: &OperationContext) -> Self {
+        let start = |runner| {
+            Retry::new(runner, PAUSES_MS.0, TIMEOUT_MS).backoff(|ms| (ms / 2 * 3).min(PAUSES_MS.1))
+        };
+        Self {
+            retry: context.runner().ok().map(start),
+            next_report_ms: 0,
+        }
+    }
+
+    /// The progress message of an attempt: empty from the second attempt on.
+    pub fn says<'a>(&self, text: &'a str) -> &'a str {
+        match &self.retry {
+            Some(retry) if retry.pause_ms() > PAUSES_MS.0 => "",
+            _ => text,
+        }
+    }
+
+    /// Waits before another attempt. Fails with the error if a retry cannot help, or after the timeout.
+    pub async fn wait_or_fail(&mut self, on: &str, error: NodeError) -> Result<(), Diagnostics> {
+        let result = self.wait_or_node_error(on, error).await;
+        result.map_err(NodeError::into_diagnostics)
+    }
+
+    /// The same for a nested retry: the returned error is final, so that the outer retry ends too.
+    pub async fn wait_or_node_error(
+        &mut self,
+        on: &str,
+        mut error: NodeError,
+    ) -> Result<(), NodeError> {
+        let retry = self.retry.as_mut();
+        let Some(retry) = retry.filter(|retry| error.is_retryable() && !retry.is_expired()) else {
+            if error.verdict == Verdict::TryAgain {
+                error.verdict = Verdict::GiveUp;
+            }
+            return Err(error);
+        };
+        // The first attempts are expected to fail while a channel starts, so they are not reported.
+        let mut says = String::new();
+        if retry.pause_ms() == PAUSES_MS.1 && retry.elapsed_ms() >= self.next_report_ms {
+            self.next_report_ms = retry.elapsed_ms().saturating_add(REPORT_EVERY_MS);
+            says = format!("{}; retrying", error.message);
+            if !on.ends_with(&error.node) {
+                says = format!("{}: {says}", error.node);
+            }
+        }
+        retry.pause(on, &says).await;
+        Ok(())
+    }
+}
