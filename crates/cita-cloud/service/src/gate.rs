@@ -3,7 +3,7 @@
 //! Equal heights are not enough. While the validators elect a leader or change rounds, all nodes have the same height, and
 //! restarting the next node would prolong the pause.
 
-use chain_plugin_sdk::async_operation::{AsyncOperation, StepRunner};
+use chain_plugin_sdk::async_operation::{AsyncOperation, Retry, StepRunner};
 use chain_plugin_sdk::{Diagnostic, Diagnostics, Host, Report, Request, Topology, warning};
 use plugin_pods::fault::refuse_with;
 
@@ -86,24 +86,17 @@ async fn wait_for_block(
     target: u64,
     timeout_ms: u64,
 ) -> Result<u64, String> {
-    let deadline_ms = runner.now_ms().saturating_add(timeout_ms);
-    let mut reported = String::new();
+    let mut retry = Retry::new(runner, POLL_INTERVAL_MS, timeout_ms).report_changes();
     loop {
         let state = match query::height(runner, node).await {
             Ok(height) if height >= target => return Ok(height),
             Ok(height) => format!("the node is at block {height}"),
             Err(reason) => reason,
         };
-        if runner.now_ms() >= deadline_ms {
+        let progress = format!("waiting for block {target}: {state}");
+        if !retry.wait(node, &progress).await {
             return Err(state);
         }
-        let progress = if state == reported {
-            String::new()
-        } else {
-            format!("waiting for block {target}: {state}")
-        };
-        runner.sleep(node, &progress, POLL_INTERVAL_MS).await;
-        reported = state;
     }
 }
 

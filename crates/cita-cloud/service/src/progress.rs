@@ -1,6 +1,6 @@
 //! Watches whether a chain produces blocks, and whether its nodes follow.
 
-use chain_plugin_sdk::async_operation::StepRunner;
+use chain_plugin_sdk::async_operation::{Retry, StepRunner};
 
 use crate::chain_info::MAX_WATCHED_INTERVAL;
 use crate::query::{self, Heights};
@@ -43,9 +43,8 @@ pub async fn is_advancing(
     let mut polled: Vec<&String> = heights.keys().collect();
     polled.sort_by_key(|node| std::cmp::Reverse(heights.get(*node)));
     polled.truncate(MAX_POLLED_NODES);
-    let deadline_ms = runner.now_ms().saturating_add(timeout_ms);
-    while runner.now_ms() < deadline_ms {
-        runner.sleep(CHAIN, "", POLL_INTERVAL_MS).await;
+    let mut retry = Retry::new(runner, POLL_INTERVAL_MS, timeout_ms);
+    while retry.wait(CHAIN, "").await {
         let current = query::heights(runner, polled.iter().copied()).await;
         if current.values().any(|height| *height > newest) {
             return true;
@@ -58,9 +57,8 @@ pub async fn is_advancing(
 pub async fn stuck_nodes(runner: &StepRunner, heights: &Heights, newest: u64) -> Heights {
     let mut stuck = heights.clone();
     stuck.retain(|_, height| newest.saturating_sub(*height) > MAX_LAG);
-    let deadline_ms = runner.now_ms().saturating_add(STUCK_TIMEOUT_MS);
-    while !stuck.is_empty() && runner.now_ms() < deadline_ms {
-        runner.sleep(CHAIN, "", POLL_INTERVAL_MS).await;
+    let mut retry = Retry::new(runner, POLL_INTERVAL_MS, STUCK_TIMEOUT_MS);
+    while !stuck.is_empty() && retry.wait(CHAIN, "").await {
         let current = query::heights(runner, stuck.keys()).await;
         stuck.retain(|node, height| current.get(node) == Some(height));
     }

@@ -2,58 +2,34 @@
 //!
 //! Contracts are tested where a node has an account that it sends transactions from.
 
+use chain_plugin_sdk::async_operation::{AsyncOperation, join, join_all};
 use chain_plugin_sdk::descriptor::Operation;
-use chain_plugin_sdk::{Diagnostics, Host, Outcome, Request, Topology, Turn};
+use chain_plugin_sdk::{Diagnostics, Host, Report, Request, Topology};
 use serde::Deserialize;
 use serde_json::{Value, json};
 
 use crate::contract::Contract;
 use crate::facts::{ClientChain, ClientFacts, PrivacyNode, known};
-use crate::fault::{at as fault_at, refuse};
-use crate::operation::{done, failed, pause, step};
-use crate::timeout;
-use crate::{CHAIN, CLIENT, Nodes, PRIVACY, rpc};
+use crate::fault::{at as fault_at, refuse, refuse_with};
+use crate::operation::report;
+use crate::rpc::{Client, RpcError, RpcResult};
+use crate::{CHAIN, CLIENT, Nodes, PRIVACY, rpc, timeout};
 
 /// Milliseconds between two rounds of checks.
 const POLL_INTERVAL_MS: u32 = 2000;
 
-/// A run.
-#[derive(Debug)]
-pub struct Accept {
-    port: String,
+/// What the checks expect.
+struct Accept {
     nodes: Vec<String>,
     genesis: Option<String>,
-    /// The contracts that are still to be tested, the next one last.
     contracts: Vec<Contract>,
-    passed: Vec<String>,
-    ends_ms: u64,
-    stage: Stage,
-}
-
-#[derive(Debug)]
-enum Stage {
-    NextRound,
-    /// Every node was asked for its peers, genesis block and height.
-    Checked,
-    /// Every node was asked for its block at this height, the lowest of all.
-    Compared(u64),
-    /// A contract is being tested.
-    Contract,
+    deadline_ms: u64,
 }
 
 #[derive(Deserialize)]
-#[serde(default)]
 struct Args {
-    #[serde(alias = "patience")]
+    #[serde(alias = "patience", default = "timeout::default_seconds")]
     timeout: u64,
-}
-
-impl Default for Args {
-    fn default() -> Self {
-        Self {
-            timeout: timeout::DEFAULT_SECONDS,
-        }
-    }
 }
 
 /// The operation for the descriptor of a client.
@@ -69,130 +45,82 @@ pub fn operation(summary: &str) -> Operation {
     }
 }
 
+/// Starts the operation.
+pub fn start(
+    topology: Topology,
+    request: &Request,
+    host: &dyn Host,
+) -> Result<AsyncOperation, Diagnostics> {
+    let args: Args = serde_json::from_str(&request.args).map_err(fault_at("args", ""))?;
+    let port = rpc::port(&topology);
+    let nodes = Nodes::new(topology);
+    let ids: Vec<String> = nodes.own().map(|node| node.id.clone()).collect();
+    let first = ids
+        .first()
+        .ok_or_else(|| refuse("nodes", "", "the chain has no nodes"))?;
+    let deadline_ms = timeout::deadline_ms(request, args.timeout);
+    let mut contracts = Vec::new();
+    let client: Option<ClientFacts> = known(host, first, CLIENT);
+    if client.is_none_or(|client| client.account_address.is_some()) {
+        contracts.push(Contract::new(&nodes, first, host, false, deadline_ms)?);
+    }
+    if ids.len() > 1 && known::<PrivacyNode>(host, first, PRIVACY).is_some() {
+        contracts.push(Contract::new(&nodes, first, host, true, deadline_ms)?);
+    }
+    let chain: Option<ClientChain> = known(host, CHAIN, CLIENT);
+    let accept = Accept {
+        nodes: ids,
+        genesis: chain.map(|chain| chain.genesis_hash),
+        contracts,
+        deadline_ms,
+    };
+    Ok(AsyncOperation::new(request.now_ms, |runner| {
+        accept.run(Client::new(runner, port, rpc::REQUEST_TIMEOUT_MS))
+    }))
+}
+
 impl Accept {
-    /// Begins.
-    pub fn start(all: Topology, what: &Request, host: &dyn Host) -> Result<Self, Diagnostics> {
-        let args: Args = serde_json::from_str(&what.args).map_err(fault_at("args", ""))?;
-        let nodes = Nodes::new(all.clone());
-        let ids: Vec<String> = nodes.own().map(|node| node.id.clone()).collect();
-        let first = ids
-            .first()
-            .ok_or_else(|| refuse("nodes", "", "the chain has no nodes"))?;
-        let ends_ms = what
-            .now_ms
-            .saturating_add(args.timeout.saturating_mul(1000));
-        let private = ids.len() > 1 && known::<PrivacyNode>(host, first, PRIVACY).is_some();
-        let mut contracts = Vec::new();
-        if private {
-            contracts.push(Contract::new(&all, first, host, true, ends_ms)?);
-        }
-        let client: Option<ClientFacts> = known(host, first, CLIENT);
-        if client.is_none_or(|client| client.account_address.is_some()) {
-            contracts.push(Contract::new(&all, first, host, false, ends_ms)?);
-        }
-        let chain: Option<ClientChain> = known(host, CHAIN, CLIENT);
-        Ok(Self {
-            port: rpc::port(&all),
-            nodes: ids,
-            genesis: chain.map(|chain| chain.genesis_hash),
-            contracts,
-            passed: Vec::new(),
-            ends_ms,
-            stage: Stage::NextRound,
-        })
-    }
-
-    /// The next turn.
-    pub fn next(&mut self, outcomes: &[Outcome]) -> Turn {
-        match self.stage {
-            Stage::NextRound => {
-                self.stage = Stage::Checked;
-                let asks = [
-                    ("net_peerCount", json!([])),
-                    ("eth_getBlockByNumber", json!(["0x0", false])),
-                    ("eth_blockNumber", json!([])),
-                ];
-                self.ask(&asks)
-            }
-            Stage::Checked => match self.check_nodes(outcomes) {
-                Ok(height) => {
-                    self.stage = Stage::Compared(height);
-                    let params = json!([format!("{height:#x}"), false]);
-                    self.ask(&[("eth_getBlockByNumber", params)])
-                }
-                Err(why) => self.retry(outcomes, &why),
-            },
-            Stage::Compared(height) => match self.compare_blocks(outcomes, height) {
-                Ok(hash) => {
-                    self.passed.push(format!(
-                        "{} nodes agree on block {height} ({hash})",
-                        self.nodes.len()
-                    ));
-                    self.stage = Stage::Contract;
-                    self.contract(&[])
-                }
-                Err(why) => self.retry(outcomes, &why),
-            },
-            Stage::Contract => self.contract(outcomes),
-        }
-    }
-
-    fn ask(&self, asks: &[(&str, Value)]) -> Turn {
-        let of_node = |id: &String| {
-            asks.iter()
-                .map(|(method, params)| {
-                    let act = rpc::request(&self.port, method, params);
-                    step(
-                        id,
-                        format!("calling {method}"),
-                        rpc::REQUEST_TIMEOUT_MS,
-                        act,
-                    )
-                })
-                .collect::<Vec<_>>()
-        };
-        Turn::Steps(self.nodes.iter().flat_map(of_node).collect())
-    }
-
-    /// Checks peers and genesis block of every node. Returns the lowest height.
-    fn check_nodes(&self, outcomes: &[Outcome]) -> Result<u64, String> {
-        let mut lowest = u64::MAX;
-        for (id, answers) in self.nodes.iter().zip(outcomes.chunks(3)) {
-            let mut answers = answers.iter().map(|outcome| {
-                rpc::result(Some(outcome)).map_err(|fault| format!("{id}: {}", fault.message()))
-            });
-            let mut next = || {
-                answers
-                    .next()
-                    .unwrap_or_else(|| Err(format!("{id} does not respond")))
+    async fn run(self, client: Client) -> Result<Report, Diagnostics> {
+        let mut retry = timeout::retry(&client.runner, POLL_INTERVAL_MS, self.deadline_ms);
+        let mut passed = loop {
+            let reason = match self.compare_blocks(&client).await {
+                Ok(text) => break vec![text],
+                Err(reason) => reason,
             };
-            let peers = rpc::quantity(&next()?).unwrap_or_default();
-            if peers == 0 && self.nodes.len() > 1 {
-                return Err(format!("{id} has no peers"));
+            if !retry.wait(CHAIN, &format!("waiting: {reason}")).await {
+                let hint =
+                    "check the nodes with `kubectl chain status --probe` and `kubectl chain logs`";
+                return Err(refuse_with("accept", "", reason, hint));
             }
-            let genesis = next()?;
-            let hash = genesis.get("hash").and_then(Value::as_str);
-            if self.genesis.is_some() && hash != self.genesis.as_deref() {
-                let found = hash.unwrap_or("none");
-                return Err(format!(
-                    "{id} has the genesis block of another chain: {found}"
-                ));
-            }
-            lowest = lowest.min(rpc::quantity(&next()?).unwrap_or_default());
+        };
+        for contract in self.contracts {
+            passed.push(contract.run(client.clone()).await?.text);
         }
-        Ok(lowest)
+        let table = json!({"passed": passed});
+        Ok(report(passed.join("\n"), &table, Vec::new()))
     }
 
-    fn compare_blocks(&self, outcomes: &[Outcome], height: u64) -> Result<String, String> {
-        let mut hashes = self.nodes.iter().zip(outcomes).map(|(id, outcome)| {
-            let block = rpc::result(Some(outcome)).map_err(|fault| fault.message().to_owned());
-            let hash = block.map(|block| block.get("hash")?.as_str().map(str::to_owned))?;
-            hash.map(|hash| (id, hash))
-                .ok_or_else(|| format!("{id} does not have block {height}"))
-        });
-        let (first, hash) = hashes
-            .next()
-            .unwrap_or_else(|| Err("the chain has no nodes".to_owned()))?;
+    /// Checks that all nodes have the same block at the lowest of their heights, and describes that block.
+    async fn compare_blocks(&self, client: &Client) -> Result<String, String> {
+        let heights = join_all(self.nodes.iter().map(|id| self.check_node(client, id))).await;
+        let heights: Vec<u64> = heights.into_iter().collect::<Result<_, _>>()?;
+        let height = heights.into_iter().min().unwrap_or_default();
+        let params = json!([format!("{height:#x}"), false]);
+        let blocks = self
+            .nodes
+            .iter()
+            .map(|id| call(client, id, "eth_getBlockByNumber", &params));
+        let mut hashes = self
+            .nodes
+            .iter()
+            .zip(join_all(blocks).await)
+            .map(|(id, block)| {
+                let block = block.map_err(|error| error.message().to_owned())?;
+                let hash = block.get("hash").and_then(Value::as_str);
+                hash.map(|hash| (id, hash.to_owned()))
+                    .ok_or_else(|| format!("{id} does not have block {height}"))
+            });
+        let (first, hash) = hashes.next().ok_or("the chain has no nodes")??;
         for other in hashes {
             let (id, found) = other?;
             if found != hash {
@@ -201,35 +129,37 @@ impl Accept {
                 ));
             }
         }
-        Ok(hash)
+        let count = self.nodes.len();
+        Ok(format!("{count} nodes agree on block {height} ({hash})"))
     }
 
-    fn contract(&mut self, outcomes: &[Outcome]) -> Turn {
-        let Some(contract) = self.contracts.last_mut() else {
-            return done(self.passed.join("\n"), &json!({"passed": self.passed}));
-        };
-        match contract.next(outcomes) {
-            Turn::Done(report) => {
-                self.passed.push(report.text);
-                self.contracts.pop();
-                self.contract(&[])
-            }
-            turn => turn,
+    /// Checks the peers and the genesis block of a node, and returns its height.
+    async fn check_node(&self, client: &Client, id: &str) -> Result<u64, String> {
+        let (no_params, block_zero) = (json!([]), json!(["0x0", false]));
+        let peers = call(client, id, "net_peerCount", &no_params);
+        let genesis = call(client, id, "eth_getBlockByNumber", &block_zero);
+        let height = call(client, id, "eth_blockNumber", &no_params);
+        let (peers, (genesis, height)) = join(peers, join(genesis, height)).await;
+        let describe = |error: RpcError| format!("{id}: {}", error.message());
+        let peers = rpc::quantity(&peers.map_err(describe)?).unwrap_or_default();
+        if peers == 0 && self.nodes.len() > 1 {
+            return Err(format!("{id} has no peers"));
         }
+        let genesis = genesis.map_err(describe)?;
+        let hash = genesis.get("hash").and_then(Value::as_str);
+        if self.genesis.is_some() && hash != self.genesis.as_deref() {
+            let found = hash.unwrap_or("none");
+            return Err(format!(
+                "{id} has the genesis block of another chain: {found}"
+            ));
+        }
+        Ok(rpc::quantity(&height.map_err(describe)?).unwrap_or_default())
     }
+}
 
-    fn retry(&mut self, outcomes: &[Outcome], why: &str) -> Turn {
-        let now = outcomes.first().map_or(0, |outcome| outcome.at_ms);
-        if now > self.ends_ms {
-            return failed(
-                "accept",
-                why,
-                "check the nodes with `kubectl chain status --probe` and `kubectl chain logs`",
-            );
-        }
-        self.stage = Stage::NextRound;
-        pause(CHAIN, format!("waiting: {why}"), POLL_INTERVAL_MS)
-    }
+async fn call(client: &Client, node: &str, method: &str, params: &Value) -> RpcResult {
+    let says = format!("calling {method}");
+    client.call(node, &says, method, params).await
 }
 
 #[cfg(test)]

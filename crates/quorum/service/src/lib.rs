@@ -35,7 +35,6 @@ pub mod probe;
 pub mod proposer_order;
 pub mod quorum;
 pub mod raft_cluster;
-pub mod report;
 pub mod restart_validators;
 pub mod resync;
 pub mod rpc;

@@ -3,12 +3,12 @@
 
 use chain_plugin_sdk::descriptor::Operation;
 use chain_plugin_sdk::metrics::{Alert, Answer, Endpoint, Panel};
-use chain_plugin_sdk::{Diagnostic, Host, Request, Topology, Turn, warning};
+use chain_plugin_sdk::{Host, Report, Request, Topology, warning};
 use serde_json::{Value, json};
 
 use crate::block_timing::ClientPace;
 use crate::facts::{ConsensusFacts, known};
-use crate::operation::done_with;
+use crate::operation::report;
 use crate::{CHAIN, CLIENT, CONSENSUS, MONITOR, Nodes, descriptor};
 
 /// The name of the operation.
@@ -37,59 +37,44 @@ pub struct MetricNames {
     pub transactions: (&'static str, &'static str),
 }
 
-/// A run.
-#[derive(Debug)]
-pub struct Metrics {
-    answer: Answer,
-    notes: Vec<Diagnostic>,
-}
-
-impl Metrics {
-    /// Makes the answer of the records.
-    pub fn start(all: Topology, what: &Request, host: &dyn Host, names: MetricNames) -> Self {
-        let nodes = Nodes::new(all);
-        let options: Value = serde_json::from_str(&what.options).unwrap_or_default();
-        let is_served = nodes.extra.service(MONITOR).is_some()
-            || options.get("metrics") == Some(&Value::Bool(true));
-        let missing = (!is_served).then(|| {
+/// Answers the hook from the stored facts.
+pub fn describe(
+    topology: Topology,
+    request: &Request,
+    host: &dyn Host,
+    names: MetricNames,
+) -> Report {
+    let nodes = Nodes::new(topology);
+    let options: Value = serde_json::from_str(&request.options).unwrap_or_default();
+    let is_served = nodes.extra.service(MONITOR).is_some()
+        || options.get("metrics") == Some(&Value::Bool(true));
+    let missing = (!is_served).then(|| {
             let message = "client metrics are disabled; to enable them, run: kubectl chain apply --client-metrics";
             warning("metrics", "", message)
         });
-        let port = nodes.extra.port(CLIENT, "metrics");
-        let endpoint = port.map(|port| Endpoint {
-            kind: "node".to_owned(),
-            port: port.name.clone(),
-            number: port.number,
-            path: if port.path.is_empty() {
-                USUAL_PATH.to_owned()
-            } else {
-                port.path.clone()
-            },
-        });
-        let consensus: Option<ConsensusFacts> = known(host, CHAIN, CONSENSUS);
-        let paces = nodes
-            .own()
-            .filter_map(|node| known::<ClientPace>(host, &node.id, CLIENT));
-        let longest = paces.filter_map(|pace| pace.longest_period_ms).max();
-        let silence = consensus.and_then(|it| silence(&it, longest.unwrap_or_default()));
-        Self {
-            answer: Answer {
-                endpoints: endpoint.into_iter().collect(),
-                alerts: alerts(names, silence),
-                panels: panels(names),
-            },
-            notes: missing.into_iter().collect(),
-        }
-    }
-
-    /// Gives it: the only turn.
-    pub fn turn(&mut self) -> Turn {
-        done_with(
-            SUMMARY,
-            &json!(self.answer),
-            std::mem::take(&mut self.notes),
-        )
-    }
+    let port = nodes.extra.port(CLIENT, "metrics");
+    let endpoint = port.map(|port| Endpoint {
+        kind: "node".to_owned(),
+        port: port.name.clone(),
+        number: port.number,
+        path: if port.path.is_empty() {
+            USUAL_PATH.to_owned()
+        } else {
+            port.path.clone()
+        },
+    });
+    let consensus: Option<ConsensusFacts> = known(host, CHAIN, CONSENSUS);
+    let paces = nodes
+        .own()
+        .filter_map(|node| known::<ClientPace>(host, &node.id, CLIENT));
+    let longest = paces.filter_map(|pace| pace.longest_period_ms).max();
+    let silence = consensus.and_then(|it| silence(&it, longest.unwrap_or_default()));
+    let answer = Answer {
+        endpoints: endpoint.into_iter().collect(),
+        alerts: alerts(names, silence),
+        panels: panels(names),
+    };
+    report(SUMMARY, &json!(answer), missing.into_iter().collect())
 }
 
 /// The operation for the descriptor of a client.
@@ -177,9 +162,7 @@ mod tests {
             json!([{"role": CLIENT, "instance": CLIENT, "plugin": "c", "ports": [port]}]);
         topology.extra = json!({"services": services}).to_string();
         let request = fixture::request(CLIENT, NAME, CHAIN, &json!({}));
-        let Turn::Done(report) = Metrics::start(topology, &request, &host, NAMES).turn() else {
-            panic!("not done")
-        };
+        let report = describe(topology, &request, &host, NAMES);
         assert_eq!(report.notes.len(), 1, "nobody has asked for metrics");
         serde_json::from_str(&report.table).unwrap()
     }

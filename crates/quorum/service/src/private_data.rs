@@ -12,7 +12,7 @@ use serde_json::{Value, json};
 
 use crate::Nodes;
 use crate::fault::at as fault_at;
-use crate::operation::done;
+use crate::operation::report;
 
 const BACKUP: &str = "private-data-backup";
 const REPAIR: &str = "private-data-loss";
@@ -67,7 +67,7 @@ impl Operate for PrivateData {
     }
 
     fn next(&mut self, _: Vec<Outcome>, _: &dyn Host) -> Turn {
-        done(self.text.clone(), &self.table)
+        Turn::Done(report(self.text.clone(), &self.table, Vec::new()))
     }
 }
 

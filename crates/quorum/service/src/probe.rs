@@ -3,7 +3,7 @@
 
 use std::collections::BTreeMap;
 
-use chain_plugin_sdk::async_operation::{StepRunner, join_all};
+use chain_plugin_sdk::async_operation::{Retry, StepRunner, join_all};
 use chain_plugin_sdk::{Diagnostic, Diagnostics, Host, Subject, Topology, error};
 use serde_json::{Value, json};
 
@@ -280,9 +280,8 @@ impl ChainProbe {
         if gap > MAX_WATCH_MS || !(always_due || pending) {
             return Progress::Idle;
         }
-        let deadline = runner.now_ms().saturating_add(gap);
-        while runner.now_ms() < deadline {
-            runner.sleep(&top.id, "", POLL_INTERVAL_MS).await;
+        let mut retry = Retry::new(runner, POLL_INTERVAL_MS, gap);
+        while retry.wait(&top.id, "").await {
             let ids = watched.iter().map(|state| state.id.as_str());
             let now = self.states(runner, ids).await;
             if now.iter().any(|state| state.height > top.height) {

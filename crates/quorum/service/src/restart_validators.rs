@@ -7,16 +7,15 @@
 //! changes, so stopped nodes stay stopped and an interrupted run leaves nothing to undo. GoQuorum's `miner_stop` and `miner_start`
 //! would not be enough: the process ignores round-change messages that it has seen before.
 
-use chain_plugin_sdk::async_operation::{AsyncOperation, StepRunner, join_all};
+use chain_plugin_sdk::async_operation::{AsyncOperation, Retry, StepRunner, join_all};
 use chain_plugin_sdk::descriptor::Operation;
 use chain_plugin_sdk::{Act, Diagnostics, Exec, Host, Report, Request, Topology};
 use serde_json::{Value, json};
 
 use crate::CHAIN;
 use crate::fault::{refuse, refuse_with};
-use crate::operation::step;
+use crate::operation::{report, step};
 use crate::probe::{ChainProbe, POLL_INTERVAL_MS, Progress};
-use crate::report::report;
 
 /// The name of the operation.
 pub const NAME: &str = "restart-validators";
@@ -106,17 +105,14 @@ async fn restart(
         let text = format!("{restarted}; the next block is not due yet");
         return Ok(report(text, &table, failures));
     }
-    let deadline = runner.now_ms().saturating_add(RESUME_TIMEOUT_MS);
-    let mut says = "waiting for a new block";
+    let mut retry = Retry::new(runner, POLL_INTERVAL_MS, RESUME_TIMEOUT_MS).report_changes();
     // A running chain has grown since `top`, and adds a block or two while the validators shut down.
     let mut height = top.height;
     if progress == Progress::Advancing {
         let now = probe.states(runner, validators.iter().copied()).await;
         height = now.first().map_or(height, |state| state.height) + BLOCKS_DURING_SHUTDOWN;
     }
-    while runner.now_ms() < deadline {
-        let says = std::mem::take(&mut says);
-        runner.sleep(CHAIN, says, POLL_INTERVAL_MS).await;
+    while retry.wait(CHAIN, "waiting for a new block").await {
         let state = probe.states(runner, validators.iter().copied().take(3));
         if let Some(state) = state.await.iter().find(|state| state.height > height) {
             let text = format!("{restarted}; the chain resumed with block {}", state.height);

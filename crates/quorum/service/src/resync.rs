@@ -11,9 +11,8 @@ use plugin_pods::descriptor::repair;
 use serde_json::json;
 
 use crate::fault::at as fault_at;
-use crate::operation::step;
+use crate::operation::{perform, report, step};
 use crate::probe::ChainProbe;
-use crate::report::{perform, report};
 use crate::{DATA_VOLUME, fork};
 
 /// The name of the operation.

@@ -5,9 +5,11 @@
 
 use std::collections::BTreeMap;
 
+use chain_plugin_sdk::async_operation::{StepRunner, join_all};
 use chain_plugin_sdk::{Act, Http, Outcome, Topology};
 use serde_json::{Value, json};
 
+use crate::operation::step;
 use crate::{CLIENT, Extra};
 
 /// Milliseconds that a node may take to answer.
@@ -28,6 +30,58 @@ impl RpcError {
         match self {
             Self::Unreachable(message) | Self::Refused(message) => message,
         }
+    }
+}
+
+/// The result of a call.
+pub type RpcResult = Result<Value, RpcError>;
+
+/// Calls methods on the nodes of a chain, as steps of an operation.
+#[derive(Debug, Clone)]
+pub struct Client {
+    /// Runs the steps.
+    pub runner: StepRunner,
+    /// The name of the JSON-RPC port.
+    pub port: String,
+    /// Milliseconds that a node may take to answer.
+    pub timeout_ms: u32,
+}
+
+impl Client {
+    /// Creates a client for the port with this name.
+    pub fn new(runner: StepRunner, port: String, timeout_ms: u32) -> Self {
+        Self {
+            runner,
+            port,
+            timeout_ms,
+        }
+    }
+
+    /// Calls a method on one node, and shows `says` as the progress message.
+    pub async fn call(&self, node: &str, says: &str, method: &str, params: &Value) -> RpcResult {
+        let step = step(
+            node,
+            says,
+            self.timeout_ms,
+            request(&self.port, method, params),
+        );
+        result(Some(&self.runner.act(step).await))
+    }
+
+    /// Calls a method on several nodes in parallel. The results are in the order of the nodes.
+    pub async fn call_all(
+        &self,
+        nodes: &[String],
+        says: &str,
+        method: &str,
+        params: &Value,
+    ) -> Vec<RpcResult> {
+        join_all(
+            nodes
+                .iter()
+                .map(|node| self.call(node, says, method, params)),
+        )
+        .await
     }
 }
 

@@ -10,7 +10,7 @@ use chain_plugin_sdk::async_operation::{AsyncOperation, StepRunner};
 use chain_plugin_sdk::change::Arguments;
 use chain_plugin_sdk::descriptor::Operation;
 use chain_plugin_sdk::quorum::Needed;
-use chain_plugin_sdk::{Diagnostics, Host, Outcome, Report, Request, Topology, Turn, warning};
+use chain_plugin_sdk::{Diagnostics, Host, Report, Request, Topology, warning};
 use quorum_formats::address::Address;
 use serde_json::{Value, json};
 
@@ -40,10 +40,6 @@ const LEAST_PERIOD_MS: u64 = 50;
 /// The call of `getValidators()`.
 const GET_VALIDATORS: &str = "0xb7ab4db5";
 
-/// A run.
-#[derive(Debug)]
-pub struct TransitionCheck(AsyncOperation);
-
 /// The operation for the descriptor of a client.
 pub fn operation() -> Operation {
     Operation {
@@ -54,62 +50,56 @@ pub fn operation() -> Operation {
     }
 }
 
-impl TransitionCheck {
-    /// Begins.
-    pub fn start(all: Topology, what: &Request, host: &dyn Host) -> Result<Self, Diagnostics> {
-        let asked: Arguments = serde_json::from_str(&what.args).map_err(fault_at("args", ""))?;
-        let options: Value =
-            serde_json::from_str(&what.options).map_err(fault_at("options", ""))?;
-        let before = transitions::read(&asked.before)?;
-        // Without options to compare with, nothing has changed.
-        let after = match &asked.before {
-            Value::Null => None,
-            _ => transitions::read(&options)?,
-        };
-        let is_dropped = after.is_none() && before.as_ref().is_some_and(|it| !it.is_empty());
-        let (before, after) = (by_block(before), by_block(after));
-        let blocks: BTreeSet<u64> = before.keys().chain(after.keys()).copied().collect();
-        let changed = blocks
+/// Starts the hook.
+pub fn start(
+    all: Topology,
+    what: &Request,
+    host: &dyn Host,
+) -> Result<AsyncOperation, Diagnostics> {
+    let asked: Arguments = serde_json::from_str(&what.args).map_err(fault_at("args", ""))?;
+    let options: Value = serde_json::from_str(&what.options).map_err(fault_at("options", ""))?;
+    let before = transitions::read(&asked.before)?;
+    // Without options to compare with, nothing has changed.
+    let after = match &asked.before {
+        Value::Null => None,
+        _ => transitions::read(&options)?,
+    };
+    let is_dropped = after.is_none() && before.as_ref().is_some_and(|it| !it.is_empty());
+    let (before, after) = (by_block(before), by_block(after));
+    let blocks: BTreeSet<u64> = before.keys().chain(after.keys()).copied().collect();
+    let changed = blocks
+        .into_iter()
+        .filter(|block| before.get(block) != after.get(block));
+    let consensus: Option<ConsensusFacts> = known(host, CHAIN, CONSENSUS);
+    let period = consensus.map_or(MILLIS_PER_SECOND, |it| it.block_period_ms);
+    let periods = before.values().filter_map(|it| it.block_period);
+    let period = periods
+        .map(|seconds| seconds.saturating_mul(MILLIS_PER_SECOND))
+        .fold(period, u64::min);
+    let port = rpc::port(&all);
+    let nodes = Nodes::new(all);
+    let own: Vec<String> = nodes.own().map(|node| node.id.clone()).collect();
+    let query = Query {
+        port,
+        changed: changed.collect(),
+        after,
+        is_dropped,
+        period_ms: period.max(LEAST_PERIOD_MS),
+        restarting: u64::try_from(own.len()).unwrap_or(u64::MAX),
+        ready: asked
+            .ready
             .into_iter()
-            .filter(|block| before.get(block) != after.get(block));
-        let consensus: Option<ConsensusFacts> = known(host, CHAIN, CONSENSUS);
-        let period = consensus.map_or(MILLIS_PER_SECOND, |it| it.block_period_ms);
-        let periods = before.values().filter_map(|it| it.block_period);
-        let period = periods
-            .map(|seconds| seconds.saturating_mul(MILLIS_PER_SECOND))
-            .fold(period, u64::min);
-        let port = rpc::port(&all);
-        let nodes = Nodes::new(all);
-        let own: Vec<String> = nodes.own().map(|node| node.id.clone()).collect();
-        let query = Query {
-            port,
-            changed: changed.collect(),
-            after,
-            is_dropped,
-            period_ms: period.max(LEAST_PERIOD_MS),
-            restarting: u64::try_from(own.len()).unwrap_or(u64::MAX),
-            ready: asked
-                .ready
-                .into_iter()
-                .filter(|id| own.contains(id))
-                .take(MAX_ASKED_NODES)
-                .collect(),
-            validators: nodes
-                .all()
-                .filter_map(|node| voting_address(host, &node.id, Identity::Node))
-                .collect(),
-            has_others: nodes.all().any(|node| node.foreign),
-            allow_quorum_loss: asked.allow_quorum_loss,
-        };
-        Ok(Self(AsyncOperation::new(what.now_ms, |runner| {
-            query.run(runner)
-        })))
-    }
-
-    /// The next turn.
-    pub fn next(&mut self, outcomes: Vec<Outcome>) -> Turn {
-        self.0.next(outcomes)
-    }
+            .filter(|id| own.contains(id))
+            .take(MAX_ASKED_NODES)
+            .collect(),
+        validators: nodes
+            .all()
+            .filter_map(|node| voting_address(host, &node.id, Identity::Node))
+            .collect(),
+        has_others: nodes.all().any(|node| node.foreign),
+        allow_quorum_loss: asked.allow_quorum_loss,
+    };
+    Ok(AsyncOperation::new(what.now_ms, |runner| query.run(runner)))
 }
 
 fn by_block(all: Option<Vec<Transition>>) -> BTreeMap<u64, Transition> {

@@ -3,15 +3,17 @@
 
 use std::collections::BTreeMap;
 
+use chain_plugin_sdk::async_operation::AsyncOperation;
 use chain_plugin_sdk::quorum::{Answer, Arguments, Quorum};
-use chain_plugin_sdk::{Diagnostics, Host, Outcome, Request, Topology, Turn, warning};
+use chain_plugin_sdk::{Diagnostics, Host, Report, Request, Topology, warning};
 use quorum_formats::address::Address;
 use serde_json::{Value, json};
 
 use crate::facts::{ConsensusFacts, Identity, ProposerPolicy, VoteMethods, known};
 use crate::fault::at as fault_at;
-use crate::operation::{done_with, step};
+use crate::operation::report;
 use crate::quorum::needed;
+use crate::rpc::Client;
 use crate::voting::{addresses, methods, stored_validators, voting_address};
 use crate::{CHAIN, CONSENSUS, Nodes, rpc};
 
@@ -21,17 +23,8 @@ const REQUEST_TIMEOUT_MS: u32 = 5_000;
 /// How many nodes are asked before the stored validators are used.
 const MAX_ASKED_NODES: usize = 3;
 
-/// A run.
-#[derive(Debug)]
-pub struct Validators {
-    /// None for a consensus whose members are not voted on.
-    of: Option<ValidatorQuery>,
-    stage: Stage,
-}
-
-#[derive(Debug)]
+/// What the hook needs to know about the chain.
 struct ValidatorQuery {
-    port: String,
     methods: VoteMethods,
     kind: String,
     /// The command that removes the vote of `{name}`.
@@ -41,147 +34,102 @@ struct ValidatorQuery {
     /// Id of each node by its address, and whether it is another party's.
     nodes: BTreeMap<Address, (String, bool)>,
     recorded: Vec<Address>,
-    /// Nodes that may be asked, the next one first.
+    /// Nodes that may be asked, in order.
     ready: Vec<String>,
-    asked: usize,
-    members: Vec<Address>,
-    /// Validators of others that made no block for long.
-    away: Vec<Address>,
-    notes: Diagnostics,
 }
 
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum Stage {
-    Begun,
-    Listed,
-    Active,
-}
-
-impl Validators {
-    /// Begins.
-    pub fn start(all: Topology, what: &Request, host: &dyn Host) -> Result<Self, Diagnostics> {
-        let asked: Arguments =
-            serde_json::from_str(&what.args).map_err(fault_at("args", "/ready"))?;
-        let port = rpc::port(&all);
-        let nodes = Nodes::new(all);
-        let consensus: Option<ConsensusFacts> = known(host, CHAIN, CONSENSUS);
-        let voted = consensus.and_then(|it| Some((methods(host, it.identity)?, it)));
-        let of = voted.map(|(methods, consensus)| {
-            let address = |id: &str| voting_address(host, id, consensus.identity);
-            let ready = asked.ready.unwrap_or_else(|| {
-                let own = nodes.own().map(|node| node.id.clone());
-                own.collect()
-            });
-            let founders = || consensus.members.iter().filter_map(|it| it.parse().ok());
-            ValidatorQuery {
-                port,
-                methods,
-                by_turns: consensus.identity == Identity::Account
-                    || consensus.proposer_policy != Some(ProposerPolicy::Sticky),
-                nodes: nodes
-                    .all()
-                    .filter_map(|it| Some((address(&it.id)?, (it.id.clone(), it.foreign))))
-                    .collect(),
-                recorded: stored_validators(host).unwrap_or_else(|| founders().collect()),
-                ready,
-                asked: 0,
-                members: Vec::new(),
-                away: Vec::new(),
-                notes: Vec::new(),
-                kind: consensus.kind,
-                remove_command: nodes.command("run remove-validator validator={name}"),
-            }
-        });
-        Ok(Self {
-            of,
-            stage: Stage::Begun,
-        })
-    }
-
-    /// The next turn.
-    pub fn next(&mut self, outcomes: &[Outcome]) -> Turn {
-        let Some(query) = &mut self.of else {
-            return done_with(
-                "this consensus has no validator voting",
-                &json!(Answer::default()),
-                Vec::new(),
-            );
-        };
-        let outcome = outcomes.first();
-        match self.stage {
-            Stage::Begun => {}
-            Stage::Listed => match outcome.and_then(addresses).filter(|it| !it.is_empty()) {
-                Some(members) => {
-                    query.notes.clear();
-                    query.members = members;
-                    let activity = query.methods.activity.as_deref();
-                    if let Some(method) = activity.filter(|_| query.by_turns && query.has_others())
-                    {
-                        self.stage = Stage::Active;
-                        return query.ask(method, &json!([]));
-                    }
-                    return query.done();
-                }
-                None => query.skip_node(outcome),
-            },
-            Stage::Active => {
-                let status = rpc::result(outcome).unwrap_or_default();
-                query.away = idle(&status, query.members.len());
-                return query.done();
-            }
-        }
-        if query.ready.is_empty() || query.asked >= MAX_ASKED_NODES {
-            query.members = query.recorded.clone();
-            return query.done();
-        }
-        self.stage = Stage::Listed;
-        query.asked += 1;
-        query.ask(&query.methods.list, &json!(["latest"]))
-    }
+/// Starts the hook.
+pub fn start(
+    topology: Topology,
+    request: &Request,
+    host: &dyn Host,
+) -> Result<AsyncOperation, Diagnostics> {
+    let args: Arguments =
+        serde_json::from_str(&request.args).map_err(fault_at("args", "/ready"))?;
+    let port = rpc::port(&topology);
+    let nodes = Nodes::new(topology);
+    let consensus: Option<ConsensusFacts> = known(host, CHAIN, CONSENSUS);
+    let voted = consensus.and_then(|facts| Some((methods(host, facts.identity)?, facts)));
+    let Some((methods, consensus)) = voted else {
+        let text = "this consensus has no validator voting";
+        let report = report(text, &json!(Answer::default()), Vec::new());
+        return Ok(AsyncOperation::ready(report));
+    };
+    let address = |id: &str| voting_address(host, id, consensus.identity);
+    let own = || nodes.own().map(|node| node.id.clone()).collect();
+    let founders = consensus
+        .members
+        .iter()
+        .filter_map(|text| text.parse().ok());
+    let query = ValidatorQuery {
+        methods,
+        by_turns: consensus.identity == Identity::Account
+            || consensus.proposer_policy != Some(ProposerPolicy::Sticky),
+        nodes: nodes
+            .all()
+            .filter_map(|node| Some((address(&node.id)?, (node.id.clone(), node.foreign))))
+            .collect(),
+        recorded: stored_validators(host).unwrap_or_else(|| founders.collect()),
+        ready: args.ready.unwrap_or_else(own),
+        kind: consensus.kind,
+        remove_command: nodes.command("run remove-validator validator={name}"),
+    };
+    Ok(AsyncOperation::new(request.now_ms, |runner| {
+        query.run(Client::new(runner, port, REQUEST_TIMEOUT_MS))
+    }))
 }
 
 impl ValidatorQuery {
-    fn ask(&self, method: &str, params: &Value) -> Turn {
-        let node = self.ready.first().map_or(CHAIN, String::as_str);
-        Turn::Steps(vec![step(
-            node,
-            "",
-            REQUEST_TIMEOUT_MS,
-            rpc::request(&self.port, method, params),
-        )])
+    async fn run(self, client: Client) -> Result<Report, Diagnostics> {
+        let (mut notes, latest) = (Vec::new(), json!(["latest"]));
+        for node in self.ready.iter().take(MAX_ASKED_NODES) {
+            let answer = client.call(node, "", &self.methods.list, &latest).await;
+            let reason = match answer.as_ref().map(addresses) {
+                Ok(Some(members)) if !members.is_empty() => {
+                    let away = self.idle_validators(&client, node, &members).await;
+                    return Ok(self.answer(&members, &away, Vec::new()));
+                }
+                Ok(_) => "the response lists no validators",
+                Err(error) => error.message(),
+            };
+            let message = format!("cannot get the validators from {node}: {reason}");
+            notes = vec![warning("quorum", "", message)];
+        }
+        Ok(self.answer(&self.recorded, &[], notes))
     }
 
-    /// Goes on to the next node, since this one gave no list.
-    fn skip_node(&mut self, outcome: Option<&Outcome>) {
-        let node = self.ready.remove(0);
-        let why = rpc::result(outcome).err();
-        let why = why.map_or("the response lists no validators".to_owned(), |it| {
-            it.message().to_owned()
-        });
-        let message = format!("cannot get the validators from {node}: {why}");
-        self.notes = vec![warning("quorum", "", message)];
+    /// Returns the validators that produced no block for a long time. Asks `node` only if some validators belong to another
+    /// party, whose pods cannot be observed from here.
+    async fn idle_validators(
+        &self,
+        client: &Client,
+        node: &str,
+        members: &[Address],
+    ) -> Vec<Address> {
+        let is_foreign = |address| self.nodes.get(address).is_some_and(|(_, foreign)| *foreign);
+        match &self.methods.activity {
+            Some(method) if self.by_turns && members.iter().any(is_foreign) => {
+                let activity = client.call(node, "", method, &json!([])).await;
+                idle(&activity.unwrap_or_default(), members.len())
+            }
+            _ => Vec::new(),
+        }
     }
 
-    /// Whether some validators belong to another party, whose pods cannot be observed from here.
-    fn has_others(&self) -> bool {
-        let of = |address: &Address| self.nodes.get(address).is_some_and(|(_, foreign)| *foreign);
-        self.members.iter().any(of)
-    }
-
-    fn done(&mut self) -> Turn {
+    fn answer(&self, members: &[Address], away: &[Address], notes: Diagnostics) -> Report {
         let name = |address: &Address| match self.nodes.get(address) {
             Some((id, _)) => id.clone(),
             None => address.to_string(),
         };
         // A validator without a node here: its node was removed without a vote to remove the validator.
         let is_away = |address: &&Address| match self.nodes.get(*address) {
-            Some((_, foreign)) => *foreign && self.away.contains(address),
+            Some((_, foreign)) => *foreign && away.contains(address),
             None => true,
         };
         let quorum = Quorum {
             called: "validators".to_owned(),
-            voters: self.members.iter().map(name).collect(),
-            away: self.members.iter().filter(is_away).map(name).collect(),
+            voters: members.iter().map(name).collect(),
+            away: members.iter().filter(is_away).map(name).collect(),
             needed: needed(&self.kind),
             follows: false,
             hint: format!(
@@ -198,7 +146,7 @@ impl ValidatorQuery {
         let answer = Answer {
             quorums: vec![quorum],
         };
-        done_with(text, &json!(answer), std::mem::take(&mut self.notes))
+        report(text, &json!(answer), notes)
     }
 }
 

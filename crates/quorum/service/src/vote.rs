@@ -10,16 +10,18 @@
 
 use std::collections::BTreeMap;
 
+use chain_plugin_sdk::async_operation::AsyncOperation;
 use chain_plugin_sdk::quorum::Needed;
-use chain_plugin_sdk::{Act, Diagnostics, Host, Outcome, Request, Topology, Turn, warning};
+use chain_plugin_sdk::{Act, Diagnostics, Host, Report, Request, Topology, warning};
 use quorum_formats::address::Address;
 use serde::Deserialize;
 use serde_json::{Value, json};
 
 use crate::facts::{ConsensusFacts, VoteMethods, known};
-use crate::fault::{at as fault_at, refuse_with};
-use crate::operation::{done_with, failed, pause, step, step_result};
+use crate::fault::{at as fault_at, refuse, refuse_with};
+use crate::operation::{report, step};
 use crate::quorum::needed;
+use crate::rpc::{Client, RpcResult};
 use crate::voting::{StoredValidators, addresses, methods, voting_address};
 use crate::{CHAIN, CONSENSUS, Nodes, rpc, timeout, transitions};
 
@@ -32,79 +34,63 @@ const MAX_DISCARD_ATTEMPTS: u8 = 3;
 /// Rounds in a row without a quorum after which validators that do not answer are taken as down.
 const MAX_QUORUM_FAILURES: u8 = 3;
 
-/// A run.
+/// A vote on one address.
 #[derive(Debug)]
-pub struct Vote {
-    port: String,
+struct Vote {
     methods: VoteMethods,
     /// Whether the target is to become a validator; else it is to be removed.
     join: bool,
     /// The address that is voted on.
     target: Address,
-    /// One's own nodes, by id, with the address by which they vote.
-    nodes: Vec<(String, Address)>,
-    /// Those of them that vote.
-    voters: Vec<String>,
-    /// How many votes decide.
-    needed: usize,
+    /// The IDs of this party's nodes.
+    nodes: Vec<String>,
+    /// The address that each of these nodes votes with.
+    addresses: Vec<Address>,
     /// How many of so many validators must run.
     quorum: Needed,
     /// Whether to vote even if too few validators would run afterwards.
     allow_quorum_loss: bool,
     /// Rounds in which too few validators would have run.
     quorum_failures: u8,
-    /// The validators once the vote is decided.
-    members: Vec<Address>,
-    ends_ms: u64,
-    stage: Stage,
+    deadline_ms: u64,
     last_error: String,
-    /// Nodes that are being asked to discard their vote.
-    left: Vec<String>,
-    /// How often that was tried.
-    discard_attempts: u8,
-}
-
-#[derive(Debug)]
-enum Stage {
-    NextRound,
-    Listed,
-    Counted,
-    Cast,
-    TakenBack,
-    Stored(Diagnostics),
 }
 
 #[derive(Deserialize)]
-#[serde(rename_all = "camelCase", default)]
+#[serde(rename_all = "camelCase")]
 struct Args {
+    #[serde(default)]
     validator: String,
-    #[serde(alias = "patience")]
+    #[serde(alias = "patience", default = "timeout::default_seconds")]
     timeout: u64,
+    #[serde(default)]
     allow_quorum_loss: bool,
 }
 
-impl Default for Args {
-    fn default() -> Self {
-        Self {
-            validator: String::new(),
-            timeout: timeout::DEFAULT_SECONDS,
-            allow_quorum_loss: false,
-        }
-    }
+/// Starts `add-validator` if `join` is set, and `remove-validator` otherwise.
+pub fn start(
+    topology: Topology,
+    request: &Request,
+    host: &dyn Host,
+    join: bool,
+) -> Result<AsyncOperation, Diagnostics> {
+    let port = rpc::port(&topology);
+    let vote = Vote::new(topology, request, host, join)?;
+    Ok(AsyncOperation::new(request.now_ms, |runner| {
+        vote.run(Client::new(runner, port, rpc::REQUEST_TIMEOUT_MS))
+    }))
 }
 
 impl Vote {
-    /// Begins.
-    pub fn start(
-        all: Topology,
-        what: &Request,
+    fn new(
+        topology: Topology,
+        request: &Request,
         host: &dyn Host,
         join: bool,
     ) -> Result<Self, Diagnostics> {
-        let args: Args = serde_json::from_str(&what.args).map_err(fault_at("args", ""))?;
-        check_no_contract(what)?;
-        let port = rpc::port(&all);
-        let nodes = Nodes::new(all);
+        let args: Args = serde_json::from_str(&request.args).map_err(fault_at("args", ""))?;
+        check_no_contract(request)?;
+        let nodes = Nodes::new(topology);
         let consensus: Option<ConsensusFacts> = known(host, CHAIN, CONSENSUS);
         let consensus = consensus.ok_or_else(|| {
             let hint = "run `kubectl chain apply` first";
@@ -134,114 +120,125 @@ impl Vote {
         let own = nodes
             .own()
             .filter_map(|node| Some((node.id.clone(), address(&node.id)?)));
+        let (nodes, addresses) = own.unzip();
         Ok(Self {
-            nodes: own.collect(),
-            port,
             methods,
             join,
             target,
-            voters: Vec::new(),
-            needed: 0,
+            nodes,
+            addresses,
             quorum: needed(&consensus.kind),
             allow_quorum_loss: args.allow_quorum_loss,
             quorum_failures: 0,
-            members: Vec::new(),
-            ends_ms: what
-                .now_ms
-                .saturating_add(args.timeout.saturating_mul(1000)),
-            stage: Stage::NextRound,
+            deadline_ms: timeout::deadline_ms(request, args.timeout),
             last_error: "the chain has not counted the votes".to_owned(),
-            left: Vec::new(),
-            discard_attempts: 0,
         })
     }
 
-    /// The next turn.
-    pub fn next(&mut self, outcomes: &[Outcome]) -> Turn {
-        match &mut self.stage {
-            Stage::NextRound => {
-                let now = outcomes.first().map_or(0, |outcome| outcome.at_ms);
-                if now > self.ends_ms {
-                    return self.timed_out();
-                }
-                self.stage = Stage::Listed;
-                let all: Vec<String> = self.nodes.iter().map(|(id, _)| id.clone()).collect();
-                self.ask(
-                    &all,
-                    "listing the validators",
-                    &self.methods.list,
-                    &json!(["latest"]),
-                )
-            }
-            Stage::Listed => self.listed(outcomes),
-            Stage::Counted => self.counted(outcomes),
-            Stage::Cast => {
-                self.record_errors(outcomes);
-                self.stage = Stage::NextRound;
-                if self.voters.len() < self.needed {
-                    return self.report_missing_votes();
-                }
-                self.wait()
-            }
-            Stage::TakenBack => self.taken_back(outcomes),
-            Stage::Stored(notes) => {
-                let notes = std::mem::take(notes);
-                if let Err(why) = step_result(outcomes.first()) {
-                    let message = format!("cannot store the new validator list: {why}");
-                    return failed("remember", message, "run the same command again");
-                }
-                done_with(
-                    format!("{} is {}", self.target, self.target_state()),
-                    &json!({"validator": self.target.to_string(), "in": self.join}),
-                    notes,
-                )
-            }
+    async fn run(mut self, client: Client) -> Result<Report, Diagnostics> {
+        if self.nodes.is_empty() {
+            return Err(no_voters());
         }
+        let mut retry = timeout::retry(&client.runner, POLL_INTERVAL_MS, self.deadline_ms);
+        while !retry.is_expired() {
+            if let Some(report) = self.round(&client).await? {
+                return Ok(report);
+            }
+            retry
+                .pause(CHAIN, "waiting for the votes to be counted")
+                .await;
+        }
+        Err(self.timed_out())
     }
 
-    /// Asks the nodes in `left` to discard their pending vote.
-    fn take_back(&mut self, left: Vec<String>) -> Turn {
-        self.stage = Stage::TakenBack;
-        self.discard_attempts = self.discard_attempts.saturating_add(1);
-        let params = json!([self.target.to_string()]);
-        let turn = self.ask(
-            &left,
-            "discarding pending votes",
-            &self.methods.discard,
-            &params,
-        );
-        self.left = left;
-        turn
+    /// Lists the validators and casts the missing votes. Returns `None` if another round is needed.
+    async fn round(&mut self, client: &Client) -> Result<Option<Report>, Diagnostics> {
+        let (says, params) = ("listing the validators", json!(["latest"]));
+        let answers = client
+            .call_all(&self.nodes, says, &self.methods.list, &params)
+            .await;
+        self.record_errors(&answers);
+        let lists: Vec<Vec<Address>> = answers.iter().flatten().filter_map(addresses).collect();
+        let Some(members) = lists.first() else {
+            return Ok(None);
+        };
+        let is_decided = |list: &&Vec<Address>| list.contains(&self.target) == self.join;
+        if let Some(decided) = lists.iter().find(is_decided)
+            && lists.iter().filter(is_decided).count() > lists.len() / 2
+        {
+            return self.finish(client, decided).await.map(Some);
+        }
+        if !self.join && members.len() == 1 {
+            return Err(refuse("validator", "", "cannot remove the last validator"));
+        }
+        if let Some(message) = self.quorum_loss(members, &answers) {
+            self.quorum_failures = self.quorum_failures.saturating_add(1);
+            if self.quorum_failures < MAX_QUORUM_FAILURES {
+                // Only an answer may have been lost.
+                return Ok(None);
+            }
+            let hint = "start these nodes and check their peers with `kubectl chain status --probe`, or add allowQuorumLoss=true, which halts the chain";
+            return Err(refuse_with("quorum", "", message, hint));
+        }
+        let voters = select(&self.nodes, &self.addresses, |address| {
+            members.contains(address)
+        });
+        if voters.is_empty() {
+            return Err(no_voters());
+        }
+        self.cast(client, &voters).await;
+        let needed = members.len() / 2 + 1;
+        Ok((voters.len() < needed).then(|| self.report_missing_votes(voters.len(), needed)))
     }
 
-    fn taken_back(&mut self, outcomes: &[Outcome]) -> Turn {
-        let failed = |outcome: &Outcome| rpc::result(Some(outcome)).is_err();
-        let asked = self.left.iter().zip(outcomes);
-        let left: Vec<String> = asked
-            .filter(|(_, outcome)| failed(outcome))
-            .map(|(id, _)| id.clone())
-            .collect();
-        if !left.is_empty() && self.discard_attempts < MAX_DISCARD_ATTEMPTS {
-            return self.take_back(left);
+    /// Votes with the validators that have no such vote pending.
+    async fn cast(&mut self, client: &Client, voters: &[String]) {
+        let says = "checking pending votes";
+        let answers = client
+            .call_all(voters, says, &self.methods.pending, &json!([]))
+            .await;
+        self.record_errors(&answers);
+        let lacks_vote = |pending: &Value| votes(pending).get(&self.target) != Some(&self.join);
+        let missing = select(voters, &answers, |answer| {
+            answer.as_ref().is_ok_and(lacks_vote)
+        });
+        let params = json!([self.target.to_string(), self.join]);
+        let says = format!("voting to make {} {}", self.target, self.target_state());
+        let answers = client
+            .call_all(&missing, &says, &self.methods.propose, &params)
+            .await;
+        self.record_errors(&answers);
+    }
+
+    /// Discards the pending votes after the vote is decided, and stores the new validators.
+    async fn finish(&self, client: &Client, members: &[Address]) -> Result<Report, Diagnostics> {
+        let (says, params) = ("discarding pending votes", json!([self.target.to_string()]));
+        let mut pending = self.nodes.clone();
+        for _ in 0..MAX_DISCARD_ATTEMPTS {
+            let answers = client
+                .call_all(&pending, says, &self.methods.discard, &params)
+                .await;
+            pending = select(&pending, &answers, Result::is_err);
         }
-        let notes = if left.is_empty() {
-            Vec::new()
-        } else {
+        let mut notes = Vec::new();
+        if !pending.is_empty() {
             let message = format!(
                 "cannot confirm that the pending vote was discarded on {}; it could count in a later vote",
-                left.join(", ")
+                pending.join(", ")
             );
-            vec![
-                warning("vote", "", message)
-                    .hint("run the same command again when these nodes are running"),
-            ]
-        };
-        let state = StoredValidators {
-            validators: self.members.iter().map(ToString::to_string).collect(),
-        };
-        self.stage = Stage::Stored(notes);
-        let act = Act::Remember(json!(state).to_string());
-        Turn::Steps(vec![step(CHAIN, "", 0, act)])
+            let hint = "run the same command again when these nodes are running";
+            notes.push(warning("vote", "", message).hint(hint));
+        }
+        let validators = members.iter().map(ToString::to_string).collect();
+        let store = Act::Remember(json!(StoredValidators { validators }).to_string());
+        if let Err(failure) = client.runner.act(step(CHAIN, "", 0, store)).await.answer {
+            let message = format!("cannot store the new validator list: {}", failure.message);
+            let hint = "run the same command again";
+            return Err(refuse_with("remember", "", message, hint));
+        }
+        let text = format!("{} is {}", self.target, self.target_state());
+        let table = json!({"validator": self.target.to_string(), "in": self.join});
+        Ok(report(text, &table, notes))
     }
 
     fn target_state(&self) -> &'static str {
@@ -252,144 +249,44 @@ impl Vote {
         }
     }
 
-    /// Reads the lists of validators: the vote is decided, refused, or continues with the pending votes.
-    fn listed(&mut self, outcomes: &[Outcome]) -> Turn {
-        self.record_errors(outcomes);
-        let lists: Vec<Vec<Address>> = outcomes.iter().filter_map(addresses).collect();
-        let Some(members) = lists.first() else {
-            self.stage = Stage::NextRound;
-            return self.wait();
-        };
-        let agree = |list: &&Vec<Address>| list.contains(&self.target) == self.join;
-        if lists.iter().filter(agree).count().saturating_mul(2) > lists.len() {
-            self.members = lists.iter().find(agree).cloned().unwrap_or_default();
-            let all = self.nodes.iter().map(|(id, _)| id.clone()).collect();
-            return self.take_back(all);
-        }
-        if !self.join && members.len() == 1 {
-            return failed("validator", "cannot remove the last validator", "");
-        }
-        if let Some(turn) = self.check_quorum(members, outcomes) {
-            return turn;
-        }
-        self.needed = members.len() / 2 + 1;
-        let votes = self
-            .nodes
-            .iter()
-            .filter(|(_, address)| members.contains(address));
-        self.voters = votes.map(|(id, _)| id.clone()).collect();
-        if self.voters.is_empty() {
-            return failed(
-                "vote",
-                "cannot vote: none of your nodes is a validator",
-                "ask the parties that run validators to vote",
-            );
-        }
-        self.stage = Stage::Counted;
-        let whom = self.voters.clone();
-        self.ask(
-            &whom,
-            "checking pending votes",
-            &self.methods.pending,
-            &json!([]),
-        )
-    }
-
-    /// The turn to take instead of voting when the chain has a quorum now and would lose it by the vote. Validators of other
-    /// parties are taken as running.
-    fn check_quorum(&mut self, members: &[Address], outcomes: &[Outcome]) -> Option<Turn> {
-        let answers = self.nodes.iter().zip(outcomes);
-        let silent: Vec<(&String, Address)> = answers
-            .filter(|(_, outcome)| rpc::result(Some(outcome)).is_err())
-            .map(|((id, address), _)| (id, *address))
-            .collect();
-        let runs = |address: &&Address| silent.iter().all(|(_, it)| it != *address);
+    /// Returns an error message if the chain has a quorum now and would lose it by the vote. Validators of other parties
+    /// count as running.
+    fn quorum_loss(&self, members: &[Address], answers: &[RpcResult]) -> Option<String> {
+        let silent = select(&self.addresses, answers, Result::is_err);
         let mut after: Vec<Address> = members.to_vec();
-        after.retain(|it| *it != self.target);
+        after.retain(|address| *address != self.target);
         if self.join {
             after.push(self.target);
         }
+        let runs = |address: &&Address| !silent.contains(address);
         let has_quorum =
-            |of: &[Address]| of.iter().filter(runs).count() >= self.quorum.of(of.len());
+            |set: &[Address]| set.iter().filter(runs).count() >= self.quorum.of(set.len());
         if self.allow_quorum_loss || !has_quorum(members) || has_quorum(&after) {
             return None;
         }
         let count = after.len();
-        let down: Vec<&str> = silent
-            .iter()
-            .filter(|(_, address)| after.contains(address))
-            .map(|(id, _)| id.rsplit('/').next().unwrap_or(id))
-            .collect();
-        let message = format!(
+        let silent_nodes = select(&self.nodes, answers, Result::is_err);
+        let down = select(&silent_nodes, &silent, |address| after.contains(address));
+        let names: Vec<&str> = down.iter().filter_map(|id| id.rsplit('/').next()).collect();
+        Some(format!(
             "the change would break quorum: {} of {count} validators must run, with {} down: {}",
             self.quorum.of(count),
-            down.len(),
-            down.join(", ")
-        );
-        self.quorum_failures = self.quorum_failures.saturating_add(1);
-        if self.quorum_failures < MAX_QUORUM_FAILURES {
-            // Only an answer may have been lost.
-            self.stage = Stage::NextRound;
-            return Some(self.wait());
-        }
-        let hint = "start these nodes and check their peers with `kubectl chain status --probe`, or add allowQuorumLoss=true, which halts the chain";
-        Some(failed("quorum", message, hint))
+            names.len(),
+            names.join(", ")
+        ))
     }
 
-    /// Votes with the validators that have no such vote pending.
-    fn counted(&mut self, outcomes: &[Outcome]) -> Turn {
-        self.record_errors(outcomes);
-        let missing: Vec<String> = self
-            .voters
-            .iter()
-            .zip(outcomes)
-            .filter(|(_, outcome)| match rpc::result(Some(outcome)) {
-                Ok(pending) => votes(&pending).get(&self.target) != Some(&self.join),
-                Err(_) => false,
-            })
-            .map(|(id, _)| id.clone())
-            .collect();
-        self.stage = Stage::Cast;
-        if missing.is_empty() {
-            return self.next(&[]);
-        }
-        let params = json!([self.target.to_string(), self.join]);
-        let says = format!("voting to make {} {}", self.target, self.target_state());
-        self.ask(&missing, &says, &self.methods.propose, &params)
-    }
-
-    fn ask(&self, whom: &[String], says: &str, method: &str, params: &Value) -> Turn {
-        let ask = |id: &String| {
-            step(
-                id,
-                says,
-                rpc::REQUEST_TIMEOUT_MS,
-                rpc::request(&self.port, method, params),
-            )
-        };
-        Turn::Steps(whom.iter().map(ask).collect())
-    }
-
-    fn record_errors(&mut self, outcomes: &[Outcome]) {
-        for outcome in outcomes {
-            if let Err(fault) = rpc::result(Some(outcome)) {
-                fault.message().clone_into(&mut self.last_error);
-            }
+    fn record_errors(&mut self, answers: &[RpcResult]) {
+        if let Some(Err(error)) = answers.iter().rfind(|answer| answer.is_err()) {
+            error.message().clone_into(&mut self.last_error);
         }
     }
 
-    fn wait(&self) -> Turn {
-        pause(
-            CHAIN,
-            "waiting for the votes to be counted",
-            POLL_INTERVAL_MS,
-        )
-    }
-
-    fn timed_out(&self) -> Turn {
+    fn timed_out(&self) -> Diagnostics {
         let state = if self.join { "not yet" } else { "still" };
-        failed(
+        refuse_with(
             "vote",
+            "",
             format!(
                 "{} is {state} a validator: {}",
                 self.target, self.last_error
@@ -400,23 +297,32 @@ impl Vote {
     }
 
     /// The end when our own votes do not decide: other parties must vote too.
-    fn report_missing_votes(&self) -> Turn {
+    fn report_missing_votes(&self, cast: usize, needed: usize) -> Report {
         let verb = if self.join { "add" } else { "remove" };
-        let message = format!(
-            "{} of {} required votes are cast; other parties must cast the rest",
-            self.voters.len(),
-            self.needed
-        );
+        let message =
+            format!("{cast} of {needed} required votes are cast; other parties must cast the rest");
         let hint = format!(
             "ask the other parties to run: kubectl chain run {verb}-validator validator={} -n NAMESPACE",
             self.target
         );
-        done_with(
+        report(
             message.clone(),
-            &json!({"validator": self.target.to_string(), "cast": self.voters.len(), "needed": self.needed}),
+            &json!({"validator": self.target.to_string(), "cast": cast, "needed": needed}),
             vec![warning("vote", "", message).hint(hint)],
         )
     }
+}
+
+fn no_voters() -> Diagnostics {
+    let message = "cannot vote: none of your nodes is a validator";
+    let hint = "ask the parties that run validators to vote";
+    refuse_with("vote", "", message, hint)
+}
+
+/// Returns the items for which the value at the same index passes `test`.
+fn select<T: Clone, V>(items: &[T], values: &[V], test: impl Fn(&V) -> bool) -> Vec<T> {
+    let selected = items.iter().zip(values).filter(|(_, value)| test(value));
+    selected.map(|(item, _)| item.clone()).collect()
 }
 
 /// Refuses votes where a transition gives the validators to a contract. GoQuorum would still write them into blocks, which Besu
@@ -453,7 +359,7 @@ mod tests {
             json!([{"block": 5, "blockPeriod": 2}, {"block": 9, "validatorContract": "0x77"}]);
         what.options = json!({"transitions": all}).to_string();
         let faults =
-            Vote::start(fixture::topology(4, 0), &what, &fixture::host(4), true).unwrap_err();
+            Vote::new(fixture::topology(4, 0), &what, &fixture::host(4), true).unwrap_err();
         let why = "cannot vote: contract 0x77 manages the validators from block 9";
         assert_eq!(faults[0].message, why);
     }
@@ -467,8 +373,8 @@ mod tests {
         let host = fixture::host(4).fact(CHAIN, CONSENSUS, &facts);
         let deadline = |args: Value| {
             let request = fixture::request(CLIENT, "remove-validator", CHAIN, &args);
-            let vote = Vote::start(fixture::topology(4, 0), &request, &host, false);
-            vote.ok().map(|vote| vote.ends_ms)
+            let vote = Vote::new(fixture::topology(4, 0), &request, &host, false);
+            vote.ok().map(|vote| vote.deadline_ms)
         };
         assert_eq!(deadline(json!({"validator": "node3"})), Some(180_000));
         for name in ["timeout", "patience"] {
@@ -487,10 +393,8 @@ mod tests {
         let host = fixture::host(4).fact(CHAIN, CONSENSUS, &facts);
         let args = json!({"validator": "node3"});
         let what = fixture::request(CLIENT, "remove-validator", CHAIN, &args);
-        let vote = Vote::start(fixture::topology(4, 0), &what, &host, false).unwrap();
-        let Turn::Failed(faults) = vote.timed_out() else {
-            panic!("it fails")
-        };
+        let vote = Vote::new(fixture::topology(4, 0), &what, &host, false).unwrap();
+        let faults = vote.timed_out();
         let why = "is still a validator: the chain has not counted the votes";
         assert_eq!(faults[0].message, format!("{} {why}", vote.target));
     }

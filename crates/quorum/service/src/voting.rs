@@ -1,14 +1,14 @@
 //! What operations about votes share: the methods of the client, who votes by which address, and the validators that are stored.
 
+use chain_plugin_sdk::Host;
 use chain_plugin_sdk::descriptor::Operation;
-use chain_plugin_sdk::{Host, Outcome};
 use quorum_formats::address::Address;
 use serde::{Deserialize, Serialize};
-use serde_json::json;
+use serde_json::{Value, json};
 
 use crate::facts::{ClientFacts, ClientVotes, Identity, VoteMethods, known};
 use crate::quorum::hook;
-use crate::{CHAIN, CLIENT, rpc, timeout};
+use crate::{CHAIN, CLIENT, timeout};
 
 /// The JSON-RPC methods of GoQuorum that concern votes: list, activity, pending, propose, discard.
 const ISTANBUL: [&str; 5] = [
@@ -113,8 +113,7 @@ pub(crate) fn stored_validators(host: &dyn Host) -> Option<Vec<Address>> {
 }
 
 /// The validators in an answer.
-pub(crate) fn addresses(outcome: &Outcome) -> Option<Vec<Address>> {
-    let value = rpc::result(Some(outcome)).ok()?;
+pub(crate) fn addresses(value: &Value) -> Option<Vec<Address>> {
     let list = value.as_array()?;
     list.iter().map(|it| it.as_str()?.parse().ok()).collect()
 }

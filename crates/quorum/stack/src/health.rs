@@ -5,7 +5,7 @@
 mod raft;
 mod validators;
 
-use chain_plugin_sdk::async_operation::{AsyncOperation, StepRunner, join};
+use chain_plugin_sdk::async_operation::{AsyncOperation, Retry, StepRunner, join};
 use chain_plugin_sdk::descriptor::Operation;
 use chain_plugin_sdk::health::{Arguments, PERMANENT};
 use chain_plugin_sdk::{
@@ -13,8 +13,8 @@ use chain_plugin_sdk::{
 };
 use quorum_service::fault::at as fault_at;
 use quorum_service::fork::{self, Fork};
+use quorum_service::operation::report;
 use quorum_service::probe::{ChainProbe, NodeState, POLL_INTERVAL_MS, Progress};
-use quorum_service::report::report;
 use quorum_service::restart_validators;
 use serde_json::json;
 
@@ -186,9 +186,10 @@ async fn lagging_nodes(
     };
     let mut stuck: Vec<&NodeState> = states.iter().filter(|state| is_behind(state)).collect();
     let mut notes = Diagnostics::new();
-    let deadline = runner.now_ms().saturating_add(SYNC_TIMEOUT_MS);
-    while let Some(first) = stuck.first().filter(|_| runner.now_ms() < deadline) {
-        runner.sleep(&first.id, "", POLL_INTERVAL_MS).await;
+    let mut retry = Retry::new(runner, POLL_INTERVAL_MS, SYNC_TIMEOUT_MS);
+    while let Some(first) = stuck.first()
+        && retry.wait(&first.id, "").await
+    {
         let ids: Vec<&str> = stuck.iter().map(|state| state.id.as_str()).collect();
         for now in probe.states(runner, ids).await {
             let count = stuck.len();

@@ -42,11 +42,8 @@ use quorum_service::{CHAIN, Nodes};
 use serde_json::json;
 
 pub use crate::descriptor::StackProfile;
-use crate::endpoints::Endpoints;
 use crate::exposure::Exposure;
-use crate::observe::Observe;
 use crate::options::Options;
-use crate::status::Status;
 
 /// A session of a stack plugin.
 #[derive(Debug)]
@@ -120,35 +117,21 @@ impl Network {
 
 /// A running operation.
 #[derive(Debug)]
-pub enum RunningOperation {
-    /// The state of a node.
-    Status(Status),
-    /// The newest blocks, and who is connected with whom.
-    Observe(Observe),
-    /// Where nodes are reached.
-    Endpoints(Endpoints),
-    /// The health check of the network, or the check of a restarted node.
-    Check(AsyncOperation),
-}
+pub struct RunningOperation(AsyncOperation);
 
 impl Operate for RunningOperation {
-    fn start(all: Topology, what: Request, host: &dyn Host) -> Result<Self, Diagnostics> {
-        match what.operation.as_str() {
-            "endpoints" => Endpoints::start(all, what, host).map(Self::Endpoints),
-            "observe" => Observe::start(all, what, host).map(Self::Observe),
-            gate::NAME => gate::start(all, what, host).map(Self::Check),
-            health::NAME => health::start(all, &what, host).map(Self::Check),
-            _ => Status::start(all, what, host).map(Self::Status),
-        }
+    fn start(topology: Topology, request: Request, host: &dyn Host) -> Result<Self, Diagnostics> {
+        Ok(Self(match request.operation.as_str() {
+            "endpoints" => AsyncOperation::ready(endpoints::list(topology)),
+            "observe" => observe::start(topology, &request, host)?,
+            gate::NAME => gate::start(topology, request, host)?,
+            health::NAME => health::start(topology, &request, host)?,
+            _ => status::start(topology, request, host),
+        }))
     }
 
-    fn next(&mut self, outcomes: Vec<Outcome>, host: &dyn Host) -> Turn {
-        match self {
-            Self::Status(status) => status.next(outcomes, host),
-            Self::Check(check) => check.next(outcomes),
-            Self::Observe(observe) => observe.next(outcomes, host),
-            Self::Endpoints(endpoints) => endpoints.next(outcomes, host),
-        }
+    fn next(&mut self, outcomes: Vec<Outcome>, _host: &dyn Host) -> Turn {
+        self.0.next(outcomes)
     }
 }
 

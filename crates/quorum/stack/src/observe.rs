@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 
 use chain_plugin_sdk::async_operation::{AsyncOperation, StepRunner, join_all};
 use chain_plugin_sdk::observe::{Answer, Arguments, Ledger, Node};
-use chain_plugin_sdk::{Diagnostics, Host, Operate, Outcome, Report, Request, Topology, Turn};
+use chain_plugin_sdk::{Diagnostics, Host, Report, Request, Topology};
 use quorum_service::facts::{ConsensusFacts, known};
 use quorum_service::fault::at as fault_at;
 use quorum_service::members_call::MembersCall;
@@ -30,37 +30,29 @@ const PEERS: &str = "admin_peers";
 /// The consensus that counts time in nanoseconds.
 const RAFT: &str = "raft";
 
-/// A run.
-#[derive(Debug)]
-pub struct Observe(AsyncOperation);
-
-impl Operate for Observe {
-    fn start(all: Topology, what: Request, host: &dyn Host) -> Result<Self, Diagnostics> {
-        let asked: Arguments =
-            serde_json::from_str(&what.args).map_err(fault_at("args", "/ready"))?;
-        let port = rpc::port(&all);
-        let nodes = Nodes::new(all);
-        let consensus: Option<ConsensusFacts> = known(host, CHAIN, CONSENSUS);
-        let query = Query {
-            port,
-            names: identities(&nodes, host),
-            members: MembersCall::of(host),
-            in_nanoseconds: consensus.is_some_and(|it| it.kind == RAFT),
-            peers: asked.peers,
-            asked: nodes
-                .own()
-                .filter(|node| asked.asks(&node.id))
-                .map(|node| node.id.clone())
-                .collect(),
-        };
-        Ok(Self(AsyncOperation::new(what.now_ms, |runner| {
-            query.run(runner)
-        })))
-    }
-
-    fn next(&mut self, outcomes: Vec<Outcome>, _host: &dyn Host) -> Turn {
-        self.0.next(outcomes)
-    }
+/// Starts the hook.
+pub fn start(
+    all: Topology,
+    what: &Request,
+    host: &dyn Host,
+) -> Result<AsyncOperation, Diagnostics> {
+    let asked: Arguments = serde_json::from_str(&what.args).map_err(fault_at("args", "/ready"))?;
+    let port = rpc::port(&all);
+    let nodes = Nodes::new(all);
+    let consensus: Option<ConsensusFacts> = known(host, CHAIN, CONSENSUS);
+    let query = Query {
+        port,
+        names: identities(&nodes, host),
+        members: MembersCall::of(host),
+        in_nanoseconds: consensus.is_some_and(|it| it.kind == RAFT),
+        peers: asked.peers,
+        asked: nodes
+            .own()
+            .filter(|node| asked.asks(&node.id))
+            .map(|node| node.id.clone())
+            .collect(),
+    };
+    Ok(AsyncOperation::new(what.now_ms, |runner| query.run(runner)))
 }
 
 /// What the requests need.
@@ -201,7 +193,7 @@ fn in_turn(signers: &[Value], height: u64, difficulty: u64) -> Option<&str> {
 
 #[cfg(test)]
 mod tests {
-    use chain_plugin_sdk::{Act, Failure, Response};
+    use chain_plugin_sdk::{Act, Failure, Outcome, Response, Turn};
     use quorum_service::{CLIENT, STACK_ROLE, fixture};
 
     use super::*;
@@ -220,8 +212,8 @@ mod tests {
             .fact(CHAIN, CONSENSUS, &consensus);
         let args = json!({"ready": ["node/node0", "node/node1"], "peers": peers});
         let request = fixture::request(STACK_ROLE, "observe", CHAIN, &args);
-        let mut run = Observe::start(fixture::topology(3, 0), request, &host).unwrap();
-        let Turn::Steps(steps) = run.next(Vec::new(), &host) else {
+        let mut run = start(fixture::topology(3, 0), &request, &host).unwrap();
+        let Turn::Steps(steps) = run.next(Vec::new()) else {
             panic!("no steps")
         };
         assert_eq!(steps.len(), 2, "one request for each node that is asked");
@@ -251,7 +243,7 @@ mod tests {
                 answer: response.ok_or_else(refused),
             }
         });
-        let Turn::Done(report) = run.next(outcomes.collect(), &host) else {
+        let Turn::Done(report) = run.next(outcomes.collect()) else {
             panic!("not done")
         };
         serde_json::from_str(&report.table).unwrap()

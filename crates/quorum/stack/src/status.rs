@@ -5,9 +5,7 @@
 //! take more than a minute, the age of the newest block tells.
 
 use chain_plugin_sdk::async_operation::{AsyncOperation, StepRunner, join};
-use chain_plugin_sdk::{
-    Diagnostics, Host, Operate, Outcome, Report, Request, Topology, Turn, error,
-};
+use chain_plugin_sdk::{Diagnostics, Host, Report, Request, Topology, error};
 use quorum_service::block_timing::{BlockTiming, ClientPace};
 use quorum_service::facts::{ClientFacts, ConsensusFacts, known};
 use quorum_service::members_call::MembersCall;
@@ -23,40 +21,29 @@ pub const COLUMNS: [&str; 4] = ["HEIGHT", "PEERS", "VALIDATOR", "SYNCING"];
 /// Milliseconds that a node may take for one answer.
 const REQUEST_TIMEOUT_MS: u32 = 5000;
 
-/// A run about one node.
-#[derive(Debug)]
-pub struct Status(AsyncOperation);
-
-impl Operate for Status {
-    fn start(all: Topology, what: Request, host: &dyn Host) -> Result<Self, Diagnostics> {
-        let consensus: Option<ConsensusFacts> = known(host, CHAIN, CONSENSUS);
-        let node: Option<ClientFacts> = known(host, &what.subject, CLIENT);
-        let names = node.into_iter().flat_map(|node| {
-            [
-                Some(node.node_id),
-                Some(node.node_address),
-                node.account_address,
-            ]
-            .into_iter()
-            .flatten()
-            .map(|name| name.to_ascii_lowercase())
-        });
-        let pace: ClientPace = known(host, &what.subject, CLIENT).unwrap_or_default();
-        let query = StatusQuery {
-            port: rpc::port(&all),
-            subject: what.subject,
-            members: MembersCall::of(host),
-            names: names.collect(),
-            block_rate: consensus.as_ref().and_then(|it| BlockRate::of(it, pace)),
-        };
-        Ok(Self(AsyncOperation::new(what.now_ms, |runner| {
-            query.run(runner)
-        })))
-    }
-
-    fn next(&mut self, outcomes: Vec<Outcome>, _host: &dyn Host) -> Turn {
-        self.0.next(outcomes)
-    }
+/// Starts the hook for one node.
+pub fn start(all: Topology, what: Request, host: &dyn Host) -> AsyncOperation {
+    let consensus: Option<ConsensusFacts> = known(host, CHAIN, CONSENSUS);
+    let node: Option<ClientFacts> = known(host, &what.subject, CLIENT);
+    let names = node.into_iter().flat_map(|node| {
+        [
+            Some(node.node_id),
+            Some(node.node_address),
+            node.account_address,
+        ]
+        .into_iter()
+        .flatten()
+        .map(|name| name.to_ascii_lowercase())
+    });
+    let pace: ClientPace = known(host, &what.subject, CLIENT).unwrap_or_default();
+    let query = StatusQuery {
+        port: rpc::port(&all),
+        subject: what.subject,
+        members: MembersCall::of(host),
+        names: names.collect(),
+        block_rate: consensus.as_ref().and_then(|it| BlockRate::of(it, pace)),
+    };
+    AsyncOperation::new(what.now_ms, |runner| query.run(runner))
 }
 
 /// How often blocks are due, in milliseconds, where the consensus makes them at regular times.

@@ -8,42 +8,33 @@ use std::collections::BTreeMap;
 use chain_plugin_sdk::async_operation::{AsyncOperation, StepRunner, join, join_all};
 use chain_plugin_sdk::observe::{Answer, Arguments, Ledger, Node};
 use chain_plugin_sdk::serde_json::{self, json};
-use chain_plugin_sdk::{
-    Diagnostics, Host, Operate, Outcome, Report, Request, Topology, Turn, error,
-};
+use chain_plugin_sdk::{Diagnostics, Host, Report, Request, Topology, error};
 use cita_cloud_service::{ChainInfo, query};
 
 /// The name of the operation.
 pub const NAME: &str = "observe";
 
-/// A run.
-#[derive(Debug)]
-pub struct Observe(AsyncOperation);
-
-impl Operate for Observe {
-    fn start(all: Topology, what: Request, host: &dyn Host) -> Result<Self, Diagnostics> {
-        let asked: Arguments = serde_json::from_str(&what.args)
-            .map_err(|fault| vec![error("args", "/ready", fault.to_string())])?;
-        let chain = ChainInfo::new(all, host);
-        let nodes = &chain.nodes;
-        let query = Query {
-            peers: asked.peers,
-            asked: nodes
-                .own()
-                .filter(|node| asked.asks(&node.id))
-                .map(|node| node.id.clone())
-                .collect(),
-            all: nodes.all().map(|node| node.id.clone()).collect(),
-            chain,
-        };
-        Ok(Self(AsyncOperation::new(what.now_ms, |runner| {
-            query.run(runner)
-        })))
-    }
-
-    fn next(&mut self, outcomes: Vec<Outcome>, _host: &dyn Host) -> Turn {
-        self.0.next(outcomes)
-    }
+/// Starts the hook.
+pub fn start(
+    all: Topology,
+    what: &Request,
+    host: &dyn Host,
+) -> Result<AsyncOperation, Diagnostics> {
+    let asked: Arguments = serde_json::from_str(&what.args)
+        .map_err(|fault| vec![error("args", "/ready", fault.to_string())])?;
+    let chain = ChainInfo::new(all, host);
+    let nodes = &chain.nodes;
+    let query = Query {
+        peers: asked.peers,
+        asked: nodes
+            .own()
+            .filter(|node| asked.asks(&node.id))
+            .map(|node| node.id.clone())
+            .collect(),
+        all: nodes.all().map(|node| node.id.clone()).collect(),
+        chain,
+    };
+    Ok(AsyncOperation::new(what.now_ms, |runner| query.run(runner)))
 }
 
 /// What the requests need.
@@ -123,7 +114,7 @@ impl Query {
 
 #[cfg(test)]
 mod tests {
-    use chain_plugin_sdk::{Act, Failure, Response, Subject, TestHost};
+    use chain_plugin_sdk::{Act, Failure, Outcome, Response, Subject, TestHost, Turn};
     use cita_cloud_formats::protobuf::{
         BlockHeader, BlockNumber, CompactBlock, Message as _, NetworkStatusResponse,
     };
@@ -206,8 +197,8 @@ mod tests {
             ..BlockHeader::default()
         });
         let block = CompactBlock { header }.encode_to_vec();
-        let mut run = Observe::start(topology, request, &host).unwrap();
-        let mut turn = run.next(Vec::new(), &host);
+        let mut run = start(topology, &request, &host).unwrap();
+        let mut turn = run.next(Vec::new());
         let report = loop {
             let steps = match turn {
                 Turn::Steps(steps) => steps,
@@ -240,7 +231,7 @@ mod tests {
                         }),
                 }
             });
-            turn = run.next(outcomes.collect(), &host);
+            turn = run.next(outcomes.collect());
         };
         serde_json::from_str(&report.table).unwrap()
     }

@@ -1,46 +1,30 @@
 //! The operations of the stack, by their names.
 
 use chain_plugin_sdk::async_operation::AsyncOperation;
-use chain_plugin_sdk::{Diagnostics, Host, Operate, Outcome, Report, Request, Topology, Turn};
+use chain_plugin_sdk::{Diagnostics, Host, Operate, Outcome, Request, Topology, Turn};
 use cita_cloud_service::{gate, health};
 
-use crate::observe::{self, Observe};
-use crate::status::Status;
-use crate::{made, metrics};
+use crate::{made, metrics, observe, status};
 
-/// A run of one of them.
+/// A running operation.
 #[derive(Debug)]
-pub enum Operation {
-    /// The hook `gate` or `health`.
-    Check(AsyncOperation),
-    /// The newest blocks, and who is connected.
-    Observe(Observe),
-    /// The height of a node.
-    Status(Status),
-    /// One that needs no cluster, with its report.
-    Made(Report),
-}
+pub struct Operation(AsyncOperation);
 
 impl Operate for Operation {
-    fn start(all: Topology, what: Request, host: &dyn Host) -> Result<Self, Diagnostics> {
-        if let Some(report) = made::report(&what)? {
-            return Ok(Self::Made(report));
+    fn start(topology: Topology, request: Request, host: &dyn Host) -> Result<Self, Diagnostics> {
+        if let Some(report) = made::report(&request)? {
+            return Ok(Self(AsyncOperation::ready(report)));
         }
-        match what.operation.as_str() {
-            gate::NAME => Ok(Self::Check(gate::start(all, &what, host))),
-            "health" => health::start(all, &what, host).map(Self::Check),
-            metrics::NAME => Ok(Self::Made(metrics::report(&all, host))),
-            observe::NAME => Observe::start(all, what, host).map(Self::Observe),
-            _ => Status::start(all, what, host).map(Self::Status),
-        }
+        Ok(Self(match request.operation.as_str() {
+            gate::NAME => gate::start(topology, &request, host),
+            "health" => health::start(topology, &request, host)?,
+            metrics::NAME => AsyncOperation::ready(metrics::report(&topology, host)),
+            observe::NAME => observe::start(topology, &request, host)?,
+            _ => status::start(&topology, request, host)?,
+        }))
     }
 
-    fn next(&mut self, outcomes: Vec<Outcome>, host: &dyn Host) -> Turn {
-        match self {
-            Self::Check(run) => run.next(outcomes),
-            Self::Observe(run) => run.next(outcomes, host),
-            Self::Status(run) => run.next(outcomes, host),
-            Self::Made(report) => Turn::Done(report.clone()),
-        }
+    fn next(&mut self, outcomes: Vec<Outcome>, _host: &dyn Host) -> Turn {
+        self.0.next(outcomes)
     }
 }

@@ -5,9 +5,7 @@
 
 use chain_plugin_sdk::async_operation::{AsyncOperation, StepRunner};
 use chain_plugin_sdk::serde_json::{self, json};
-use chain_plugin_sdk::{
-    Diagnostics, Host, Operate, Outcome, Report, Request, Topology, Turn, error,
-};
+use chain_plugin_sdk::{Diagnostics, Host, Report, Request, Topology, error};
 use cita_cloud_formats::sys_config::SysConfig;
 use cita_cloud_service::facts::ChainFacts;
 use cita_cloud_service::{CHAIN, rpc};
@@ -28,33 +26,25 @@ const MAX_WATCHED_SECONDS: u64 = 80;
 /// which makes four with `consensus_overlord`.
 const INTERVALS_IN_TURN: u64 = 6;
 
-/// A run of the operation about one node.
-#[derive(Debug)]
-pub struct Status(AsyncOperation);
-
-impl Operate for Status {
-    fn start(all: Topology, what: Request, host: &dyn Host) -> Result<Self, Diagnostics> {
-        let interval = host
-            .facts(CHAIN, "controller")
-            .first()
-            .and_then(|(_, text)| serde_json::from_str::<ChainFacts>(text).ok())
-            .map_or(SysConfig::BLOCK_INTERVAL, |facts| facts.block_interval);
-        let in_turn = Extra::of(&all)?
-            .services
-            .iter()
-            .any(|it| it.role == "consensus" && it.plugin != "consensus_raft");
-        let intervals = if in_turn { INTERVALS_IN_TURN } else { 1 };
-        Ok(Self(AsyncOperation::new(
-            what.now_ms,
-            move |runner| async move {
-                Ok(watch(&runner, &what.subject, interval.into(), intervals).await)
-            },
-        )))
-    }
-
-    fn next(&mut self, outcomes: Vec<Outcome>, _host: &dyn Host) -> Turn {
-        self.0.next(outcomes)
-    }
+/// Starts the hook for one node.
+pub fn start(
+    all: &Topology,
+    what: Request,
+    host: &dyn Host,
+) -> Result<AsyncOperation, Diagnostics> {
+    let interval = host
+        .facts(CHAIN, "controller")
+        .first()
+        .and_then(|(_, text)| serde_json::from_str::<ChainFacts>(text).ok())
+        .map_or(SysConfig::BLOCK_INTERVAL, |facts| facts.block_interval);
+    let in_turn = Extra::of(all)?
+        .services
+        .iter()
+        .any(|it| it.role == "consensus" && it.plugin != "consensus_raft");
+    let intervals = if in_turn { INTERVALS_IN_TURN } else { 1 };
+    Ok(AsyncOperation::new(what.now_ms, move |runner| async move {
+        Ok(watch(&runner, &what.subject, interval.into(), intervals).await)
+    }))
 }
 
 /// Watches a node for so many `intervals`. `interval` is that of the genesis, in seconds.

@@ -15,6 +15,7 @@
 
 mod node_key;
 
+use chain_plugin_sdk::async_operation::AsyncOperation;
 use chain_plugin_sdk::descriptor::{Descriptor, KeptSpec, Phase, Port, SecretRequest};
 use chain_plugin_sdk::{
     CallContext, Change, Delivery, Diagnostics, Host, Operate, Outcome, Plugin, Provisioned,
@@ -135,15 +136,15 @@ impl Plugin for Consensus {
 
 /// The hook that tells who votes.
 #[derive(Debug)]
-pub struct Voters(voters::Voters);
+pub struct Voters(AsyncOperation);
 
 impl Operate for Voters {
     fn start(all: Topology, what: Request, host: &dyn Host) -> Result<Self, Diagnostics> {
-        voters::Voters::start(all, &what, host, voters::more_than_two_thirds).map(Self)
+        voters::start(all, &what, host, voters::more_than_two_thirds).map(Self)
     }
 
     fn next(&mut self, outcomes: Vec<Outcome>, _host: &dyn Host) -> Turn {
-        self.0.next(&outcomes)
+        self.0.next(outcomes)
     }
 }
 

@@ -165,26 +165,18 @@ fn validator_address(scalar: &[u8; 32]) -> Option<String> {
 
 /// A running operation.
 #[derive(Debug)]
-pub enum Operation {
-    /// The hook `quorum`.
-    Voters(voters::Voters),
-    /// The hook `repair`.
-    Repair(AsyncOperation),
-}
+pub struct Operation(AsyncOperation);
 
 impl Operate for Operation {
-    fn start(all: Topology, what: Request, host: &dyn Host) -> Result<Self, Diagnostics> {
-        if what.operation == repair::NAME {
-            return repair::start(all, &what, host).map(Self::Repair);
-        }
-        voters::Voters::start(all, &what, host, voters::more_than_two_thirds).map(Self::Voters)
+    fn start(topology: Topology, request: Request, host: &dyn Host) -> Result<Self, Diagnostics> {
+        Ok(Self(match request.operation.as_str() {
+            repair::NAME => repair::start(topology, &request, host)?,
+            _ => voters::start(topology, &request, host, voters::more_than_two_thirds)?,
+        }))
     }
 
     fn next(&mut self, outcomes: Vec<Outcome>, _host: &dyn Host) -> Turn {
-        match self {
-            Self::Voters(run) => run.next(&outcomes),
-            Self::Repair(run) => run.next(outcomes),
-        }
+        self.0.next(outcomes)
     }
 }
 

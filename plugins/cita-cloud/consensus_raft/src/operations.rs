@@ -3,11 +3,10 @@
 use chain_plugin_sdk::async_operation::AsyncOperation;
 use chain_plugin_sdk::quorum::Needed;
 use chain_plugin_sdk::{Diagnostics, Host, Operate, Outcome, Request, Topology, Turn, descriptor};
-use cita_cloud_service::v6::voters::Voters as ChangingVoters;
-use cita_cloud_service::{RELEASE, raft, repair};
+use cita_cloud_service::{RELEASE, raft, repair, v6};
 use plugin_pods::descriptor::quorum;
 
-use crate::voters::{self, Voters as FixedVoters};
+use crate::voters;
 
 /// The entries of the descriptor.
 pub fn descriptors() -> Vec<descriptor::Operation> {
@@ -23,34 +22,21 @@ pub fn descriptors() -> Vec<descriptor::Operation> {
 
 /// A running operation.
 #[derive(Debug)]
-pub enum Operation {
-    /// The hook `quorum` of v4.0.0, whose validators never change.
-    FixedVoters(FixedVoters),
-    /// The hook `quorum` of later releases.
-    ChangingVoters(ChangingVoters),
-    /// Any other hook.
-    Other(AsyncOperation),
-}
+pub struct Operation(AsyncOperation);
 
 impl Operate for Operation {
-    fn start(all: Topology, what: Request, host: &dyn Host) -> Result<Self, Diagnostics> {
-        match what.operation.as_str() {
-            repair::NAME => repair::start(all, &what, host).map(Self::Other),
-            raft::HEALTH => raft::check_logs(all, &what, host).map(Self::Other),
-            raft::LEADER => Ok(Self::Other(raft::restart_order(all, &what, host))),
-            _ if all.release == RELEASE => {
-                FixedVoters::start(all, what, host).map(Self::FixedVoters)
-            }
-            _ => ChangingVoters::start(all, &what, host, |_| Needed::Majority)
-                .map(Self::ChangingVoters),
-        }
+    fn start(topology: Topology, request: Request, host: &dyn Host) -> Result<Self, Diagnostics> {
+        Ok(Self(match request.operation.as_str() {
+            repair::NAME => repair::start(topology, &request, host)?,
+            raft::HEALTH => raft::check_logs(topology, &request, host)?,
+            raft::LEADER => raft::restart_order(topology, &request, host),
+            // The validators of v4.0.0 never change.
+            _ if topology.release == RELEASE => voters::start(topology, &request, host)?,
+            _ => v6::voters::start(topology, &request, host, |_| Needed::Majority)?,
+        }))
     }
 
-    fn next(&mut self, outcomes: Vec<Outcome>, host: &dyn Host) -> Turn {
-        match self {
-            Self::FixedVoters(run) => run.next(outcomes, host),
-            Self::ChangingVoters(run) => run.next(&outcomes),
-            Self::Other(run) => run.next(outcomes),
-        }
+    fn next(&mut self, outcomes: Vec<Outcome>, _host: &dyn Host) -> Turn {
+        self.0.next(outcomes)
     }
 }

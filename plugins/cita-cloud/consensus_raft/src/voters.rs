@@ -3,108 +3,72 @@
 //! That is read from a controller (`RPCService/GetSystemConfig`), since the records of older chains do not have it; where none
 //! answers, the genesis is used. This raft never removes a voter, so a removed node counts as down for ever.
 
-use chain_plugin_sdk::quorum::{Answer, Arguments, Needed, Quorum};
+use chain_plugin_sdk::async_operation::AsyncOperation;
+use chain_plugin_sdk::quorum::{Answer, Needed, Quorum};
 use chain_plugin_sdk::serde_json::{self, json};
-use chain_plugin_sdk::{Diagnostics, Host, Operate, Outcome, Request, Topology, Turn};
+use chain_plugin_sdk::{Diagnostics, Host, Report, Request, Topology};
 use cita_cloud_service::facts::ChainFacts;
-use cita_cloud_service::{CHAIN, Nodes, rpc};
-use plugin_pods::fault::at as fault_at;
-use plugin_pods::operation::{done, step};
+use cita_cloud_service::v6::voters::{ask_validators, ready_nodes};
+use cita_cloud_service::{CHAIN, Nodes};
+use plugin_pods::operation::report;
 
 use crate::numbers::nodes_by_number;
 
 /// The name of the hook.
 pub const NAME: &str = "raft-voters";
 
-/// Milliseconds that a node may take to answer; short, since a user waits for the command.
-const REQUEST_TIMEOUT_MS: u32 = 5_000;
-
-/// How many nodes are asked before the genesis is used.
-const MAX_ASKED_NODES: usize = 3;
-
-/// A run.
-#[derive(Debug)]
-pub struct Voters {
-    /// Ids of the nodes by their numbers.
-    nodes: Vec<String>,
-    /// How many voters the genesis names.
-    founders: usize,
-    /// Nodes that may be asked, the next one last.
-    ready: Vec<String>,
+/// Starts the hook.
+pub fn start(
+    topology: Topology,
+    request: &Request,
+    host: &dyn Host,
+) -> Result<AsyncOperation, Diagnostics> {
+    let nodes = Nodes::new(topology);
+    let ready = ready_nodes(&nodes, request)?;
+    let born_ms = nodes.chain()?.born_ms;
+    let founders = nodes.all().filter(|it| it.foreign || it.born_ms == born_ms);
+    let (chain, founders) = (host.facts(CHAIN, "controller"), founders.count());
+    let genesis = chain.first().and_then(|(_, text)| {
+        let facts: ChainFacts = serde_json::from_str(text).ok()?;
+        facts.validators
+    });
+    let founders = genesis.unwrap_or(founders);
+    let nodes = nodes_by_number(&nodes, host)?;
+    Ok(AsyncOperation::new(request.now_ms, |runner| async move {
+        let validators = ask_validators(&runner, &ready).await.unwrap_or_default();
+        Ok(answer(&nodes, validators.len().max(founders)))
+    }))
 }
 
-impl Operate for Voters {
-    fn start(all: Topology, what: Request, host: &dyn Host) -> Result<Self, Diagnostics> {
-        let asked: Arguments =
-            serde_json::from_str(&what.args).map_err(fault_at("args", "/ready"))?;
-        let nodes = Nodes::new(all);
-        let born_ms = nodes.chain()?.born_ms;
-        let founders = nodes.all().filter(|it| it.foreign || it.born_ms == born_ms);
-        let (chain, founders) = (host.facts(CHAIN, "controller"), founders.count());
-        let genesis = chain.first().and_then(|(_, text)| {
-            let facts: ChainFacts = serde_json::from_str(text).ok()?;
-            facts.validators
-        });
-        let own = || nodes.own().map(|it| it.id.clone()).collect();
-        let mut ready: Vec<String> = asked.ready.unwrap_or_else(own);
-        ready.truncate(MAX_ASKED_NODES);
-        ready.reverse();
-        Ok(Self {
-            nodes: nodes_by_number(&nodes, host)?,
-            founders: genesis.unwrap_or(founders),
-            ready,
-        })
-    }
-
-    fn next(&mut self, outcomes: Vec<Outcome>, _host: &dyn Host) -> Turn {
-        let told = outcomes.first().and_then(validators);
-        match (told, self.ready.pop()) {
-            (Some(count), _) => self.done(count.max(self.founders)),
-            (None, Some(node)) => {
-                let request = rpc::call(rpc::GET_SYSTEM_CONFIG, &[]);
-                Turn::Steps(vec![step(&node, "", REQUEST_TIMEOUT_MS, request)])
-            }
-            (None, None) => self.done(self.founders),
-        }
-    }
-}
-
-impl Voters {
-    fn done(&self, count: usize) -> Turn {
-        let name = |number: usize| {
-            let node = self.nodes.get(number).cloned();
-            node.unwrap_or_else(|| format!("validator {number} (node removed)"))
-        };
-        let quorum = Quorum {
-            called: "validators".to_owned(),
-            voters: (0..count).map(name).collect(),
-            away: (self.nodes.len()..count).map(name).collect(),
-            needed: Needed::Majority,
-            follows: false,
-            // No command removes a vote in this release.
-            hint: String::new(),
-        };
-        let text = format!(
-            "{} of {count} validators must run: {}",
-            quorum.needed.of(count),
-            quorum.voters.join(", ")
-        );
-        let answer = Answer {
-            quorums: vec![quorum],
-        };
-        done(text, &json!(answer))
-    }
-}
-
-/// Counts the validators in a response. Returns `None` if the response is invalid or lists no validator.
-fn validators(outcome: &Outcome) -> Option<usize> {
-    let config = rpc::system_config(outcome).ok()?;
-    Some(config.validators.len()).filter(|count| *count > 0)
+/// Reports that the first `count` of the nodes vote. The IDs in `nodes` are ordered by number.
+fn answer(nodes: &[String], count: usize) -> Report {
+    let name = |number: usize| {
+        let node = nodes.get(number).cloned();
+        node.unwrap_or_else(|| format!("validator {number} (node removed)"))
+    };
+    let quorum = Quorum {
+        called: "validators".to_owned(),
+        voters: (0..count).map(name).collect(),
+        away: (nodes.len()..count).map(name).collect(),
+        needed: Needed::Majority,
+        follows: false,
+        // No command removes a vote in this release.
+        hint: String::new(),
+    };
+    let text = format!(
+        "{} of {count} validators must run: {}",
+        quorum.needed.of(count),
+        quorum.voters.join(", ")
+    );
+    let answer = Answer {
+        quorums: vec![quorum],
+    };
+    report(text, &json!(answer), Vec::new())
 }
 
 #[cfg(test)]
 mod tests {
-    use chain_plugin_sdk::{Response, Subject, TestHost};
+    use chain_plugin_sdk::{Outcome, Response, Subject, TestHost, Turn};
 
     use super::*;
 
@@ -166,8 +130,8 @@ mod tests {
             now_ms: 0,
             seed: Vec::new(),
         };
-        let mut run = Voters::start(topology, what, &host).unwrap();
-        let mut turn = run.next(Vec::new(), &host);
+        let mut run = start(topology, &what, &host).unwrap();
+        let mut turn = run.next(Vec::new());
         for answer in answers {
             let Turn::Steps(steps) = &turn else {
                 panic!("{turn:?}")
@@ -183,7 +147,7 @@ mod tests {
                 at_ms: 0,
                 answer: Ok(response),
             };
-            turn = run.next(vec![outcome], &host);
+            turn = run.next(vec![outcome]);
         }
         let Turn::Done(report) = turn else {
             panic!("{turn:?}")

@@ -3,13 +3,11 @@
 use chain_plugin_sdk::async_operation::AsyncOperation;
 use chain_plugin_sdk::descriptor::Operation;
 use chain_plugin_sdk::{Diagnostics, Host, Operate, Outcome, Request, Topology, Turn};
-use quorum_service::accept::{self, Accept};
 use quorum_service::fault::refuse;
-use quorum_service::metrics::{self, MetricNames, Metrics};
-use quorum_service::transition_check::{self, TransitionCheck};
-use quorum_service::validators::Validators;
-use quorum_service::vote::Vote;
-use quorum_service::{restart_validators, resync, voting};
+use quorum_service::metrics::{self, MetricNames};
+use quorum_service::{
+    accept, restart_validators, resync, transition_check, validators, vote, voting,
+};
 
 use crate::options::CONTAINER;
 
@@ -33,53 +31,32 @@ const CHAIN_DATA: &[&str] = &[
 
 /// A running operation.
 #[derive(Debug)]
-pub enum RunningOperation {
-    /// Votes for or against a validator.
-    Vote(Vote),
-    /// Lists the validators, for the hook `quorum`.
-    Validators(Validators),
-    /// What the clients tell Prometheus, for the hook `metrics`.
-    Metrics(Metrics),
-    /// Checks that the whole chain works.
-    Accept(Accept),
-    /// Whether changed transitions lie ahead, for the hook `before-change`.
-    Transitions(TransitionCheck),
-    /// Recovers from a fork or from long rounds.
-    Recovery(AsyncOperation),
-}
+pub struct RunningOperation(AsyncOperation);
 
 impl Operate for RunningOperation {
-    fn start(all: Topology, what: Request, host: &dyn Host) -> Result<Self, Diagnostics> {
-        match what.operation.as_str() {
-            "add-validator" => Vote::start(all, &what, host, true).map(Self::Vote),
-            "remove-validator" => Vote::start(all, &what, host, false).map(Self::Vote),
-            "validators" => Validators::start(all, &what, host).map(Self::Validators),
-            metrics::NAME => Ok(Self::Metrics(Metrics::start(all, &what, host, METRICS))),
-            "accept" => Accept::start(all, &what, host).map(Self::Accept),
-            transition_check::NAME => {
-                TransitionCheck::start(all, &what, host).map(Self::Transitions)
+    fn start(topology: Topology, request: Request, host: &dyn Host) -> Result<Self, Diagnostics> {
+        Ok(Self(match request.operation.as_str() {
+            "add-validator" => vote::start(topology, &request, host, true)?,
+            "remove-validator" => vote::start(topology, &request, host, false)?,
+            "validators" => validators::start(topology, &request, host)?,
+            metrics::NAME => {
+                AsyncOperation::ready(metrics::describe(topology, &request, host, METRICS))
             }
-            resync::NAME => resync::start(all, what, host, CHAIN_DATA).map(Self::Recovery),
+            "accept" => accept::start(topology, &request, host)?,
+            transition_check::NAME => transition_check::start(topology, &request, host)?,
+            resync::NAME => resync::start(topology, request, host, CHAIN_DATA)?,
             restart_validators::NAME => {
-                restart_validators::start(all, &what, host, CONTAINER).map(Self::Recovery)
+                restart_validators::start(topology, &request, host, CONTAINER)?
             }
-            other => Err(refuse(
-                "operation",
-                "",
-                format!("unknown operation {other}"),
-            )),
-        }
+            other => {
+                let message = format!("unknown operation {other}");
+                return Err(refuse("operation", "", message));
+            }
+        }))
     }
 
     fn next(&mut self, outcomes: Vec<Outcome>, _host: &dyn Host) -> Turn {
-        match self {
-            Self::Vote(vote) => vote.next(&outcomes),
-            Self::Validators(validators) => validators.next(&outcomes),
-            Self::Metrics(metrics) => metrics.turn(),
-            Self::Accept(accept) => accept.next(&outcomes),
-            Self::Transitions(check) => check.next(outcomes),
-            Self::Recovery(recovery) => recovery.next(outcomes),
-        }
+        self.0.next(outcomes)
     }
 }
 

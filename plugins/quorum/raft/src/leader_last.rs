@@ -2,8 +2,7 @@
 
 use chain_plugin_sdk::async_operation::AsyncOperation;
 use chain_plugin_sdk::{Request, Topology};
-use quorum_service::operation::step;
-use quorum_service::report::report;
+use quorum_service::operation::{report, step};
 use quorum_service::rpc;
 use serde_json::json;
 

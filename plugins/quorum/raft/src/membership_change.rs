@@ -6,8 +6,7 @@ use chain_plugin_sdk::{
 };
 use quorum_service::fault::{refuse, refuse_with};
 use quorum_service::nodes::enode;
-use quorum_service::operation::step;
-use quorum_service::report::{perform, report};
+use quorum_service::operation::{perform, report, step};
 use quorum_service::{CHAIN, Nodes, rpc};
 use serde::Deserialize;
 use serde_json::{Value, json};
@@ -19,7 +18,7 @@ use crate::{node_id, raft_id};
 
 /// A run of one of these operations.
 #[derive(Debug)]
-pub struct MembershipChange(AsyncOperation);
+pub struct MembershipChange(pub(crate) AsyncOperation);
 
 /// What an operation does. Nodes are given by their ids.
 enum Change {

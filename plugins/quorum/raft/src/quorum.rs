@@ -7,12 +7,15 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use chain_plugin_sdk::async_operation::AsyncOperation;
 use chain_plugin_sdk::quorum::{Answer, Arguments, Quorum};
-use chain_plugin_sdk::{Diagnostics, Host, Operate, Outcome, Request, Topology, Turn, warning};
+use chain_plugin_sdk::{
+    Diagnostics, Host, Operate, Outcome, Report, Request, Topology, Turn, warning,
+};
+use quorum_service::Nodes;
 use quorum_service::fault::at as fault_at;
-use quorum_service::operation::{done_with, step};
+use quorum_service::operation::report;
 use quorum_service::quorum::needed;
 use quorum_service::raft_cluster::{self, Member};
-use quorum_service::{Nodes, rpc};
+use quorum_service::rpc::{self, Client};
 use serde_json::json;
 
 use crate::membership_change::MembershipChange;
@@ -30,52 +33,41 @@ const MAX_ASKED_MEMBERS: usize = 3;
 
 /// A running operation.
 #[derive(Debug)]
-pub enum RunningOperation {
-    /// It changes who is a member.
-    Membership(MembershipChange),
-    /// It tells who is one.
-    Members(Members),
-    /// A hook about one node.
-    Node(AsyncOperation),
-}
+pub struct RunningOperation(AsyncOperation);
 
 impl Operate for RunningOperation {
-    fn start(all: Topology, what: Request, host: &dyn Host) -> Result<Self, Diagnostics> {
-        match what.operation.as_str() {
-            NAME => Members::start(all, &what, host).map(Self::Members),
-            leader_last::NAME => Ok(Self::Node(leader_last::start(&all, what))),
-            rejoin::NAME => rejoin::start(all, what, host).map(Self::Node),
-            _ => MembershipChange::start(all, what, host).map(Self::Membership),
-        }
+    fn start(topology: Topology, request: Request, host: &dyn Host) -> Result<Self, Diagnostics> {
+        Ok(Self(match request.operation.as_str() {
+            NAME => Members::start(topology, &request, host)?,
+            leader_last::NAME => leader_last::start(&topology, request),
+            rejoin::NAME => rejoin::start(topology, request, host)?,
+            _ => MembershipChange::start(topology, request, host)?.0,
+        }))
     }
 
-    fn next(&mut self, outcomes: Vec<Outcome>, host: &dyn Host) -> Turn {
-        match self {
-            Self::Membership(work) => work.next(outcomes, host),
-            Self::Members(members) => members.next(&outcomes),
-            Self::Node(hook) => hook.next(outcomes),
-        }
+    fn next(&mut self, outcomes: Vec<Outcome>, _host: &dyn Host) -> Turn {
+        self.0.next(outcomes)
     }
 }
 
-/// A run that lists the members.
-#[derive(Debug)]
-pub struct Members {
-    port: String,
+/// What the hook needs to know about the chain.
+struct Members {
     /// Ids of nodes by their public keys.
     nodes: BTreeMap<String, String>,
     /// Ids of the members, as far as they are stored.
     recorded: Vec<String>,
-    /// Nodes that may be asked, the next one first.
+    /// Nodes that may be asked, in order.
     ready: Vec<String>,
-    asked: usize,
     /// The command that ends the membership of `{name}`.
     remove_command: String,
-    notes: Diagnostics,
 }
 
 impl Members {
-    fn start(all: Topology, what: &Request, host: &dyn Host) -> Result<Self, Diagnostics> {
+    fn start(
+        all: Topology,
+        what: &Request,
+        host: &dyn Host,
+    ) -> Result<AsyncOperation, Diagnostics> {
         let asked: Arguments =
             serde_json::from_str(&what.args).map_err(fault_at("args", "/ready"))?;
         let port = rpc::port(&all);
@@ -93,8 +85,7 @@ impl Members {
             let own = nodes.own().map(|node| node.id.clone());
             own.collect()
         });
-        Ok(Self {
-            port,
+        let query = Self {
             nodes: nodes
                 .all()
                 .filter_map(|node| Some((node_id(host, &node.id)?.0, node.id.clone())))
@@ -105,46 +96,29 @@ impl Members {
                 .filter(|id| members.contains(id))
                 .collect(),
             recorded,
-            asked: 0,
             remove_command: nodes.command("run raft-remove member={name}"),
-            notes: Vec::new(),
-        })
+        };
+        Ok(AsyncOperation::new(what.now_ms, |runner| {
+            query.run(Client::new(runner, port, REQUEST_TIMEOUT_MS))
+        }))
     }
 
-    fn next(&mut self, outcomes: &[Outcome]) -> Turn {
-        if let Some(outcome) = outcomes.first() {
-            let answer = rpc::result(Some(outcome));
-            match answer.as_ref().map(raft_cluster::read) {
-                Ok(Some(members)) => return self.answer(&members),
-                Ok(None) => self.skip_member("the response lists no members"),
-                Err(fault) => self.skip_member(fault.message()),
-            }
+    async fn run(self, client: Client) -> Result<Report, Diagnostics> {
+        let mut notes = Vec::new();
+        for node in self.ready.iter().take(MAX_ASKED_MEMBERS) {
+            let answer = client.call(node, "", "raft_cluster", &json!([])).await;
+            let reason = match answer.as_ref().map(raft_cluster::read) {
+                Ok(Some(members)) => return Ok(self.answer(&members)),
+                Ok(None) => "the response lists no members",
+                Err(error) => error.message(),
+            };
+            let message = format!("cannot get the members from {node}: {reason}");
+            notes = vec![warning("quorum", "", message)];
         }
-        match self
-            .ready
-            .first()
-            .filter(|_| self.asked < MAX_ASKED_MEMBERS)
-        {
-            Some(node) => {
-                self.asked = self.asked.saturating_add(1);
-                let ask = rpc::request(&self.port, "raft_cluster", &json!([]));
-                Turn::Steps(vec![step(node, "", REQUEST_TIMEOUT_MS, ask)])
-            }
-            None => self.done(self.recorded.clone(), Vec::new()),
-        }
+        Ok(self.report(self.recorded.clone(), Vec::new(), notes))
     }
 
-    /// Goes on to the next member, since this one gave no list.
-    fn skip_member(&mut self, why: &str) {
-        if !self.ready.is_empty() {
-            let node = self.ready.remove(0);
-            let message = format!("cannot get the members from {node}: {why}");
-            self.notes = vec![warning("quorum", "", message)];
-        }
-    }
-
-    fn answer(&mut self, members: &[Member]) -> Turn {
-        self.notes.clear();
+    fn answer(&self, members: &[Member]) -> Report {
         let name = |member: &Member| {
             let found = self.nodes.get(&member.node_id).cloned();
             found.unwrap_or_else(|| format!("member {}", member.number))
@@ -154,10 +128,10 @@ impl Members {
             .filter(|member| !member.is_active())
             .map(name)
             .collect();
-        self.done(voters().map(name).collect(), away)
+        self.report(voters().map(name).collect(), away, Vec::new())
     }
 
-    fn done(&self, voters: Vec<String>, away: Vec<String>) -> Turn {
+    fn report(&self, voters: Vec<String>, away: Vec<String>, notes: Diagnostics) -> Report {
         let needed = needed(KIND);
         let text = format!(
             "{} of {} members must run: {}",
@@ -179,7 +153,7 @@ impl Members {
         let answer = Answer {
             quorums: vec![quorum],
         };
-        done_with(text, &json!(answer), self.notes.clone())
+        report(text, &json!(answer), notes)
     }
 }
 

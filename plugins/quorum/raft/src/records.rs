@@ -5,8 +5,7 @@ use std::collections::BTreeSet;
 
 use chain_plugin_sdk::async_operation::StepRunner;
 use chain_plugin_sdk::{Act, Diagnostics, Host, Subject};
-use quorum_service::operation::step;
-use quorum_service::report::perform;
+use quorum_service::operation::{perform, step};
 use quorum_service::{CHAIN, Nodes};
 use serde::{Deserialize, Serialize};
 use serde_json::json;

@@ -3,10 +3,11 @@
 
 use std::collections::BTreeMap;
 
+use chain_plugin_sdk::async_operation::{AsyncOperation, StepRunner};
 use chain_plugin_sdk::quorum::{Answer, Arguments, Needed, Quorum};
-use chain_plugin_sdk::{Diagnostics, Host, Outcome, Request, Topology, Turn};
+use chain_plugin_sdk::{Diagnostics, Host, Report, Request, Topology};
 use plugin_pods::fault::at as fault_at;
-use plugin_pods::operation::{done, step};
+use plugin_pods::operation::{report, step};
 use serde_json::json;
 
 use super::{RELEASE, crypto};
@@ -29,9 +30,8 @@ pub fn more_than_two_thirds(voters: usize) -> Needed {
     Needed::Number(u32::try_from(needed).unwrap_or(u32::MAX))
 }
 
-/// A run of the hook.
-#[derive(Debug)]
-pub struct Voters {
+/// What the hook needs to know about the chain.
+struct Voters {
     needs: Needs,
     /// Ids of nodes by the addresses by which they vote, in hex.
     nodes: BTreeMap<String, String>,
@@ -41,63 +41,47 @@ pub struct Voters {
     recorded: Option<Vec<String>>,
     /// How to remove a vote.
     hint: String,
-    /// Nodes that may be asked, the next one last.
-    ready: Vec<String>,
+}
+
+/// Starts the hook.
+pub fn start(
+    topology: Topology,
+    request: &Request,
+    host: &dyn Host,
+    needs: Needs,
+) -> Result<AsyncOperation, Diagnostics> {
+    let nodes = Nodes::new(topology);
+    let ready = ready_nodes(&nodes, request)?;
+    let born_ms = nodes.chain()?.born_ms;
+    let founders = nodes.all().filter(|it| it.foreign || it.born_ms == born_ms);
+    let address = |id: &str| validator_address(&nodes.topology, host, id);
+    let by_address = |id: &str| Some((address(id)?, id.to_owned()));
+    let signer = if nodes.topology.release == RELEASE {
+        crypto::ROLE
+    } else {
+        "kms"
+    };
+    let voters = Voters {
+        needs,
+        founders: founders.map(|it| it.id.clone()).collect(),
+        nodes: nodes.all().filter_map(|it| by_address(&it.id)).collect(),
+        recorded: recorded_validators::read(host, signer),
+        hint: format!(
+            "first remove the node from the validator set: {}",
+            command(&nodes, "run remove-validator validator={name}")
+        ),
+    };
+    Ok(AsyncOperation::new(request.now_ms, |runner| async move {
+        let addresses = ask_validators(&runner, &ready).await;
+        Ok(match addresses.as_ref().or(voters.recorded.as_ref()) {
+            Some(addresses) => voters.report_addresses(addresses),
+            None => voters.report(voters.founders.clone(), Vec::new()),
+        })
+    }))
 }
 
 impl Voters {
-    /// Begins a run.
-    pub fn start(
-        all: Topology,
-        what: &Request,
-        host: &dyn Host,
-        needs: Needs,
-    ) -> Result<Self, Diagnostics> {
-        let asked: Arguments =
-            serde_json::from_str(&what.args).map_err(fault_at("args", "/ready"))?;
-        let nodes = Nodes::new(all);
-        let born_ms = nodes.chain()?.born_ms;
-        let founders = nodes.all().filter(|it| it.foreign || it.born_ms == born_ms);
-        let own = || nodes.own().map(|it| it.id.clone()).collect();
-        let mut ready: Vec<String> = asked.ready.unwrap_or_else(own);
-        ready.truncate(MAX_ASKED_NODES);
-        ready.reverse();
-        let address = |id: &str| validator_address(&nodes.topology, host, id);
-        let by_address = |id: &str| Some((address(id)?, id.to_owned()));
-        let signer = if nodes.topology.release == RELEASE {
-            crypto::ROLE
-        } else {
-            "kms"
-        };
-        Ok(Self {
-            needs,
-            founders: founders.map(|it| it.id.clone()).collect(),
-            nodes: nodes.all().filter_map(|it| by_address(&it.id)).collect(),
-            recorded: recorded_validators::read(host, signer),
-            hint: format!(
-                "first remove the node from the validator set: {}",
-                command(&nodes, "run remove-validator validator={name}")
-            ),
-            ready,
-        })
-    }
-
-    /// The next turn.
-    pub fn next(&mut self, outcomes: &[Outcome]) -> Turn {
-        if let Some(addresses) = outcomes.first().and_then(validators) {
-            return self.done_with_addresses(&addresses);
-        }
-        match (self.ready.pop(), &self.recorded) {
-            (Some(node), _) => {
-                let ask = rpc::call(rpc::GET_SYSTEM_CONFIG, &[]);
-                Turn::Steps(vec![step(&node, "", REQUEST_TIMEOUT_MS, ask)])
-            }
-            (None, Some(addresses)) => self.done_with_addresses(addresses),
-            (None, None) => self.done(self.founders.clone(), Vec::new()),
-        }
-    }
-
-    fn done_with_addresses(&self, addresses: &[String]) -> Turn {
+    fn report_addresses(&self, addresses: &[String]) -> Report {
         let node = |address: &String| self.nodes.get(address).cloned();
         let away: Vec<String> = addresses
             .iter()
@@ -105,10 +89,10 @@ impl Voters {
             .map(|address| format!("{address} (not a node of this chain)"))
             .collect();
         let voters = addresses.iter().filter_map(node).chain(away.clone());
-        self.done(voters.collect(), away)
+        self.report(voters.collect(), away)
     }
 
-    fn done(&self, voters: Vec<String>, away: Vec<String>) -> Turn {
+    fn report(&self, voters: Vec<String>, away: Vec<String>) -> Report {
         let needed = (self.needs)(voters.len());
         let text = format!(
             "{} of {} validators must run: {}",
@@ -127,24 +111,41 @@ impl Voters {
         let answer = Answer {
             quorums: vec![quorum],
         };
-        done(text, &json!(answer))
+        report(text, &json!(answer), Vec::new())
     }
 }
 
-/// The addresses of the validators in an answer, in hex; none when it is no answer.
-fn validators(outcome: &Outcome) -> Option<Vec<String>> {
-    let config = rpc::system_config(outcome).ok()?;
-    let found: Vec<String> = config
-        .validators
-        .iter()
-        .map(|address| hex(address))
-        .collect();
-    (!found.is_empty()).then_some(found)
+/// Returns the nodes that the hook may ask, in order.
+pub fn ready_nodes(nodes: &Nodes, request: &Request) -> Result<Vec<String>, Diagnostics> {
+    let args: Arguments =
+        serde_json::from_str(&request.args).map_err(fault_at("args", "/ready"))?;
+    let own = || nodes.own().map(|node| node.id.clone()).collect();
+    Ok(args.ready.unwrap_or_else(own))
+}
+
+/// Returns the addresses of the validators in hex, from the first node that lists any.
+pub async fn ask_validators(runner: &StepRunner, ready: &[String]) -> Option<Vec<String>> {
+    for node in ready.iter().take(MAX_ASKED_NODES) {
+        let call = rpc::call(rpc::GET_SYSTEM_CONFIG, &[]);
+        let outcome = runner.act(step(node, "", REQUEST_TIMEOUT_MS, call)).await;
+        if let Ok(config) = rpc::system_config(&outcome)
+            && !config.validators.is_empty()
+        {
+            return Some(
+                config
+                    .validators
+                    .iter()
+                    .map(|address| hex(address))
+                    .collect(),
+            );
+        }
+    }
+    None
 }
 
 #[cfg(test)]
 mod tests {
-    use chain_plugin_sdk::{Response, TestHost};
+    use chain_plugin_sdk::{Outcome, Response, TestHost, Turn};
 
     use super::*;
 
@@ -167,8 +168,8 @@ mod tests {
         };
         let mut topology = TestHost::topology(&nodes);
         RELEASE.clone_into(&mut topology.release);
-        let mut run = Voters::start(topology, &what, &host, |_| Needed::Majority).unwrap();
-        assert!(matches!(run.next(&[]), Turn::Steps(steps) if steps.len() == 1));
+        let mut run = start(topology, &what, &host, |_| Needed::Majority).unwrap();
+        assert!(matches!(run.next(vec![]), Turn::Steps(steps) if steps.len() == 1));
         let mut message = vec![0x20, 3];
         for address in asked.unwrap_or_default() {
             let bytes = address.as_bytes().chunks(2);
@@ -184,7 +185,7 @@ mod tests {
             body,
             more: "{}".to_owned(),
         });
-        let Turn::Done(report) = run.next(&[Outcome { at_ms: 0, answer }]) else {
+        let Turn::Done(report) = run.next(vec![Outcome { at_ms: 0, answer }]) else {
             panic!("it asks on")
         };
         let answer: Answer = serde_json::from_str(&report.table).unwrap();

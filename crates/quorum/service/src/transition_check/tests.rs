@@ -1,6 +1,6 @@
 //! The check of changed transitions, with a chain of four nodes and a block every five seconds at block 1000.
 
-use chain_plugin_sdk::{Act, Response, Severity};
+use chain_plugin_sdk::{Act, Outcome, Response, Severity, Turn};
 
 use super::*;
 use crate::CLIENT;
@@ -39,7 +39,7 @@ fn checked(
         "genesis": {"difficulty": "0x1", "mixHash": "0x", "extraData": "0x"},
     });
     let host = fixture::host(4).fact(CHAIN, CONSENSUS, &facts);
-    let mut run = TransitionCheck::start(fixture::topology(4, 0), &what, &host)?;
+    let mut run = start(fixture::topology(4, 0), &what, &host)?;
     let mut turn = run.next(Vec::new());
     loop {
         let steps = match turn {

@@ -2,13 +2,13 @@
 
 use super::*;
 use chain_plugin_sdk::serde_json::Value;
-use chain_plugin_sdk::{Act, Failure, Response, Severity, TestHost};
+use chain_plugin_sdk::{Act, Failure, Outcome, Response, Severity, TestHost, Turn};
 
-fn run(interval: Option<u32>) -> Status {
+fn run(interval: Option<u32>) -> AsyncOperation {
     run_with("consensus_raft", interval)
 }
 
-fn run_with(consensus: &str, interval: Option<u32>) -> Status {
+fn run_with(consensus: &str, interval: Option<u32>) -> AsyncOperation {
     let mut host = TestHost::new();
     if let Some(interval) = interval {
         let facts = json!({"chainId": "0x1", "blockInterval": interval, "genesisHash": "0x0"});
@@ -33,7 +33,7 @@ fn run_with(consensus: &str, interval: Option<u32>) -> Status {
         now_ms: 0,
         seed: Vec::new(),
     };
-    Status::start(topology, request, &host).unwrap()
+    start(&topology, request, &host).unwrap()
 }
 
 fn answer(body: &[u8], more: &Value) -> Outcome {
@@ -55,19 +55,18 @@ fn at(height: u8) -> Outcome {
 }
 
 /// Plays heights until the run is done; gives the table and the number of questions.
-fn play(run: Status, outcome: impl FnMut(u32) -> Outcome) -> (Value, u32) {
+fn play(run: AsyncOperation, outcome: impl FnMut(u32) -> Outcome) -> (Value, u32) {
     let (table, asked, _) = play_all(run, None, outcome);
     (table, asked)
 }
 
 /// The same, with what is wrong. `interval` is what the controller tells, if it does.
 fn play_all(
-    mut run: Status,
+    mut run: AsyncOperation,
     interval: Option<u8>,
     mut outcome: impl FnMut(u32) -> Outcome,
 ) -> (Value, u32, Vec<String>) {
-    let host = TestHost::new();
-    let mut turn = run.next(Vec::new(), &host);
+    let mut turn = run.next(Vec::new());
     let mut asked = 0;
     loop {
         let steps = match turn {
@@ -95,7 +94,7 @@ fn play_all(
             Act::Sleep(_) => answer(&[], &json!({})),
             other => panic!("{other:?}"),
         };
-        turn = run.next(vec![outcome], &host);
+        turn = run.next(vec![outcome]);
     }
 }
 
