@@ -1,6 +1,6 @@
 //! The top-level parser. [`main`] parses a command line and dispatches it to one of the [`commands`](crate::commands).
 
-mod dispatch;
+pub(crate) mod dispatch;
 mod failure;
 mod groups;
 mod help;

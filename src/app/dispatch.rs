@@ -46,10 +46,7 @@ pub fn main(args: Vec<OsString>) -> ExitCode {
     };
     if args.get(1).is_some_and(|word| word == "__complete") {
         let words = args.get(2..).unwrap_or_default();
-        let stack = stack_of(words, &catalog);
-        let is_typed = |verb: &str| words.iter().any(|word| word == verb);
-        let root = command_for(&catalog, stack.as_deref(), is_typed);
-        return completion::answer::main(&root, words, &catalog, stack.as_deref(), &plain);
+        return complete(words, &catalog, &plain);
     }
     let parsed = parse(&args, &catalog).or_else(|error| match error.kind() {
         // The flag may belong to a kept build that the chain uses.
@@ -101,6 +98,14 @@ pub fn main(args: Vec<OsString>) -> ExitCode {
     // Background tasks, such as a followed log or a watch, are not needed any more.
     runtime.shutdown_background();
     result
+}
+
+/// Answers a completion request from kubectl.
+pub(crate) fn complete(words: &[OsString], catalog: &Catalog, printer: &Printer) -> ExitCode {
+    let stack = stack_of(words, catalog);
+    let is_typed = |verb: &str| words.iter().any(|word| word == verb);
+    let root = command_for(catalog, stack.as_deref(), is_typed);
+    completion::answer::main(&root, words, catalog, stack.as_deref(), printer)
 }
 
 async fn dispatch(command: Command, mut context: Context, failure: ExitCode) -> ExitCode {

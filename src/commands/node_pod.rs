@@ -140,8 +140,8 @@ impl ReachedPod {
             };
             return Ok(usual.clone());
         };
-        let mut names = containers.iter().chain(init_containers);
-        if let Some(found) = names.find(|name| *name == named) {
+        let mut known = containers.iter().chain(init_containers);
+        if let Some(found) = known.find(|name| *name == named) {
             return Ok(found.clone());
         }
         bail!(

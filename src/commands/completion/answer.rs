@@ -122,7 +122,7 @@ mod tests {
         words.extend(line.split(' ').map(OsString::from));
         let (printer, seen) = Printer::capture(false);
         let catalog = Catalog::built_in().unwrap();
-        let code = main(&words, &catalog, &printer);
+        let code = crate::app::dispatch::complete(&words, &catalog, &printer);
         assert_eq!(format!("{code:?}"), format!("{:?}", ExitCode::SUCCESS));
         assert_eq!(seen.err(), "");
         seen.out()
