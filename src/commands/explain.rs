@@ -10,7 +10,7 @@ use clap::Args;
 
 use self::field::Field;
 use super::Context;
-use super::shared::schema_text::first_sentence;
+use crate::ui::schema_text::first_sentence;
 use crate::ui::{definitions, program};
 use chain_process::suggestion::suggest;
 use chain_runtime::flags::kebab;

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use chain_plugin_sdk::descriptor::{Descriptor, Role};
 use serde_json::Value;
 
-use crate::commands::shared::schema_text;
+use crate::ui::schema_text;
 use chain_model::spec::schema::host_schema;
 use chain_render::options::{is_secret, properties};
 use chain_runtime::Catalog;
