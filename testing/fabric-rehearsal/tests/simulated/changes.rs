@@ -30,7 +30,6 @@ fn run_with_faults(
     (operation, subject, args): &Step,
     faults: &Faults,
 ) -> Result<Report, Diagnostics> {
-    network.now_ms = network.now_ms.max(ledger.clock_ms());
     run(network, ledger, operation, subject, args, &[], faults)
 }
 

@@ -1,16 +1,17 @@
 //! Adds and removes consenters of a running channel, with Raft and with BFT.
 
-use chain_rehearsal::{Diagnostics, Report};
+use chain_rehearsal::Report;
 use fabric_channel::tree::bft_quorum;
 use fabric_proto::Message as _;
 use fabric_proto::configuration::Orderers as Mapping;
 use fabric_proto::policies::{SignaturePolicyEnvelope, SignatureRule};
-use fabric_rehearsal::driver::{Faults, run};
+use fabric_rehearsal::driver::Faults;
 use fabric_rehearsal::ledger::Ledger;
 use fabric_rehearsal::network::{Network, Orderers, Spec};
-use fabric_rehearsal::sweep;
 use fabric_service::Release;
 use serde_json::{Value, json};
+
+use crate::operations::{self, amended, done, stands_every_fault};
 
 /// A kind of orderers, and how many there are at first.
 type Kind = (Release, Orderers, u32);
@@ -22,41 +23,12 @@ fn kinds(orderers: u32) -> Value {
     json!({"orderers": orderers, "orgs": 1, "peers": 1, "channels": [{"name": "mychannel"}]})
 }
 
-fn run_with_faults(
-    network: &mut Network,
-    ledger: &mut Ledger,
-    operation: &str,
-    subject: &str,
-    faults: &Faults,
-) -> Result<Report, Diagnostics> {
-    network.now_ms = network.now_ms.max(ledger.clock_ms());
-    run(network, ledger, operation, subject, &json!({}), &[], faults)
-}
-
-fn run_operation(
-    network: &mut Network,
-    ledger: &mut Ledger,
-    operation: &str,
-    subject: &str,
-) -> Report {
-    let ended = run_with_faults(network, ledger, operation, subject, &Faults::none());
-    ended.unwrap_or_else(|why| panic!("{operation}: {why:?} {:#?}", ledger.audit.refusals))
+fn run_operation(network: &mut Network, ledger: &mut Ledger, name: &str, subject: &str) -> Report {
+    operations::run_operation(network, ledger, name, subject, &json!({}))
 }
 
 fn brought_up((release, kind, first): Kind) -> (Network, Ledger) {
-    let mut network = Network::new(Spec::new(release, kind, &kinds(first))).unwrap();
-    let mut ledger = Ledger::new(&network).unwrap();
-    run_operation(&mut network, &mut ledger, "bring-up", "chain");
-    (network, ledger)
-}
-
-/// Applies the amendments of an operation, as the host does.
-fn amended(network: &mut Network, ledger: &mut Ledger) {
-    for patch in network.log.amended.clone() {
-        network.amend(&patch).unwrap();
-        ledger.start(network).unwrap();
-        run_operation(network, ledger, "after-ready", "chain");
-    }
+    operations::brought_up(Spec::new(release, kind, &kinds(first)))
 }
 
 fn consenters(ledger: &Ledger) -> usize {
@@ -136,7 +108,14 @@ fn the_policy_over_blocks_names_the_consenters_of_now() {
     let before = (ledger.summary(), ledger.blocks());
     let last = "orderer/orderer0.orderer";
     let none = Faults::none();
-    let fault = run_with_faults(&mut network, &mut ledger, "orderer-remove", last, &none);
+    let fault = done(
+        &mut network,
+        &mut ledger,
+        "orderer-remove",
+        last,
+        &json!({}),
+        &none,
+    );
     let text = format!("{:?}", fault.unwrap_err());
     assert!(text.contains("would have 3 consenters"), "{text}");
     assert!(network.log.amended.is_empty());
@@ -144,22 +123,27 @@ fn the_policy_over_blocks_names_the_consenters_of_now() {
     assert_eq!(audit_faults(&ledger), None);
 }
 
-/// Runs an operation to its end, which is the same with each fault.
-fn stands(network: &mut Network, ledger: &mut Ledger, operation: &str, subject: &str) {
-    let failed = sweep::stands(network, ledger, operation, subject, &json!({})).unwrap();
-    println!("{operation}: {} requests", network.log.requests.len());
-    assert!(failed.is_empty(), "{}: {failed:#?}", failed.len());
-}
-
 fn comes_and_goes(kind: Kind) {
     let (mut network, mut ledger) = brought_up(kind);
     let first = usize::try_from(kind.2).unwrap();
     network.change(&kinds(kind.2 + 1)).unwrap();
     ledger.start(&network).unwrap();
-    stands(&mut network, &mut ledger, "after-ready", "chain");
+    stands_every_fault(
+        &mut network,
+        &mut ledger,
+        "after-ready",
+        "chain",
+        &json!({}),
+    );
     assert_eq!(consenters(&ledger), first + 1);
     let gone = "orderer/orderer1.orderer";
-    stands(&mut network, &mut ledger, "orderer-remove", gone);
+    stands_every_fault(
+        &mut network,
+        &mut ledger,
+        "orderer-remove",
+        gone,
+        &json!({}),
+    );
     assert_eq!(consenters(&ledger), first);
 }
 

@@ -38,7 +38,6 @@ fn run_with_faults(
     files: &[Blob],
     faults: &Faults,
 ) -> Result<Report, Diagnostics> {
-    network.now_ms = network.now_ms.max(ledger.clock_ms());
     run(network, ledger, operation, subject, args, files, faults)
 }
 

@@ -43,7 +43,7 @@ fn solo() -> Spec {
     Spec::new(Release::V1_4, Orderers::Solo, &kinds)
 }
 
-fn done(
+pub fn done(
     network: &mut Network,
     ledger: &mut Ledger,
     operation: &str,
@@ -55,7 +55,7 @@ fn done(
 }
 
 /// Runs an operation to its end, without faults.
-fn run_operation(
+pub fn run_operation(
     network: &mut Network,
     ledger: &mut Ledger,
     operation: &str,
@@ -72,7 +72,7 @@ fn run_operation(
 }
 
 /// Runs an operation to its end, which is the same with each fault.
-fn stands_every_fault(
+pub fn stands_every_fault(
     network: &mut Network,
     ledger: &mut Ledger,
     operation: &str,
@@ -89,7 +89,7 @@ fn is_clean(ledger: &Ledger, what: &str) {
     assert!(found.is_none(), "{what}: {found:?}");
 }
 
-fn brought_up(spec: Spec) -> (Network, Ledger) {
+pub fn brought_up(spec: Spec) -> (Network, Ledger) {
     let mut network = Network::new(spec).unwrap();
     let mut ledger = Ledger::new(&network).unwrap();
     run_operation(&mut network, &mut ledger, "bring-up", "chain", &json!({}));
@@ -97,7 +97,7 @@ fn brought_up(spec: Spec) -> (Network, Ledger) {
 }
 
 /// Carries out what an operation wishes of the spec, as the host does: what is new starts, and is brought up.
-fn amended(network: &mut Network, ledger: &mut Ledger) {
+pub fn amended(network: &mut Network, ledger: &mut Ledger) {
     for patch in network.log.amended.clone() {
         network.amend(&patch).unwrap();
         ledger.start(network).unwrap();

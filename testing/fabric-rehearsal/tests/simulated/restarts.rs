@@ -1,8 +1,8 @@
 //! Rolling restarts of orderers and peers: the leader is restarted last, and each node only after the one before it is back in its
 //! channels.
 
-use chain_rehearsal::{Diagnostics, Report};
-use fabric_rehearsal::driver::{FAULTS, Faults, run};
+use chain_rehearsal::Report;
+use fabric_rehearsal::driver::{FAULTS, Faults};
 use fabric_rehearsal::ledger::Ledger;
 use fabric_rehearsal::ledger::restart::{
     CAUGHT_UP_AFTER_MS, GOSSIPS_AFTER_MS, HAS_LEADER_AFTER_MS,
@@ -11,32 +11,14 @@ use fabric_rehearsal::network::{Network, Orderers, Spec, kinds};
 use fabric_service::Release;
 use serde_json::{Value, json};
 
-fn run_with_faults(
-    network: &mut Network,
-    ledger: &mut Ledger,
-    (operation, subject): (&str, &str),
-    args: &Value,
-    faults: &Faults,
-) -> Result<Report, Diagnostics> {
-    run(network, ledger, operation, subject, args, &[], faults)
-}
+use crate::operations::{self, done};
 
-fn run_operation(
-    network: &mut Network,
-    ledger: &mut Ledger,
-    operation: &str,
-    subject: &str,
-) -> Report {
-    let what = (operation, subject);
-    run_with_faults(network, ledger, what, &json!({}), &Faults::none())
-        .unwrap_or_else(|why| panic!("{operation}: {why:?}"))
+fn run_operation(network: &mut Network, ledger: &mut Ledger, name: &str, subject: &str) -> Report {
+    operations::run_operation(network, ledger, name, subject, &json!({}))
 }
 
 fn brought_up(release: Release, kind: Orderers, orderers: u32) -> (Network, Ledger) {
-    let mut network = Network::new(Spec::new(release, kind, &kinds(orderers, 1))).unwrap();
-    let mut ledger = Ledger::new(&network).unwrap();
-    run_operation(&mut network, &mut ledger, "bring-up", "chain");
-    (network, ledger)
+    operations::brought_up(Spec::new(release, kind, &kinds(orderers, 1)))
 }
 
 const ORDERER: &str = "orderer/orderer1.orderer";
@@ -69,8 +51,7 @@ fn a_gate_stands_every_fault_and_opens_no_sooner_than_the_node_is_back() {
                 let mut ledger = start.clone();
                 ledger.restart(node);
                 network.now_ms = ledger.clock_ms();
-                let ended =
-                    run_with_faults(&mut network, &mut ledger, (gate, node), &json!({}), faults);
+                let ended = done(&mut network, &mut ledger, gate, node, &json!({}), faults);
                 let report = ended.unwrap_or_else(|why| panic!("{told}: {why:?}"));
                 assert!(ledger.uptime_ms(node) >= back, "{told}: {}", report.text);
                 assert_eq!((ledger.summary(), ledger.blocks()), before, "{told}");
@@ -114,8 +95,14 @@ fn a_gate_says_what_is_missing_and_gives_up() {
     for chain in ledger.chains.values_mut() {
         chain.ordering.consenters.as_mut().unwrap().remove(1);
     }
-    let what = ("orderer-gate", ORDERER);
-    let fault = run_with_faults(&mut network, &mut ledger, what, &json!({}), &Faults::none());
+    let fault = done(
+        &mut network,
+        &mut ledger,
+        "orderer-gate",
+        ORDERER,
+        &json!({}),
+        &Faults::none(),
+    );
     let text = format!("{:?}", fault.unwrap_err());
     for part in [
         "the pod of orderer1.orderer is ready",
@@ -162,8 +149,15 @@ fn a_restarted_peer_rejoins_gossip_before_the_next_one_stops() {
         let mut ledger = start.clone();
         ledger.restart(PEER);
         network.now_ms = ledger.clock_ms();
-        let gate = ("peer-gate", PEER);
-        run_with_faults(&mut network, &mut ledger, gate, &json!({}), faults).unwrap();
+        done(
+            &mut network,
+            &mut ledger,
+            "peer-gate",
+            PEER,
+            &json!({}),
+            faults,
+        )
+        .unwrap();
         assert!(ledger.uptime_ms(PEER) >= GOSSIPS_AFTER_MS, "{faults:?}");
         network.log.requests.len()
     };

@@ -5,6 +5,7 @@ use fabric_channel::model::{Consensus, Orderer};
 use fabric_channel::read::{capability_names, channel_model};
 use fabric_transaction::package;
 
+use super::upgrades::replaced;
 use super::*;
 
 fn old(orderers: Orderers, more: &Value) -> Spec {
@@ -15,15 +16,6 @@ fn old(orderers: Orderers, more: &Value) -> Spec {
         kinds[key] = value.clone();
     }
     Spec::new(Release::V1_4, orderers, &kinds)
-}
-
-/// Replaces the programs of all nodes, as the host does for another release.
-fn replaced(network: &mut Network, ledger: &mut Ledger, release: Release) {
-    release.name().clone_into(&mut network.topology.release);
-    ledger.release = release;
-    for chain in ledger.chains.values_mut() {
-        chain.release = release;
-    }
 }
 
 fn fails(network: &mut Network, ledger: &mut Ledger, operation: &str, args: &Value) -> String {

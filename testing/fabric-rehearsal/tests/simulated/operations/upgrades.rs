@@ -9,7 +9,7 @@ use fabric_transaction::grpc::Method;
 use super::*;
 
 /// Replaces the programs of all nodes, as the host does for another release.
-fn replaced(network: &mut Network, ledger: &mut Ledger, release: Release) {
+pub fn replaced(network: &mut Network, ledger: &mut Ledger, release: Release) {
     release.name().clone_into(&mut network.topology.release);
     ledger.release = release;
     for chain in ledger.chains.values_mut() {
