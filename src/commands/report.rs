@@ -151,7 +151,7 @@ impl Report {
                 match other.reach {
                     Ok(connection) => connections.push((other.cluster, connection)),
                     Err(error) => {
-                        problems.push(format!("cluster {cluster}: {}", with_causes(&error)))
+                        problems.push(format!("cluster {cluster}: {}", with_causes(&error)));
                     }
                 }
             }

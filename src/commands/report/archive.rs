@@ -57,7 +57,7 @@ impl Archive {
                 self.add_problem(format!(
                     "{part}: {}",
                     chain_engine::with_causes(error.as_ref())
-                ))
+                ));
             })
             .ok()
     }

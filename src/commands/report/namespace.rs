@@ -135,7 +135,7 @@ impl Namespace {
                     archive.add_yaml(&path, kind, list)?;
                 }
                 Err(error) => {
-                    archive.add_problem(format!("{path}: {}", with_causes(error.as_ref())))
+                    archive.add_problem(format!("{path}: {}", with_causes(error.as_ref())));
                 }
             }
         }
