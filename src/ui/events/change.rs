@@ -44,7 +44,7 @@ impl ChangeDisplay {
     /// Prints an event. Write errors are ignored, because a closed pipe must not leave a chain half applied.
     pub fn show(&mut self, event: ChangeEvent<'_>, printer: &Printer) {
         let warn = |text: &str, hint: Option<&str>| {
-            printer.message(&Message::new(Level::Warning, text).hint(hint))
+            printer.message(&Message::new(Level::Warning, text).hint(hint));
         };
         match event {
             ChangeEvent::MissingGrant { plugin, origin, permission } => {
