@@ -9,6 +9,7 @@ mod join;
 
 use std::collections::BTreeMap;
 
+use chain_plugin_sdk::async_operation::AsyncOperation;
 use chain_plugin_sdk::descriptor::{
     Descriptor, Image, KeptSpec, Need, Operation, Phase, Port, SecretRequest,
 };
@@ -20,43 +21,30 @@ use chain_plugin_sdk::{
 use serde::{Deserialize, Serialize};
 use sha2::{Digest, Sha256};
 
-pub use invite::Invite;
-pub use join::Join;
-
 chain_plugin_sdk::export_plugin!(Chorus, operate = RunningOperation);
 
-/// An operation that runs.
-pub enum RunningOperation {
-    /// Gets a seat for a new node.
-    Join(Join),
-    /// Adds nodes to the chain.
-    Invite(Invite),
-}
+/// A running operation.
+#[derive(Debug)]
+pub struct RunningOperation(AsyncOperation);
 
 impl Operate for RunningOperation {
-    fn start(all: Topology, what: Request, host: &dyn Host) -> Result<Self, Diagnostics> {
-        if what.operation == "invite" {
-            return Invite::start(all, what, host).map(Self::Invite);
-        }
-        Join::start(all, what, host).map(Self::Join)
+    fn start(topology: Topology, request: Request, host: &dyn Host) -> Result<Self, Diagnostics> {
+        Ok(Self(match request.operation.as_str() {
+            "invite" => invite::start(&topology, request)?,
+            _ => join::start(topology, request, host)?,
+        }))
     }
 
-    fn next(&mut self, outcomes: Vec<Outcome>, host: &dyn Host) -> Turn {
-        match self {
-            Self::Join(join) => join.next(outcomes, host),
-            Self::Invite(invite) => invite.next(outcomes, host),
-        }
+    fn next(&mut self, outcomes: Vec<Outcome>, _host: &dyn Host) -> Turn {
+        self.0.next(outcomes)
     }
 
     fn ended(
         &mut self,
         outcomes: Vec<(u32, Outcome)>,
-        host: &dyn Host,
+        _host: &dyn Host,
     ) -> Result<Turn, Vec<(u32, Outcome)>> {
-        match self {
-            Self::Join(join) => join.ended(outcomes, host),
-            Self::Invite(invite) => invite.ended(outcomes, host),
-        }
+        Ok(self.0.ended(outcomes))
     }
 }
 

@@ -148,7 +148,7 @@ fn command(act: &Act) -> String {
 #[test]
 fn all_are_asked_at_once_and_the_first_seat_is_remembered() {
     let host = host();
-    let mut run = Join::start(all(), request(), &host).unwrap();
+    let mut run = RunningOperation::start(all(), request(), &host).unwrap();
     let asked = steps(run.ended(vec![], &host));
     let asked: Vec<_> = asked.iter().map(|(on, it)| (&**on, command(it))).collect();
     let expected = "pebble join id2".to_owned();
@@ -171,7 +171,7 @@ fn all_are_asked_at_once_and_the_first_seat_is_remembered() {
 #[test]
 fn when_nobody_gives_a_seat_all_that_they_said_is_told() {
     let host = host();
-    let mut run = Join::start(all(), request(), &host).unwrap();
+    let mut run = RunningOperation::start(all(), request(), &host).unwrap();
     run.ended(vec![], &host).unwrap();
     assert!(steps(run.ended(answer(1, 0, "nonsense"), &host)).is_empty());
     let Turn::Failed(why) = run.ended(lost(0), &host).unwrap() else {
@@ -186,7 +186,7 @@ fn when_nobody_gives_a_seat_all_that_they_said_is_told() {
 #[test]
 fn whole_turns_will_do_as_well() {
     let host = host();
-    let mut run = Join::start(all(), request(), &host).unwrap();
+    let mut run = RunningOperation::start(all(), request(), &host).unwrap();
     run.next(vec![], &host);
     let both = [lost(0), answer(1, 0, "seat 3")].concat();
     let both = both.into_iter().map(|(_, outcome)| outcome).collect();
@@ -198,7 +198,7 @@ fn whole_turns_will_do_as_well() {
 #[test]
 fn one_that_has_a_seat_asks_nobody() {
     let host = host().state("node/x/n2", &json!({"seat": 4}));
-    let mut run = Join::start(all(), request(), &host).unwrap();
+    let mut run = RunningOperation::start(all(), request(), &host).unwrap();
     assert!(
         matches!(run.next(vec![], &host), Turn::Done(report) if report.text.contains("seat 4"))
     );

@@ -2,6 +2,7 @@
 //!
 //! The step only refers to the key: the host uses it for the connection, and the plugin never sees it.
 
+use chain_plugin_sdk::async_operation::AsyncOperation;
 use chain_plugin_sdk::serde_json;
 use chain_plugin_sdk::{
     Act, Diagnostics, Host, Http, Operate, Outcome, Ref, Report, Request, Step, Tls, Topology,
@@ -11,75 +12,64 @@ use chain_plugin_sdk::{
 use crate::Options;
 
 /// A run of `greet`.
-pub struct Greet {
-    what: Request,
-    name: String,
-    greeting: String,
-    asked: bool,
-}
+pub struct Greet(AsyncOperation);
 
 impl Operate for Greet {
     fn start(all: Topology, what: Request, _host: &dyn Host) -> Result<Self, Diagnostics> {
         let Options { greeting, .. } = serde_json::from_str(&what.options)
             .map_err(|fault| vec![error("options", "", fault.to_string())])?;
         let node = all.subjects.iter().find(|it| it.id == what.subject);
-        Ok(Self {
-            name: node.map(|it| it.name.clone()).unwrap_or_default(),
-            what,
-            greeting,
-            asked: false,
-        })
+        let name = node.map(|node| node.name.clone()).unwrap_or_default();
+        let step = greeting_step(&what, name, greeting);
+        Ok(Self(AsyncOperation::new(
+            what.now_ms,
+            |runner| async move {
+                let message = match runner.act(step).await.answer {
+                    Ok(answer) if answer.code == 200 => {
+                        return Ok(Report {
+                            text: String::from_utf8_lossy(&answer.body).into_owned(),
+                            table: "null".to_owned(),
+                            files: Vec::new(),
+                            notes: Vec::new(),
+                        });
+                    }
+                    Ok(answer) => format!("the node returned status {}", answer.code),
+                    Err(failure) => failure.message,
+                };
+                Err(vec![error("greet", "", message)])
+            },
+        )))
     }
 
     fn next(&mut self, outcomes: Vec<Outcome>, _host: &dyn Host) -> Turn {
-        if !self.asked {
-            self.asked = true;
-            return Turn::Steps(vec![self.step()]);
-        }
-        match outcomes.into_iter().next().map(|outcome| outcome.answer) {
-            Some(Ok(answer)) if answer.code == 200 => Turn::Done(Report {
-                text: String::from_utf8_lossy(&answer.body).into_owned(),
-                table: "null".to_owned(),
-                files: Vec::new(),
-                notes: Vec::new(),
-            }),
-            Some(Ok(answer)) => failed(format!("the node returned status {}", answer.code)),
-            Some(Err(failure)) => failed(failure.message),
-            None => failed("no answer".to_owned()),
-        }
+        self.0.next(outcomes)
     }
 }
 
-impl Greet {
-    fn step(&self) -> Step {
-        let own = |name: &str| Ref {
-            role: self.what.role.clone(),
-            instance: self.what.instance.clone(),
-            subject: self.what.subject.clone(),
-            name: name.to_owned(),
-        };
-        Step {
-            on: self.what.subject.clone(),
-            says: format!("greeting {}", self.name),
-            sensitive: false,
-            timeout_ms: 5_000,
-            act: Act::Http(Http {
-                port: "ask".to_owned(),
-                h2: false,
-                tls: Some(Tls {
-                    server_name: self.name.clone(),
-                    roots: Vec::new(),
-                    identity: Some((own("id"), own("seed"))),
-                }),
-                method: "POST".to_owned(),
-                path: "/greeting".to_owned(),
-                headers: Vec::new(),
-                body: self.greeting.clone().into_bytes(),
+fn greeting_step(request: &Request, node_name: String, greeting: String) -> Step {
+    let own = |name: &str| Ref {
+        role: request.role.clone(),
+        instance: request.instance.clone(),
+        subject: request.subject.clone(),
+        name: name.to_owned(),
+    };
+    Step {
+        on: request.subject.clone(),
+        says: format!("greeting {node_name}"),
+        sensitive: false,
+        timeout_ms: 5_000,
+        act: Act::Http(Http {
+            port: "ask".to_owned(),
+            h2: false,
+            tls: Some(Tls {
+                server_name: node_name,
+                roots: Vec::new(),
+                identity: Some((own("id"), own("seed"))),
             }),
-        }
+            method: "POST".to_owned(),
+            path: "/greeting".to_owned(),
+            headers: Vec::new(),
+            body: greeting.into_bytes(),
+        }),
     }
-}
-
-fn failed(why: String) -> Turn {
-    Turn::Failed(vec![error("greet", "", why)])
 }
