@@ -4,19 +4,33 @@ pub mod local;
 mod plugin_builds;
 
 pub mod backup;
+pub mod change;
 mod delete;
 mod operate;
 pub mod stored;
 mod take_over;
 
+use std::sync::{Mutex, PoisonError};
+
 use chain_engine::{Event, Progress};
 
+use self::change::{ChangeDisplay, Style};
 use super::{Printer, plugin_notes};
 
 /// Returns a receiver that prints each event.
 pub fn to(printer: &Printer) -> Progress {
+    styled(printer, Style::default())
+}
+
+/// Like [`to`], with another style for changes.
+pub fn styled(printer: &Printer, style: Style) -> Progress {
+    let changes = Mutex::new(ChangeDisplay::new(style));
     let printer = printer.clone();
     Progress::new(move |event| match event {
+        Event::Change(event) => {
+            let mut display = changes.lock().unwrap_or_else(PoisonError::into_inner);
+            display.show(event, &printer);
+        }
         Event::OtherPluginBuild { chain, used, other, is_accepted } => plugin_builds::show(chain, used, other, is_accepted, &printer),
         Event::FolderBreaksQuorum { chain, problem } => local::warn_of_quorum_loss(chain, problem, &printer),
         Event::Stored(event) => stored::show(&event, &printer),

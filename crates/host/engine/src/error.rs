@@ -26,6 +26,8 @@ pub enum Error {
     #[error("{0}")]
     Operate(#[from] chain_render::operate::OperateError),
     #[error("{0}")]
+    Change(#[from] crate::change::ChangeError),
+    #[error("{0}")]
     Folder(#[from] crate::local::FolderError),
     #[error("{0}")]
     Output(#[from] chain_render::output_dir::OutputError),

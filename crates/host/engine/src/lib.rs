@@ -4,6 +4,7 @@
 //! [`Progress`], and return their results.
 
 pub mod backup;
+pub mod change;
 pub mod local;
 pub mod plugin_builds;
 pub mod repair;

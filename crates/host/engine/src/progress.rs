@@ -8,6 +8,8 @@ use chain_runtime::contract::{Diagnostic, Subject};
 /// Something that happened during a request.
 #[derive(Debug)]
 pub enum Event<'a> {
+    /// A change is being planned or applied.
+    Change(crate::change::ChangeEvent<'a>),
     /// A stored chain was read or checked.
     Stored(crate::stored::StoredEvent<'a>),
     /// An operation or a hook runs.
@@ -47,6 +49,12 @@ pub enum Event<'a> {
         /// The quorum that is lost.
         problem: &'a str,
     },
+}
+
+impl<'a> From<crate::change::ChangeEvent<'a>> for Event<'a> {
+    fn from(event: crate::change::ChangeEvent<'a>) -> Self {
+        Self::Change(event)
+    }
 }
 
 impl<'a> From<crate::stored::StoredEvent<'a>> for Event<'a> {
