@@ -93,7 +93,7 @@ test-real-cluster: $(if $(CHAIN_TEST_BINARY),,build)
 ## test-real-programs  Test with Fabric binaries as local processes; skip tests with SKIP="1_4 ..."
 # The tests that inject a fault at each request start hundreds of networks, and are left out too.
 .PHONY: test-real-programs
-test-real-programs: setup-quietly
+test-real-programs: plugins
 	cargo test -p fabric-loopback -p fabric-rehearsal --tests --no-fail-fast -- --ignored --test-threads=1 \
 		$(addprefix --skip ,through_faults each_request_may_be_lost $(SKIP))
 

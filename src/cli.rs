@@ -14,3 +14,6 @@ pub mod signal;
 pub mod spec_flags;
 
 pub(crate) use self::positionals::CHAIN_FLAG;
+// The former paths of the top-level parser.
+#[doc(hidden)]
+pub use crate::app::{Cli, Command, command, grouped, parse};

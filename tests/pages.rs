@@ -229,7 +229,7 @@ fn the_architecture_page_names_existing_files_and_every_crate() {
     let page = std::fs::read_to_string(root.join("docs/contributing/architecture.md")).unwrap();
     let mut named = 0;
     for row in page.lines().filter(|it| it.starts_with('|')) {
-        // `merge.rs` after `src/manifest/assemble.rs` is in the same folder.
+        // `merge.rs` after `manifest/assemble.rs` is in the same folder.
         let mut folder = PathBuf::new();
         for code in row.split('`').skip(1).step_by(2) {
             let is_path =
@@ -249,8 +249,10 @@ fn the_architecture_page_names_existing_files_and_every_crate() {
         }
     }
     assert!(named >= 20, "{named}");
-    for folder in std::fs::read_dir(root.join("crates")).unwrap() {
-        let name = folder.unwrap().file_name().into_string().unwrap();
-        assert!(page.contains(&format!("`{name}`")), "crates/{name}");
+    for group in ["host", "sdk/libs", "cita-cloud", "fabric", "quorum"] {
+        for folder in std::fs::read_dir(root.join("crates").join(group)).unwrap() {
+            let name = folder.unwrap().file_name().into_string().unwrap();
+            assert!(page.contains(&format!("`{name}`")), "{group}/{name}");
+        }
     }
 }

@@ -38,6 +38,8 @@ pub mod run;
 pub mod scale;
 pub mod schema;
 pub mod set;
+#[doc(hidden)]
+#[path = "former_paths.rs"]
 pub mod shared;
 pub mod status;
 pub mod stop;
@@ -53,6 +55,9 @@ use clap::ArgMatches;
 
 use crate::ui::{Level, Message, Printer};
 
+// The former path of the entry point.
+#[doc(hidden)]
+pub use crate::app::main;
 pub use exit::Exit;
 pub(crate) use hint::hint;
 

@@ -17,6 +17,7 @@ pub(super) const CHUNK: usize = 64 * 1024;
 
 /// Why files were not copied.
 #[derive(Debug, thiserror::Error)]
+#[allow(missing_docs, reason = "the messages describe the fields")]
 pub enum CopyError {
     /// The command was not run to its end.
     #[error(transparent)]
@@ -26,7 +27,6 @@ pub enum CopyError {
     Failed {
         /// `pod/container`.
         at: String,
-        /// Its exit code.
         code: i32,
         /// What it wrote to stderr.
         said: String,
@@ -48,7 +48,6 @@ pub enum CopyError {
     Stalled {
         /// `pod/container`.
         at: String,
-        /// The limit.
         after: Duration,
         /// What tar wrote to stderr until then.
         stderr: String,
@@ -56,9 +55,7 @@ pub enum CopyError {
     /// A local file cannot be read or written, or the archive is damaged.
     #[error("cannot copy {}", path.display())]
     File {
-        /// The local path.
         path: PathBuf,
-        /// Why.
         #[source]
         source: io::Error,
     },

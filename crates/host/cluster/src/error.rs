@@ -23,6 +23,7 @@ pub use denial::Denial;
 
 /// An error of talking to, or working on, a cluster.
 #[derive(Debug, thiserror::Error)]
+#[allow(missing_docs, reason = "the messages describe the fields")]
 pub enum ClusterError {
     /// Neither a kubeconfig nor an in-cluster configuration was found.
     #[error(
@@ -40,28 +41,18 @@ pub enum ClusterError {
         "context {context:?} is not in the kubeconfig; available: {}",
         list(known)
     )]
-    UnknownContext {
-        /// The context asked for.
-        context: String,
-        /// Those that exist.
-        known: Vec<String>,
-    },
+    UnknownContext { context: String, known: Vec<String> },
     /// The cluster or the user that was asked for is in no kubeconfig.
     #[error("{what} {name:?} is not in the kubeconfig; available: {}", list(known))]
     UnknownEntry {
         /// `cluster` or `user`.
         what: &'static str,
-        /// The name asked for.
         name: String,
-        /// Those that exist.
         known: Vec<String>,
     },
     /// No context was asked for, and the kubeconfig names none.
     #[error("the kubeconfig has no current context; available: {}", list(known))]
-    NoCurrentContext {
-        /// Those that exist.
-        known: Vec<String>,
-    },
+    NoCurrentContext { known: Vec<String> },
     /// A subject lives in a cluster that the chain's file does not name.
     #[error("the chain spec has no entry for cluster {cluster:?}")]
     UnknownCluster {
@@ -73,7 +64,6 @@ pub enum ClusterError {
     InCluster {
         /// Its name in the spec.
         cluster: String,
-        /// Why.
         #[source]
         source: Box<ClusterError>,
     },
@@ -85,7 +75,6 @@ pub enum ClusterError {
     WrongCluster {
         /// Its name in the spec.
         cluster: String,
-        /// The context.
         context: String,
         /// The chain's namespace there.
         namespace: String,
@@ -105,7 +94,6 @@ pub enum ClusterError {
     /// The namespace has only a home reference of the chain, and its home is in another cluster.
     #[error("chain {chain:?} is managed from {home}")]
     HomeInOtherCluster {
-        /// The chain.
         chain: String,
         /// Where it is, as the home reference says.
         home: HomeLocation,
@@ -115,11 +103,9 @@ pub enum ClusterError {
         "chain {chain:?} is managed from namespace {home:?}, which you do not have permission to read"
     )]
     HomeForbidden {
-        /// The chain.
         chain: String,
         /// Namespace of its head.
         home: String,
-        /// What the server said.
         #[source]
         source: Box<ClusterError>,
     },
@@ -128,7 +114,6 @@ pub enum ClusterError {
         "configmap/chain-{chain} in namespace {place:?} refers to chain {chain:?} in namespace {home:?}, but that chain does not exist"
     )]
     HomeMissing {
-        /// The chain.
         chain: String,
         /// The namespace of the home reference.
         place: String,
@@ -159,38 +144,30 @@ pub enum ClusterError {
         command: String,
         /// The kubeconfig's `installHint`.
         install_hint: Option<String>,
-        /// The cause.
         #[source]
         source: ClientError,
     },
     /// The client could not be set up, e.g. for its certificates.
     #[error("cannot set up a connection to {server}")]
     Setup {
-        /// The server's URL.
         server: String,
-        /// Why.
         #[source]
         source: ClientError,
     },
     /// No answer, after all attempts.
     #[error("cannot reach the API server {server} ({what}; {attempts} attempts)")]
     Unreachable {
-        /// The server's URL.
         server: String,
-        /// The request.
         what: String,
         /// How often it was tried.
         attempts: u32,
-        /// The last fault.
         #[source]
         source: ClientError,
     },
     /// No answer in time, after all attempts.
     #[error("the API server {server} did not respond to {what} within {} s", after.as_secs())]
     Timeout {
-        /// The server's URL.
         server: String,
-        /// The request.
         what: String,
         /// How long one attempt may take.
         after: Duration,
@@ -200,7 +177,6 @@ pub enum ClusterError {
         "the API server {server} does not accept the credentials of context {context:?} (401 Unauthorized)"
     )]
     Unauthorized {
-        /// The server's URL.
         server: String,
         /// The context's name, "" in a pod.
         context: String,
@@ -211,39 +187,22 @@ pub enum ClusterError {
     /// The server refused the object: it is invalid, over quota, or against an admission rule.
     #[error("{what}: rejected by the API server ({code}): {message}")]
     Refused {
-        /// The object or request.
         what: String,
-        /// HTTP status.
         code: u16,
-        /// What the server said.
         message: String,
     },
     /// HTTP 404.
     #[error("{what} not found: {message}")]
-    NotFound {
-        /// The object or request.
-        what: String,
-        /// What the server said.
-        message: String,
-    },
+    NotFound { what: String, message: String },
     /// HTTP 409 on create.
     #[error("{what} already exists")]
-    AlreadyExists {
-        /// The object.
-        what: String,
-    },
+    AlreadyExists { what: String },
     /// HTTP 409: somebody else changed it first.
     #[error("{what} was modified by another client at the same time: {message}")]
-    Conflict {
-        /// The object.
-        what: String,
-        /// What the server said.
-        message: String,
-    },
+    Conflict { what: String, message: String },
     /// HTTP 409 of server-side apply: fields that other managers own.
     #[error("{}", field_conflicts(what, conflicts))]
     FieldConflict {
-        /// The object.
         what: String,
         /// The fields and their owners.
         conflicts: Vec<FieldConflict>,
@@ -251,11 +210,8 @@ pub enum ClusterError {
     /// 429 or 5xx, after all attempts.
     #[error("{what}: the server failed {attempts} times ({code}): {message}")]
     ServerFailure {
-        /// The object or request.
         what: String,
-        /// HTTP status.
         code: u16,
-        /// What the server said.
         message: String,
         /// How often it was tried.
         attempts: u32,
@@ -263,16 +219,13 @@ pub enum ClusterError {
     /// The response is not valid JSON.
     #[error("{what}: cannot read the server's response")]
     InvalidResponse {
-        /// The request.
         what: String,
-        /// Why.
         #[source]
         source: serde_json::Error,
     },
     /// An object of the plan has no kind, name or version.
     #[error("an object in the plan has no {field}: {what}")]
     IncompleteObject {
-        /// What is missing.
         field: &'static str,
         /// What is known of it.
         what: String,
@@ -290,9 +243,7 @@ pub enum ClusterError {
         "{what} in namespace {namespace:?} already exists and does not belong to chain {chain:?} ({owner})"
     )]
     NotOwnedByChain {
-        /// The object.
         what: String,
-        /// Its namespace.
         namespace: String,
         /// The chain that has an object of this name in its plan.
         chain: String,
@@ -304,9 +255,7 @@ pub enum ClusterError {
         "{what} in namespace {namespace:?} cannot be used by chain {chain:?}: it belongs to {owner}"
     )]
     OwnedByOtherChain {
-        /// The object.
         what: String,
-        /// Its namespace.
         namespace: String,
         /// The chain that has an object of this name in its plan.
         chain: String,
@@ -318,21 +267,15 @@ pub enum ClusterError {
     /// An object is being deleted and does not disappear in time.
     #[error("{what} in namespace {namespace:?} is still being deleted after {} s{}", after.as_secs(), held_by(finalizers))]
     Terminating {
-        /// The object.
         what: String,
-        /// Its namespace.
         namespace: String,
-        /// How long was waited.
         after: Duration,
-        /// Its finalizers.
         finalizers: Vec<String>,
     },
     /// A workload did not become ready in time.
     #[error("{what} did not become ready within {} s: {why}", after.as_secs())]
     NotReady {
-        /// The workload.
         what: String,
-        /// How long was waited.
         after: Duration,
         /// Why not, as far as the cluster shows.
         why: String,
@@ -340,13 +283,11 @@ pub enum ClusterError {
     /// Several workloads did not become ready in time.
     #[error("{count} of {total} workloads are not ready after {} s:\n{}", after.as_secs(), lines(unready))]
     ManyNotReady {
-        /// How many.
         count: usize,
         /// Each reason once, with the names of the workloads that it holds for.
         unready: Vec<String>,
         /// How many there are in all.
         total: usize,
-        /// How long was waited.
         after: Duration,
     },
     /// A workload was deleted while it was waited for.
@@ -354,27 +295,22 @@ pub enum ClusterError {
     DeletedWhileWaiting {
         /// The workload's chain.
         chain: String,
-        /// The workload.
         what: String,
     },
     /// An update stopped because too many members of a disruption group are down.
     #[error("update of group {group:?} stopped before {member}: {reason}")]
     GroupStopped {
-        /// The group.
         group: String,
         /// The member that was to be next, or that did not come up.
         member: String,
-        /// Why.
         reason: String,
     },
     /// A plugin's health gate failed.
     #[error("update of group {group:?} stopped after {member}: the health check failed")]
     HealthGate {
-        /// The group.
         group: String,
         /// The member that was just updated.
         member: String,
-        /// The gate's error.
         #[source]
         source: Box<dyn std::error::Error + Send + Sync>,
     },
@@ -383,9 +319,7 @@ pub enum ClusterError {
         "update of group {group:?} stopped: the plugin cannot determine which members to update next"
     )]
     UpdateOrder {
-        /// The group.
         group: String,
-        /// The plugin's error.
         #[source]
         source: Box<dyn std::error::Error + Send + Sync>,
     },

@@ -43,11 +43,11 @@ pub struct ExecOutput {
 
 /// Why there is no output.
 #[derive(Debug, thiserror::Error)]
+#[allow(missing_docs, reason = "the messages describe the fields")]
 pub enum ExecError {
     /// The server refused, or there is no such pod or container.
     #[error("cannot run {program:?} in {at}: {reason}")]
     Refused {
-        /// The program.
         program: String,
         /// `pod/container`.
         at: String,
@@ -57,7 +57,6 @@ pub enum ExecError {
     /// The container runtime could not start it: no such file, for one.
     #[error("cannot run {program:?} in {at}: {message}")]
     NotStarted {
-        /// The program.
         program: String,
         /// `pod/container`.
         at: String,
@@ -67,17 +66,14 @@ pub enum ExecError {
     /// It did not end in time. It may still be running.
     #[error("{program:?} in {at} timed out after {} s", after.as_secs_f32())]
     Timeout {
-        /// The program.
         program: String,
         /// `pod/container`.
         at: String,
-        /// How long was waited.
         after: Duration,
     },
     /// Its output is too large.
     #[error("{program:?} in {at} wrote more than {LARGEST_OUTPUT} bytes to {stream}")]
     Truncated {
-        /// The program.
         program: String,
         /// `pod/container`.
         at: String,
@@ -87,11 +83,9 @@ pub enum ExecError {
     /// The connection broke before the exit code was known.
     #[error("lost the connection to {program:?} in {at}; it may still be running")]
     Broken {
-        /// The program.
         program: String,
         /// `pod/container`.
         at: String,
-        /// Why.
         #[source]
         source: Option<std::io::Error>,
     },

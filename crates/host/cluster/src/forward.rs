@@ -44,13 +44,12 @@ fn kubelets_reason(message: &str) -> &str {
 
 /// An error of a stream to a pod, or of HTTP over it.
 #[derive(Debug, thiserror::Error)]
+#[allow(missing_docs, reason = "the messages describe the fields")]
 pub enum ForwardError {
     /// The server refused, or there is no such pod.
     #[error("cannot reach port {port} of pod {pod}: {reason}")]
     Refused {
-        /// The port.
         port: u16,
-        /// Name of the pod.
         pod: String,
         /// The server's message, or why the request failed.
         reason: ClientError,
@@ -58,9 +57,7 @@ pub enum ForwardError {
     /// Nobody listens on the port in the pod.
     #[error("nothing is listening on port {port}: {}", kubelets_reason(message))]
     Port {
-        /// The port.
         port: u16,
-        /// Name of the pod.
         pod: String,
         /// What the kubelet said.
         message: String,
@@ -70,7 +67,6 @@ pub enum ForwardError {
     Certificates {
         /// `roots`, `identity` or `server name`.
         what: &'static str,
-        /// Why not.
         message: String,
     },
     /// The handshake failed: a certificate of the wrong name or of another root, for one.
@@ -90,10 +86,7 @@ pub enum ForwardError {
     },
     /// No answer in time.
     #[error("no response within {} s", after.as_secs_f32())]
-    Timeout {
-        /// How long was waited.
-        after: Duration,
-    },
+    Timeout { after: Duration },
 }
 
 impl ForwardError {

@@ -5,26 +5,26 @@
 
 pub mod backup;
 pub mod change;
+pub mod delete;
+mod engine;
+mod error;
+pub mod grants;
+mod head;
+mod interrupt;
 pub mod local;
+pub mod network_graph;
+pub mod node_arguments;
+pub mod operate;
 pub mod plugin_builds;
+mod progress;
 pub mod repair;
 pub mod restore;
 pub mod revision;
+pub mod run_inputs;
 pub mod stop;
+pub mod stored;
 pub mod take_over;
 pub mod target;
-pub mod delete;
-pub mod grants;
-pub mod network_graph;
-pub mod operate;
-pub mod run_inputs;
-pub mod stored;
-pub mod node_arguments;
-mod engine;
-mod error;
-mod head;
-mod interrupt;
-mod progress;
 
 pub use chain_cluster::status;
 pub use engine::Engine;

@@ -168,7 +168,6 @@ pub fn lock(path: &Path) -> Option<std::fs::File> {
 }
 
 #[cfg(test)]
-#[allow(clippy::unwrap_used)]
 mod tests {
     use super::*;
 

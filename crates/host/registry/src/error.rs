@@ -13,26 +13,19 @@ pub type BoxError = Box<dyn std::error::Error + Send + Sync>;
 
 /// Why a source cannot be used.
 #[derive(Debug, thiserror::Error)]
+#[allow(missing_docs, reason = "the messages describe the fields")]
 pub enum RegistryError {
     /// What the user named is none of the known kinds of sources.
     #[error(
         "invalid plugin source `{given}`: {why}\nhint: {}",
         super::source::KINDS
     )]
-    Source {
-        /// What was named.
-        given: String,
-        /// What is wrong with it.
-        why: String,
-    },
+    Source { given: String, why: String },
     /// Plain HTTP to another machine.
     #[error(
         "{url}: plain HTTP is insecure and only allowed for localhost\nhint: use https, or pass --plain-http for a registry without TLS"
     )]
-    PlainHttp {
-        /// The address.
-        url: Url,
-    },
+    PlainHttp { url: Url },
     /// This machine cannot speak TLS.
     #[error("cannot initialize TLS: {0}")]
     Tls(String),
@@ -41,7 +34,6 @@ pub enum RegistryError {
     Unreachable {
         /// Host and port.
         host: String,
-        /// The cause.
         #[source]
         source: BoxError,
     },
@@ -54,7 +46,6 @@ pub enum RegistryError {
     /// The server refuses, or does not have it.
     #[error("{what}: {host} returned {status}{said}")]
     Status {
-        /// What was asked for.
         what: String,
         /// Host and port.
         host: String,
@@ -79,9 +70,7 @@ pub enum RegistryError {
     /// The registry denies access.
     #[error("{registry} denied access to `{repository}`{said}\nhint: {hint}")]
     Denied {
-        /// The registry.
         registry: String,
-        /// The repository.
         repository: String,
         /// `: ` and its own words, if it has some.
         said: String,
@@ -91,9 +80,7 @@ pub enum RegistryError {
     /// There is nothing by that tag or digest.
     #[error("`{reference}` not found in repository `{repository}` of {registry}")]
     Missing {
-        /// The registry.
         registry: String,
-        /// The repository.
         repository: String,
         /// The tag or digest.
         reference: String,
@@ -101,7 +88,6 @@ pub enum RegistryError {
     /// It is larger than such a thing may be.
     #[error("{what} is larger than the limit of {} MiB", most >> 20)]
     TooLarge {
-        /// What it is.
         what: String,
         /// Most bytes.
         most: u64,
@@ -111,7 +97,6 @@ pub enum RegistryError {
         "the download of {what} was interrupted after {got} bytes\nhint: run the same command again"
     )]
     BrokeOff {
-        /// What was read.
         what: String,
         /// How much came.
         got: usize,
@@ -119,29 +104,20 @@ pub enum RegistryError {
     /// The bytes are not those that were asked for.
     #[error("digest mismatch for {what}: expected {expected}, got {is}")]
     Digest {
-        /// What was read.
         what: String,
-        /// Its digest.
         is: String,
         /// The one that it should have.
         expected: String,
     },
     /// The answer makes no sense.
     #[error("{what}: {why}")]
-    Content {
-        /// What was read.
-        what: String,
-        /// What is wrong with it.
-        why: String,
-    },
+    Content { what: String, why: String },
     /// The user's logins cannot be read.
     #[error("cannot get credentials for {registry} from {what}: {why}")]
     Login {
         /// The file or program.
         what: String,
-        /// The registry.
         registry: String,
-        /// What went wrong.
         why: String,
     },
     /// An index of plugins.
@@ -150,9 +126,7 @@ pub enum RegistryError {
     /// A folder or file of an index.
     #[error("cannot access {path}")]
     File {
-        /// The file.
         path: std::path::PathBuf,
-        /// The cause.
         #[source]
         source: std::io::Error,
     },
@@ -162,7 +136,6 @@ pub enum RegistryError {
          pass --unsigned to the `plugin install` command"
     )]
     Unsigned {
-        /// The plugin.
         what: String,
         /// Where its signature should be.
         place: String,
@@ -172,7 +145,6 @@ pub enum RegistryError {
     /// A component is signed, and not by the key that is asked for.
     #[error("{what} is not signed by {key}")]
     Signature {
-        /// The plugin.
         what: String,
         /// Who should have signed it.
         key: Signer,

@@ -82,7 +82,6 @@ pub fn is_for_another_processor(code: Code) -> bool {
 }
 
 #[cfg(test)]
-#[allow(clippy::unwrap_used)]
 mod tests {
     use super::*;
 

@@ -135,7 +135,6 @@ fn name(engine: &Engine, digest: &str) -> String {
 }
 
 #[cfg(test)]
-#[allow(clippy::unwrap_used)]
 mod tests {
     use super::*;
     use crate::builtin::BUILT_IN;

@@ -5,11 +5,11 @@ use super::contract::{Diagnostic, Severity};
 
 /// Why a plugin could not be loaded or called.
 #[derive(Debug, thiserror::Error)]
+#[allow(missing_docs, reason = "the messages describe the fields")]
 pub enum PluginError {
     /// No plugin of that name.
     #[error("unknown plugin `{name}`{}", suggestion.as_ref().map(|near| format!("; did you mean `{near}`?")).unwrap_or_default())]
     Unknown {
-        /// What was asked for.
         name: String,
         /// The nearest known name.
         suggestion: Option<String>,
@@ -20,19 +20,15 @@ pub enum PluginError {
         suggestion.as_ref().map_or_else(|| format!("known stacks: {}", known.join(", ")), |near| format!("did you mean `{near}`?"))
     )]
     UnknownStack {
-        /// What was asked for.
         name: String,
         /// The nearest known name.
         suggestion: Option<String>,
-        /// All known names.
         known: Vec<String>,
     },
     /// A file could not be read.
     #[error("cannot read plugin {path}")]
     File {
-        /// The file.
         path: std::path::PathBuf,
-        /// The cause.
         #[source]
         source: std::io::Error,
     },
@@ -52,11 +48,8 @@ pub enum PluginError {
         "cannot load the installed plugin {plugin} from {path}: {why}\nhint: to reinstall it, run: {install}"
     )]
     Damaged {
-        /// Plugin name.
         plugin: String,
-        /// The file.
         path: std::path::PathBuf,
-        /// What is wrong with it.
         why: String,
         /// The command that installs this build.
         install: String,
@@ -64,7 +57,6 @@ pub enum PluginError {
     /// A chain has a plugin that is neither built in nor installed.
     #[error("plugin `{plugin}` is not installed\nhint: to install it, run: {install}")]
     NotInstalled {
-        /// Plugin name.
         plugin: String,
         /// The command that installs the recorded build.
         install: String,
@@ -86,7 +78,6 @@ pub enum PluginError {
         RECOMMENDED_GIB << 20
     )]
     AddressSpace {
-        /// Plugin name.
         plugin: String,
         /// The limit of this process in bytes, if it has one.
         limit: Option<u64>,
@@ -100,9 +91,7 @@ pub enum PluginError {
     /// wasmtime refused the component, or the guest trapped.
     #[error("plugin {plugin} failed in {call}: {why}")]
     Failed {
-        /// Plugin name.
         plugin: String,
-        /// The function that was called.
         call: String,
         /// In plain words: it ran too long, used too much memory, trapped.
         why: String,
@@ -113,11 +102,9 @@ pub enum PluginError {
     /// The guest answered with errors.
     #[error("{}", diagnosed(plugin, diagnostics))]
     Diagnosed {
-        /// Plugin name.
         plugin: String,
         /// Which service, phase and subject it was asked about.
         about: String,
-        /// The plugin's errors.
         diagnostics: Vec<Diagnostic>,
     },
     /// A new subject would be in a namespace of Kubernetes itself, such as `kube-system`.
@@ -125,9 +112,7 @@ pub enum PluginError {
         "cannot place {subject} in namespace `{namespace}`, which is reserved for Kubernetes\nhint: {hint}"
     )]
     SystemNamespace {
-        /// Who.
         subject: String,
-        /// The namespace.
         namespace: String,
         /// How another one is named.
         hint: String,
@@ -135,11 +120,9 @@ pub enum PluginError {
     /// The guest gave something that the host cannot accept.
     #[error("invalid output from plugin {plugin}: {what}: {why}")]
     Refused {
-        /// Plugin name.
         plugin: String,
         /// What it gave, about which subject.
         what: String,
-        /// Why not.
         why: String,
     },
 }

@@ -27,17 +27,13 @@ pub const MAX_SIGNATURE_BYTES: u64 = 1 << 20;
 
 /// Why a key cannot be used, or a component is not signed by it.
 #[derive(Debug, thiserror::Error)]
+#[allow(missing_docs, reason = "the messages describe the fields")]
 pub enum SignatureError {
     /// What the user gave is no public key.
     #[error(
         "invalid public key `{given}`: {why}\nhint: specify a file such as minisign.pub or cosign.pub, or the key that minisign prints"
     )]
-    Key {
-        /// What was given.
-        given: String,
-        /// What is wrong with it.
-        why: String,
-    },
+    Key { given: String, why: String },
     /// The text is no signature of the kind that belongs to the key.
     #[error("the signature is not a valid {tool} signature")]
     Malformed {
@@ -61,19 +57,14 @@ pub enum SignatureError {
         "{what} is larger than {} MiB, which is too large for a signature\nhint: get the signature from the publisher again",
         MAX_SIGNATURE_BYTES >> 20
     )]
-    TooLarge {
-        /// The file.
-        what: String,
-    },
+    TooLarge { what: String },
     /// A signature by certificate does not count.
     #[error(transparent)]
     Sigstore(#[from] SigstoreError),
     /// The keys that the user gave cannot be read or written.
     #[error("cannot access the trusted publisher keys at {path}")]
     Store {
-        /// The file.
         path: PathBuf,
-        /// The cause.
         #[source]
         source: std::io::Error,
     },

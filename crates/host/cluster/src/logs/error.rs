@@ -7,23 +7,16 @@ use chain_process::suggestion::suggest;
 
 /// An error of one log, or of finding it.
 #[derive(Debug, thiserror::Error)]
+#[allow(missing_docs, reason = "the messages describe the fields")]
 pub enum LogError {
     /// The pod is not there.
     #[error("pod {namespace}/{pod} not found; to check the nodes, run `{}`", suggest!("status"))]
-    NoPod {
-        /// Namespace of the pod.
-        namespace: String,
-        /// Its name.
-        pod: String,
-    },
+    NoPod { namespace: String, pod: String },
     /// The pod has no such container.
     #[error("pod {pod} has no container {container:?}; available: {}", known.join(", "))]
     NoContainer {
-        /// Name of the pod.
         pod: String,
-        /// The container asked for.
         container: String,
-        /// Those it has.
         known: Vec<String>,
     },
     /// The server refused.
@@ -41,7 +34,6 @@ pub enum LogError {
         target: String,
         /// How long it was tried.
         after: Duration,
-        /// The last fault.
         #[source]
         source: ClientError,
     },

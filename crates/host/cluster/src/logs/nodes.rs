@@ -43,25 +43,21 @@ pub struct NodePod {
 
 /// Why nodes or containers were not found.
 #[derive(Debug, thiserror::Error)]
+#[allow(missing_docs, reason = "the messages describe the fields")]
 pub enum FindError {
     /// The namespace has no chain.
     #[error(
         "no chain in namespace {namespace:?}; pass -n NAMESPACE, or create a chain with `{}`",
         suggest!("create")
     )]
-    NoChain {
-        /// The namespace that was searched.
-        namespace: String,
-    },
+    NoChain { namespace: String },
     /// The namespace has no such chain, or it has no pods.
     #[error(
         "no pods of chain {chain:?} in namespace {namespace:?}{}",
         others(known)
     )]
     UnknownChain {
-        /// The name asked for.
         chain: String,
-        /// The namespace that was searched.
         namespace: String,
         /// The chains in the namespace.
         known: Vec<String>,
@@ -69,7 +65,6 @@ pub enum FindError {
     /// No chain was named, and there are several.
     #[error("namespace {namespace:?} has several chains ({}); pass --chain {}", chains.join(", "), first(chains))]
     WhichChain {
-        /// The namespace that was searched.
         namespace: String,
         /// The chains in the namespace.
         chains: Vec<String>,
@@ -77,7 +72,6 @@ pub enum FindError {
     /// Several chains have a node of that name.
     #[error("node {node:?} is in several chains ({}); pass --chain {}", chains.join(", "), first(chains))]
     Ambiguous {
-        /// The node's name.
         node: String,
         /// The chains that have one.
         chains: Vec<String>,
@@ -85,41 +79,29 @@ pub enum FindError {
     /// No node of that name.
     #[error("no node {node:?} in {}{}", place(chain.as_ref(), namespace), suggestion(nearest.as_ref(), known))]
     UnknownNode {
-        /// The name asked for.
         node: String,
         /// The chain, when one was named.
         chain: Option<String>,
-        /// The namespace that was searched.
         namespace: String,
         /// The node with the most similar name.
         nearest: Option<String>,
-        /// The nodes that exist.
         known: Vec<String>,
     },
     /// The node has no such container.
     #[error("node {node} has no container {container:?}; available: {}", known.join(", "))]
     UnknownContainer {
-        /// The node's name.
         node: String,
-        /// The container asked for.
         container: String,
-        /// Those it has.
         known: Vec<String>,
     },
     /// No container was named, and there are several.
     #[error("a container name must be specified for node {node}, choose one of: [{}] with -c, or pass --all-containers", known.join(" "))]
-    WhichContainer {
-        /// The node's name.
-        node: String,
-        /// Those it has.
-        known: Vec<String>,
-    },
+    WhichContainer { node: String, known: Vec<String> },
     /// The server did not answer, or refused.
     #[error("cannot list {what} in namespace {namespace:?}: {reason}")]
     List {
         /// `pods`.
         what: &'static str,
-        /// The namespace that was searched.
         namespace: String,
         /// The server's message, or why the request failed.
         reason: ClientError,

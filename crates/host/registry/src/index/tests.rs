@@ -1,7 +1,5 @@
 //! Tests of indexes: folders and git repositories, and what is wrong in them.
 
-#![allow(clippy::unwrap_used)]
-
 use super::*;
 
 const DIGEST: &str = "sha256:2cf24dba5fb0a30e26e83b2ac5b9e29e1b161e5c1fa7425e73043362938b9824";

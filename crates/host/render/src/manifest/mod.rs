@@ -4,17 +4,7 @@
 //! function: the same input gives the same bytes, whatever the order of parts. Nothing here knows a blockchain or talks
 //! to anything. After it, [`yaml`] writes the result.
 
-#![cfg_attr(
-    test,
-    allow(
-        clippy::unwrap_used,
-        clippy::panic,
-        clippy::indexing_slicing,
-        clippy::needless_pass_by_value,
-        clippy::similar_names,
-        clippy::print_stderr
-    )
-)]
+#![cfg_attr(test, allow(clippy::similar_names))]
 
 mod allow_list;
 mod assemble;

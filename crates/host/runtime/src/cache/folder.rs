@@ -100,7 +100,6 @@ fn age(meta: &Metadata) -> Duration {
 }
 
 #[cfg(test)]
-#[allow(clippy::unwrap_used)]
 mod tests {
     use super::*;
     use chain_process::own_folder::create;

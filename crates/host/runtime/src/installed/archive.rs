@@ -111,7 +111,6 @@ fn read_entry(mut entry: tar::Entry<'_, impl Read>) -> io::Result<(String, Vec<u
 }
 
 #[cfg(test)]
-#[allow(clippy::unwrap_used)]
 mod tests {
     use chain_plugin_sdk::descriptor::Descriptor;
 

@@ -64,6 +64,7 @@ impl InstalledPlugin {
 
 /// Why installed plugins cannot be used or changed.
 #[derive(Debug, thiserror::Error)]
+#[allow(missing_docs, reason = "the messages describe the fields")]
 pub enum InstalledError {
     /// The user has no home.
     #[error(
@@ -73,9 +74,7 @@ pub enum InstalledError {
     /// The folder or a file in it.
     #[error("cannot access the installed plugins at {path}")]
     Folder {
-        /// The folder.
         path: PathBuf,
-        /// The cause.
         #[source]
         source: io::Error,
     },
@@ -84,25 +83,16 @@ pub enum InstalledError {
         "the list of installed plugins ({path}) is corrupt: {why}\nhint: to rebuild the list, run: {}",
         suggest!("plugin", "list", "--rebuild")
     )]
-    Damaged {
-        /// The index.
-        path: PathBuf,
-        /// What is wrong with it.
-        why: String,
-    },
+    Damaged { path: PathBuf, why: String },
     /// The index has a later format.
     #[error(
         "the list of installed plugins ({path}) was written by a newer kubectl-chain; this is version {}\nhint: upgrade kubectl-chain",
         env!("CARGO_PKG_VERSION")
     )]
-    Later {
-        /// The index.
-        path: PathBuf,
-    },
+    Later { path: PathBuf },
     /// No plugin of that name is installed.
     #[error("plugin `{name}` is not installed{}", suggestion.as_ref().map(|near| format!("; did you mean `{near}`?")).unwrap_or_default())]
     Unknown {
-        /// What was asked for.
         name: String,
         /// The nearest name of an installed one.
         suggestion: Option<String>,

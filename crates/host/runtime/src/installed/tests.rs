@@ -1,7 +1,5 @@
 //! Tests of the folder of installed plugins: its index, and what happens to it.
 
-#![allow(clippy::unwrap_used)]
-
 use chain_plugin_toolchain::section;
 
 use super::*;

@@ -11,16 +11,14 @@ use super::timestamp;
 
 /// Why a component is not signed by whom the user names.
 #[derive(Debug, thiserror::Error)]
+#[allow(missing_docs, reason = "the messages describe the fields")]
 pub enum SigstoreError {
     /// What the user typed names nobody.
     #[error(
         "{why}\nhint: --certificate-identity is the signer, such as ann@acme.example, and --certificate-oidc-issuer is \
          the signer's OIDC provider, such as https://accounts.example"
     )]
-    Identity {
-        /// What is wrong with it.
-        why: String,
-    },
+    Identity { why: String },
     /// The user has no trusted root.
     #[error(
         "cannot verify keyless signatures: the Sigstore trusted root {path} is missing\nhint: pass another file with \
@@ -43,21 +41,13 @@ pub enum SigstoreError {
         "invalid Sigstore trusted root {path}: {why}\nhint: to recreate it, run: {}",
         renewal(path)
     )]
-    TrustedRoot {
-        /// The file.
-        path: PathBuf,
-        /// What is wrong with it.
-        why: String,
-    },
+    TrustedRoot { path: PathBuf, why: String },
     /// The text is no bundle.
     #[error(
         "invalid Sigstore bundle: {why}\nhint: get the bundle from the publisher again; it must be created with \
          `cosign sign-blob --bundle`"
     )]
-    Bundle {
-        /// What is wrong with it.
-        why: String,
-    },
+    Bundle { why: String },
     /// The signature is by a key, so it names nobody.
     #[error(
         "the signature was made with a key and has no certificate identity\nhint: pass the publisher's public key with --key FILE"
@@ -105,7 +95,6 @@ pub enum SigstoreError {
     UntrustedTimestamp {
         /// Why the timestamp was rejected.
         why: String,
-        /// The trusted root.
         root: PathBuf,
     },
     /// The trusted root does not have the log.
@@ -117,7 +106,6 @@ pub enum SigstoreError {
     UnknownLog {
         /// The id of the log.
         log: String,
-        /// The trusted root.
         root: PathBuf,
     },
     /// The log did not sign the time of the entry.
@@ -177,7 +165,6 @@ pub enum SigstoreError {
     UnknownAuthority {
         /// The signing time, if it is known.
         used: Option<Timestamp>,
-        /// The trusted root.
         root: PathBuf,
     },
     /// No certificate log has seen the certificate.
@@ -186,10 +173,7 @@ pub enum SigstoreError {
          may need to sign again; to update an outdated trusted root, run: {}",
         renewal(root)
     )]
-    HiddenCertificate {
-        /// The trusted root.
-        root: PathBuf,
-    },
+    HiddenCertificate { root: PathBuf },
     /// Somebody else has signed it.
     #[error(
         "it is signed by {is}\nhint: ask the publisher which identity signs the plugin; if it changes with each \

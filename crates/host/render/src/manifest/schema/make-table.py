@@ -12,7 +12,7 @@ import pathlib
 import re
 import sys
 
-# The kinds on the allow-list, in src/manifest/allow_list/objects.rs, and what shares nearly all of its definitions with them:
+# The kinds on the allow-list, in ../allow_list/objects.rs, and what shares nearly all of its definitions with them:
 # a plugin may have any kind for which the user grants a permission.
 KINDS = {
     "apps/v1": ["DaemonSet", "Deployment", "StatefulSet"],

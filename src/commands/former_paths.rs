@@ -1,0 +1,26 @@
+//! The former paths below `commands::shared`. Use the new paths in new code.
+
+pub use chain_engine::operate::{hooks, observed_chain};
+pub use chain_engine::stored::{
+    address_finder, chain_context, home_connection, key_check, stored_spec,
+};
+pub use chain_engine::{
+    grants, network_graph, node_arguments, revision as earlier_revision,
+    revision as revision_changes, run_inputs,
+};
+
+pub use super::node_pod;
+pub use crate::cli::{arguments, files, number, passphrase, spec_flags};
+pub use crate::ui::{external_diff, plugin_notes as notes, question};
+
+/// The flags of a change, and the engine's interface for changes.
+pub mod change {
+    pub use chain_engine::change::*;
+
+    pub use crate::cli::change::{Change, DryRun, Output};
+}
+
+/// The interruption of a command.
+pub mod interrupt {
+    pub use chain_engine::Interrupt;
+}
