@@ -9,16 +9,6 @@
 //! original" in comments is `runner_k8s`, the tool of CITA-Cloud whose files are reproduced.
 //! "Vectors" are the entries of `tests/fixtures/cita-cloud/vectors.json`.
 
-#![cfg_attr(
-    test,
-    allow(
-        clippy::unwrap_used,
-        clippy::expect_used,
-        clippy::panic,
-        clippy::indexing_slicing
-    )
-)]
-
 pub use plugin_entropy as entropy;
 
 pub mod account;

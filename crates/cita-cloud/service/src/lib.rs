@@ -4,16 +4,6 @@
 //! depends on and is restarted with them (`run`), tells the others its port (`facts`), and has a log configuration (`log`).
 //! Nothing here depends on one implementation of a service.
 
-#![cfg_attr(
-    test,
-    allow(
-        clippy::unwrap_used,
-        clippy::expect_used,
-        clippy::panic,
-        clippy::indexing_slicing
-    )
-)]
-
 pub mod admin;
 pub mod authorities;
 pub mod chain_info;

@@ -8,16 +8,6 @@
 //! `s`, without which peers and orderers refuse a message. What foreign organisations bring may
 //! have other keys: it is read, and only what needs the key itself answers with an error.
 
-#![cfg_attr(
-    test,
-    allow(
-        clippy::unwrap_used,
-        clippy::expect_used,
-        clippy::panic,
-        clippy::indexing_slicing
-    )
-)]
-
 pub use plugin_entropy as entropy;
 
 mod asn1;

@@ -3,16 +3,6 @@
 //! All run the same program; the consensus is set in each channel. A plugin describes its consensus as facts, and what is
 //! special about its pod with [`Pod`]: a volume for the log, further variables. All orderers listen with TLS.
 
-#![cfg_attr(
-    test,
-    allow(
-        clippy::unwrap_used,
-        clippy::expect_used,
-        clippy::panic,
-        clippy::indexing_slicing
-    )
-)]
-
 pub mod descriptor;
 pub mod options;
 pub mod pod;

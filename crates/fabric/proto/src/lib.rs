@@ -10,16 +10,6 @@
 
 // A map with values without fields is what the format has.
 #![allow(clippy::zero_sized_map_values)]
-#![cfg_attr(
-    test,
-    allow(
-        clippy::unwrap_used,
-        clippy::expect_used,
-        clippy::panic,
-        clippy::indexing_slicing
-    )
-)]
-
 pub use prost;
 pub use prost::Message;
 

@@ -4,16 +4,6 @@
 //! data as [`facts`]; [`network`] gives access to the topology, [`extra`] is the stack's description of a subject. Nothing here
 //! depends on a particular plugin of a role.
 
-#![cfg_attr(
-    test,
-    allow(
-        clippy::unwrap_used,
-        clippy::expect_used,
-        clippy::panic,
-        clippy::indexing_slicing
-    )
-)]
-
 pub mod container;
 pub mod descriptor;
 pub mod extra;

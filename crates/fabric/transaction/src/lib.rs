@@ -9,16 +9,6 @@
 //! [`failure`] knows which errors of Fabric's nodes are temporary. [`definition`] decides the next step of the chaincode
 //! lifecycle, so that the next run finishes one that stopped half-way.
 
-#![cfg_attr(
-    test,
-    allow(
-        clippy::unwrap_used,
-        clippy::expect_used,
-        clippy::panic,
-        clippy::indexing_slicing
-    )
-)]
-
 pub mod broadcast;
 pub mod commit;
 pub mod config_block;

@@ -9,16 +9,6 @@
 //! and scripts that a network ships with, and the configuration file of qubernetes. That tool made
 //! such networks before; comments call it "the original" where its files are reproduced.
 
-#![cfg_attr(
-    test,
-    allow(
-        clippy::unwrap_used,
-        clippy::expect_used,
-        clippy::panic,
-        clippy::indexing_slicing
-    )
-)]
-
 pub use plugin_entropy as entropy;
 pub use plugin_ethereum::{address, extra_data, quantity, rlp};
 pub use plugin_yaml as yaml;

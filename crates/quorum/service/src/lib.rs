@@ -7,16 +7,6 @@
 //! `metrics` tells where clients serve metrics, and what they mean. `transitions` are rules that change at a later block, and
 //! `transition_check` asks whether that block lies ahead. `probe` reads the state of running nodes for health checks and repairs.
 
-#![cfg_attr(
-    test,
-    allow(
-        clippy::unwrap_used,
-        clippy::expect_used,
-        clippy::panic,
-        clippy::indexing_slicing
-    )
-)]
-
 pub mod accept;
 pub mod auxiliary_pod;
 pub mod bft;

@@ -5,16 +5,6 @@
 //! labels that they select pods by. It has the operations `status`, `health`, `observe`, `catch-up` and `endpoints`. What differs between
 //! clients it knows by their facts and ports.
 
-#![cfg_attr(
-    test,
-    allow(
-        clippy::unwrap_used,
-        clippy::expect_used,
-        clippy::panic,
-        clippy::indexing_slicing
-    )
-)]
-
 mod descriptor;
 mod endpoints;
 mod expand;

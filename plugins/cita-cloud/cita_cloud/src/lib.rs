@@ -5,16 +5,6 @@
 //! script, the file exchange (`sync`), Services and the `NetworkPolicy` (`objects`). Its operation `status` tells whether the
 //! chain makes blocks, and `observe` who makes them.
 
-#![cfg_attr(
-    test,
-    allow(
-        clippy::unwrap_used,
-        clippy::expect_used,
-        clippy::panic,
-        clippy::indexing_slicing
-    )
-)]
-
 mod convert;
 mod current;
 mod descriptor;

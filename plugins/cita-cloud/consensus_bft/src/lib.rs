@@ -3,16 +3,6 @@
 //! It signs votes itself, with the SM2 key of the node's account, and ends when that does not fit `node_address`. The kms has
 //! this key in its database, which is opened once, when the node is created.
 
-#![cfg_attr(
-    test,
-    allow(
-        clippy::unwrap_used,
-        clippy::expect_used,
-        clippy::panic,
-        clippy::indexing_slicing
-    )
-)]
-
 mod node_key;
 
 use chain_plugin_sdk::async_operation::AsyncOperation;

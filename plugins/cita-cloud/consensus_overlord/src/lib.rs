@@ -3,16 +3,6 @@
 //! A node votes by another address than its account's: its scalar as a key of BLS12-381, whose signatures can be put together.
 //! The address is the public key itself, a compressed point of G1.
 
-#![cfg_attr(
-    test,
-    allow(
-        clippy::unwrap_used,
-        clippy::expect_used,
-        clippy::panic,
-        clippy::indexing_slicing
-    )
-)]
-
 mod base_point;
 
 use bls12_381::Scalar;

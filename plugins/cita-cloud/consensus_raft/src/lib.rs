@@ -5,16 +5,6 @@
 //! once, so it is restarted with it (`run.sh`). Its log file would grow without end at debug level, and is kept small. A node
 //! that votes is ready when it takes part in making blocks (`readiness`).
 
-#![cfg_attr(
-    test,
-    allow(
-        clippy::unwrap_used,
-        clippy::expect_used,
-        clippy::panic,
-        clippy::indexing_slicing
-    )
-)]
-
 use chain_plugin_sdk::descriptor::{Descriptor, Need, Phase, Port};
 use chain_plugin_sdk::{
     CallContext, Change, Delivery, Diagnostics, Plugin, Provisioned, Rendered, Subject, Topology,

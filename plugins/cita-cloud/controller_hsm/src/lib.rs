@@ -3,16 +3,6 @@
 //! Genesis and system configuration are made once for the chain. The service waits for the others by itself, and takes no block
 //! for final that its executor has not executed.
 
-#![cfg_attr(
-    test,
-    allow(
-        clippy::unwrap_used,
-        clippy::expect_used,
-        clippy::panic,
-        clippy::indexing_slicing
-    )
-)]
-
 mod options;
 mod probe;
 

@@ -4,16 +4,6 @@
 //! listen, and is restarted with any of them: it registers only once, never retries the executor, and permanently stores a
 //! wrong state root if the executor is down when a block becomes final.
 
-#![cfg_attr(
-    test,
-    allow(
-        clippy::unwrap_used,
-        clippy::expect_used,
-        clippy::panic,
-        clippy::indexing_slicing
-    )
-)]
-
 mod access;
 mod named_validators;
 mod options;

@@ -3,11 +3,6 @@
 //! Controller and executor must be built for them. The published ones are built for `sm`, so their images have to be named by the
 //! user.
 
-#![cfg_attr(
-    test,
-    allow(clippy::unwrap_used, clippy::expect_used, clippy::indexing_slicing)
-)]
-
 use chain_plugin_sdk::descriptor::Descriptor;
 use chain_plugin_sdk::{
     CallContext, Diagnostics, Host, Operate, Outcome, Plugin, Provisioned, Request, Topology, Turn,

@@ -2,11 +2,6 @@
 //!
 //! Its services have this family inside when they are built without any feature.
 
-#![cfg_attr(
-    test,
-    allow(clippy::unwrap_used, clippy::expect_used, clippy::indexing_slicing)
-)]
-
 use chain_plugin_sdk::descriptor::Descriptor;
 use chain_plugin_sdk::{
     CallContext, Diagnostics, Host, Operate, Outcome, Plugin, Provisioned, Request, Topology, Turn,

@@ -4,16 +4,6 @@
 //! loopback interface only, so chaincode runs in the pod, or the image is one's own. It has no tag that belongs to v4.0.0: the
 //! default is the last one, and an image of its branch `main` fits better.
 
-#![cfg_attr(
-    test,
-    allow(
-        clippy::unwrap_used,
-        clippy::expect_used,
-        clippy::panic,
-        clippy::indexing_slicing
-    )
-)]
-
 use chain_plugin_sdk::descriptor::{Descriptor, Port};
 use chain_plugin_sdk::{
     CallContext, Diagnostics, Plugin, Provisioned, Rendered, Topology, export_plugin,

@@ -3,16 +3,6 @@
 //! The program is closed source: whoever has its image names it. It was only ever started by CITA-Cloud's own tool, whose
 //! command, ports and second container are here.
 
-#![cfg_attr(
-    test,
-    allow(
-        clippy::unwrap_used,
-        clippy::expect_used,
-        clippy::panic,
-        clippy::indexing_slicing
-    )
-)]
-
 mod couchdb;
 
 use chain_plugin_sdk::descriptor::{Descriptor, Image, KeptSpec, Port};

@@ -4,16 +4,6 @@
 //! `latest`. Both take the same command, ignore `-p`, and listen on 0.0.0.0:50002. They differ in their logs: v5.0.0
 //! reads `executor-log4rs.yaml`, the older one writes `logs/citacloud-executor.log` unless told `--stdout`.
 
-#![cfg_attr(
-    test,
-    allow(
-        clippy::unwrap_used,
-        clippy::expect_used,
-        clippy::panic,
-        clippy::indexing_slicing
-    )
-)]
-
 mod current;
 
 use chain_plugin_sdk::descriptor::{Descriptor, Port};

@@ -2,16 +2,6 @@
 //!
 //! What it does is in `cita_cloud_service::kms`, which both kms share.
 
-#![cfg_attr(
-    test,
-    allow(
-        clippy::unwrap_used,
-        clippy::expect_used,
-        clippy::panic,
-        clippy::indexing_slicing
-    )
-)]
-
 use chain_plugin_sdk::descriptor::Descriptor;
 use chain_plugin_sdk::{
     CallContext, Diagnostics, Host, Operate, Outcome, Plugin, Provisioned, Rendered, Request,

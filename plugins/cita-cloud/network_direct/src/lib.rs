@@ -3,16 +3,6 @@
 //! It reads the file of `network_p2p` and is started in the same way, but has no key. It resolves the names of its peers once,
 //! when it starts, and exits when one does not resolve.
 
-#![cfg_attr(
-    test,
-    allow(
-        clippy::unwrap_used,
-        clippy::expect_used,
-        clippy::panic,
-        clippy::indexing_slicing
-    )
-)]
-
 use chain_plugin_sdk::descriptor::{Descriptor, Port};
 use chain_plugin_sdk::{
     CallContext, Diagnostics, Plugin, Provisioned, Rendered, Topology, export_plugin,

@@ -4,16 +4,6 @@
 //! not resolve. A new node changes the list of every other one, which takes effect at their next start; until then the new
 //! node dials the old ones, and a session works in both directions.
 
-#![cfg_attr(
-    test,
-    allow(
-        clippy::unwrap_used,
-        clippy::expect_used,
-        clippy::panic,
-        clippy::indexing_slicing
-    )
-)]
-
 use chain_plugin_sdk::descriptor::{Descriptor, KeptSpec, Port};
 use chain_plugin_sdk::schema::{self, JsonSchema, schemars};
 use chain_plugin_sdk::{

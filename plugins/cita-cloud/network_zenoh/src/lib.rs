@@ -3,16 +3,6 @@
 //! A node dials the others by the names of their Services, and their certificates must bear these names. The list of peers is
 //! one file for the whole chain, which the service rereads every minute: a new node restarts no other one.
 
-#![cfg_attr(
-    test,
-    allow(
-        clippy::unwrap_used,
-        clippy::expect_used,
-        clippy::panic,
-        clippy::indexing_slicing
-    )
-)]
-
 mod expiry;
 mod own;
 mod tls;

@@ -3,16 +3,6 @@
 //! With an object store a node keeps its last 90,000 blocks and reads older ones from there. All nodes of a chain write to one
 //! place, one after the other. The password of the store is kept about the chain.
 
-#![cfg_attr(
-    test,
-    allow(
-        clippy::unwrap_used,
-        clippy::expect_used,
-        clippy::panic,
-        clippy::indexing_slicing
-    )
-)]
-
 mod cloud;
 
 use chain_plugin_sdk::descriptor::{Descriptor, KeptSpec, Phase, Port};

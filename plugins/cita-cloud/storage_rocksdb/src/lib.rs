@@ -1,15 +1,5 @@
 //! `storage_rocksdb` of CITA-Cloud v5.0.0: a node's blocks in `RocksDB`, in `chain_data/` of the node's folder.
 
-#![cfg_attr(
-    test,
-    allow(
-        clippy::unwrap_used,
-        clippy::expect_used,
-        clippy::panic,
-        clippy::indexing_slicing
-    )
-)]
-
 use chain_plugin_sdk::descriptor::{Descriptor, Port};
 use chain_plugin_sdk::{
     CallContext, Diagnostics, Plugin, Provisioned, Rendered, Topology, export_plugin,

@@ -3,16 +3,6 @@
 //! The service writes its keys as they are, without the name of a chain or node. Two nodes with one cluster would overwrite each
 //! other's heights and state roots, and stop without a word. So each node names a cluster of its own, and no other chain may.
 
-#![cfg_attr(
-    test,
-    allow(
-        clippy::unwrap_used,
-        clippy::expect_used,
-        clippy::panic,
-        clippy::indexing_slicing
-    )
-)]
-
 use chain_plugin_sdk::descriptor::{Descriptor, Port};
 use chain_plugin_sdk::schema::{self, JsonSchema, SmartDefault, schemars};
 use chain_plugin_sdk::{

@@ -3,16 +3,6 @@
 //! The package names an address and no image, so its id is known before anything runs: pods start with it beside the
 //! peers. A peer connects at the first call, and again at the first call after its connection broke.
 
-#![cfg_attr(
-    test,
-    allow(
-        clippy::unwrap_used,
-        clippy::expect_used,
-        clippy::panic,
-        clippy::indexing_slicing
-    )
-)]
-
 use chain_plugin_sdk::descriptor::{Descriptor, Phase};
 use chain_plugin_sdk::schema::{self, JsonSchema, SmartDefault, schemars};
 use chain_plugin_sdk::{

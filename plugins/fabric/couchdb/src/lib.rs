@@ -3,16 +3,6 @@
 //! The image starts as any user: `local.d` is open to all, and only the folder of the data needs a volume. Its entry point
 //! writes the administrator into `local.d` at each start, so the password is kept here and not on the volume.
 
-#![cfg_attr(
-    test,
-    allow(
-        clippy::unwrap_used,
-        clippy::expect_used,
-        clippy::panic,
-        clippy::indexing_slicing
-    )
-)]
-
 use chain_plugin_sdk::descriptor::{Descriptor, Image, KeptSpec, Phase};
 use chain_plugin_sdk::schema::{self, JsonSchema, SmartDefault, schemars};
 use chain_plugin_sdk::{

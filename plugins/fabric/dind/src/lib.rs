@@ -5,16 +5,6 @@
 //! started again by its peer at the next call. A supervisor container logs what stopped and why; it starts nothing, since peers
 //! reject chaincode that they did not start themselves.
 
-#![cfg_attr(
-    test,
-    allow(
-        clippy::unwrap_used,
-        clippy::expect_used,
-        clippy::panic,
-        clippy::indexing_slicing
-    )
-)]
-
 use chain_plugin_sdk::descriptor::{Descriptor, Image, Phase};
 use chain_plugin_sdk::schema::{self, JsonSchema, schemars};
 use chain_plugin_sdk::{

@@ -5,16 +5,6 @@
 //! (`expand`), makes the first blocks of channels (`first_block`) and Services (`objects`), and works with a running
 //! network: `operations` that users run, and `hooks` that run around changes.
 
-#![cfg_attr(
-    test,
-    allow(
-        clippy::unwrap_used,
-        clippy::expect_used,
-        clippy::panic,
-        clippy::indexing_slicing
-    )
-)]
-
 mod client;
 mod config;
 mod convert;

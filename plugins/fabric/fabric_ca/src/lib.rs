@@ -5,16 +5,6 @@
 //! Secret. The server ignores `-b` when it has a configuration file, so the password must stand in that file: a script writes
 //! it there when the pod starts, in memory. So it is in no ConfigMap, no argument and no persistent volume.
 
-#![cfg_attr(
-    test,
-    allow(
-        clippy::unwrap_used,
-        clippy::expect_used,
-        clippy::panic,
-        clippy::indexing_slicing
-    )
-)]
-
 mod config;
 mod database;
 

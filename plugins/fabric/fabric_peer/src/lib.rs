@@ -4,16 +4,6 @@
 //! `core.yaml` names one, and no variable can remove that. So, without docker, the peer's container removes it from the image's
 //! `core.yaml` with `sed` just before the peer starts; an init container for that would slow down the start of each pod.
 
-#![cfg_attr(
-    test,
-    allow(
-        clippy::unwrap_used,
-        clippy::expect_used,
-        clippy::panic,
-        clippy::indexing_slicing
-    )
-)]
-
 mod chaincode;
 mod databases;
 mod environment;

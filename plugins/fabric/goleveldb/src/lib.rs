@@ -1,15 +1,5 @@
 //! The state of a peer in `LevelDB`, within the peer itself: nothing to run, nothing to keep.
 
-#![cfg_attr(
-    test,
-    allow(
-        clippy::unwrap_used,
-        clippy::expect_used,
-        clippy::panic,
-        clippy::indexing_slicing
-    )
-)]
-
 use chain_plugin_sdk::descriptor::{Descriptor, Phase};
 use chain_plugin_sdk::{CallContext, Diagnostics, Plugin, Provisioned, Topology, export_plugin};
 use fabric_service::descriptor::{kinds, plugin};

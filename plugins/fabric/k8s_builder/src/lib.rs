@@ -3,16 +3,6 @@
 //! A peer gets the builder's programs on a volume of its pod, a token of its own service account, and the right to create Jobs
 //! and Secrets in its namespace. Whoever may create Jobs can read every Secret of that namespace through one.
 
-#![cfg_attr(
-    test,
-    allow(
-        clippy::unwrap_used,
-        clippy::expect_used,
-        clippy::panic,
-        clippy::indexing_slicing
-    )
-)]
-
 use std::collections::BTreeMap;
 
 use chain_plugin_sdk::descriptor::{Descriptor, Image as DeclaredImage, Phase};

@@ -7,16 +7,6 @@
 //! Both can grow while they run: `ensemble` decides who is on the list of members, an added member waits for its turn by
 //! itself (`join.sh`), and operations (`work`) give topics their copies before `min.insync.replicas` is raised.
 
-#![cfg_attr(
-    test,
-    allow(
-        clippy::unwrap_used,
-        clippy::expect_used,
-        clippy::panic,
-        clippy::indexing_slicing
-    )
-)]
-
 mod config;
 mod ensemble;
 mod topics;

@@ -4,16 +4,6 @@
 //! profiles. Keys are kept as secrets of their subject; an authority's key is read only to issue or renew a certificate. A
 //! renewed certificate is for the same key.
 
-#![cfg_attr(
-    test,
-    allow(
-        clippy::unwrap_used,
-        clippy::expect_used,
-        clippy::panic,
-        clippy::indexing_slicing
-    )
-)]
-
 mod folder;
 mod issue;
 

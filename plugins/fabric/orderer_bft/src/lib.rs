@@ -3,16 +3,6 @@
 //! Each is a consenter of a channel by its identity and its TLS certificate, and every block has the signatures of a quorum
 //! of them.
 
-#![cfg_attr(
-    test,
-    allow(
-        clippy::unwrap_used,
-        clippy::expect_used,
-        clippy::panic,
-        clippy::indexing_slicing
-    )
-)]
-
 mod settings;
 
 use chain_plugin_sdk::descriptor::Descriptor;

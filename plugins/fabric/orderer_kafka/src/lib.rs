@@ -3,16 +3,6 @@
 //! The addresses of the brokers are in the channel configuration. The orderer's own configuration says how it creates topics
 //! and how long it retries.
 
-#![cfg_attr(
-    test,
-    allow(
-        clippy::unwrap_used,
-        clippy::expect_used,
-        clippy::panic,
-        clippy::indexing_slicing
-    )
-)]
-
 use std::collections::BTreeMap;
 
 use chain_plugin_sdk::descriptor::{Descriptor, Phase};

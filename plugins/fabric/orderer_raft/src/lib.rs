@@ -3,16 +3,6 @@
 //! Each is a consenter of a channel by its TLS certificate. The write-ahead log of Raft has a volume of its own: an orderer
 //! allocates two files of 64 MB for each channel at once.
 
-#![cfg_attr(
-    test,
-    allow(
-        clippy::unwrap_used,
-        clippy::expect_used,
-        clippy::panic,
-        clippy::indexing_slicing
-    )
-)]
-
 use std::collections::BTreeMap;
 
 use chain_plugin_sdk::descriptor::Descriptor;

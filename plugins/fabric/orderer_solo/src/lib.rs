@@ -1,15 +1,5 @@
 //! A single orderer without a consensus, for tests, which only release 1.4 supports.
 
-#![cfg_attr(
-    test,
-    allow(
-        clippy::unwrap_used,
-        clippy::expect_used,
-        clippy::panic,
-        clippy::indexing_slicing
-    )
-)]
-
 use std::collections::BTreeMap;
 
 use chain_plugin_sdk::descriptor::Descriptor;

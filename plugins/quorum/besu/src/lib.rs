@@ -3,16 +3,6 @@
 //! It works with the consensus `qbft` and `ibft2`, whose facts become Besu's own configuration here. Besu keeps no accounts: who
 //! sends transactions signs them outside. Private transactions ended with Besu 25.6, so a privacy manager is refused.
 
-#![cfg_attr(
-    test,
-    allow(
-        clippy::unwrap_used,
-        clippy::expect_used,
-        clippy::panic,
-        clippy::indexing_slicing
-    )
-)]
-
 mod existing_genesis;
 mod genesis;
 mod goquorum_genesis;

@@ -3,16 +3,6 @@
 //! It reads the list of nodes at its first start only, and then keeps its own: add later nodes in Cakeshop itself. It sends
 //! transactions from the accounts of the nodes, so a client without any is refused.
 
-#![cfg_attr(
-    test,
-    allow(
-        clippy::unwrap_used,
-        clippy::expect_used,
-        clippy::panic,
-        clippy::indexing_slicing
-    )
-)]
-
 use chain_plugin_sdk::descriptor::{Descriptor, Phase, Port};
 use chain_plugin_sdk::{
     CallContext, Change, Delivery, Diagnostics, Plugin, Rendered, RenderedBuilder, Topology,

@@ -2,16 +2,6 @@
 //!
 //! Finality is probabilistic: more than half of the signers must run, and of two forks the heavier one wins.
 
-#![cfg_attr(
-    test,
-    allow(
-        clippy::unwrap_used,
-        clippy::expect_used,
-        clippy::panic,
-        clippy::indexing_slicing
-    )
-)]
-
 use std::collections::BTreeMap;
 
 use chain_plugin_sdk::descriptor::Descriptor;

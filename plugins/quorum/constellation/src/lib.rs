@@ -3,16 +3,6 @@
 //! It takes its peers as IP addresses at its start, so a script resolves the names of the Services. One peer that it reaches
 //! is enough to find the others, so adding a node changes one object and restarts no other.
 
-#![cfg_attr(
-    test,
-    allow(
-        clippy::unwrap_used,
-        clippy::expect_used,
-        clippy::panic,
-        clippy::indexing_slicing
-    )
-)]
-
 use chain_plugin_sdk::descriptor::Descriptor;
 use chain_plugin_sdk::schema::{self, JsonSchema, SmartDefault, schemars};
 use chain_plugin_sdk::{

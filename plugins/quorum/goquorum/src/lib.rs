@@ -3,16 +3,6 @@
 //! The facts of the consensus and the privacy manager are turned into flags and configuration of the client's version here.
 //! The client's operations are votes on validators, scripts, and test contracts.
 
-#![cfg_attr(
-    test,
-    allow(
-        clippy::unwrap_used,
-        clippy::expect_used,
-        clippy::panic,
-        clippy::indexing_slicing
-    )
-)]
-
 mod chain_facts;
 mod consensus_config;
 mod existing_genesis;

@@ -3,16 +3,6 @@
 //! It only gives facts, such as block period and validators; the client's plugin turns them into its configuration. It is for
 //! networks that are there already: QBFT is what Besu recommends for others.
 
-#![cfg_attr(
-    test,
-    allow(
-        clippy::unwrap_used,
-        clippy::expect_used,
-        clippy::panic,
-        clippy::indexing_slicing
-    )
-)]
-
 use chain_plugin_sdk::descriptor::Descriptor;
 use chain_plugin_sdk::{
     CallContext, Configured, Diagnostics, Plugin, Provisioned, Topology, export_plugin, schema,

@@ -3,16 +3,6 @@
 //! It only gives facts, such as block period and validators; the client's plugin turns them into flags. The seal in the extra
 //! data of the genesis block is 65 zero bytes, as qubernetes writes it.
 
-#![cfg_attr(
-    test,
-    allow(
-        clippy::unwrap_used,
-        clippy::expect_used,
-        clippy::panic,
-        clippy::indexing_slicing
-    )
-)]
-
 use chain_plugin_sdk::descriptor::Descriptor;
 use chain_plugin_sdk::schema::{self, JsonSchema, MAX_SAFE_INTEGER, schemars};
 use chain_plugin_sdk::{

@@ -3,16 +3,6 @@
 //! It rereads the file with the list of nodes, so adding a node restarts nothing. Clients serve metrics when the chain has a
 //! monitor.
 
-#![cfg_attr(
-    test,
-    allow(
-        clippy::unwrap_used,
-        clippy::expect_used,
-        clippy::panic,
-        clippy::indexing_slicing
-    )
-)]
-
 use chain_plugin_sdk::descriptor::{Descriptor, Port};
 use chain_plugin_sdk::schema::{self, JsonSchema, schemars};
 use chain_plugin_sdk::{

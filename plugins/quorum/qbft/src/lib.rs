@@ -3,16 +3,6 @@
 //! It only gives facts, such as block period and validators; the client's plugin turns them into flags. The extra data has the
 //! same bytes in every client that supports QBFT.
 
-#![cfg_attr(
-    test,
-    allow(
-        clippy::unwrap_used,
-        clippy::expect_used,
-        clippy::panic,
-        clippy::indexing_slicing
-    )
-)]
-
 use chain_plugin_sdk::descriptor::Descriptor;
 use chain_plugin_sdk::{
     CallContext, Configured, Diagnostics, Plugin, Provisioned, Topology, export_plugin, schema,

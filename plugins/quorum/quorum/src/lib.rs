@@ -3,16 +3,6 @@
 //! What it does is in the crate `quorum-stack`, which it shares with the stack `evm`. It also reads and writes the files of
 //! qubernetes.
 
-#![cfg_attr(
-    test,
-    allow(
-        clippy::unwrap_used,
-        clippy::expect_used,
-        clippy::panic,
-        clippy::indexing_slicing
-    )
-)]
-
 mod convert;
 mod descriptor;
 

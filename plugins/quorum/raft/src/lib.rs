@@ -3,16 +3,6 @@
 //! Members are known by their Raft ID. That of a founder is its place in the first list of nodes; a node that is added later
 //! gets one from the members before it starts (`join`). The operation stores the ID. It changes only when the node is repaired.
 
-#![cfg_attr(
-    test,
-    allow(
-        clippy::unwrap_used,
-        clippy::expect_used,
-        clippy::panic,
-        clippy::indexing_slicing
-    )
-)]
-
 mod goal;
 mod leader_last;
 mod members;

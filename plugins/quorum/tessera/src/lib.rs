@@ -3,16 +3,6 @@
 //! All nodes share one configuration, in the form that the version reads, and each puts its own host name in when it starts.
 //! So adding a node changes one object and restarts no other: Tessera tells its peers of the ones that it discovers.
 
-#![cfg_attr(
-    test,
-    allow(
-        clippy::unwrap_used,
-        clippy::expect_used,
-        clippy::panic,
-        clippy::indexing_slicing
-    )
-)]
-
 mod birth;
 mod h2;
 mod options;

@@ -5,16 +5,6 @@
 //!
 //! Headers have the fifteen fields of the time before London, as `GoQuorum` writes them, and Besu without `londonBlock`.
 
-#![cfg_attr(
-    test,
-    allow(
-        clippy::unwrap_used,
-        clippy::expect_used,
-        clippy::panic,
-        clippy::indexing_slicing
-    )
-)]
-
 pub mod address;
 pub mod block;
 pub mod extra_data;

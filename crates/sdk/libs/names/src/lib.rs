@@ -3,16 +3,6 @@
 //! The result depends on the name alone and never changes. It does not matter whether accents were typed as precomposed letters or
 //! as combining marks. Different names give different results. Names that are ASCII already stay as they are.
 
-#![cfg_attr(
-    test,
-    allow(
-        clippy::unwrap_used,
-        clippy::expect_used,
-        clippy::panic,
-        clippy::indexing_slicing
-    )
-)]
-
 use std::borrow::Cow;
 use std::fmt::Write as _;
 

@@ -7,16 +7,6 @@
 //!
 //! Nothing here depends on one stack: what its plugins share is in the stack's own service crate.
 
-#![cfg_attr(
-    test,
-    allow(
-        clippy::unwrap_used,
-        clippy::expect_used,
-        clippy::panic,
-        clippy::indexing_slicing
-    )
-)]
-
 pub mod container;
 pub mod descriptor;
 pub mod fault;

@@ -11,16 +11,6 @@
 //!
 //! `granit-parser` parses the syntax. This crate builds the tree itself, because the serde YAML crates discard the text of scalars.
 
-#![cfg_attr(
-    test,
-    allow(
-        clippy::unwrap_used,
-        clippy::expect_used,
-        clippy::panic,
-        clippy::indexing_slicing
-    )
-)]
-
 pub mod json_pointer;
 
 mod build;
