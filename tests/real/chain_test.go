@@ -76,9 +76,14 @@ func (c *chain) exec(ctx context.Context, program string, args ...string) outcom
 	// The product applies its --timeout to each wait, and one command may wait for every node.
 	ctx, cancel := context.WithTimeout(ctx, 4*timeout)
 	defer cancel()
+	return execute(c.cluster.Command(ctx, program, args...))
+}
+
+// execute runs a command and logs its output.
+func execute(command *exec.Cmd) outcome {
 	start := time.Now()
-	output, err := c.cluster.Command(ctx, program, args...).CombinedOutput()
-	o := outcome{strings.Join(slices.Concat([]string{filepath.Base(program)}, args), " "), string(output), err}
+	output, err := command.CombinedOutput()
+	o := outcome{filepath.Base(command.Path) + " " + strings.Join(command.Args[1:], " "), string(output), err}
 	log.Printf("$ %s (%s after %.1fs)\n%s", o.command, o.status(), time.Since(start).Seconds(), output)
 	return o
 }

@@ -37,6 +37,10 @@ type settings struct {
 	secondImage         bool
 	secondChaincode     bool
 	certificateValidity time.Duration
+	// fork is Besu's fork. If it is empty, the chain has the default.
+	fork string
+	// fromSource deploys the chaincode from a folder instead of an image.
+	fromSource, compileError bool
 }
 
 func (s settings) image(name string) string {
@@ -64,9 +68,9 @@ func (n network) withSecondRound(length time.Duration) network {
 func (n network) pauseLimit() time.Duration { return n.roundChange + n.secondRound + pauseAllowance }
 
 func networks() []network {
-	const besu, goquorum = "hyperledger/besu:26.8.0", "quorumengineering/quorum:24.4.1"
+	const goquorum = "quorumengineering/quorum:24.4.1"
 	return []network{
-		qbft("besu", "evm", besu, 2, 6),
+		besu(),
 		qbft("goquorum-qbft", "quorum", goquorum, 1, 4).withSecondRound(8 * time.Second),
 		{
 			name: "goquorum-raft", protocol: "goquorum-raft", voters: 3, voterFormat: "node%d", roundChange: 2 * time.Second,
@@ -104,8 +108,12 @@ func qbft(name, stack, clientImage string, blockPeriod, requestTimeout int) netw
 		name: name, protocol: name, voters: 4, voterFormat: "node%d", remedy: "restart-validators",
 		roundChange: time.Duration(blockPeriod+requestTimeout) * time.Second,
 		spec: func(s settings) object {
+			node := object{"image": s.image(clientImage)}
+			if s.fork != "" {
+				node["options"] = object{"fork": s.fork}
+			}
 			return object{"stack": stack, "nodes": 4 + s.extraVoters, "services": object{
-				"client":    object{"image": s.image(clientImage)},
+				"client":    node,
 				"consensus": object{"plugin": "qbft", "options": object{"blockPeriod": blockPeriod, "requestTimeout": requestTimeout}},
 			}}
 		},
@@ -116,6 +124,16 @@ func qbft(name, stack, clientImage string, blockPeriod, requestTimeout int) netw
 	}
 }
 
+func besu() network {
+	n := qbft("besu", "evm", "hyperledger/besu:26.8.0", 2, 6)
+	n.scenarios = slices.Concat(
+		[]scenario{{name: "erc721", steps: deployERC721, seamless: true}},
+		n.scenarios,
+		[]scenario{{name: "upgrade-fork", steps: upgradeFork, seamless: true, initial: &settings{fork: "berlin"}}},
+	)
+	return n
+}
+
 func fabricSpec(release, version string, s settings) object {
 	services := object{
 		"orderer": object{"image": s.image("hyperledger/fabric-orderer:" + version)},
@@ -124,13 +142,18 @@ func fabricSpec(release, version string, s settings) object {
 	if s.certificateValidity > 0 {
 		services["msp"] = object{"options": object{"validity": fmt.Sprintf("%.0fs", s.certificateValidity.Seconds())}}
 	}
+	chaincode := object{"name": client.FabricChaincode}
+	if s.fromSource {
+		chaincode["source"] = "./" + sourceFolder
+		services["chaincode"] = object{"images": object{"go": image("golang:1.26.6-alpine3.23")}}
+	} else {
+		chaincode["version"], chaincode["image"] = s.chaincodeVersion(), image("chain-test/chaincode:"+s.chaincodeVersion())
+	}
 	return object{
 		"stack": "fabric", "release": release, "orgs": 2, "peers": 2, "orderers": 3, "services": services,
-		"options":  object{"namespaces": "one", "batchTimeout": "1s"},
-		"channels": []object{{"name": client.FabricChannel}},
-		"chaincodes": []object{{
-			"name": client.FabricChaincode, "version": s.chaincodeVersion(), "image": image("chain-test/chaincode:" + s.chaincodeVersion()),
-		}},
+		"options":    object{"namespaces": "one", "batchTimeout": "1s"},
+		"channels":   []object{{"name": client.FabricChannel}},
+		"chaincodes": []object{chaincode},
 	}
 }
 
@@ -152,6 +175,7 @@ func fabric(release, version string) network {
 			scenario{name: "lose-volume-orderer", steps: loseVolume("orderer1.orderer", "", needsRepair)},
 			fabricRenewal,
 			fabricExpiry,
+			scenario{name: "chaincode-source", steps: redeploySource, seamless: true, initial: &settings{fromSource: true}},
 		),
 	}
 }

@@ -139,7 +139,11 @@ func (r *run) file(s settings) string {
 	}
 	text, err := json.Marshal(object{"metadata": object{"name": chainName}, "spec": spec})
 	r.check(err)
-	path := filepath.Join(r.t.TempDir(), "chain.yaml")
+	folder := r.t.TempDir()
+	if s.fromSource {
+		r.writeSource(folder, s)
+	}
+	path := filepath.Join(folder, "chain.yaml")
 	r.check(os.WriteFile(path, text, 0o600))
 	return path
 }

@@ -65,7 +65,11 @@ func (c *Cluster) Wait() { c.children.Wait() }
 
 // Command prepares a call of kubectl or kubectl-chain in the chain's namespace.
 func (c *Cluster) Command(ctx context.Context, program string, args ...string) *exec.Cmd {
-	command := exec.CommandContext(ctx, program, slices.Concat(args, []string{"-n", c.Namespace})...)
+	end := slices.Index(args, "--")
+	if end < 0 {
+		end = len(args)
+	}
+	command := exec.CommandContext(ctx, program, slices.Concat(args[:end], []string{"-n", c.Namespace}, args[end:])...)
 	command.Env = append(os.Environ(), "KUBECONFIG="+c.Kubeconfig, "NO_COLOR=1")
 	return command
 }
