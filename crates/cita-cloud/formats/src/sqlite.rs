@@ -38,6 +38,7 @@ pub struct Table {
 
 /// Tables that cannot be written.
 #[derive(Debug, Clone, PartialEq, Eq, Error)]
+#[allow(missing_docs, reason = "the messages describe the fields")]
 pub enum SqliteError {
     /// Rows, or the definitions of the tables, need more than one page.
     #[error("table {table} does not fit on one page of {PAGE_SIZE} bytes")]
@@ -47,20 +48,10 @@ pub enum SqliteError {
     },
     /// Row ids must ascend strictly.
     #[error("row {row} of table {table} is out of order")]
-    RowOrder {
-        /// Name of the table.
-        table: String,
-        /// Row id.
-        row: i64,
-    },
+    RowOrder { table: String, row: i64 },
     /// A row must have a value.
     #[error("row {row} of table {table} has no columns")]
-    EmptyRow {
-        /// Name of the table.
-        table: String,
-        /// Row id.
-        row: i64,
-    },
+    EmptyRow { table: String, row: i64 },
 }
 
 /// The bytes of a database with these tables: one page for the schema and one for each table.

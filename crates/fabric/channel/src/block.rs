@@ -17,19 +17,16 @@ pub const MAX_BLOCK: usize = 100 * 1024 * 1024;
 
 /// Why bytes are not a block of configuration.
 #[derive(Debug, thiserror::Error)]
+#[allow(missing_docs, reason = "the messages describe the fields")]
 pub enum BlockError {
     /// The input is too large.
     #[error("block has {len} bytes, expected at most {MAX_BLOCK}")]
-    TooLarge {
-        /// Its size.
-        len: usize,
-    },
+    TooLarge { len: usize },
     /// A layer does not decode.
     #[error("cannot decode {layer}")]
     Decode {
         /// Name of the message.
         layer: &'static str,
-        /// Why not.
         #[source]
         source: DecodeError,
     },
@@ -41,10 +38,7 @@ pub enum BlockError {
     },
     /// The block has another number of transactions.
     #[error("config block has {count} transactions, expected 1")]
-    Transactions {
-        /// How many.
-        count: usize,
-    },
+    Transactions { count: usize },
     /// Envelopes are nested deeper than any channel has them.
     #[error(
         "envelopes are nested too deeply: expected at most one config update inside a config envelope"
@@ -55,7 +49,6 @@ pub enum BlockError {
     Type {
         /// The type found, see [`HeaderType`].
         found: i32,
-        /// The type expected.
         expected: i32,
     },
 }

@@ -28,6 +28,7 @@ pub use raft::{add_raft_consenter, remove_raft_consenter, replace_raft_consenter
 
 /// Why an edit cannot be made.
 #[derive(Debug, thiserror::Error)]
+#[allow(missing_docs, reason = "the messages describe the fields")]
 pub enum EditError {
     /// Something that the edit is about is not there.
     #[error("{path} is not in the configuration")]
@@ -44,18 +45,14 @@ pub enum EditError {
     /// A value does not decode.
     #[error("cannot decode value {path} as {kind}")]
     Decode {
-        /// Path of the value.
         path: String,
-        /// The message expected.
         kind: &'static str,
-        /// Why not.
         #[source]
         source: DecodeError,
     },
     /// The edit needs another kind of consensus.
     #[error("channel has consensus type `{found}`, expected `{expected}`")]
     Consensus {
-        /// The type found.
         found: String,
         /// The type that the edit is for.
         expected: &'static str,
@@ -67,7 +64,6 @@ pub enum EditError {
         field: &'static str,
         /// To what.
         found: String,
-        /// What would do.
         expected: &'static str,
     },
     /// An organisation cannot be built.

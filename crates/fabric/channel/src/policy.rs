@@ -27,15 +27,14 @@ pub const MAX_TEXT: usize = 64 * 1024;
 
 /// Why a policy is not valid, or has no text.
 #[derive(Debug, thiserror::Error)]
+#[allow(missing_docs, reason = "the messages describe the fields")]
 pub enum PolicyError {
     /// The text breaks the grammar.
     #[error("policy `{text}` at byte {at}: expected {expected}")]
     Syntax {
         /// The text, shortened.
         text: String,
-        /// Where.
         at: usize,
-        /// What was expected there.
         expected: &'static str,
     },
     /// More signatures are asked for than there can be.
@@ -43,7 +42,6 @@ pub enum PolicyError {
     Threshold {
         /// The text, shortened.
         text: String,
-        /// The number found.
         n: i64,
         /// Number of rules that follow.
         count: usize,
@@ -53,18 +51,13 @@ pub enum PolicyError {
     /// An encoded policy does not decode.
     #[error("cannot decode the policy as {kind}")]
     Decode {
-        /// The message expected.
         kind: &'static str,
-        /// Why not.
         #[source]
         source: fabric_proto::prost::DecodeError,
     },
     /// An encoded policy has no rule, or refers to a principal that it does not name.
     #[error("policy has {what}")]
-    Malformed {
-        /// What is wrong.
-        what: &'static str,
-    },
+    Malformed { what: &'static str },
     /// The policy cannot be written as a text: it names a certificate, a unit or an unknown type.
     #[error("policy cannot be written as text: {what}")]
     NoText {

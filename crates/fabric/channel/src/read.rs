@@ -26,40 +26,30 @@ mod consensus;
 
 /// Why a tree cannot be read as a [`Channel`].
 #[derive(Debug, thiserror::Error)]
+#[allow(missing_docs, reason = "the messages describe the fields")]
 pub enum ReadError {
     /// A value does not decode.
     #[error("cannot decode value {path} as {kind}")]
     Decode {
-        /// Path of the value.
         path: String,
-        /// The message expected.
         kind: &'static str,
-        /// Why not.
         #[source]
         source: DecodeError,
     },
     /// A value that must be there is not.
     #[error("value {path} is missing")]
-    Missing {
-        /// Path of the value.
-        path: String,
-    },
+    Missing { path: String },
     /// A value holds something that a [`Channel`] cannot express.
     #[error("value {path}: {found}, expected {expected}")]
     Unknown {
-        /// Path of the value.
         path: String,
-        /// What it holds.
         found: String,
-        /// What would do.
         expected: &'static str,
     },
     /// A policy has no text.
     #[error("cannot read policy {path}")]
     Policy {
-        /// Path of the policy.
         path: String,
-        /// Why not.
         #[source]
         source: PolicyError,
     },
@@ -67,12 +57,7 @@ pub enum ReadError {
     #[error(
         "the {what} of organization `{name}` differs between the Orderer and Application groups"
     )]
-    Differs {
-        /// Its name.
-        name: String,
-        /// What differs.
-        what: &'static str,
-    },
+    Differs { name: String, what: &'static str },
 }
 
 /// Decodes a value of `group`; none if it is not there.

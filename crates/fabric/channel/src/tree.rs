@@ -39,32 +39,22 @@ pub const ORDERER_ADMINS: &str = "/Channel/Orderer/Admins";
 
 /// Why a channel cannot be built.
 #[derive(Debug, thiserror::Error)]
+#[allow(missing_docs, reason = "the messages describe the fields")]
 pub enum TreeError {
     /// The text of a policy is not valid.
     #[error("policy {path}/{name} is not valid")]
     Policy {
-        /// Path of the group.
         path: String,
-        /// Name of the policy.
         name: String,
-        /// Why not.
         #[source]
         source: PolicyError,
     },
     /// Two organisations would get the same group.
     #[error("group {path} has two organizations named `{name}`; names must be unique")]
-    Duplicate {
-        /// Path of the group.
-        path: String,
-        /// The name.
-        name: String,
-    },
+    Duplicate { path: String, name: String },
     /// The channel says nothing about orderers.
     #[error("channel `{channel}` has no orderer section, which a genesis block requires")]
-    NoOrderer {
-        /// Name of the channel.
-        channel: String,
-    },
+    NoOrderer { channel: String },
 }
 
 /// A value that `mod_policy` guards.

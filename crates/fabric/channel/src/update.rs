@@ -24,21 +24,14 @@ pub use sign::{merge, sign_update, signers, submission_envelope};
 
 /// Why a change cannot be made, signed or applied.
 #[derive(Debug, thiserror::Error)]
+#[allow(missing_docs, reason = "the messages describe the fields")]
 pub enum UpdateError {
     /// Nothing differs.
     #[error("the update does not change the configuration of channel `{channel}`")]
-    NoDifference {
-        /// Name of the channel.
-        channel: String,
-    },
+    NoDifference { channel: String },
     /// The description of the channel lacks a part that this change needs.
     #[error("channel `{channel}` has no {what}")]
-    Incomplete {
-        /// Name of the channel.
-        channel: String,
-        /// What is missing.
-        what: String,
-    },
+    Incomplete { channel: String, what: String },
     /// A part of the tree cannot be built.
     #[error(transparent)]
     Tree(#[from] TreeError),
@@ -59,45 +52,29 @@ pub enum UpdateError {
     /// A version does not follow the configuration.
     #[error("{element} has version {found} in the {set} set, expected {expected}")]
     Version {
-        /// Path of the element.
         element: String,
         /// `read` or `write`.
         set: &'static str,
-        /// The version found.
         found: u64,
-        /// What would do.
         expected: String,
     },
     /// The read set names what is not there.
     #[error("{element} is in the read set but not in the configuration")]
-    Absent {
-        /// Path of the element.
-        element: String,
-    },
+    Absent { element: String },
     /// The write set adds an element to a group whose version it does not raise.
     #[error("{element} is new, but the version of its group was not incremented")]
-    Unlisted {
-        /// Path of the element.
-        element: String,
-    },
+    Unlisted { element: String },
     /// An element is written as it is, without being read.
     #[error(
         "{element} is in the write set with an unchanged version, but is missing from the read set"
     )]
-    Unread {
-        /// Path of the element.
-        element: String,
-    },
+    Unread { element: String },
     /// What is written has no modification policy.
     #[error("{element} is in the write set without a modification policy")]
-    Unguarded {
-        /// Path of the element.
-        element: String,
-    },
+    Unguarded { element: String },
     /// The read or write set is absent.
     #[error("the update of channel `{channel}` has no {set} set")]
     NoSet {
-        /// Name of the channel.
         channel: String,
         /// `read` or `write`.
         set: &'static str,

@@ -10,30 +10,22 @@ use thiserror::Error;
 
 /// Why a block does not tell.
 #[derive(Debug, Error)]
+#[allow(missing_docs, reason = "the messages describe the fields")]
 pub enum ConfigBlockError {
     /// A slot is not there.
     #[error("block {block} has no metadata in slot {slot}")]
-    Missing {
-        /// Number of the block.
-        block: u64,
-        /// Number of the slot.
-        slot: usize,
-    },
+    Missing { block: u64, slot: usize },
     /// A slot cannot be decoded.
     #[error("cannot decode metadata slot {slot} of block {block}")]
     Decode {
-        /// Number of the block.
         block: u64,
-        /// Number of the slot.
         slot: usize,
-        /// What prost says.
         #[source]
         source: fabric_proto::prost::DecodeError,
     },
     /// The number lies ahead of the block.
     #[error("block {block} refers to a later block ({index}) as its last config block")]
     Later {
-        /// Number of the block.
         block: u64,
         /// The number in its metadata.
         index: u64,

@@ -121,6 +121,7 @@ pub struct Difference {
 
 /// What peers would refuse of a definition.
 #[derive(Clone, Debug, Error, PartialEq, Eq)]
+#[allow(missing_docs, reason = "the messages describe the fields")]
 pub enum InvalidDefinition {
     /// The name.
     #[error(
@@ -137,11 +138,8 @@ pub enum InvalidDefinition {
     /// A collection.
     #[error("collection {collection:?} of chaincode {chaincode}: {reason}")]
     Collection {
-        /// Name of the chaincode.
         chaincode: String,
-        /// Name of the collection.
         collection: String,
-        /// What is wrong with it.
         reason: String,
     },
 }

@@ -31,6 +31,7 @@ pub struct Endorsed {
 
 /// Why answers do not make a transaction.
 #[derive(Debug, Error)]
+#[allow(missing_docs, reason = "the messages describe the fields")]
 pub enum EndorsementError {
     /// Nobody was asked.
     #[error("no endorsements: expected a response from at least one peer")]
@@ -38,30 +39,20 @@ pub enum EndorsementError {
     /// A peer or the chaincode says no.
     #[error("peer {peer} did not endorse the proposal")]
     Refused {
-        /// The peer.
         peer: String,
-        /// What it says.
         #[source]
         source: AnswerError,
     },
     /// A success without a signature: the call named no channel.
     #[error("peer {peer} responded without an endorsement: only calls on a channel are endorsed")]
-    Unsigned {
-        /// The peer.
-        peer: String,
-    },
+    Unsigned { peer: String },
     /// The answer belongs to another proposal.
     #[error("peer {peer} endorsed a different proposal: the proposal hash does not match")]
-    Hash {
-        /// The peer.
-        peer: String,
-    },
+    Hash { peer: String },
     /// The outcome cannot be read.
     #[error("cannot decode the result that peer {peer} endorsed")]
     Malformed {
-        /// The peer.
         peer: String,
-        /// What prost says.
         #[source]
         source: fabric_proto::prost::DecodeError,
     },
@@ -77,10 +68,7 @@ pub enum EndorsementError {
     },
     /// A signature does not verify.
     #[error("the endorsement signature of peer {peer} is invalid")]
-    Signature {
-        /// The peer.
-        peer: String,
-    },
+    Signature { peer: String },
 }
 
 impl EndorsementError {

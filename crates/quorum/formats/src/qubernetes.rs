@@ -25,6 +25,7 @@ use crate::enode::EnodeError;
 
 /// Why a file cannot be converted.
 #[derive(Debug, Error)]
+#[allow(missing_docs, reason = "the messages describe the fields")]
 pub enum QubernetesError {
     /// Not YAML.
     #[error("the file is not valid YAML")]
@@ -40,11 +41,9 @@ pub enum QubernetesError {
     /// A value of another type or outside its choices.
     #[error("line {line}: {path} is {value:?}, expected {expected}")]
     Invalid {
-        /// The line.
         line: usize,
         /// The key, as a path.
         path: String,
-        /// What stands there.
         value: String,
         /// What may stand there.
         expected: &'static str,
@@ -52,22 +51,18 @@ pub enum QubernetesError {
     /// An external node whose URL is none.
     #[error("line {line}: {path} is not a valid enode URL")]
     Enode {
-        /// The line.
         line: usize,
         /// The key, as a path.
         path: String,
-        /// What is wrong with it.
         #[source]
         source: EnodeError,
     },
     /// An external node whose address is none.
     #[error("line {line}: {path} is not a valid address")]
     Address {
-        /// The line.
         line: usize,
         /// The key, as a path.
         path: String,
-        /// What is wrong with it.
         #[source]
         source: AddressError,
     },
@@ -78,7 +73,6 @@ pub enum QubernetesError {
         line: usize,
         /// `name` or `key folder`.
         what: &'static str,
-        /// The name.
         name: String,
     },
 }

@@ -87,6 +87,7 @@ pub struct Waiting {
 
 /// Why a requested definition cannot be committed.
 #[derive(Clone, Debug, Error, PartialEq)]
+#[allow(missing_docs, reason = "the messages describe the fields")]
 pub enum DefinitionError {
     /// The definition itself is not valid.
     #[error(transparent)]
@@ -96,9 +97,7 @@ pub enum DefinitionError {
         "sequence {requested} of chaincode {name}: sequence {committed} is already committed; expected {} (or 0 for the next one)", .committed + 1
     )]
     Old {
-        /// Name of the chaincode.
         name: String,
-        /// The requested sequence.
         requested: i64,
         /// The one that is committed.
         committed: i64,
@@ -108,9 +107,7 @@ pub enum DefinitionError {
         "sequence {requested} of chaincode {name}: expected {expected}, because sequence numbers must be consecutive"
     )]
     Gap {
-        /// Name of the chaincode.
         name: String,
-        /// The requested sequence.
         requested: i64,
         /// The next one.
         expected: i64,
@@ -121,9 +118,7 @@ pub enum DefinitionError {
         .differences.iter().map(|d| d.part).collect::<Vec<_>>().join(", "), .sequence + 1
     )]
     Taken {
-        /// Name of the chaincode.
         name: String,
-        /// The sequence.
         sequence: i64,
         /// In what they differ.
         differences: Vec<Difference>,

@@ -4,6 +4,7 @@ use thiserror::Error;
 
 /// Why a package cannot be built or is not one that a peer would take.
 #[derive(Debug, Error)]
+#[allow(missing_docs, reason = "the messages describe the fields")]
 pub enum PackageError {
     /// The label would be refused by every peer.
     #[error(
@@ -21,7 +22,6 @@ pub enum PackageError {
     Connection {
         /// The key in the file.
         field: &'static str,
-        /// What it holds.
         value: String,
         /// What a peer or its builder wants.
         expected: &'static str,
@@ -31,7 +31,6 @@ pub enum PackageError {
     Image {
         /// The key in the file.
         field: &'static str,
-        /// What it holds.
         value: String,
         /// What the builder wants.
         expected: &'static str,
@@ -41,7 +40,6 @@ pub enum PackageError {
     Index {
         /// Path in the archive of the code.
         name: String,
-        /// What is wrong with it.
         reason: &'static str,
     },
     /// Two files of one name.
@@ -66,7 +64,6 @@ pub enum PackageError {
     Gzip {
         /// The package or its `code.tar.gz`.
         part: &'static str,
-        /// What is wrong with it.
         reason: std::io::Error,
     },
     /// It unpacks to more than the caller allows.
@@ -74,7 +71,6 @@ pub enum PackageError {
     TooLarge {
         /// The package or its `code.tar.gz`.
         part: &'static str,
-        /// The caller's limit.
         limit: usize,
     },
     /// Not a tar archive, or broken.
@@ -82,7 +78,6 @@ pub enum PackageError {
     Tar {
         /// The package or its `code.tar.gz`.
         part: &'static str,
-        /// What is wrong with it.
         reason: std::io::Error,
     },
     /// More entries than the caller allows.
@@ -90,7 +85,6 @@ pub enum PackageError {
     TooMany {
         /// The package or its `code.tar.gz`.
         part: &'static str,
-        /// The caller's limit.
         limit: usize,
     },
     /// An absolute name, one with `..`, or an empty one.
@@ -98,7 +92,6 @@ pub enum PackageError {
     Path {
         /// The package or its `code.tar.gz`.
         part: &'static str,
-        /// The name.
         name: String,
     },
     /// A folder, a link, a device, or the global header that `git archive` writes.
@@ -106,9 +99,7 @@ pub enum PackageError {
     Entry {
         /// The package or its `code.tar.gz`.
         part: &'static str,
-        /// The name.
         name: String,
-        /// What it is.
         kind: &'static str,
         /// What may stand there.
         expected: &'static str,
@@ -119,7 +110,6 @@ pub enum PackageError {
          `tar -czf package.tgz metadata.json code.tar.gz`"
     )]
     Missing {
-        /// The file.
         missing: &'static str,
         /// What is there instead.
         found: String,
@@ -127,9 +117,7 @@ pub enum PackageError {
     /// The builder's file is not in the code.
     #[error("code.tar.gz in the {kind} package has no file {missing:?} (found {found})")]
     MissingInCode {
-        /// Type of the package.
         kind: &'static str,
-        /// The file.
         missing: &'static str,
         /// What is there instead.
         found: String,
@@ -137,9 +125,7 @@ pub enum PackageError {
     /// A file that is no JSON object, or has a field of another type.
     #[error("{file} does not contain the expected JSON object")]
     Json {
-        /// The file.
         file: &'static str,
-        /// What the parser says.
         #[source]
         source: serde_json::Error,
     },

@@ -162,5 +162,4 @@ fn zeros<T: Clone + Default>(length: usize, params: &Params) -> Result<Vec<T>, S
 }
 
 #[cfg(test)]
-#[allow(clippy::unwrap_used)]
 mod tests;

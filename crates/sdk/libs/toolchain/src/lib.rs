@@ -20,22 +20,19 @@ pub const CONTRACT_VERSION: (u16, u16, u16) = (1, 0, 0);
 
 /// Why a plugin could not be built.
 #[derive(Debug, thiserror::Error)]
+#[allow(missing_docs, reason = "the messages describe the fields")]
 pub enum BuildError {
     /// A file could not be read or written.
     #[error("cannot access {path}")]
     File {
-        /// The file.
         path: std::path::PathBuf,
-        /// The cause.
         #[source]
         source: std::io::Error,
     },
     /// `cargo metadata` failed.
     #[error("cannot read the cargo metadata of {path}")]
     Metadata {
-        /// The manifest.
         path: std::path::PathBuf,
-        /// The cause.
         #[source]
         source: cargo_metadata::Error,
     },
@@ -43,10 +40,7 @@ pub enum BuildError {
     #[error(
         "{path} has no library of crate-type cdylib\nhint: add `[lib] crate-type = [\"cdylib\", \"rlib\"]`"
     )]
-    NoLibrary {
-        /// The manifest.
-        path: std::path::PathBuf,
-    },
+    NoLibrary { path: std::path::PathBuf },
     /// No compiler for WebAssembly.
     #[error(
         "no Rust compiler found for wasm32-unknown-unknown\nhint: run `rustup target add wasm32-unknown-unknown`, or \
@@ -75,18 +69,12 @@ pub enum BuildError {
         "{what} imports {import}, which the host does not provide\nhint: build the plugin without WASI; with \
          ComponentizeJS, use `disableFeatures`"
     )]
-    ForeignImport {
-        /// The component.
-        what: String,
-        /// The interface.
-        import: String,
-    },
+    ForeignImport { what: String, import: String },
     /// The plugin panicked while it was built.
     #[error("{what} failed in {call}: {why}")]
     Panicked {
         /// The plugin's crate.
         what: String,
-        /// The function that was called.
         call: String,
         /// Where, and what it said.
         why: String,
@@ -94,7 +82,6 @@ pub enum BuildError {
     /// The module cannot be wrapped into a component of the contract.
     #[error("{what} does not match plugin contract {version}: {cause}")]
     Contract {
-        /// The plugin.
         what: String,
         /// The contract.
         version: String,
@@ -104,9 +91,7 @@ pub enum BuildError {
     /// wasmtime refused it.
     #[error("wasmtime rejected {what}")]
     Engine {
-        /// The plugin.
         what: String,
-        /// The cause.
         #[source]
         source: wasmtime::Error,
     },
