@@ -13,6 +13,7 @@ use chain_cluster::ClusterStore;
 use chain_model::state::lock::LockRequest;
 use chain_model::state::store::update_head;
 use chain_model::state::{Head, StoreError};
+use chain_rehearsal::TextAssertions as _;
 use operator::Operator;
 use plane::{ControlPlane, plane, second_plane};
 use serde_json::{Value, json};
@@ -103,16 +104,7 @@ fn commands(home: &Operator, west: &Operator) -> Vec<Vec<String>> {
 
 /// Runs the tool with these words alone.
 fn run(of: &Operator, words: &[String]) -> (Option<i32>, String) {
-    let made = of.command("");
-    let mut command = std::process::Command::new(made.get_program());
-    command.args(words).current_dir(of.home.path());
-    for (name, value) in made.get_envs() {
-        match value {
-            Some(value) => command.env(name, value),
-            None => command.env_remove(name),
-        };
-    }
-    let output = command.output().unwrap();
+    let output = of.program().args(words).output().unwrap();
     let said = [output.stdout, output.stderr].concat();
     let said = String::from_utf8_lossy(&said).into_owned();
     (output.status.code(), said)
@@ -140,17 +132,15 @@ async fn the_page_moves_a_chain_to_another_cluster() {
     };
     let (code, said) = run(&home, backup);
     assert_eq!(code, Some(0), "{said}");
-    assert!(said.contains("chain/demo saved in demo.age"), "{said}");
+    said.assert_contains("chain/demo saved in demo.age");
     assert!(!home.home.path().join("demo.age.part").exists());
-    assert!(home.run("status demo").contains("3/3 nodes ready"));
+    home.run("status demo").assert_contains("3/3 nodes ready");
 
     // It runs where it was saved.
     let (code, said) = run(&home, restore);
     assert_eq!(code, Some(1), "{said}");
-    assert!(
-        said.contains("is still running") && said.contains("stop demo --all"),
-        "{said}"
-    );
+    said.assert_contains("is still running");
+    said.assert_contains("stop demo --all");
     assert!(west.of_chain("", "ConfigMap").await.is_empty());
 
     for line in [stop, restore] {
@@ -159,21 +149,18 @@ async fn the_page_moves_a_chain_to_another_cluster() {
     }
     assert_eq!(keys(&west).await, saved, "it is who it was");
     assert_eq!(data(&there, &west), had);
-    assert!(west.run("status demo").contains("3/3 nodes ready"));
+    west.run("status demo").assert_contains("3/3 nodes ready");
     let again = west.run("apply demo");
-    assert!(
-        again.lines().all(|it| it.ends_with(" unchanged")),
-        "{again}"
-    );
+    again.assert_lines_end_with(" unchanged");
     // The original knows of the copy in the other cluster.
     let stderr = home.fails("start demo --all");
     let copy = format!("status demo --context west -n {}", west.admin.namespace);
-    assert!(stderr.contains(&copy), "{stderr}");
+    stderr.assert_contains(&copy);
     // What was applied here is not touched from there.
     assert!(!home.of_chain("", "Service").await.is_empty());
     let (code, said) = run(&home, restore);
     assert_eq!(code, Some(1), "{said}");
-    assert!(said.contains("chain `demo` already exists"), "{said}");
+    said.assert_contains("chain `demo` already exists");
     let (code, said) = run(&home, delete);
     assert_eq!(code, Some(0), "{said}");
 }
@@ -191,8 +178,8 @@ async fn what_cannot_be_opened_changes_nothing() {
     write_data(&here, &home).await;
     // One node of one cannot be spared.
     let said = home.fails("backup demo -o demo.age -R backup.pub");
-    assert!(said.contains("--allow-quorum-loss"), "{said}");
-    assert!(home.run("status demo").contains("1/1 nodes ready"));
+    said.assert_contains("--allow-quorum-loss");
+    home.run("status demo").assert_contains("1/1 nodes ready");
     assert!(!home.home.path().join("demo.age").exists());
 
     home.run("backup demo -o secret.age --passphrase-file words --volumes none");
@@ -229,7 +216,7 @@ async fn what_cannot_be_opened_changes_nothing() {
     assert!(home.of_chain("", "Secret").await.is_empty());
     home.run("restore demo.age -i key.txt");
     let said = home.fails("restore demo.age -i key.txt");
-    assert!(said.contains("chain `demo` already exists"), "{said}");
+    said.assert_contains("chain `demo` already exists");
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -275,7 +262,7 @@ async fn an_interrupted_restore_starts_nobody_and_goes_on() {
     };
     lock_of_other(true).await;
     let said = home.fails("restore demo.age -i key.txt");
-    assert!(said.contains("is being changed by ann@laptop"), "{said}");
+    said.assert_contains("is being changed by ann@laptop");
     lock_of_other(false).await;
     home.run("restore demo.age -i key.txt");
     assert_eq!(data(&here, &home), had);
@@ -334,10 +321,8 @@ async fn a_copy_does_not_take_the_organisations_of_the_original() {
     let (code, said) = run(&home, &words);
     assert_eq!(code, Some(1), "{said}");
     let way = format!("delete net --purge -n {}", home.admin.namespace);
-    assert!(
-        said.contains("would overwrite keys and volumes") && said.contains(&way),
-        "{said}"
-    );
+    said.assert_contains("would overwrite keys and volumes");
+    said.assert_contains(&way);
     assert!(copy.of_chain("", "ConfigMap").await.is_empty());
     home.run("delete net -y --purge");
 }
@@ -351,16 +336,10 @@ async fn secrets_without_a_record_become_the_chain_again() {
     // What a tool leaves that restores Secrets and volumes.
     home.kubectl(&["delete", "configmap,statefulset"], "--all");
     let said = home.fails("create bare --stack quorum --nodes 5 --expose-type ClusterIP");
-    assert!(
-        said.contains("the keys of node/node4 are missing"),
-        "{said}"
-    );
+    said.assert_contains("the keys of node/node4 are missing");
     let (code, out, said) = home.output(create);
     assert_eq!(code, Some(0), "{out}{said}");
-    assert!(
-        said.contains("recreating the chain with these keys"),
-        "{said}"
-    );
+    said.assert_contains("recreating the chain with these keys");
     assert_eq!(keys(&home).await, had, "no key is made twice");
     assert_eq!(home.file("genesis.json").await, genesis);
 }

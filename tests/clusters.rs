@@ -1,5 +1,6 @@
 //! One chain in two clusters of one kubeconfig, by one file, on two real control planes.
 
+use chain_rehearsal::TextAssertions as _;
 use serde_json::{Value, json};
 
 use operator::Operator;
@@ -82,12 +83,9 @@ async fn a_chain_lives_in_two_clusters_by_one_file() {
 
     // On paper nobody knows which ports the servers will assign.
     let said = home.fails("create -f chain.yaml --dry-run=client");
-    assert!(said.contains("host"), "{said}");
+    said.assert_contains("host");
     let told = home.run("create -f chain.yaml --dry-run=server");
-    assert!(
-        told.contains("statefulset.apps/wide-b created in west (server dry run)"),
-        "{told}"
-    );
+    told.assert_contains("statefulset.apps/wide-b created in west (server dry run)");
     assert_eq!(names(west, "", "Service").await, [""; 0]);
 
     home.run("create -f chain.yaml --wait");
@@ -112,7 +110,7 @@ async fn a_chain_lives_in_two_clusters_by_one_file() {
     // Each knows the other by the port that the other's server assigned.
     let port = node_port(west, "wide-b-outside", "p2p").await;
     let list = two.peers_of(home).await;
-    assert!(list.contains(&format!("@west.example:{port}?")), "{list}");
+    list.assert_contains(&format!("@west.example:{port}?"));
     assert_eq!(list, two.peers_of(west).await);
     assert_eq!(
         home.file("genesis.json").await,
@@ -138,7 +136,7 @@ async fn a_chain_lives_in_two_clusters_by_one_file() {
         "{again}"
     );
     let shown = home.run("status wide");
-    assert!(shown.contains("2/2 nodes ready"), "{shown}");
+    shown.assert_contains("2/2 nodes ready");
     assert!(
         shown
             .lines()
@@ -157,7 +155,7 @@ async fn a_chain_lives_in_two_clusters_by_one_file() {
     let port = node_port(west, "wide-c-outside", "p2p").await;
     for side in [home, west] {
         let list = two.peers_of(side).await;
-        assert!(list.contains(&format!("@west.example:{port}?")), "{list}");
+        list.assert_contains(&format!("@west.example:{port}?"));
     }
     // Its keys stay where they are, so it cannot move.
     two.file(
@@ -165,17 +163,12 @@ async fn a_chain_lives_in_two_clusters_by_one_file() {
         &NODE_PORT(),
     );
     let said = home.fails("apply -f chain.yaml");
-    assert!(
-        said.contains("of cluster \"west\"") && said.contains("cannot move"),
-        "{said}"
-    );
+    said.assert_contains("of cluster \"west\"");
+    said.assert_contains("cannot move");
     // One less: what was the other cluster's goes there.
     two.file(&[("a", None), ("b", Some("west"))], &NODE_PORT());
     let told = home.run("apply -f chain.yaml");
-    assert!(
-        told.contains("statefulset.apps/wide-c pruned in west"),
-        "{told}"
-    );
+    told.assert_contains("statefulset.apps/wide-c pruned in west");
     assert_eq!(names(west, "apps", "StatefulSet").await, ["wide-b"]);
 
     home.run("stop --all --chain wide");
@@ -221,13 +214,13 @@ async fn the_other_cluster_alone(home: &Operator, west: &Operator) {
 
     let way = format!("--context {context} -n {namespace}");
     let shown = west.run("get");
-    assert!(shown.contains(&format!("primary: {way}")), "{shown}");
+    shown.assert_contains(&format!("primary: {way}"));
     assert_eq!(west.run("get -o name").trim(), "chain/wide");
     let all = west.run("get -A --no-headers");
     let of_wide = all.lines().filter(|it| it.contains(" wide ")).count();
     assert_eq!(of_wide, 1, "{all}");
     let (code, shown, said) = west.output("status wide");
-    assert!(shown.contains("1/1 nodes ready"), "{shown}");
+    shown.assert_contains("1/1 nodes ready");
     assert!(
         code == Some(0) && said.contains("of another cluster") && said.contains(namespace.as_str()),
         "{said}"
@@ -255,7 +248,7 @@ async fn the_other_cluster_alone(home: &Operator, west: &Operator) {
     // What cannot be read hides nothing else of a list.
     let (code, shown, said) = west.output("get -o yaml");
     assert!(code == Some(0) && shown.contains("List"), "{shown}");
-    assert!(said.contains("of another cluster"), "{said}");
+    said.assert_contains("of another cluster");
 }
 
 /// What a signpost says, if there is one.
@@ -296,7 +289,7 @@ async fn a_place_that_is_anothers_is_refused_before_anything_is_written() {
     // A chain of that name is at home there.
     west.run("create taken --stack quorum --nodes 1 --expose-type ClusterIP");
     let said = home.fails("create -f chain.yaml");
-    assert!(said.contains("holds the state of another chain"), "{said}");
+    said.assert_contains("holds the state of another chain");
     assert_eq!(names(home, "", "ConfigMap").await, [""; 0]);
     west.run("delete taken -y --purge");
     home.run("create -f chain.yaml --wait");
@@ -330,10 +323,8 @@ async fn what_cannot_be_reached_or_is_another_is_told() {
     // Inside alone, with a host for one of them: nobody can reach the other.
     two.file(&nodes, &json!({"type": "ClusterIP"}));
     let said = home.fails("create -f chain.yaml");
-    assert!(
-        said.contains("port p2p of node/a") && said.contains("--expose-type"),
-        "{said}"
-    );
+    said.assert_contains("port p2p of node/a");
+    said.assert_contains("--expose-type");
     // What was begun is finished by a file that can be met.
     two.file(&nodes, &NODE_PORT());
     home.run("create -f chain.yaml --wait");
@@ -360,10 +351,8 @@ async fn what_cannot_be_reached_or_is_another_is_told() {
     }
     let (code, shown, _) = home.output("status apart");
     assert_eq!(code, Some(1));
-    assert!(
-        shown.contains("1/1 nodes ready") && shown.contains("points to a different cluster"),
-        "{shown}"
-    );
+    shown.assert_contains("1/1 nodes ready");
+    shown.assert_contains("points to a different cluster");
     let (code, _, said) = home.output("logs a --chain apart --tail=1");
     assert!(
         code == Some(0) && said.contains("points to a different cluster"),
@@ -374,10 +363,8 @@ async fn what_cannot_be_reached_or_is_another_is_told() {
     config["contexts"].as_array_mut().unwrap().truncate(1);
     std::fs::write(&home.kubeconfig, config.to_string()).unwrap();
     let said = home.fails("apply -f chain.yaml");
-    assert!(
-        said.contains("cluster \"west\"") && said.contains("context \"west\""),
-        "{said}"
-    );
+    said.assert_contains("cluster \"west\"");
+    said.assert_contains("context \"west\"");
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -436,10 +423,8 @@ async fn balancers_are_waited_for_and_file_exchange_crosses_clusters() {
     two.file_of(spec, &nodes, &json!({"type": "LoadBalancer"}));
     // Nobody gives an address: nothing but Services was made, and the reason is told.
     let said = two.home.fails("create -f chain.yaml --timeout 3s");
-    assert!(
-        said.contains("port network of node/a") && said.contains("load balancer"),
-        "{said}"
-    );
+    said.assert_contains("port network of node/a");
+    said.assert_contains("load balancer");
     for side in [&two.home, &two.west] {
         assert_eq!(names(side, "apps", "StatefulSet").await, [""; 0]);
         assert_eq!(names(side, "", "Secret").await, [""; 0]);
@@ -460,19 +445,14 @@ async fn balancers_are_waited_for_and_file_exchange_crosses_clusters() {
         (&two.west, &of_west, "203.0.113.1"),
     ] {
         let peers = side.file(list).await;
-        assert!(
-            peers.contains(&format!("ip = \"{other}\"")) && peers.contains("port = 40000"),
-            "{peers}"
-        );
+        peers.assert_contains(&format!("ip = \"{other}\""));
+        peers.assert_contains("port = 40000");
         let maps = side.of_chain("", "ConfigMap").await;
         let exchange = maps
             .values()
             .find(|map| map["data"].to_string().contains("<device"))
             .map_or_else(String::new, Value::to_string);
-        assert!(
-            exchange.contains(&format!("tcp://{other}:22000")),
-            "{exchange}"
-        );
+        exchange.assert_contains(&format!("tcp://{other}:22000"));
         assert!(
             names(side, "", "Service")
                 .await
@@ -484,8 +464,6 @@ async fn balancers_are_waited_for_and_file_exchange_crosses_clusters() {
         .set_load_balancer("service/spread-b-peers", &json!({"ip": "203.0.113.9"}));
     two.home.run("apply -f chain.yaml");
     let peers = two.home.file("peers.toml").await;
-    assert!(
-        peers.contains("203.0.113.9") && !peers.contains("203.0.113.2"),
-        "{peers}"
-    );
+    peers.assert_contains("203.0.113.9");
+    peers.assert_lacks("203.0.113.2");
 }

@@ -23,6 +23,7 @@ use std::collections::BTreeMap;
 use std::path::Path;
 
 use assert_cmd::Command;
+use chain_rehearsal::TextAssertions as _;
 use serde_json::Value;
 
 use crate::support::generated;
@@ -270,10 +271,8 @@ fn the_database_of_the_kms_is_opened_by_sqlite_and_decrypts_to_the_address() {
     let line = "apply demo --nodes 1 --kms-password-file other --output-dir out";
     let output = place.command(line).output().unwrap();
     let said = String::from_utf8_lossy(&output.stderr);
-    assert!(
-        said.contains("`password` has no effect") && !said.contains("another"),
-        "{said}"
-    );
+    said.assert_contains("`password` has no effect");
+    said.assert_lacks("another");
     let folder = place.path().join("out/cita-cloud/demo/node0");
     let database = rusqlite::Connection::open(folder.join("kms.db")).unwrap();
     let check: String = database
@@ -310,16 +309,12 @@ fn a_slip_of_the_hand_is_met_with_the_nearest_name() {
         let said = place.refused(line, 1);
         assert!(said.contains(near), "{line}: {said}");
     }
-    assert!(
-        place
-            .refused("create --kms-pasword x --dry-run=client", 2)
-            .contains("--kms-password")
-    );
-    assert!(
-        place
-            .refused("create --kms network_p2p --dry-run=client", 1)
-            .contains("has role `network`")
-    );
+    place
+        .refused("create --kms-pasword x --dry-run=client", 2)
+        .assert_contains("--kms-password");
+    place
+        .refused("create --kms network_p2p --dry-run=client", 1)
+        .assert_contains("has role `network`");
 }
 
 #[test]
@@ -375,32 +370,24 @@ fn a_file_is_refused_at_its_line() {
         }
     }
     place.write("chain.yaml", "kind: Chain\nspec: [\n");
-    assert!(
-        place
-            .refused("create -f chain.yaml --dry-run=client", 1)
-            .contains("chain.yaml")
-    );
-    assert!(
-        place
-            .refused("create -f nowhere.yaml --dry-run=client", 1)
-            .contains("cannot read nowhere.yaml")
-    );
+    place
+        .refused("create -f chain.yaml --dry-run=client", 1)
+        .assert_contains("chain.yaml");
+    place
+        .refused("create -f nowhere.yaml --dry-run=client", 1)
+        .assert_contains("cannot read nowhere.yaml");
 }
 
 #[test]
 fn names_that_kubernetes_refuses_are_refused_here() {
     let place = Place::new();
-    assert!(
-        place
-            .refused("create Demo --dry-run=client", 1)
-            .contains("lowercase")
-    );
+    place
+        .refused("create Demo --dry-run=client", 1)
+        .assert_contains("lowercase");
     let long = "a".repeat(41);
-    assert!(
-        place
-            .refused(&format!("create {long} --dry-run=client"), 1)
-            .contains("41 characters")
-    );
+    place
+        .refused(&format!("create {long} --dry-run=client"), 1)
+        .assert_contains("41 characters");
 }
 
 #[test]
@@ -408,21 +395,15 @@ fn a_password_file_that_is_empty_missing_or_odd_is_told() {
     let place = Place::new();
     place.write("empty", "\n");
     place.write("odd", " leading\n");
-    assert!(
-        place
-            .refused("create --kms-password-file empty --dry-run=client", 1)
-            .contains("is empty")
-    );
-    assert!(
-        place
-            .refused("create --kms-password-file none --dry-run=client", 1)
-            .contains("cannot read `none`")
-    );
-    assert!(
-        place
-            .refused("create --kms-password-file odd --dry-run=client", 1)
-            .contains("white")
-    );
+    place
+        .refused("create --kms-password-file empty --dry-run=client", 1)
+        .assert_contains("is empty");
+    place
+        .refused("create --kms-password-file none --dry-run=client", 1)
+        .assert_contains("cannot read `none`");
+    place
+        .refused("create --kms-password-file odd --dry-run=client", 1)
+        .assert_contains("white");
     let output = place
         .command("create --kms-password on-the-line --dry-run=client -o name")
         .output()
@@ -476,18 +457,18 @@ fn plugins_are_listed_and_shown() {
         "{list}"
     );
     let info = place.run("plugin info kms_sm");
-    assert!(
-        info.contains("secret") && info.contains("citacloud/kms_sm:v4.0.0"),
-        "{info}"
-    );
-    assert!(place.refused("plugin info kms_sn", 1).contains("kms_sm"));
+    info.assert_contains("secret");
+    info.assert_contains("citacloud/kms_sm:v4.0.0");
+    place
+        .refused("plugin info kms_sn", 1)
+        .assert_contains("kms_sm");
 
     // Of a stack, also what its roles tell each other, within the width of a terminal.
     for stack in ["cita_cloud", "quorum", "fabric"] {
         let info = place.run(&format!("plugin info {stack}"));
         let (_, facts) = info.split_once("\nfacts: ").expect(&info);
-        assert!(facts.contains(" for the chain\n"), "{facts}");
-        assert!(!facts.contains("any value"), "{facts}");
+        facts.assert_contains(" for the chain\n");
+        facts.assert_lacks("any value");
         assert!(
             facts.lines().all(|line| line.chars().count() <= 80),
             "{facts}"
@@ -507,11 +488,9 @@ fn a_node_less_and_a_node_more_in_a_folder_is_the_same_node() {
         text.matches("kind: StatefulSet").count()
     };
     assert_eq!((sets(&before), sets(&less)), (3, 2));
-    assert!(
-        place
-            .run("create x --nodes 2 --output-dir out")
-            .contains("unchanged")
-    );
+    place
+        .run("create x --nodes 2 --output-dir out")
+        .assert_contains("unchanged");
     place.run("create x --nodes 3 --output-dir out");
     let again = files(&place.path().join("out"));
     for (path, bytes) in &before {
@@ -528,23 +507,21 @@ fn a_folder_never_gets_a_second_identity() {
     place.run("create z --nodes 1 --output-dir g --no-secrets");
     let public = files(&place.path().join("g"));
     let said = place.refused("create z --nodes 1 --output-dir g", 1);
-    assert!(
-        said.contains("with --no-secrets") && said.contains("add --no-secrets"),
-        "{said}"
-    );
+    said.assert_contains("with --no-secrets");
+    said.assert_contains("add --no-secrets");
     // As a fresh clone of what Git holds: the keys are elsewhere.
     std::fs::rename(place.path().join("g.secrets"), place.path().join("kept")).unwrap();
     let said = place.refused("create z --nodes 1 --output-dir g --no-secrets", 1);
-    assert!(said.contains("its keys are missing from"), "{said}");
+    said.assert_contains("its keys are missing from");
     assert_eq!(files(&place.path().join("g")), public);
     std::fs::rename(place.path().join("kept"), place.path().join("g.secrets")).unwrap();
     place.run("create z --nodes 1 --output-dir g --no-secrets");
 
     place.run("create w --nodes 1 --output-dir h");
     let said = place.refused("create w --nodes 1 --output-dir h --no-secrets", 1);
-    assert!(said.contains("without --no-secrets"), "{said}");
+    said.assert_contains("without --no-secrets");
     let said = place.refused("create w --no-secrets --dry-run=client -o yaml", 2);
-    assert!(said.contains("--output-dir"), "{said}");
+    said.assert_contains("--output-dir");
 }
 
 #[test]
@@ -606,9 +583,11 @@ fn the_image_of_the_stack_itself_can_be_set() {
     );
     let all = place.run("create x -f chain.yaml --dry-run=client -o yaml");
     assert!(all.contains(image) && !all.contains("syncthing/syncthing:"));
-    assert!(place.run("create x -f chain.yaml -o spec").contains(image));
+    place
+        .run("create x -f chain.yaml -o spec")
+        .assert_contains(image);
     let plain = place.run("create x -o spec");
-    assert!(plain.contains("syncthing"), "{plain}");
+    plain.assert_contains("syncthing");
 }
 
 #[test]
@@ -638,17 +617,13 @@ spec:
     assert!(file("wide-secrets.yaml").contains("wide-vault-node-node0"));
     assert!(file("wide.west-secrets.yaml").contains("wide-vault-node-node1"));
     let peers = file("cita-cloud/wide/node0/network-config.toml");
-    assert!(
-        peers.contains("b.example") && peers.contains("40000"),
-        "{peers}"
-    );
+    peers.assert_contains("b.example");
+    peers.assert_contains("40000");
 
     place.write("chain.yaml", &chain("wset"));
     let said = place.refused("create -f chain.yaml --output-dir other", 1);
-    assert!(
-        said.contains("chain.yaml:6") && said.contains("did you mean `west`?"),
-        "{said}"
-    );
+    said.assert_contains("chain.yaml:6");
+    said.assert_contains("did you mean `west`?");
 }
 
 #[test]
@@ -656,13 +631,10 @@ fn apply_in_a_folder_changes_the_chain_that_is_there_and_founds_none_by_a_slip()
     let place = Place::new();
     place.run("create demo --nodes 1 --expose-type ClusterIP -n blue --output-dir out");
     let said = place.refused("apply demp --nodes 2 --output-dir out", 1);
-    assert!(said.contains("did you mean `demo`?"), "{said}");
+    said.assert_contains("did you mean `demo`?");
     let said = place.refused("apply --nodes 2 --output-dir out", 1);
     // Without `--output-dir`, the suggested command would change a cluster.
-    assert!(
-        said.contains("kubectl chain apply demo --output-dir out"),
-        "{said}"
-    );
+    said.assert_contains("kubectl chain apply demo --output-dir out");
     place.run("apply demo --nodes 2 --output-dir out");
     let manifest = std::fs::read_to_string(place.path().join("out/demo.yaml")).unwrap();
     assert!(manifest.contains("name: demo-1\n"), "a node more");
@@ -680,11 +652,8 @@ fn without_a_cluster_it_is_told_that_nobody_knows_what_a_chain_is() {
     let output = place.command(line).output().unwrap();
     let said = String::from_utf8_lossy(&output.stderr);
     assert!(output.status.success(), "{said}");
-    assert!(
-        said.contains("cannot check whether chain `shop` exists"),
-        "{said}"
-    );
-    assert!(said.contains("kubectl chain get shop -o yaml"), "{said}");
+    said.assert_contains("cannot check whether chain `shop` exists");
+    said.assert_contains("kubectl chain get shop -o yaml");
     // A file says all of it.
     place.write("chain.yaml", "metadata: {name: shop}\nspec: {nodes: 1}\n");
     let line = "apply -f chain.yaml --dry-run=client -o name";

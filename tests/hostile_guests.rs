@@ -6,6 +6,7 @@ mod table;
 use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 
+use chain_rehearsal::TextAssertions as _;
 use chain_runtime::contract::{Call, Ref, Topology, host};
 use chain_runtime::sandbox::EmptyView;
 use chain_runtime::{GuestView, Plugin, PluginError, Sandbox};
@@ -114,7 +115,7 @@ fn the_small_stack_of_a_thread_of_the_host_is_not_overrun_either() {
         .unwrap()
         .join()
         .unwrap();
-    assert!(text.ends_with("it overflowed its stack"), "{text}");
+    text.assert_ends_with("it overflowed its stack");
 }
 
 #[test]
@@ -138,17 +139,14 @@ fn who_asks_for_entropy_where_there_is_none_fails_and_gets_no_zeros() {
     let fault = render(&hostile("entropy_late"), Arc::new(EmptyView)).unwrap_err();
     let text = fault.to_string();
     let head = "plugin hostile failed in render node/0: it requested 32 random bytes, but randomness is only available in `provision`\nhint: ";
-    assert!(text.starts_with(head), "{text}");
+    text.assert_starts_with(head);
 }
 
 #[test]
 fn output_is_bounded_whether_it_is_there_or_not() {
     for name in ["output_claimed", "output_flood"] {
         let text = fails(name);
-        assert!(
-            text.starts_with("plugin hostile failed in render node/0: "),
-            "{text}"
-        );
+        text.assert_starts_with("plugin hostile failed in render node/0: ");
     }
     assert_eq!(
         fails("output_flood"),
@@ -165,8 +163,8 @@ fn answers_that_no_contract_knows_are_refused() {
     ] {
         let text = fails(name);
         let about = "plugin hostile failed in render node/0: it violated the plugin contract: ";
-        assert!(text.starts_with(about), "{text}");
-        assert!(text.contains(why), "{text}");
+        text.assert_starts_with(about);
+        text.assert_contains(why);
     }
 }
 
@@ -195,7 +193,7 @@ impl GuestView for Counting {
 fn a_flood_of_log_lines_fills_nobodys_memory() {
     let door = Arc::new(Counting::default());
     let fault = render(&hostile("log_flood"), Arc::clone(&door) as _).unwrap_err();
-    assert!(fault.to_string().contains("it timed out"), "{fault}");
+    fault.to_string().assert_contains("it timed out");
     assert_eq!(*door.lines.lock().unwrap(), 1000);
 }
 
@@ -203,20 +201,14 @@ fn a_flood_of_log_lines_fills_nobodys_memory() {
 fn what_is_no_plugin_of_the_contract_is_refused_by_name() {
     let text = fails("forbidden_import");
     let head = "hostile is not a compatible plugin: ";
-    assert!(
-        text.starts_with(&format!(
-            "{head}it has an import that the plugin contract does not provide: "
-        )),
-        "{text}"
-    );
-    assert!(text.contains("`wasi:cli/environment@0.2.0`"), "{text}");
+    text.assert_starts_with(&format!(
+        "{head}it has an import that the plugin contract does not provide: "
+    ));
+    text.assert_contains("`wasi:cli/environment@0.2.0`");
     let text = fails("missing_export");
-    assert!(
-        text.starts_with(&format!(
-            "{head}it does not export the interface `plugin`: "
-        )),
-        "{text}"
-    );
+    text.assert_starts_with(&format!(
+        "{head}it does not export the interface `plugin`: "
+    ));
 }
 
 /// Why a file is not even taken as a plugin.
@@ -239,7 +231,7 @@ fn a_file_that_is_no_component_is_refused() {
         cut,
     ] {
         let text = refused(bytes);
-        assert!(text.starts_with(head), "{text}");
+        text.assert_starts_with(head);
         assert!(!text.contains('\n'), "{text}");
     }
 }
@@ -255,13 +247,11 @@ fn a_plugin_of_another_contract_is_refused_with_both_versions() {
         )),
         "x.wasm is not a compatible plugin: it requires contract 2.0.0, but this kubectl-chain supports 1.0; use a kubectl-chain that supports 2.0, or rebuild the plugin"
     );
-    assert!(
-        refused(with_plugin_sections(component(), (1, 1, 0), "{}"))
-            .contains("requires contract 1.1.0")
-    );
+    refused(with_plugin_sections(component(), (1, 1, 0), "{}"))
+        .assert_contains("requires contract 1.1.0");
     let mut damaged = component();
     chain_plugin_toolchain::section::append(&mut damaged, "chain:contract", b"1.0");
-    assert!(refused(damaged).ends_with("the `chain:contract` section is corrupt"));
+    refused(damaged).assert_ends_with("the `chain:contract` section is corrupt");
 }
 
 #[test]
@@ -285,11 +275,8 @@ fn a_broken_descriptor_is_refused_without_running_anything() {
         (&deep, "recursion limit"),
     ] {
         let text = with(descriptor);
-        assert!(text.contains(why), "{text}");
-        assert!(
-            text.starts_with("x.wasm is not a compatible plugin"),
-            "{text}"
-        );
+        text.assert_contains(why);
+        text.assert_starts_with("x.wasm is not a compatible plugin");
     }
 }
 

@@ -14,6 +14,7 @@ use chain_cluster::logs::{
 };
 use chain_cluster::status;
 use chain_cluster::wait::{WaitCondition, WaitTarget, wait};
+use chain_rehearsal::TextAssertions as _;
 use k8s_openapi::api::core::v1::Pod;
 use kube::Api;
 use kubectl_chain::cli::format::Format;
@@ -108,10 +109,7 @@ async fn a_followed_log_goes_on_in_the_pod_that_replaces_the_first() {
     wait_until_running(plane, &client, place, "c-node0-0", &uid).await;
     plane.write(place, "c-node0-0", "consensus", "after");
     let gap = next(&mut log).await;
-    assert!(
-        gap.starts_with("gap: pod was replaced, lines between 20"),
-        "{gap}"
-    );
+    gap.assert_starts_with("gap: pod was replaced, lines between 20");
     assert!(next(&mut log).await.contains("started"));
     assert_eq!(next(&mut log).await, "after");
 }
@@ -427,10 +425,9 @@ async fn the_commands_print_what_was_read() {
         .run(&ConnectFlags::default(), &connection, &printer)
         .await
         .unwrap_err();
-    assert!(
-        unknown.to_string().contains("did you mean \"node0\"?"),
-        "{unknown}"
-    );
+    unknown
+        .to_string()
+        .assert_contains("did you mean \"node0\"?");
     let refused = logs("node0 -p")
         .run(&ConnectFlags::default(), &connection, &printer)
         .await
@@ -464,7 +461,7 @@ async fn the_commands_print_what_was_read() {
             .await
             .unwrap()
     );
-    assert!(seen.out().starts_with("chain/c in commands: 1/1 nodes ready\nNODE    READY   STATUS    RESTARTS   AGE\nnode0   2/2     Running   0"), "{}", seen.out());
+    seen.out().assert_starts_with("chain/c in commands: 1/1 nodes ready\nNODE    READY   STATUS    RESTARTS   AGE\nnode0   2/2     Running   0");
     let (printer, seen) = Printer::capture(false);
     show(Some(Format::Json))
         .run(&ConnectFlags::default(), &connection, &printer)
@@ -477,5 +474,5 @@ async fn the_commands_print_what_was_read() {
         .run(&ConnectFlags::default(), &connection, &printer)
         .await
         .unwrap();
-    assert!(seen.out().contains("isReady: true"), "{}", seen.out());
+    seen.out().assert_contains("isReady: true");
 }

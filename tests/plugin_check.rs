@@ -19,6 +19,7 @@ use std::sync::Arc;
 use assert_cmd::Command;
 use chain_authoring::check::{self, Check, CheckedPlugin, FindingSeverity};
 use chain_plugin_toolchain::{CONTRACT_VERSION, section};
+use chain_rehearsal::TextAssertions as _;
 use chain_runtime::{Catalog, Plugin, SharedPlugin};
 use serde_json::{Value, json};
 
@@ -112,7 +113,8 @@ async fn a_guest_that_does_as_it_should_passes_and_one_that_counts_does_not() {
         "in a different order",
     ] {
         let line = "rehearsal F  the rendered output for node/";
-        assert!(said.contains(line) && said.contains(way), "{said}");
+        said.assert_contains(line);
+        said.assert_contains(way);
     }
 }
 
@@ -210,10 +212,9 @@ fn an_author_sees_a_line_for_each_check() {
     // Without its stack, the plugin is unusable and most checks cannot run.
     let (code, out, said) = run(&["plugin", "check", &talker], home.path());
     assert_eq!(code, Some(1), "{out}\n{said}");
-    assert!(out.contains("plugin/pebble_talker stack failed"), "{out}");
-    assert!(
-        said.contains("error: pebble_talker: /stack: stack `pebble` not found\nhint: pass the stack's .wasm file"),
-        "{said}"
+    out.assert_contains("plugin/pebble_talker stack failed");
+    said.assert_contains(
+        "error: pebble_talker: /stack: stack `pebble` not found\nhint: pass the stack's .wasm file",
     );
 
     let (code, out, _) = run(
@@ -271,18 +272,12 @@ fn a_new_version_is_held_against_the_one_before() {
     });
     let (code, out, said) = run(&["plugin", "check", &new, "--against", &old], home.path());
     assert_eq!(code, Some(1), "{out}\n{said}");
-    assert!(out.contains(" against failed"), "{out}");
-    assert!(
-        said.contains(
-            "error: pebble_chorus: /kept: `seal` was removed\nhint: kept items are append-only"
-        ),
-        "{said}"
+    out.assert_contains(" against failed");
+    said.assert_contains(
+        "error: pebble_chorus: /kept: `seal` was removed\nhint: kept items are append-only",
     );
-    assert!(said.contains("warning: pebble_chorus: /options/properties/pace/type: `pace`: changed from \"integer\" to \"string\""), "{said}");
-    assert!(
-        said.contains("warning: pebble_chorus: /permissions: the plugin now requests root"),
-        "{said}"
-    );
+    said.assert_contains("warning: pebble_chorus: /options/properties/pace/type: `pace`: changed from \"integer\" to \"string\"");
+    said.assert_contains("warning: pebble_chorus: /permissions: the plugin now requests root");
 }
 
 #[test]

@@ -7,6 +7,7 @@ use std::os::unix::fs::{MetadataExt, PermissionsExt};
 use std::path::{Path, PathBuf};
 use std::process::{Command, Output};
 
+use chain_rehearsal::TextAssertions as _;
 use chain_render::manifest::seed::SCRIPT;
 use tempfile::TempDir;
 
@@ -92,10 +93,8 @@ impl Pod {
         let out = self.start();
         let said = String::from_utf8_lossy(&out.stderr).into_owned();
         assert!(!out.status.success());
-        assert!(
-            said.contains("chain-init: ") && said.contains(because),
-            "{said}"
-        );
+        said.assert_contains("chain-init: ");
+        said.assert_contains(because);
     }
 
     fn read(&self, name: &str) -> String {
@@ -145,10 +144,7 @@ fn the_first_start_makes_folders_and_files_with_their_modes_and_a_marker() {
     );
     assert_eq!((pod.mode("logs"), pod.mode("a/b")), (0o750, 0o755));
     let marker = pod.read(".chain-seed");
-    assert!(
-        marker.starts_with("chain uid-1\nsubject node/0\nonce keys/node key sha256 "),
-        "{marker}"
-    );
+    marker.assert_starts_with("chain uid-1\nsubject node/0\nonce keys/node key sha256 ");
 }
 
 #[test]
@@ -308,10 +304,8 @@ fn a_full_disk_leaves_nothing_half() {
     Command::new("umount").arg(&pod.volume).status().unwrap();
     let said = String::from_utf8_lossy(&out.stderr);
     assert!(!out.status.success());
-    assert!(
-        said.contains("cannot copy to") && said.contains("is there space left on the volume?"),
-        "{said}"
-    );
+    said.assert_contains("cannot copy to");
+    said.assert_contains("is there space left on the volume?");
     assert_eq!(left, ["conf/config"]);
     assert!(
         again.status.success(),

@@ -86,9 +86,7 @@ pub enum Volumes {
 impl Backup {
     /// Writes the backup.
     pub async fn run(self, context: &mut Context) -> anyhow::Result<bool> {
-        for path in &self.plugins {
-            context.engine.catalog.add_file(path)?;
-        }
+        context.engine.catalog.add_files(&self.plugins)?;
         let recipients = self.recipients(&context.printer)?;
         let connection = Connection::open(&context.engine.connect).await?;
         let chain = context.read_chain(&connection, Some(&self.name)).await?;

@@ -79,9 +79,7 @@ struct Diagnosis {
 impl Doctor {
     /// Prints what is found. True when nothing is wrong.
     pub async fn run(self, context: &mut Context) -> anyhow::Result<bool> {
-        for path in &self.plugins {
-            context.engine.catalog.add_file(path)?;
-        }
+        context.engine.catalog.add_files(&self.plugins)?;
         let mut diagnosis =
             Box::pin(examine(self.chain.as_deref(), !self.no_probe, context)).await?;
         if self.fix && diagnosis.is_fixable {

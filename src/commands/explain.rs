@@ -45,9 +45,7 @@ pub struct Explain {
 impl Explain {
     /// Prints the description. Fails if the field does not exist.
     pub fn run(self, context: &mut Context) -> anyhow::Result<bool> {
-        for path in &self.plugins {
-            context.engine.catalog.add_file(path)?;
-        }
+        context.engine.catalog.add_files(&self.plugins)?;
         let catalog = &context.engine.catalog;
         let text = match &self.field {
             Some(path) => {

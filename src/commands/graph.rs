@@ -59,9 +59,7 @@ pub enum Format {
 impl Graph {
     /// Prints the picture.
     pub async fn run(self, context: &mut Context) -> anyhow::Result<bool> {
-        for path in &self.plugins {
-            context.engine.catalog.add_file(path)?;
-        }
+        context.engine.catalog.add_files(&self.plugins)?;
         let connection = Connection::open(&context.engine.connect).await?;
         let selection = Selection::named(self.chain.as_deref());
         let reading = selection.read_chains(&context.engine.connect, &connection, &context.printer);

@@ -100,9 +100,7 @@ impl Watched<'_> {
 impl Metrics {
     /// Prints the manifests.
     pub async fn run(self, context: &mut Context) -> anyhow::Result<bool> {
-        for path in &self.plugins {
-            context.engine.catalog.add_file(path)?;
-        }
+        context.engine.catalog.add_files(&self.plugins)?;
         let connection = Connection::open(&context.engine.connect).await?;
         let scrape = match self.scrape {
             Some(scrape) => scrape,

@@ -61,9 +61,7 @@ pub struct Repair {
 impl Repair {
     /// Repairs the nodes one after the other, and then checks the network.
     pub async fn run(self, context: &mut Context) -> anyhow::Result<bool> {
-        for path in &self.plugins {
-            context.engine.catalog.add_file(path)?;
-        }
+        context.engine.catalog.add_files(&self.plugins)?;
         let connection = Connection::open(&context.engine.connect).await?;
         let name = self.chain.as_deref();
         let chain = context

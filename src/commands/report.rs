@@ -66,9 +66,7 @@ pub struct Report {
 impl Report {
     /// Writes the archive. Fails only if nothing of the chain can be read, or if the file cannot be written.
     pub async fn run(self, context: &mut Context) -> anyhow::Result<bool> {
-        for path in &self.plugins {
-            context.engine.catalog.add_file(path)?;
-        }
+        context.engine.catalog.add_files(&self.plugins)?;
         self.check_output()?;
         let file = TargetFile::create(&self.output)?;
         let connection = Connection::open(&context.engine.connect).await?;

@@ -71,9 +71,7 @@ pub struct Restore {
 impl Restore {
     /// Restores the chain.
     pub async fn run(self, context: &mut Context) -> anyhow::Result<bool> {
-        for path in &self.plugins {
-            context.engine.catalog.add_file(path)?;
-        }
+        context.engine.catalog.add_files(&self.plugins)?;
         let printer = &context.printer;
         let request = Request {
             unlock: self.unlock(printer)?,

@@ -59,9 +59,7 @@ pub struct Rollback {
 impl Rollback {
     /// Brings it back.
     pub async fn run(self, context: &mut Context) -> anyhow::Result<bool> {
-        for path in &self.plugins {
-            context.engine.catalog.add_file(path)?;
-        }
+        context.engine.catalog.add_files(&self.plugins)?;
         let options = Options {
             wait: self.wait,
             timeout: self.timeout,

@@ -75,9 +75,7 @@ pub struct Run {
 impl Run {
     /// Runs it.
     pub async fn run(self, context: &mut Context) -> anyhow::Result<bool> {
-        for path in &self.plugins {
-            context.engine.catalog.add_file(path)?;
-        }
+        context.engine.catalog.add_files(&self.plugins)?;
         let output = Output::new(self.output.clone(), context);
         if let Some(stack) = &self.stack {
             return offline::run(&self, stack, &output, context).await;

@@ -97,9 +97,7 @@ impl Scale {
                 suggest!("scale", "--help")
             );
         }
-        for path in &self.plugins {
-            context.engine.catalog.add_file(path)?;
-        }
+        context.engine.catalog.add_files(&self.plugins)?;
         let connection = Connection::open(&context.engine.connect).await?;
         // The change prints the note about the primary namespace itself.
         let silent = Progress::default();

@@ -28,9 +28,7 @@ pub struct Schema {
 impl Schema {
     /// Prints it.
     pub fn run(self, context: &mut Context) -> anyhow::Result<bool> {
-        for path in &self.plugins {
-            context.engine.catalog.add_file(path)?;
-        }
+        context.engine.catalog.add_files(&self.plugins)?;
         let mut text = serde_json::to_string_pretty(&chain_schema(&context.engine.catalog))?;
         text.push('\n');
         context.printer.data(text.as_bytes())?;

@@ -67,9 +67,7 @@ impl Set {
 
 impl SetImage {
     async fn run(self, context: &mut Context) -> anyhow::Result<bool> {
-        for path in &self.plugins {
-            context.engine.catalog.add_file(path)?;
-        }
+        context.engine.catalog.add_files(&self.plugins)?;
         let connection = Connection::open(&context.engine.connect).await?;
         let chain = self.chain.as_deref();
         let stored = context

@@ -72,9 +72,7 @@ pub struct Status {
 
 /// Runs `status`, with the columns of the plugins' status hooks when it is to probe.
 pub async fn run(command: Status, context: &mut Context) -> anyhow::Result<bool> {
-    for path in &command.plugins {
-        context.engine.catalog.add_file(path)?;
-    }
+    context.engine.catalog.add_files(&command.plugins)?;
     let connection = Connection::open(&context.engine.connect).await?;
     if command.watch {
         return watch::run(&command, context, &connection).await;

@@ -170,9 +170,7 @@ async fn wait_for(
 
 impl Selection {
     async fn read_chain(&self, context: &mut Context) -> anyhow::Result<ChainContext> {
-        for path in &self.plugins {
-            context.engine.catalog.add_file(path)?;
-        }
+        context.engine.catalog.add_files(&self.plugins)?;
         let connection = Connection::open(&context.engine.connect).await?;
         let chain = self.chain.as_deref();
         context

@@ -76,9 +76,7 @@ fn parse_timeout(text: &str) -> Result<Duration, String> {
 impl Wait {
     /// Waits, and then prints a line for each chain.
     pub async fn run(self, context: &mut Context) -> anyhow::Result<bool> {
-        for path in &self.plugins {
-            context.engine.catalog.add_file(path)?;
-        }
+        context.engine.catalog.add_files(&self.plugins)?;
         let connection = Connection::open(&context.engine.connect).await?;
         let chains = Selection {
             chain: self.chain,

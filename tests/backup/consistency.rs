@@ -5,6 +5,7 @@ use std::path::Path;
 use super::nodes::Node;
 use super::plane::wait_until_gone;
 use super::{Operator, plane, run, volumes, write_data, write_keys};
+use chain_rehearsal::TextAssertions as _;
 
 /// The nodes in the order in which a backup reports their volumes.
 fn copy_order(stderr: &str) -> Vec<&str> {
@@ -34,10 +35,7 @@ async fn a_restore_forms_no_quorum_without_the_newest_copy() {
         nodes.push(Node::serve(&pods.join(format!("q-node{index}-0")), height).await);
     }
     let stderr = home.fails("backup q -o q.age -R backup.pub --timeout 1s");
-    assert!(
-        stderr.contains("node0 is not catching up with the other nodes (block 5 of 9)"),
-        "{stderr}"
-    );
+    stderr.assert_contains("node0 is not catching up with the other nodes (block 5 of 9)");
     assert_eq!(running(&home).await.len(), 4);
 
     nodes[0].set_height(9);
@@ -56,19 +54,13 @@ async fn a_restore_forms_no_quorum_without_the_newest_copy() {
     }
     let restore = "restore q.age -i key.txt --timeout 4s";
     let stderr = home.fails(restore);
-    assert!(
-        stderr.contains("node3 does not have the newest blocks of the backup (block 7 of 9)"),
-        "{stderr}"
-    );
+    stderr.assert_contains("node3 does not have the newest blocks of the backup (block 7 of 9)");
     assert_eq!(running(&home).await, ["q-node3"]);
 
     // The oldest copy stays stopped until the quorum has caught up.
     nodes[3].set_height(9);
     let stderr = home.fails(restore);
-    assert!(
-        stderr.contains("node1 does not have the newest blocks"),
-        "{stderr}"
-    );
+    stderr.assert_contains("node1 does not have the newest blocks");
     assert!(
         copy_order(&stderr).is_empty(),
         "the volumes are filled once: {stderr}"
@@ -79,7 +71,8 @@ async fn a_restore_forms_no_quorum_without_the_newest_copy() {
     nodes[2].set_height(10);
     home.run(restore);
     assert_eq!(running(&home).await.len(), 4);
-    assert!(home.fails(restore).contains("chain `q` already exists"));
+    home.fails(restore)
+        .assert_contains("chain `q` already exists");
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -108,10 +101,8 @@ async fn private_state_is_backed_up_only_from_a_stopped_chain() {
     home.run("create p --stack quorum --nodes 1 --privacy tessera --expose-type ClusterIP");
     let stderr = home.fails("backup p -o p.age -R backup.pub");
     let hint = format!("kubectl chain stop p --all -n {}", home.admin.namespace);
-    assert!(
-        stderr.contains("private") && stderr.contains(&hint),
-        "{stderr}"
-    );
+    stderr.assert_contains("private");
+    stderr.assert_contains(&hint);
     home.run("backup p -o keys.age -R backup.pub --volumes none");
     home.run("stop p --all");
     home.run("backup p -o p.age -R backup.pub");
@@ -133,7 +124,7 @@ async fn only_one_copy_of_a_chain_runs() {
         "kubectl chain start demo --all -n {}\n",
         copy.admin.namespace
     );
-    assert!(output.contains(&hint), "{output}");
+    output.assert_contains(&hint);
 
     copy.run("start demo --all");
     let refused = |operator: &Operator, line: &str, other: &Operator| {
@@ -192,10 +183,7 @@ async fn a_failing_or_stalled_tar_ends_the_command() {
 
     replace_tar(&pods.join("demo-0-0"), full);
     let stderr = home.fails("cp large node0:large");
-    assert!(
-        stderr.contains("exit code 2: No space left on device"),
-        "{stderr}"
-    );
+    stderr.assert_contains("exit code 2: No space left on device");
     replace_tar(&pods.join("demo-0-0"), "sleep 8");
     for line in ["cp large node0:large", "cp node0:large back"] {
         let stderr = home.fails(&format!("{line} --timeout 1s"));
@@ -212,9 +200,6 @@ async fn a_failing_or_stalled_tar_ends_the_command() {
     home.run("delete demo -y --purge");
     replace_tar(&pods.join("demo-0-volumes"), full);
     let stderr = home.fails("restore demo.age -i key.txt");
-    assert!(
-        stderr.contains("cannot restore demo-0-data of node0"),
-        "{stderr}"
-    );
-    assert!(stderr.contains("No space left on device"), "{stderr}");
+    stderr.assert_contains("cannot restore demo-0-data of node0");
+    stderr.assert_contains("No space left on device");
 }

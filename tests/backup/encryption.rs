@@ -7,6 +7,7 @@ use std::process::{Command, Stdio};
 use super::operator::Operator;
 use super::plane::plane;
 use super::{PRIVATE, keys};
+use chain_rehearsal::TextAssertions as _;
 
 /// An age plugin that stores the file key unencrypted and logs its calls. It fails while `$HOME/unplugged` exists.
 const PLUGIN: &str = r#"#!/bin/sh
@@ -51,10 +52,7 @@ async fn an_armored_backup_opens_with_an_ssh_key_or_a_plugin() {
 
     let backup = "backup demo -o demo.age --volumes none --armor -R ed25519.pub -R encrypted.pub -r age1test1dzqdan";
     let stderr = user.fails(backup);
-    assert!(
-        stderr.contains("age-plugin-test, which is not in PATH"),
-        "{stderr}"
-    );
+    stderr.assert_contains("age-plugin-test, which is not in PATH");
     with_plugin(backup, 0);
     let text = std::fs::read_to_string(home.join("demo.age")).unwrap();
     assert!(text.starts_with("-----BEGIN AGE ENCRYPTED FILE-----\n"));
@@ -62,15 +60,12 @@ async fn an_armored_backup_opens_with_an_ssh_key_or_a_plugin() {
 
     // The chain's name is checked after the whole file is decrypted.
     let stderr = user.fails("restore demo.age -i ed25519 --chain other");
-    assert!(stderr.contains("is a backup of chain `demo`"), "{stderr}");
+    stderr.assert_contains("is a backup of chain `demo`");
     let stderr = user.fails("restore demo.age -i encrypted");
-    assert!(
-        stderr.contains("standard input is not a terminal"),
-        "{stderr}"
-    );
+    stderr.assert_contains("standard input is not a terminal");
 
     let stderr = with_plugin("restore demo.age -i token", 0);
-    assert!(stderr.contains("touch the token"), "{stderr}");
+    stderr.assert_contains("touch the token");
     assert_eq!(keys(&user).await, saved);
     assert_eq!(
         std::fs::read_to_string(home.join("plugin-calls")).unwrap(),
@@ -80,10 +75,10 @@ async fn an_armored_backup_opens_with_an_ssh_key_or_a_plugin() {
     user.write_file("unplugged", "");
     for line in [backup, "restore demo.age -i token"] {
         let stderr = with_plugin(line, 1);
-        assert!(stderr.contains("no token found"), "{stderr}");
+        stderr.assert_contains("no token found");
     }
     let stderr = user.fails(&format!("backup demo -o demo.age -r {PRIVATE}"));
-    assert!(!stderr.contains(PRIVATE), "{stderr}");
+    stderr.assert_lacks(PRIVATE);
 }
 
 #[test]
@@ -121,10 +116,8 @@ fn the_prompt_hides_the_passphrase_and_restores_the_terminal() {
         keyboard.write_all(typed.as_bytes()).unwrap();
         screen.read_to_string(&mut shown).unwrap();
         assert!(child.wait().unwrap().success(), "{shown}");
-        assert!(
-            shown.contains(expected) && !shown.contains("password"),
-            "{shown}"
-        );
+        shown.assert_contains(expected);
+        shown.assert_lacks("password");
         assert_eq!(shown.lines().next(), shown.lines().last(), "{shown}");
     }
 }

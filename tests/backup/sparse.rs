@@ -9,6 +9,7 @@ use std::path::Path;
 use super::operator::Operator;
 use super::plane::plane;
 use super::{volumes, write_data, write_keys};
+use chain_rehearsal::TextAssertions as _;
 
 fn write_sparse(path: &Path) {
     let file = File::create(path).unwrap();
@@ -62,7 +63,7 @@ async fn holes_are_preserved() {
     std::fs::write(&busybox, script).unwrap();
     std::fs::set_permissions(&busybox, std::fs::Permissions::from_mode(0o755)).unwrap();
     let stderr = user.fails("restore demo.age -i key.txt");
-    assert!(stderr.contains("an image that has GNU tar"), "{stderr}");
+    stderr.assert_contains("an image that has GNU tar");
     // The folder may have been deleted with the pod.
     let _ = std::fs::remove_file(busybox);
 

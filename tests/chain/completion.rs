@@ -5,6 +5,7 @@ use std::os::unix::fs::symlink;
 use std::time::{Duration, Instant};
 
 use super::*;
+use chain_rehearsal::TextAssertions as _;
 
 /// kubectl, with a folder on PATH that has the program under a name of its own.
 struct Kubectl {
@@ -34,7 +35,7 @@ impl Kubectl {
             tool,
         };
         let said = kubectl.install();
-        assert!(said.ends_with(" written\n"), "{said}");
+        said.assert_ends_with(" written\n");
         kubectl
     }
 

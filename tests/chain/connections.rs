@@ -7,6 +7,7 @@ use std::process::{Child, Stdio};
 use std::sync::mpsc;
 use std::time::{Duration, Instant};
 
+use chain_rehearsal::TextAssertions as _;
 use serde_json::json;
 
 use self::relay::{Handshake, Relay};
@@ -221,10 +222,7 @@ async fn errors_name_the_proxy_without_its_password() {
     let mut client = Client::new().await;
     client.set_cluster("server", &format!("https://{REMOTE}"));
     let errors = client.errors("get", &[("HTTPS_PROXY", "ftp://ann:hunter2@127.0.0.1")]);
-    assert!(
-        errors.contains("unsupported proxy scheme in HTTPS_PROXY"),
-        "{errors}"
-    );
+    errors.assert_contains("unsupported proxy scheme in HTTPS_PROXY");
 
     // The control plane behind this relay does not speak the proxy protocol.
     let relay = client.relay(Handshake::None).await;
@@ -234,7 +232,7 @@ async fn errors_name_the_proxy_without_its_password() {
         "the proxy http://127.0.0.1:{} (from HTTPS_PROXY)",
         relay.port
     );
-    assert!(errors.contains(&expected), "{errors}");
+    errors.assert_contains(&expected);
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -256,7 +254,7 @@ async fn plugin_downloads_follow_the_same_proxy_rules() {
             !server.take_handshakes().is_empty(),
         );
         assert_eq!(used, (is_proxied, !is_proxied), "{line}\n{errors}");
-        assert!(errors.contains("invalid TLS certificate: "), "{errors}");
+        errors.assert_contains("invalid TLS certificate: ");
     }
 }
 
@@ -287,15 +285,12 @@ async fn plugin_downloads_use_each_kind_of_proxy() {
             seen.iter().any(|request| request.contains(expected)),
             "{seen:?}"
         );
-        assert!(errors.contains("invalid TLS certificate: "), "{errors}");
+        errors.assert_contains("invalid TLS certificate: ");
         let name = format!("127.0.0.1:{} (from ALL_PROXY)", proxy.port);
-        assert!(errors.contains(&name), "{errors}");
+        errors.assert_contains(&name);
     }
     let errors = client.errors(&line, &[("HTTPS_PROXY", "ftp://ann:hunter2@127.0.0.1")]);
-    assert!(
-        errors.contains("unsupported proxy scheme in HTTPS_PROXY"),
-        "{errors}"
-    );
+    errors.assert_contains("unsupported proxy scheme in HTTPS_PROXY");
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -336,7 +331,7 @@ async fn errors_name_the_exec_plugin_and_hide_its_secrets() {
         }});
         let errors = client.errors("get", &[]);
         let expected = format!("exec plugin \"{command}\": {expected}");
-        assert!(errors.contains(&expected), "{errors}");
+        errors.assert_contains(&expected);
     }
 }
 
@@ -358,7 +353,7 @@ async fn a_silent_server_is_reported_once_after_three_seconds() {
     let commands = lines.map(|line| client.start(line));
     for command in &commands {
         let notice = command.wait_for("has not responded for 3 s");
-        assert!(notice.contains(&url), "{notice}");
+        notice.assert_contains(&url);
         assert!(started.elapsed() >= Duration::from_secs(3));
     }
     std::thread::sleep(Duration::from_secs(1));
@@ -392,13 +387,10 @@ async fn errors_of_streams_have_no_debug_dump() {
     let client = Client::new().await;
     client.succeeds("create c --nodes 1 --controller-image nosuch:1", &[]);
     let errors = client.errors("logs node0 -c controller --as nobody", &[]);
-    assert!(errors.contains("cannot list pods"), "{errors}");
+    errors.assert_contains("cannot list pods");
 
     let errors = client.errors("version --tls-server-name other.test", &[]);
-    assert!(
-        errors.contains("not valid for the name other.test"),
-        "{errors}"
-    );
+    errors.assert_contains("not valid for the name other.test");
 
     // The server has no reason to refuse the log before the pod is scheduled.
     let deadline = Instant::now() + Duration::from_mins(1);
@@ -414,10 +406,10 @@ async fn errors_of_streams_have_no_debug_dump() {
     wait_until_gone(&client.admin, "c-0-0").await;
     let errors = client.errors(&client.exec_line(), &[]);
     let hint = format!("kubectl chain status c -n {}\n", client.admin.namespace);
-    assert!(errors.contains("pods \"c-0-0\" not found\n"), "{errors}");
-    assert!(errors.ends_with(&hint), "{errors}");
+    errors.assert_contains("pods \"c-0-0\" not found\n");
+    errors.assert_ends_with(&hint);
     let line = format!("cp node0:/data/file {}", client.tool.path("file").display());
     let errors = client.errors(&line, &[]);
-    assert!(errors.contains("not found"), "{errors}");
+    errors.assert_contains("not found");
     client.tool.run("delete c --purge --yes");
 }

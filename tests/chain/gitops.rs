@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 
 use chain_cluster::Connection;
+use chain_rehearsal::TextAssertions as _;
 use serde::Deserialize as _;
 use serde_json::{Value, json};
 
@@ -192,16 +193,13 @@ async fn commands_read_a_synced_chain_and_refuse_to_change_it() {
         assert_eq!(tool.run("diff demo"), "");
         for flags in ["", "--dry-run=client", "--dry-run=server"] {
             let lines = tool.run(&format!("apply demo {flags}"));
-            assert!(
-                lines.contains("statefulset.apps/demo-0 unchanged"),
-                "{lines}"
-            );
+            lines.assert_contains("statefulset.apps/demo-0 unchanged");
             assert!(lines.lines().all(|it| it.contains(" unchanged")), "{lines}");
         }
         let ready = ["rollout", "status", "--timeout=1m", "statefulset"];
         chain.kubectl(&ready);
         let report = tool.run("doctor demo");
-        assert!(!report.contains("statefulset.apps/"), "{report}");
+        report.assert_lacks("statefulset.apps/");
         for line in [
             "stop node0",
             "stop demo --all",
@@ -223,23 +221,17 @@ async fn drift_is_reported_and_left_to_the_tool() {
     let diff = chain.tool.output("diff demo");
     let changes = text(&diff.stdout);
     assert_eq!(diff.status.code(), Some(1), "{}", text(&diff.stderr));
-    assert!(changes.contains("+  replicas: 1"), "{changes}");
-    assert!(!changes.contains("demo-0"), "{changes}");
+    changes.assert_contains("+  replicas: 1");
+    changes.assert_lacks("demo-0");
     let report = text(&chain.tool.output("doctor demo").stdout);
-    assert!(
-        report.contains("sync the chain with Argo CD or Flux"),
-        "{report}"
-    );
+    report.assert_contains("sync the chain with Argo CD or Flux");
 
     // Earlier releases shared fields with the tool.
     let mut accounts = build(&chain.tool.path("demo/gitops"));
     accounts.retain(|it| it["kind"] == "ServiceAccount");
     chain.apply_as("kubectl-chain", &accounts);
     let lines = chain.tool.run("apply demo");
-    assert!(
-        lines.contains("statefulset.apps/demo-1 out of sync"),
-        "{lines}"
-    );
+    lines.assert_contains("statefulset.apps/demo-1 out of sync");
     assert_eq!(chain.workload("demo-1").await["spec"]["replicas"], 0);
     assert_eq!(chain.applied_by_us().await, [""; 0]);
 }
@@ -269,7 +261,7 @@ async fn purge_waits_for_the_tool_to_let_go_and_then_removes_everything() {
             let error = chain
                 .tool
                 .fails(&format!("delete demo -y --timeout 5s {flags}"), 1);
-            assert!(error.contains("is applied from Git"), "{error}");
+            error.assert_contains("is applied from Git");
         }
         assert_eq!(chain.objects().await.len(), count);
         if manager == FLUX {
@@ -280,7 +272,7 @@ async fn purge_waits_for_the_tool_to_let_go_and_then_removes_everything() {
             chain.leave_git();
         }
         let lines = chain.tool.run("delete demo -y --purge");
-        assert!(lines.ends_with("chain/demo purged\n"), "{lines}");
+        lines.assert_ends_with("chain/demo purged\n");
         let left: Vec<_> = chain.objects().await.into_keys().collect();
         assert_eq!(left, [""; 0]);
     }
@@ -293,13 +285,13 @@ async fn purge_names_what_it_keeps() {
     let kept = ["statefulset/demo-0", "pvc/demo-1-data"];
     chain.kubectl(&["annotate", kept[0], kept[1], "chain.dev/keep=true"]);
     let error = chain.tool.fails("delete demo -y --purge", 1);
-    assert!(error.contains("demo-0 would keep running"), "{error}");
+    error.assert_contains("demo-0 would keep running");
     let lines = chain.tool.run("delete demo -y --timeout 30s");
-    assert!(lines.contains("statefulset.apps/demo-0 kept"), "{lines}");
+    lines.assert_contains("statefulset.apps/demo-0 kept");
     chain.kubectl(&["delete", kept[0]]);
     let lines = chain.tool.run("delete demo -y --purge");
     let summary = "chain/demo purged, except for persistentvolumeclaim/demo-1-data\n";
-    assert!(lines.ends_with(summary), "{lines}");
+    lines.assert_ends_with(summary);
 }
 
 #[tokio::test(flavor = "multi_thread")]

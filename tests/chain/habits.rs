@@ -5,6 +5,7 @@ use std::process::Stdio;
 use std::sync::mpsc;
 use std::time::Duration;
 
+use chain_rehearsal::TextAssertions as _;
 use chain_runtime::Catalog;
 use kubectl_chain::app::{self, Command as Verb};
 use kubectl_chain::cli::selector;
@@ -72,7 +73,7 @@ fn a_chain_is_named_by_argument_flag_or_both() {
         let error = parse(&format!("{verb} b --chain a"))
             .unwrap_err()
             .to_string();
-        assert!(error.contains("name different chains"), "{error}");
+        error.assert_contains("name different chains");
     }
     assert!(parse("delete").is_err());
     assert!(parse("get --chain a -l env=prod").is_err());
@@ -165,7 +166,7 @@ async fn chains_are_listed_selected_and_described() {
         &tool,
         &format!("create --chain test --stack quorum {SMALL} --wait"),
     );
-    assert!(notes.contains("GoQuorum has been unsupported"), "{notes}");
+    notes.assert_contains("GoQuorum has been unsupported");
 
     assert_eq!(tool.run("list -o name"), "chain/prod\nchain/test\n");
     assert_eq!(tool.run("get -l env!=prod -o name"), "chain/test\n");
@@ -173,10 +174,8 @@ async fn chains_are_listed_selected_and_described() {
     let names = tool.run("status -l env=prod -o jsonpath={.items[*].name}");
     assert_eq!(names, "prod");
     assert_eq!(tool.run("wait -l env"), "chain/prod condition met\n");
-    assert!(
-        tool.fails("status -l env=none", 1)
-            .contains("label selector")
-    );
+    tool.fails("status -l env=none", 1)
+        .assert_contains("label selector");
     assert_eq!(
         streams(&tool, "status test").1,
         "",
@@ -213,23 +212,18 @@ async fn stop_start_and_set_image_can_wait() {
     tool.run(&format!("create a {SMALL} --wait"));
     let history = tool.run("history -o json");
     let preview = tool.run("stop node0 --dry-run");
-    assert!(
-        preview.starts_with("statefulset.apps/a-0 configured (server dry run)\n"),
-        "{preview}"
-    );
+    preview.assert_starts_with("statefulset.apps/a-0 configured (server dry run)\n");
     assert_eq!(preview.lines().count(), 2, "{preview}");
     assert_eq!(tool.run("history -o json"), history);
-    assert!(
-        tool.fails("stop node0 node1 --dry-run", 1)
-            .contains("--allow-quorum-loss")
-    );
+    tool.fails("stop node0 node1 --dry-run", 1)
+        .assert_contains("--allow-quorum-loss");
 
     let (changed, notes) = streams(&tool, "stop chain/a --wait node0 --timeout 1m");
     assert_eq!(changed, "statefulset.apps/a-0 configured\n");
-    assert!(!notes.contains("only inside the cluster"), "{notes}");
+    notes.assert_lacks("only inside the cluster");
     assert!(!of_chain(&admin, "", "Pod").await.contains_key("a-0-0"));
     let error = tool.fails("wait --for=condition=Stopped --timeout=0", 1);
-    assert!(error.contains("not stopped: node1, node2"), "{error}");
+    error.assert_contains("not stopped: node1, node2");
 
     tool.run("start node0 --wait");
     assert_eq!(tool.run("status a -o jsonpath={.ready}"), "3");
@@ -242,10 +236,8 @@ async fn stop_start_and_set_image_can_wait() {
 
     tool.run("stop --all");
     tool.run("wait a --for=condition=Stopped");
-    assert!(
-        tool.fails("wait a --timeout=1s", 1)
-            .contains("the chain is stopped")
-    );
+    tool.fails("wait a --timeout=1s", 1)
+        .assert_contains("the chain is stopped");
     tool.run("delete a --purge -y");
 }
 
@@ -253,11 +245,9 @@ async fn stop_start_and_set_image_can_wait() {
 async fn scale_changes_an_existing_chain_and_get_watches_it() {
     let admin = plane().namespace("habits-scale").await;
     let tool = Tool::new(&admin.namespace);
-    assert!(
-        tool.fails("scale a --replicas 4", 1)
-            .contains("no chain `a`")
-    );
-    assert!(tool.fails("scale a", 1).contains("needs a count"));
+    tool.fails("scale a --replicas 4", 1)
+        .assert_contains("no chain `a`");
+    tool.fails("scale a", 1).assert_contains("needs a count");
     tool.fails("wait a", 1);
     tool.fails("wait a --for=create --timeout=0", 1);
     tool.run(&format!("create a {SMALL}"));
@@ -290,10 +280,11 @@ async fn scale_changes_an_existing_chain_and_get_watches_it() {
     assert_eq!(nodes(&changed.unwrap()).unwrap(), "4");
 
     tool.run("wait a --for=jsonpath={.ready}=4");
-    assert!(tool.fails("scale a --peers 3", 1).contains("fabric"));
+    tool.fails("scale a --peers 3", 1).assert_contains("fabric");
     tool.run("delete a -y");
     tool.run("wait a --for=delete");
-    assert!(tool.fails("scale a --nodes 3", 1).contains("was deleted"));
+    tool.fails("scale a --nodes 3", 1)
+        .assert_contains("was deleted");
     tool.run("delete a --purge -y");
     tool.run("wait a --for=delete --timeout=0");
 }
@@ -304,9 +295,9 @@ async fn run_omits_internal_hooks_and_aligns_tables() {
     let tool = Tool::new(&admin.namespace);
     tool.run("create demo --stack evm --nodes 2");
     let listed = tool.run("run");
-    assert!(listed.contains("\nvalidators "), "{listed}");
-    assert!(!listed.contains("\ncatch-up "), "{listed}");
-    assert!(tool.run("run -o json").contains("\"catch-up\""));
+    listed.assert_contains("\nvalidators ");
+    listed.assert_lacks("\ncatch-up ");
+    tool.run("run -o json").assert_contains("\"catch-up\"");
 
     let table = tool.run("run endpoints");
     let mut lines = table.lines();

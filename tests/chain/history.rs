@@ -1,6 +1,7 @@
 //! A change is seen before it is made, remembered after, and taken back.
 
 use super::*;
+use chain_rehearsal::TextAssertions as _;
 
 /// The rows of `history`, each as its words.
 fn rows(tool: &Tool, chain: &str) -> Vec<String> {
@@ -25,9 +26,9 @@ async fn a_change_is_seen_before_remembered_after_and_taken_back() {
         "+++ MERGED/apps.v1.StatefulSet.{}.back-2\n",
         admin.namespace
     );
-    assert!(shown.contains(&file), "{shown}");
+    shown.assert_contains(&file);
     for line in ["plan: add node/node2", "plan: configuration: nodes: 2 -> 3"] {
-        assert!(plan.contains(line), "{plan}");
+        plan.assert_contains(line);
     }
     assert!(
         !of_chain(&admin, "apps", "StatefulSet")
@@ -50,28 +51,26 @@ async fn a_change_is_seen_before_remembered_after_and_taken_back() {
         .unwrap();
     assert_eq!(output.status.code(), Some(1));
     let shown = text(&output.stdout);
-    assert!(
-        shown.contains(&format!("v1.Service.{}.back-2\n", admin.namespace)),
-        "{shown}"
-    );
+    shown.assert_contains(&format!("v1.Service.{}.back-2\n", admin.namespace));
 
     tool.run("apply back --nodes 3 --wait");
     let history = rows(&tool, "back");
     assert!(history[0].starts_with("1 ") && history[0].ends_with("create created"));
     let last = history.last().unwrap();
-    assert!(last.contains(" apply nodes: 2 -> 3"), "{last}");
-    assert!(tool.run("history back --revision 1").contains("nodes: 2\n"));
+    last.assert_contains(" apply nodes: 2 -> 3");
+    tool.run("history back --revision 1")
+        .assert_contains("nodes: 2\n");
     let unknown = tool.fails("history back --revision 99", 1);
-    assert!(unknown.contains("no revision 99"), "{unknown}");
+    unknown.assert_contains("no revision 99");
 
     let vaults = uids(&admin, "", "Secret").await;
     let output = tool.output("diff back --revision 1");
     assert_eq!(output.status.code(), Some(1));
-    assert!(text(&output.stderr).contains("plan: remove node/node2"));
+    text(&output.stderr).assert_contains("plan: remove node/node2");
     let output = tool.output("rollback back");
     let said = text(&output.stderr);
     assert!(output.status.success(), "{said}");
-    assert!(said.contains("plan: keep keys"), "{said}");
+    said.assert_contains("plan: keep keys");
     let sets = of_chain(&admin, "apps", "StatefulSet").await;
     assert!(sets.keys().eq(["back-0", "back-1"]), "{:?}", sets.keys());
     assert_eq!(
@@ -81,5 +80,5 @@ async fn a_change_is_seen_before_remembered_after_and_taken_back() {
     );
     let history = rows(&tool, "back");
     let last = history.last().unwrap();
-    assert!(last.contains(" rollback to 1 nodes: 3 -> 2"), "{last}");
+    last.assert_contains(" rollback to 1 nodes: 3 -> 2");
 }

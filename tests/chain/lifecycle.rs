@@ -1,6 +1,7 @@
 //! Create, look, change, delete, revive, purge.
 
 use super::*;
+use chain_rehearsal::TextAssertions as _;
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_chain_is_created_watched_changed_deleted_revived_and_purged() {
@@ -9,24 +10,21 @@ async fn a_chain_is_created_watched_changed_deleted_revived_and_purged() {
     let options = "--expose-type ClusterIP";
 
     let said = tool.run(&format!("create life --nodes 2 {options} --wait"));
-    assert!(said.contains("statefulset.apps/life-0 created"), "{said}");
+    said.assert_contains("statefulset.apps/life-0 created");
     let status = tool.run("status life");
-    assert!(status.contains("2/2 nodes ready"), "{status}");
+    status.assert_contains("2/2 nodes ready");
     assert!(
         status.lines().all(|line| line.len() <= 80),
         "a table that wraps:\n{status}"
     );
-    assert!(tool.run("get").contains("life"));
+    tool.run("get").assert_contains("life");
 
     // A second run writes nothing at all, not even the head.
     let version =
         |it: &BTreeMap<String, Value>| it["chain-life"]["metadata"]["resourceVersion"].clone();
     let before = version(&of_chain(&admin, "", "ConfigMap").await);
     let said = tool.run(&format!("apply life --nodes 2 {options}"));
-    assert!(
-        said.lines().all(|line| line.ends_with(" unchanged")),
-        "{said}"
-    );
+    said.assert_lines_end_with(" unchanged");
     assert_eq!(before, version(&of_chain(&admin, "", "ConfigMap").await));
 
     // A node more: no pod of the others is restarted, no vault of theirs is written.
@@ -35,10 +33,7 @@ async fn a_chain_is_created_watched_changed_deleted_revived_and_purged() {
     // What no flag says stays as it is.
     tool.run("apply life --nodes 3 --wait");
     let said = tool.run(&format!("apply life --nodes 3 {options}"));
-    assert!(
-        said.lines().all(|line| line.ends_with(" unchanged")),
-        "{said}"
-    );
+    said.assert_lines_end_with(" unchanged");
     let grown = uids(&admin, "", "Pod").await;
     assert!(pods.iter().all(|(name, uid)| grown.get(name) == Some(uid)));
     assert_eq!(grown.len(), 3);
@@ -47,7 +42,7 @@ async fn a_chain_is_created_watched_changed_deleted_revived_and_purged() {
 
     // A node less: its objects go, its volume and its vault stay; wanted again, it is the same node.
     let said = tool.run(&format!("apply life --nodes 2 {options}"));
-    assert!(said.contains("statefulset.apps/life-2 pruned"), "{said}");
+    said.assert_contains("statefulset.apps/life-2 pruned");
     assert_eq!(uids(&admin, "", "Secret").await, all);
     assert!(
         of_chain(&admin, "", "PersistentVolumeClaim")
@@ -58,15 +53,13 @@ async fn a_chain_is_created_watched_changed_deleted_revived_and_purged() {
     assert_eq!(uids(&admin, "", "Secret").await, all);
 
     // Deleted, it leaves keys and volumes, and a tombstone that only `create` revives.
-    assert!(tool.fails("delete life", 1).contains("pass -y"));
+    tool.fails("delete life", 1).assert_contains("pass -y");
     tool.run("delete life -y");
     assert!(of_chain(&admin, "apps", "StatefulSet").await.is_empty());
     assert_eq!(uids(&admin, "", "Secret").await, all);
-    assert!(tool.run("get").contains("tombstone"));
-    assert!(
-        tool.fails(&format!("apply life --nodes 3 {options}"), 1)
-            .contains("kubectl chain create life")
-    );
+    tool.run("get").assert_contains("tombstone");
+    tool.fails(&format!("apply life --nodes 3 {options}"), 1)
+        .assert_contains("kubectl chain create life");
     tool.run(&format!("create life --nodes 3 {options} --wait"));
     assert_eq!(uids(&admin, "", "Secret").await, all);
 
@@ -111,7 +104,7 @@ async fn what_is_printed_is_accepted_by_kubectl_without_a_warning() {
         .unwrap();
     assert!(output.status.success(), "{}", text(&output.stderr));
     assert_eq!(text(&output.stderr), "");
-    assert!(text(&output.stdout).contains("statefulset.apps/strict-3 created (server dry run)"));
+    text(&output.stdout).assert_contains("statefulset.apps/strict-3 created (server dry run)");
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -119,13 +112,15 @@ async fn a_node_is_found_by_its_name_and_its_log_is_printed() {
     let admin = plane().namespace("logs").await;
     let tool = Tool::new(&admin.namespace);
     tool.run("create logs --nodes 1 --expose-type ClusterIP --wait");
-    assert!(tool.run("logs node0").contains("controller"));
-    assert!(tool.run("logs node0 -c consensus").contains("consensus"));
+    tool.run("logs node0").assert_contains("controller");
+    tool.run("logs node0 -c consensus")
+        .assert_contains("consensus");
     let said = tool.fails("logs node7", 1);
-    assert!(said.contains("node0"), "{said}");
+    said.assert_contains("node0");
     tool.run("create other --nodes 1 --expose-type ClusterIP --wait");
-    assert!(tool.fails("logs node0", 1).contains("--chain"));
-    assert!(tool.run("logs node0 --chain other").contains("controller"));
+    tool.fails("logs node0", 1).assert_contains("--chain");
+    tool.run("logs node0 --chain other")
+        .assert_contains("controller");
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -141,10 +136,7 @@ async fn of_a_large_chain_what_changes_is_named_and_the_rest_counted() {
 
     let planned = tool.run("apply large --nodes 17 --dry-run=server");
     let done = tool.run("apply large --nodes 17");
-    assert!(
-        done.contains("statefulset.apps/large-16 created\n"),
-        "{done}"
-    );
+    done.assert_contains("statefulset.apps/large-16 created\n");
     // The lists of peers and of devices.
     let is_list =
         |line: &&str| line.starts_with("configmap/large-live-") && line.ends_with(" configured");
@@ -155,8 +147,5 @@ async fn of_a_large_chain_what_changes_is_named_and_the_rest_counted() {
     );
     assert_eq!(done.lines().last(), Some(&*rest), "{done}");
     assert_eq!(done.matches("unchanged").count(), 1, "{done}");
-    assert!(
-        planned.ends_with(&format!("{rest} (server dry run)\n")),
-        "{planned}"
-    );
+    planned.assert_ends_with(&format!("{rest} (server dry run)\n"));
 }

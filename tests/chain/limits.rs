@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use chain_rehearsal::TextAssertions as _;
 use serde_json::json;
 
 use super::*;
@@ -106,7 +107,7 @@ fn counts_that_cannot_work_are_refused_before_any_work() {
     }
     offline.spec("  {stack: fabric, orgs: [{name: a}]}");
     let (_, error) = offline.run("create -f chain.yaml --orgs 999999999 --dry-run=client", 1);
-    assert!(error.contains("expected at most 20000"), "{error}");
+    error.assert_contains("expected at most 20000");
 }
 
 #[test]
@@ -114,7 +115,7 @@ fn an_option_file_that_is_too_large_is_not_cut_off() {
     let offline = Offline::new();
     offline.write("pw", &"a".repeat((1 << 20) + 1));
     let (_, error) = offline.run("create --kms-password-file pw --dry-run=client", 1);
-    assert!(error.contains("larger than 1 MiB"), "{error}");
+    error.assert_contains("larger than 1 MiB");
 }
 
 #[test]
@@ -143,11 +144,11 @@ fn user_text_is_escaped_but_patches_and_references_of_plugins_are_not() {
 
     offline.spec("  {stack: fabric, channels: [one], chaincodes: [{name: cc, image: 'cc:1', env: {WORD: 'pa$$word'}}]}");
     let rendered = json!(offline.containers()).to_string();
-    assert!(rendered.contains("\"pa$$$$word\""), "{rendered}");
+    rendered.assert_contains("\"pa$$$$word\"");
 
     offline.spec("  {nodes: 1, services: {executor: executor_chaincode_ext}}");
     let rendered = json!(offline.containers()).to_string();
-    assert!(rendered.contains("\"$(COUCHDB_PASSWORD)\""), "{rendered}");
+    rendered.assert_contains("\"$(COUCHDB_PASSWORD)\"");
 }
 
 #[test]
@@ -224,8 +225,8 @@ fn a_folder_warns_when_a_change_breaks_quorum() {
     assert!(!warnings("--nodes 7").contains("quorum"));
     assert!(!warnings("--nodes 6").contains("loses quorum"));
     let warning = warnings("--nodes 2");
-    assert!(warning.contains("loses quorum"), "{warning}");
-    assert!(warning.contains("this change leaves 2"), "{warning}");
+    warning.assert_contains("loses quorum");
+    warning.assert_contains("this change leaves 2");
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -241,9 +242,9 @@ async fn a_quota_on_limits_accepts_a_chain_and_backup_checks_its_pod_before_a_no
     let flags = "--volumes stop --allow-quorum-loss --timeout 20s";
     let backup = format!("backup demo -o {} -r {RECIPIENT} {flags}", file.display());
     let error = tool.fails(&backup, 1);
-    assert!(error.contains("no node was stopped"), "{error}");
-    assert!(error.contains("must specify limits.cpu"), "{error}");
-    assert!(!error.contains("limits.memory"), "{error}");
+    error.assert_contains("no node was stopped");
+    error.assert_contains("must specify limits.cpu");
+    error.assert_lacks("limits.memory");
     assert_eq!(uids(&admin, "", "Pod").await, pods);
     tool.run("delete demo --purge -y");
 }

@@ -3,6 +3,7 @@
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use chain_cluster::vault_from_manifest;
+use chain_rehearsal::TextAssertions as _;
 
 use super::*;
 
@@ -148,7 +149,7 @@ async fn each_level_adds_to_stderr_and_hides_credentials() {
     let targets = |flag: &str| {
         let line = format!("create demo --nodes 1 --dry-run=server --expose-type ClusterIP {flag}");
         let output = tool.command(&line).output().unwrap();
-        assert!(!text(&output.stdout).contains(" step: "));
+        text(&output.stdout).assert_lacks(" step: ");
         let log = text(&output.stderr);
         let stamped = log.lines().filter_map(|line| line.split_once("Z "));
         let mut found: Vec<&str> = stamped
@@ -166,7 +167,7 @@ async fn each_level_adds_to_stderr_and_hides_credentials() {
 
     let output = tool.command("get --token=sesame -v=10").output().unwrap();
     assert_line(&text(&output.stderr), &["api: GET ", "/configmaps?"]);
-    assert!(!text(&output.stderr).contains("sesame"));
+    text(&output.stderr).assert_lacks("sesame");
 }
 
 #[test]

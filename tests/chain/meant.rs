@@ -1,6 +1,7 @@
 //! What is typed, and what it is taken for, on chains that live.
 
 use super::*;
+use chain_rehearsal::TextAssertions as _;
 
 /// How many pods each workload of a chain wants.
 async fn wanted(admin: &Connection, chain: &str) -> BTreeMap<String, i64> {
@@ -24,22 +25,14 @@ async fn a_chains_name_before_nodes_leads_to_them_and_alone_stops_nobody() {
     tool.run("stop k node1 --allow-quorum-loss");
     assert_eq!(wanted(&admin, "k").await, is(1, 0));
     let said = tool.fails("stop k", 1);
-    assert!(
-        said.contains("`k` is the whole chain: all its 2 pods would stop\nhint: to stop the whole chain, run: kubectl chain stop k --all"),
-        "{said}"
-    );
+    said.assert_contains("`k` is the whole chain: all its 2 pods would stop\nhint: to stop the whole chain, run: kubectl chain stop k --all");
     let said = tool.fails("stop k node0 --all", 1);
-    assert!(
-        said.contains("--all selects the whole chain `k` and cannot be combined with node0"),
-        "{said}"
-    );
+    said.assert_contains("--all selects the whole chain `k` and cannot be combined with node0");
     assert_eq!(wanted(&admin, "k").await, is(1, 0));
     tool.run("stop k --all");
     assert_eq!(wanted(&admin, "k").await, is(0, 0));
-    assert!(
-        tool.run("stop k")
-            .contains("chain/k unchanged (already stopped)")
-    );
+    tool.run("stop k")
+        .assert_contains("chain/k unchanged (already stopped)");
     tool.run("start k node0");
     assert_eq!(wanted(&admin, "k").await, is(1, 0));
     tool.run("start k");
@@ -54,17 +47,11 @@ async fn a_chains_name_before_nodes_leads_to_them_and_alone_stops_nobody() {
 
     // The same words elsewhere: nodes of other chains are not meant.
     let said = tool.fails("delete k node0 -y", 1);
-    assert!(
-        said.contains("hint: to stop the node, run `kubectl chain stop k node0 -n "),
-        "{said}"
-    );
+    said.assert_contains("hint: to stop the node, run `kubectl chain stop k node0 -n ");
     let said = tool.fails("logs k nobody", 1);
-    assert!(said.contains("in chain \"k\""), "{said}");
+    said.assert_contains("in chain \"k\"");
     let said = tool.fails("run k nothing", 1);
-    assert!(
-        said.contains("chain `k` has no operation `nothing`"),
-        "{said}"
-    );
+    said.assert_contains("chain `k` has no operation `nothing`");
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -75,19 +62,11 @@ async fn what_a_volume_cannot_change_is_said_once_for_all() {
         "create disk --nodes 3 --expose-type ClusterIP --storage-class slow --storage-size 2Gi",
     );
     let said = tool.fails("apply disk --storage-class fast", 1);
-    assert!(
-        said.contains("volumes disk-0-data, disk-1-data, disk-2-data have storage class `slow`, which cannot be changed to `fast`\nhint: keep the class with --storage-class slow"),
-        "{said}"
-    );
-    assert!(
-        !said.contains("rejected") && !said.contains("Forbidden"),
-        "{said}"
-    );
+    said.assert_contains("volumes disk-0-data, disk-1-data, disk-2-data have storage class `slow`, which cannot be changed to `fast`\nhint: keep the class with --storage-class slow");
+    said.assert_lacks("rejected");
+    said.assert_lacks("Forbidden");
     let said = tool.fails("apply disk --storage-size 1Gi", 1);
-    assert!(
-        said.contains("have size 2Gi and cannot shrink to 1Gi"),
-        "{said}"
-    );
+    said.assert_contains("have size 2Gi and cannot shrink to 1Gi");
 }
 
 #[tokio::test(flavor = "multi_thread")]

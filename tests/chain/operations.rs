@@ -4,6 +4,7 @@ use std::os::unix::fs::PermissionsExt as _;
 
 use super::guests::SampleNames;
 use super::*;
+use chain_rehearsal::TextAssertions as _;
 
 /// Lets living nodes answer one that joins; false where pods run no stubs.
 pub fn living_nodes_answer() -> bool {
@@ -53,20 +54,18 @@ async fn an_operation_amends_the_spec_and_the_whole_pipeline_runs_for_it() {
     tool.run(&format!("{} --nodes 2 --wait", pebble("create", "brook")));
     let vaults = uids(&admin, "", "Secret").await;
     let listed = tool.run(&with_plugins("run --chain brook"));
-    assert!(listed.contains("invite"), "{listed}");
+    listed.assert_contains("invite");
 
     // What the operation sets off needs the consent that the run before it had: it is not remembered anywhere else.
     let refused = tool.fails(&with_plugins("run invite guests=1 --chain brook"), 1);
-    assert!(
-        refused.contains("binds seed of talker") && refused.contains("seed is a secret"),
-        "{refused}"
-    );
+    refused.assert_contains("binds seed of talker");
+    refused.assert_contains("seed is a secret");
     tool.run(&format!(
         "plugin grant {} take:talker/seed",
         SampleNames::Pebble.plugin("pebble_chorus").display()
     ));
     let said = tool.run(&with_plugins("run invite guests=1 --chain brook"));
-    assert!(said.contains("the chain has 3 nodes"), "{said}");
+    said.assert_contains("the chain has 3 nodes");
     let sets = of_chain(&admin, "apps", "StatefulSet").await;
     assert_eq!(sets.len(), 3);
     let args = |name: &str| sets[name]["spec"]["template"]["spec"]["containers"].to_string();
@@ -84,8 +83,6 @@ async fn an_operation_amends_the_spec_and_the_whole_pipeline_runs_for_it() {
     assert_eq!(after.len(), vaults.len() + 1);
 
     let wrong = tool.fails(&with_plugins("run invite guests=none --chain brook"), 1);
-    assert!(
-        wrong.contains("arguments:") && wrong.contains("hint: the operation accepts:\n  guests=\n"),
-        "{wrong}"
-    );
+    wrong.assert_contains("arguments:");
+    wrong.assert_contains("hint: the operation accepts:\n  guests=\n");
 }

@@ -2,6 +2,7 @@
 
 use super::guests::SampleNames;
 use super::*;
+use chain_rehearsal::TextAssertions as _;
 
 #[tokio::test(flavor = "multi_thread")]
 async fn what_get_prints_of_a_chain_with_installed_plugins_is_applied() {
@@ -13,18 +14,15 @@ async fn what_get_prints_of_a_chain_with_installed_plugins_is_applied() {
     }
     tool.run("create stones --stack pebble --circles 1 --nodes 2");
     let file = tool.run("get stones -o yaml");
-    assert!(file.contains("plugins:"), "{file}");
+    file.assert_contains("plugins:");
     let path = tool.path("chain.yaml");
     std::fs::write(&path, file).unwrap();
     let said = tool.run(&format!("apply --locked -f {}", path.display()));
-    assert!(
-        said.lines().all(|line| line.ends_with(" unchanged")),
-        "{said}"
-    );
-    assert!(tool.run("run --chain stones").contains("invite"));
+    said.assert_lines_end_with(" unchanged");
+    tool.run("run --chain stones").assert_contains("invite");
 
     let other = Tool::new(&admin.namespace);
-    assert!(other.run("get").contains("stones"));
+    other.run("get").assert_contains("stones");
     for line in ["apply stones --nodes 3", "run --chain stones"] {
         let said = other.fails(line, 1);
         assert!(said.contains("is not installed\n"), "{line}: {said}");

@@ -3,6 +3,7 @@
 use std::path::Path;
 
 use chain_plugin_toolchain::section;
+use chain_rehearsal::TextAssertions as _;
 use serde_json::json;
 
 use super::guests::SampleNames;
@@ -111,10 +112,8 @@ async fn a_chain_uses_its_recorded_build_until_an_upgrade_is_accepted() {
     assert_has(&user.run("plugin update pebble_talker"), &["updated"]);
 
     let (_, probed) = user.attempt("status demo --probe");
-    assert!(
-        probed.contains("node1") && !probed.contains("sha256:"),
-        "{probed}"
-    );
+    probed.assert_contains("node1");
+    probed.assert_lacks("sha256:");
     user.run("stop demo --all");
     std::fs::write(user.0.path("passphrase"), "correct horse battery staple").unwrap();
     user.run("backup demo -o demo.age --passphrase-file passphrase --volumes none");
@@ -211,7 +210,7 @@ async fn a_chain_that_was_created_from_files_works_without_them() {
     }
     user.run("stop demo --all");
     user.run("apply demo --talker-greeting hello");
-    assert!(!user.run("plugin list").contains("pebble"));
+    user.run("plugin list").assert_lacks("pebble");
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -295,10 +294,8 @@ async fn commands_work_under_a_limit_on_virtual_memory() {
     }
     let probed = with_address_space(16, &tool, "status demo --probe");
     let printed = text(&probed.stdout) + &text(&probed.stderr);
-    assert!(
-        printed.contains("node6") && !printed.contains("reserve"),
-        "{printed}"
-    );
+    printed.assert_contains("node6");
+    printed.assert_lacks("reserve");
 
     let refused = with_address_space(4, &tool, "create demo --dry-run=client");
     assert_has(

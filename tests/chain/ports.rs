@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 
+use chain_rehearsal::TextAssertions as _;
 use serde_json::json;
 
 use super::*;
@@ -91,7 +92,7 @@ async fn each_chain_of_a_cluster_has_node_ports_of_its_own_for_good() {
     // What the user says is refused by the name of its flag.
     for flag in ["--expose-port", "--node-port"] {
         let said = first.fails(&format!("create fourth --nodes 1 {flag} {port}"), 1);
-        assert!(said.contains("of chain \"second\""), "{said}");
+        said.assert_contains("of chain \"second\"");
         let hint = said
             .lines()
             .find(|line| line.starts_with("hint: "))
@@ -128,10 +129,8 @@ async fn an_editor_of_one_namespace_finds_ports_without_seeing_the_others() {
         &format!("create third --nodes 1 --expose-port {had} --as edith"),
         1,
     );
-    assert!(
-        said.contains("that you cannot list") && said.contains("--expose-port 3"),
-        "{said}"
-    );
+    said.assert_contains("that you cannot list");
+    said.assert_contains("--expose-port 3");
     first.run("delete first -y --purge");
     second.run("delete second -y --purge --as edith");
 }
@@ -171,10 +170,7 @@ async fn two_that_are_made_at_once_share_neither_ports_nor_an_id() {
                 .unwrap();
         ids.push(head["claims"].clone());
         let said = tool.run("apply net --nodes 1");
-        assert!(
-            said.lines().all(|line| line.ends_with(" unchanged")),
-            "{said}"
-        );
+        said.assert_lines_end_with(" unchanged");
     }
     assert_eq!(ids[0].as_array().unwrap().len(), 1, "{ids:?}");
     assert_ne!(ids[0], ids[1]);
@@ -196,12 +192,9 @@ async fn a_chain_of_one_name_in_another_namespace_has_an_id_of_its_own_for_good(
     let id = said.split(place).nth(1).and_then(|it| it.split(',').next());
     let id = id.unwrap_or_else(|| panic!("{said}"));
     let stored = second.run("get same -o yaml");
-    assert!(stored.contains(&format!("chainId: {id}\n")), "{stored}");
+    stored.assert_contains(&format!("chainId: {id}\n"));
     let said = second.run("create same --stack quorum --nodes 1");
-    assert!(
-        said.lines().all(|line| line.ends_with(" unchanged")),
-        "{said}"
-    );
+    said.assert_lines_end_with(" unchanged");
     second.run("delete same -y");
     second.run("create same --stack quorum --nodes 1");
     assert_eq!(second.run("get same -o yaml"), stored);
@@ -210,8 +203,5 @@ async fn a_chain_of_one_name_in_another_namespace_has_an_id_of_its_own_for_good(
         &format!("create other --stack quorum --nodes 1 --client-chain-id {id}"),
         1,
     );
-    assert!(
-        said.contains("hint: choose another value with --client-chain-id"),
-        "{said}"
-    );
+    said.assert_contains("hint: choose another value with --client-chain-id");
 }

@@ -1,5 +1,6 @@
 //! Bad input that only a cluster shows: one clear message, exit 1, and nothing half-applied.
 
+use chain_rehearsal::TextAssertions as _;
 use serde_json::json;
 
 use super::*;
@@ -22,10 +23,8 @@ async fn an_object_of_somebody_else_is_refused_and_adopted_when_asked() {
         "metadata": {"name": "mine-0", "namespace": admin.namespace}});
     put(&admin, object).await;
     let said = tool.fails("create mine --nodes 1 --expose-type ClusterIP", 1);
-    assert!(
-        said.contains("mine-0") && said.contains("--adopt"),
-        "{said}"
-    );
+    said.assert_contains("mine-0");
+    said.assert_contains("--adopt");
     tool.run("create mine --nodes 1 --expose-type ClusterIP --adopt --wait");
 }
 
@@ -47,10 +46,8 @@ async fn a_full_quota_is_told_before_the_first_write() {
     put(&admin, quota).await;
     wait_for_quota(&admin, "small").await;
     let said = tool.fails("create big --nodes 3 --expose-type ClusterIP", 1);
-    assert!(
-        said.contains("quota") && said.contains("persistentvolumeclaims"),
-        "{said}"
-    );
+    said.assert_contains("quota");
+    said.assert_contains("persistentvolumeclaims");
     assert!(
         crash::vaults(&admin).await.is_empty(),
         "keys were written although nothing can be applied"
@@ -69,12 +66,9 @@ async fn a_quota_on_what_containers_do_not_say_is_told_before_the_first_write() 
     wait_for_quota(&admin, "bounded").await;
     let create = "create big --expose-type ClusterIP --nodes";
     let said = tool.fails(&format!("{create} 1"), 1);
-    assert!(
-        said.contains("would reject its pods")
-            && said.contains("failed quota: bounded: must specify limits.memory")
-            && said.contains("hint: set the missing resources in the chain file"),
-        "{said}"
-    );
+    said.assert_contains("would reject its pods");
+    said.assert_contains("failed quota: bounded: must specify limits.memory");
+    said.assert_contains("hint: set the missing resources in the chain file");
     assert!(crash::vaults(&admin).await.is_empty());
 
     // What a LimitRange gives to containers counts: seven of a node have 1792 Mi.
@@ -83,11 +77,8 @@ async fn a_quota_on_what_containers_do_not_say_is_told_before_the_first_write() 
         "spec": {"limits": [{"type": "Container", "default": {"memory": "256Mi"}}]}});
     put(&admin, range).await;
     let said = tool.fails(&format!("{create} 2"), 1);
-    assert!(
-        said.contains("quota \"bounded\" limits limits.memory to 3221225472")
-            && said.contains("needs 3758096384 more"),
-        "{said}"
-    );
+    said.assert_contains("quota \"bounded\" limits limits.memory to 3221225472");
+    said.assert_contains("needs 3758096384 more");
     tool.run(&format!("{create} 1 --wait"));
 }
 
@@ -116,16 +107,13 @@ async fn a_node_port_that_is_taken_is_told_before_the_first_write() {
         "create taken --nodes 1 --expose-type NodePort --expose-port 31504",
         1,
     );
-    assert!(said.contains("31504"), "{said}");
+    said.assert_contains("31504");
     let said = tool.fails(
         "create taken --nodes 1 --expose-type NodePort --expose-port 32768",
         1,
     );
-    assert!(
-        said.contains(", outside the cluster's node port range 30000-32767")
-            && said.contains("--expose-port 3"),
-        "{said}"
-    );
+    said.assert_contains(", outside the cluster's node port range 30000-32767");
+    said.assert_contains("--expose-port 3");
     assert!(crash::vaults(&admin).await.is_empty());
 }
 
@@ -138,16 +126,10 @@ fn no_cluster_and_no_context_are_told() {
         .output()
         .unwrap();
     assert_eq!(output.status.code(), Some(1));
-    assert!(
-        text(&output.stderr).starts_with("error: "),
-        "{}",
-        text(&output.stderr)
-    );
+    text(&output.stderr).assert_starts_with("error: ");
     let said = tool.fails("get --context nowhere", 1);
-    assert!(
-        said.contains("nowhere") && said.contains("chain-test"),
-        "{said}"
-    );
+    said.assert_contains("nowhere");
+    said.assert_contains("chain-test");
     let said = tool.fails("get --server https://127.0.0.1:1", 1);
-    assert!(said.contains("127.0.0.1:1"), "{said}");
+    said.assert_contains("127.0.0.1:1");
 }

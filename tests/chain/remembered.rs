@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 
 use super::*;
+use chain_rehearsal::TextAssertions as _;
 
 /// A small chain that is not what the defaults would make.
 const SHOP: &str = "shop --stack quorum --nodes 2 --expose-type ClusterIP";
@@ -26,10 +27,7 @@ async fn a_deleted_chain_comes_back_as_it_was_or_not_at_all() {
     tool.run(&format!("create {SHOP}"));
     let vaults = uids(&admin, "", "Secret").await;
     let (_, told) = said(&tool, "delete shop -y");
-    assert!(
-        told.contains("run: kubectl chain create shop -n "),
-        "{told}"
-    );
+    told.assert_contains("run: kubectl chain create shop -n ");
 
     for (line, differs) in [
         (
@@ -54,21 +52,18 @@ async fn a_deleted_chain_comes_back_as_it_was_or_not_at_all() {
         }
         assert!(!told.contains("--purge"), "{line}: {told}");
     }
-    assert!(tool.run("get").contains("tombstone"));
+    tool.run("get").assert_contains("tombstone");
 
     let (out, told) = said(&tool, "create shop");
-    assert!(
-        told.contains("recreating deleted chain shop (quorum"),
-        "{told}"
-    );
-    assert!(out.contains("statefulset.apps/shop-node1 created"), "{out}");
-    assert!(!out.contains("shop-node2"), "{out}");
+    told.assert_contains("recreating deleted chain shop (quorum");
+    out.assert_contains("statefulset.apps/shop-node1 created");
+    out.assert_lacks("shop-node2");
     assert_eq!(uids(&admin, "", "Secret").await, vaults);
     // The same command again, as after a run that was interrupted; and one that says what is so.
     every_line_ends(&tool.run("create shop"), " unchanged");
     every_line_ends(&tool.run(&format!("create {SHOP}")), " unchanged");
     let told = tool.fails("create shop --nodes 3", 1);
-    assert!(told.contains("`kubectl chain apply shop -n "), "{told}");
+    told.assert_contains("`kubectl chain apply shop -n ");
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -125,10 +120,8 @@ async fn labels_stay_and_an_old_file_stops_and_starts_nobody() {
     assert_eq!((replicas(0).await, replicas(1).await), (0, 1));
     // Taken while one is stopped, and applied when another is.
     let export = tool.run("get shop -o yaml");
-    assert!(
-        export.contains("team: blue") && !export.contains("stopped"),
-        "{export}"
-    );
+    export.assert_contains("team: blue");
+    export.assert_lacks("stopped");
     tool.run("start node0");
     tool.run("stop node1");
     std::fs::write(&file, &export).unwrap();
@@ -138,10 +131,7 @@ async fn labels_stay_and_an_old_file_stops_and_starts_nobody() {
     // What a file says of it holds.
     std::fs::write(&file, chain(", stopped: [node0]")).unwrap();
     let said = tool.fails(&apply, 1);
-    assert!(
-        said.contains("first run `kubectl chain start node1"),
-        "{said}"
-    );
+    said.assert_contains("first run `kubectl chain start node1");
     tool.run("start node1");
     // The file does not say the log level, so the others restart, too.
     tool.run(&format!("{apply} --allow-quorum-loss"));
@@ -174,11 +164,9 @@ async fn what_is_planned_is_what_happens() {
     }
     let done = tool.run("apply shop --nodes 1 --allow-quorum-loss");
     let kept = "persistentvolumeclaim/shop-node1-data kept";
-    assert!(done.contains(kept), "{done}");
+    done.assert_contains(kept);
     // A chain that is there is shown as it is, with the keys that it has.
     let names = tool.run("apply shop --dry-run=client -o name");
-    assert!(
-        names.contains("statefulset.apps/shop-node0") && !names.contains("vault"),
-        "{names}"
-    );
+    names.assert_contains("statefulset.apps/shop-node0");
+    names.assert_lacks("vault");
 }

@@ -5,6 +5,7 @@ use std::os::unix::fs::PermissionsExt as _;
 
 use super::logging::{assert_no_key, encodings, keys};
 use super::*;
+use chain_rehearsal::TextAssertions as _;
 
 /// Runs `report` and returns the archive's files by path, and the command's stderr.
 fn report(tool: &Tool, arguments: &str) -> (BTreeMap<String, String>, String) {
@@ -89,7 +90,7 @@ async fn a_report_has_the_whole_chain_and_no_key() {
     let path = tool.path("report.tar.gz");
     let before = std::fs::read(&path).unwrap();
     let error = tool.fails(&format!("report demo -o {}", path.display()), 1);
-    assert!(error.contains("already exists"), "{error}");
+    error.assert_contains("already exists");
     assert_eq!(std::fs::read(&path).unwrap(), before);
 
     plane().user(&admin, "viewer", "view").await;
@@ -101,7 +102,7 @@ async fn a_report_has_the_whole_chain_and_no_key() {
             .replace("NS", &admin.namespace)
             .as_str(),
     );
-    assert!(stderr.contains("may remain in the report"), "{stderr}");
+    stderr.assert_contains("may remain in the report");
     assert_file(&files, "status.yaml", "ready: 1");
     assert_eq!(files[&log_path].lines().count(), 1);
 }
@@ -112,7 +113,7 @@ async fn a_crashing_chain_without_its_state_has_a_report() {
     let tool = Tool::new(&admin.namespace);
     let path = tool.path("none.tar.gz");
     let error = tool.fails(&format!("report demo -o {}", path.display()), 1);
-    assert!(error.contains("no chain `demo`"), "{error}");
+    error.assert_contains("no chain `demo`");
     assert!(!path.exists() && !tool.path("none.tar.gz.part").exists());
 
     tool.run("create demo --nodes 1 --expose-type ClusterIP --controller-image crashloop:1");

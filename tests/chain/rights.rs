@@ -1,6 +1,7 @@
 //! With the rights of a namespace user: `edit` creates, changes and deletes; `view` looks.
 
 use super::*;
+use chain_rehearsal::TextAssertions as _;
 
 #[tokio::test(flavor = "multi_thread")]
 async fn edit_is_enough_to_create_change_and_delete_and_view_to_look() {
@@ -10,11 +11,14 @@ async fn edit_is_enough_to_create_change_and_delete_and_view_to_look() {
     let tool = Tool::new(&admin.namespace);
     tool.run("create rights --nodes 1 --expose-type ClusterIP --wait --as alice");
     tool.run("apply rights --nodes 2 --expose-type ClusterIP --wait --as alice");
-    assert!(tool.run("get --as bob").contains("rights"));
-    assert!(tool.run("status --as bob").contains("2/2 nodes ready"));
-    assert!(tool.run("logs node0 --as bob").contains("controller"));
+    tool.run("get --as bob").assert_contains("rights");
+    tool.run("status --as bob")
+        .assert_contains("2/2 nodes ready");
+    tool.run("logs node0 --as bob")
+        .assert_contains("controller");
     let said = tool.fails("create mine --nodes 1 --expose-type ClusterIP --as bob", 1);
-    assert!(said.contains("Role") && said.contains("create"), "{said}");
+    said.assert_contains("Role");
+    said.assert_contains("create");
     let said = tool.fails("get --as stranger", 1);
     assert!(
         said.contains("forbidden") || said.contains("not allowed to"),
@@ -72,6 +76,6 @@ async fn the_role_that_is_printed_is_enough_for_all_that_the_command_does() {
     let made = tool.output(&format!("{apply} --nodes 2 --wait --as carol"));
     let said = text(&made.stderr);
     assert!(made.status.success(), "{said}");
-    assert!(said.contains("before-add: "), "{said}");
-    assert!(!said.contains("warning"), "{said}");
+    said.assert_contains("before-add: ");
+    said.assert_lacks("warning");
 }

@@ -1,6 +1,7 @@
 //! What `rollback` returns to, and what the commands advise after a failed change.
 
 use super::*;
+use chain_rehearsal::TextAssertions as _;
 
 fn history(tool: &Tool) -> Vec<Value> {
     let history: Value = serde_json::from_str(&tool.run("history -o json")).unwrap();
@@ -14,7 +15,7 @@ async fn stop_start_and_a_grown_volume_do_not_get_in_the_way() {
     tool.run("create undo --nodes 1 --expose-type ClusterIP --storage-size 1Gi --wait");
     tool.run("stop undo --all");
     let error = tool.fails("rollback undo", 1);
-    assert!(error.contains("no earlier configuration"), "{error}");
+    error.assert_contains("no earlier configuration");
 
     tool.run("apply undo --kms-image kms:second --storage-size 2Gi");
     for _ in 0..6 {
@@ -27,10 +28,8 @@ async fn stop_start_and_a_grown_volume_do_not_get_in_the_way() {
 
     tool.run("rollback undo");
     let file = tool.run("get undo -o yaml");
-    assert!(
-        !file.contains("kms:second") && file.contains("size: 2Gi"),
-        "{file}"
-    );
+    file.assert_lacks("kms:second");
+    file.assert_contains("size: 2Gi");
     assert_eq!(history(&tool).last().unwrap()["command"], "rollback to 1");
 }
 
@@ -42,7 +41,7 @@ async fn a_bad_image_is_marked_and_rolled_back() {
         "create bad --nodes 3 --expose-type ClusterIP --wait --as ann --as-group system:masters",
     );
     assert_eq!(history(&tool)[0]["user"], "ann");
-    assert!(tool.run("history").contains(" ann "));
+    tool.run("history").assert_contains(" ann ");
 
     let rollback = format!("kubectl chain rollback bad 1 -n {}\n", admin.namespace);
     for line in [
@@ -60,21 +59,21 @@ async fn a_bad_image_is_marked_and_rolled_back() {
             "{line}\n{printed}"
         );
     }
-    assert!(tool.run("history").contains("apply (failed)"));
+    tool.run("history").assert_contains("apply (failed)");
     tool.run("rollback bad 1 --wait");
     let error = tool.fails("rollback bad", 1);
-    assert!(error.contains("no earlier configuration"), "{error}");
+    error.assert_contains("no earlier configuration");
 
     let error = tool.fails(
         "apply bad --kms-image nosuch:2 --timeout 20s --rollback-on-failure",
         1,
     );
-    assert!(error.contains("was rolled back to revision 3"), "{error}");
+    error.assert_contains("was rolled back to revision 3");
     let failed: Vec<Value> = history(&tool)
         .iter()
         .map(|row| row["failed"].clone())
         .collect();
     assert_eq!(failed, [false, true, false, true, false]);
-    assert!(!tool.run("get bad -o yaml").contains("nosuch"));
+    tool.run("get bad -o yaml").assert_lacks("nosuch");
     tool.run("status");
 }

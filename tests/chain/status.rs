@@ -1,6 +1,7 @@
 //! What `status` and `get` say is true: the record held against the cluster.
 
 use chain_cluster::request::Preconditions;
+use chain_rehearsal::TextAssertions as _;
 use serde_json::json;
 
 use super::*;
@@ -70,16 +71,13 @@ async fn what_was_taken_away_by_hand_is_missed_and_the_hint_mends_it() {
         let words: Vec<&str> = line.split_whitespace().collect();
         words[2].to_owned()
     };
-    assert!(shown.contains("1/3 nodes ready"), "{shown}");
+    shown.assert_contains("1/3 nodes ready");
     assert_eq!(
         (row("node1"), row("node2")),
         ("Scaled".into(), "Missing".into()),
         "{shown}"
     );
-    assert!(
-        shown.contains("missing: service/st-2, statefulset.apps/st-2"),
-        "{shown}"
-    );
+    shown.assert_contains("missing: service/st-2, statefulset.apps/st-2");
     let (_, document, _) = said(&tool, "status st -o json");
     let document: Value = serde_json::from_str(&document).unwrap();
     assert_eq!(document["ready"], 1);
@@ -89,15 +87,13 @@ async fn what_was_taken_away_by_hand_is_missed_and_the_hint_mends_it() {
 
     tool.run(&format!("{} --wait", hinted(&tool, &shown)));
     let shown = tool.run("status st");
-    assert!(
-        shown.contains("3/3 nodes ready") && !shown.contains("hint"),
-        "{shown}"
-    );
+    shown.assert_contains("3/3 nodes ready");
+    shown.assert_lacks("hint");
     // Only `stop` makes a node that is stopped.
     tool.run("stop node1 --chain st");
     wait_until_gone(&admin, "st-1-0").await;
     let shown = tool.run("status st");
-    assert!(shown.contains("Stopped"), "{shown}");
+    shown.assert_contains("Stopped");
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -116,25 +112,25 @@ async fn keys_that_are_gone_are_named_and_nobody_starts_without_them() {
     let (code, shown, _) = said(&tool, "status keys");
     assert_eq!(code, 1);
     let lost = format!("secret/{name} with the keys of node/node0 is missing");
-    assert!(shown.contains(&lost) && shown.contains("backup"), "{shown}");
+    shown.assert_contains(&lost);
+    shown.assert_contains("backup");
     // Who may not list Secrets is not told that all is well, and needs no right for the rest.
     let (_, shown, notes) = said(&tool, "status keys --as vera");
-    assert!(!shown.contains(&name), "{shown}");
-    assert!(
-        notes.contains("no permission to list") && notes.contains("secrets"),
-        "{notes}"
-    );
+    shown.assert_lacks(&name);
+    notes.assert_contains("no permission to list");
+    notes.assert_contains("secrets");
 
     let told = tool.fails("apply keys", 1);
-    assert!(told.contains(&lost) && told.contains("backup"), "{told}");
+    told.assert_contains(&lost);
+    told.assert_contains("backup");
     let output = tool.output("stop node0 --chain keys");
     assert!(
         output.status.success(),
         "a pod can be taken down all the same"
     );
-    assert!(text(&output.stderr).contains(&lost));
+    text(&output.stderr).assert_contains(&lost);
     let told = tool.fails("start node0 --chain keys", 1);
-    assert!(told.contains(&lost), "{told}");
+    told.assert_contains(&lost);
 
     let mut backup = vault;
     let metadata = backup["metadata"].as_object_mut().unwrap();
@@ -162,25 +158,23 @@ async fn a_run_that_was_killed_is_seen_as_one_that_was() {
     for line in ["status", "status dead"] {
         let (code, shown, _) = said(&tool, line);
         assert_eq!(code, 1, "{shown}");
-        assert!(
-            shown.contains("forming, 0/2 nodes ready") && shown.contains("was interrupted"),
-            "{shown}"
-        );
+        shown.assert_contains("forming, 0/2 nodes ready");
+        shown.assert_contains("was interrupted");
     }
     let (_, listed, notes) = said(&tool, "get");
-    assert!(listed.contains("forming (create interrupted)"), "{listed}");
-    assert!(notes.contains("hint: "), "{notes}");
+    listed.assert_contains("forming (create interrupted)");
+    notes.assert_contains("hint: ");
     tool.run(&format!("{create} --wait"));
     tool.run("status dead");
 
     stopped("apply dead --nodes 3", "16");
     let (_, listed, notes) = said(&tool, "get");
-    assert!(listed.contains("(apply interrupted)"), "{listed}");
+    listed.assert_contains("(apply interrupted)");
     tool.run(&format!("{} --wait", hinted(&tool, &notes)));
     let (_, listed, notes) = said(&tool, "get");
-    assert!(!listed.contains("interrupted"), "{listed}");
+    listed.assert_lacks("interrupted");
     assert_eq!(notes, "");
-    assert!(tool.run("status dead").contains("3/3 nodes ready"));
+    tool.run("status dead").assert_contains("3/3 nodes ready");
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -190,7 +184,7 @@ async fn a_node_that_does_not_answer_fails_the_probe_in_few_words() {
     tool.run("create quiet --nodes 3 --expose-type ClusterIP --wait");
     let (code, shown, notes) = said(&tool, "status quiet --probe");
     assert_eq!(code, 1, "{shown}\n{notes}");
-    assert!(shown.contains("node0, node1, node2: "), "{shown}");
+    shown.assert_contains("node0, node1, node2: ");
     assert_eq!(notes, "", "no progress where there is no terminal");
 }
 
@@ -210,7 +204,7 @@ async fn an_image_that_is_not_there_is_named_while_it_is_waited_for() {
     };
     tool.run(&format!("create {}", spec("x/good:1")));
     let told = tool.fails(&format!("apply {} --timeout 3s", spec("x/nosuch:1")), 1);
-    assert!(told.contains("ImagePullBackOff"), "{told}");
+    told.assert_contains("ImagePullBackOff");
     let told = tool.fails(&format!("apply {} --timeout 1s", spec("x/nosuch:2")), 1);
-    assert!(!told.contains("of 1 pods are ready"), "{told}");
+    told.assert_lacks("of 1 pods are ready");
 }

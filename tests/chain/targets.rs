@@ -1,6 +1,7 @@
 //! Commands and the commands that they suggest act on the chain that the user meant.
 
 use super::*;
+use chain_rehearsal::TextAssertions as _;
 
 /// A user whose current context has the namespace `live`. The context `my test` has the same server and namespace.
 struct Shell {
@@ -93,10 +94,7 @@ async fn a_forgotten_namespace_creates_no_chain() {
     let (succeeded, printed) =
         shell.paste(&format!("apply {name} {flags} -n {}", current.namespace));
     assert!(succeeded, "{printed}");
-    assert!(
-        printed.contains(&format!("warning: chain `{name}` does not exist")),
-        "{printed}"
-    );
+    printed.assert_contains(&format!("warning: chain `{name}` does not exist"));
     assert_eq!(of_chain(&current, "apps", "StatefulSet").await.len(), 1);
 }
 

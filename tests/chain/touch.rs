@@ -4,6 +4,7 @@ use std::io::{BufRead as _, BufReader, Read as _, Write as _};
 use std::process::{Command as Process, Stdio};
 
 use super::*;
+use chain_rehearsal::TextAssertions as _;
 
 /// Words behind the namespace: what follows `--` belongs to a command.
 fn in_namespace(tool: &Tool, words: &[&str]) -> Output {
@@ -33,10 +34,7 @@ async fn a_node_is_reached_by_its_name() {
     let output = in_namespace(&tool, &["exec", "node0", "--", "sh", "-c", "exit 7"]);
     assert_eq!(output.status.code(), Some(7));
     let said = text(&output.stderr);
-    assert!(
-        said.ends_with("command terminated with exit code 7\n"),
-        "{said}"
-    );
+    said.assert_ends_with("command terminated with exit code 7\n");
 
     let local = tool.path("file");
     std::fs::write(&local, "content").unwrap();
@@ -48,7 +46,7 @@ async fn a_node_is_reached_by_its_name() {
     let back = std::fs::read_to_string(format!("{path}.back")).unwrap();
     assert_eq!(back, "content");
     let missing = tool.fails(&format!("cp node0:nothing {path}.none"), 1);
-    assert!(missing.contains("nothing"), "{missing}");
+    missing.assert_contains("nothing");
 
     let server = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
     let port = server.local_addr().unwrap().port();
@@ -101,7 +99,7 @@ async fn a_restart_replaces_pods_and_changes_nothing() {
         said.lines().all(|line| line.ends_with(" unchanged")),
         "a restart is no change:\n{said}"
     );
-    assert!(tool.fails("restart again", 1).contains("--all"));
+    tool.fails("restart again", 1).assert_contains("--all");
 
     tool.run("set image consensus=registry.example/consensus:v2");
     let sets = of_chain(&admin, "apps", "StatefulSet").await;
@@ -113,11 +111,11 @@ async fn a_restart_replaces_pods_and_changes_nothing() {
         );
     }
     let unknown = tool.fails("set image nothing=x:1", 1);
-    assert!(unknown.contains("consensus"), "{unknown}");
+    unknown.assert_contains("consensus");
 
     let shown = tool.run("status again -A");
     let place = format!("chain/again in {}", admin.namespace);
-    assert!(shown.contains(&place), "{shown}");
+    shown.assert_contains(&place);
     let mut events = (0..50).map(|_| tool.run("events node0"));
     let events = events.find(|shown| shown.contains("SuccessfulCreate"));
     assert!(events.unwrap().contains("statefulset/again-0"));
@@ -129,7 +127,7 @@ async fn what_is_wrong_is_found_and_repaired() {
     let tool = Tool::new(&admin.namespace);
     tool.run("create ill --nodes 2 --expose-type ClusterIP --wait");
     let healthy = tool.run("doctor");
-    assert!(!healthy.contains("error: "), "{healthy}");
+    healthy.assert_lacks("error: ");
 
     let kind = ApiKind::known("", "Service").unwrap();
     let conditions = chain_cluster::request::Preconditions::default();
@@ -140,13 +138,13 @@ async fn what_is_wrong_is_found_and_repaired() {
     let output = tool.output("doctor ill");
     let found = text(&output.stdout);
     assert_eq!(output.status.code(), Some(1), "{found}");
-    assert!(found.contains("error: missing: service/ill-1"), "{found}");
-    assert!(found.contains("  kubectl chain apply ill -n"), "{found}");
+    found.assert_contains("error: missing: service/ill-1");
+    found.assert_contains("  kubectl chain apply ill -n");
     let output = tool.output("doctor ill -o json");
     let document: Value = serde_json::from_slice(&output.stdout).unwrap();
     assert_eq!(document["findings"][0]["severity"], "error");
 
     let repaired = tool.run("doctor ill --fix");
-    assert!(repaired.contains("service/ill-1 created"), "{repaired}");
+    repaired.assert_contains("service/ill-1 created");
     assert!(of_chain(&admin, "", "Service").await.contains_key("ill-1"));
 }

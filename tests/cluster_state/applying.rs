@@ -1,6 +1,7 @@
 //! Apply: what is created, changed, left alone, refused and waited for.
 
 use super::*;
+use chain_rehearsal::TextAssertions as _;
 
 #[tokio::test]
 async fn the_second_apply_writes_nothing_and_asks_for_nothing_but_secrets() {
@@ -99,10 +100,9 @@ async fn a_change_a_field_less_and_drift_by_hand_are_all_put_right() {
         panic!("{error}");
     };
     assert_eq!(conflicts[0].path, ".data.key");
-    assert!(
-        error.to_string().contains("conflict with \"editor\""),
-        "{error}"
-    );
+    error
+        .to_string()
+        .assert_contains("conflict with \"editor\"");
     let mut forced = plan(&objects, &[]);
     forced.options.force_conflicts = true;
     apply(&connection, &forced, &NoHooks).await.unwrap();
@@ -196,7 +196,7 @@ async fn what_a_chain_owns_is_adopted_only_once_it_is_gone_for_good() {
     let refused = async || match apply(&connection, &adopting, &NoHooks).await {
         Err(error @ ClusterError::OwnedByOtherChain { .. }) => {
             let hint = error.hint().unwrap();
-            assert!(hint.starts_with("call it otherwise"), "{hint}");
+            hint.assert_starts_with("call it otherwise");
             (error.to_string(), hint)
         }
         other => panic!("{other:?}"),
@@ -209,19 +209,16 @@ async fn what_a_chain_owns_is_adopted_only_once_it_is_gone_for_good() {
         panic!("the name was free");
     };
     let (said, hint) = refused().await;
-    assert!(
-        said.contains("chain \"other\", with primary namespace"),
-        "{said}"
-    );
-    assert!(!hint.contains("--purge"), "{hint}");
+    said.assert_contains("chain \"other\", with primary namespace");
+    hint.assert_lacks("--purge");
     let mut deleted = head("other", "u-other");
     deleted.phase = Phase::Tombstone;
     if let HeadPut::Written(next) = store.put_head(&deleted, &version).await.unwrap() {
         version = next;
     }
     let (said, hint) = refused().await;
-    assert!(said.contains("still has its keys and volumes"), "{said}");
-    assert!(hint.contains("delete other --purge"), "{hint}");
+    said.assert_contains("still has its keys and volumes");
+    hint.assert_contains("delete other --purge");
     let _ = store.delete_head(&version).await.unwrap();
     let home = plane().namespace("ownedhome").await;
     let store = ClusterStore::new(&home, "other", "u-other", &home.namespace);
@@ -231,7 +228,7 @@ async fn what_a_chain_owns_is_adopted_only_once_it_is_gone_for_good() {
         panic!("the name was free");
     };
     let (said, _) = refused().await;
-    assert!(said.contains(&home.namespace), "{said}");
+    said.assert_contains(&home.namespace);
     // Gone for good.
     let _ = store.delete_head(&version).await.unwrap();
     apply(&connection, &adopting, &NoHooks).await.unwrap();
@@ -280,7 +277,7 @@ async fn an_object_that_is_being_deleted_is_waited_for_and_made_anew() {
     let mut short = plan(&objects, &[]);
     short.options.timeout = Duration::from_millis(300);
     let error = apply(&connection, &short, &NoHooks).await.unwrap_err();
-    assert!(error.to_string().contains("chain.dev/test"), "{error}");
+    error.to_string().assert_contains("chain.dev/test");
 
     let ear = Ear::default();
     let plan = plan(&objects, &[]);
@@ -311,7 +308,7 @@ async fn a_typo_is_refused_with_its_field() {
     let error = apply(&connection, &plan(&[wrong], &[]), &NoHooks)
         .await
         .unwrap_err();
-    assert!(error.to_string().contains("dta"), "{error}");
+    error.to_string().assert_contains("dta");
 }
 
 #[tokio::test]
@@ -334,6 +331,6 @@ async fn a_scale_by_hand_is_a_conflict_that_names_stop_and_start() {
     let error = apply(&connection, &plan(&objects, &[]), &NoHooks)
         .await
         .unwrap_err();
-    assert!(error.to_string().contains(".spec.replicas"), "{error}");
+    error.to_string().assert_contains(".spec.replicas");
     assert!(error.hint().unwrap().contains("kubectl chain stop"));
 }

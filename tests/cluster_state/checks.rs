@@ -1,6 +1,7 @@
 //! Rights, and what is found before the first write.
 
 use super::*;
+use chain_rehearsal::TextAssertions as _;
 
 #[tokio::test]
 async fn an_editor_of_one_namespace_can_do_all_of_it() {
@@ -321,7 +322,7 @@ async fn a_server_that_is_not_there_is_named() {
     let connection = Connection::open(&flags).await.unwrap();
     let error = connection.get_path("/version").await.unwrap_err();
     assert!(matches!(error, ClusterError::Unreachable { .. }), "{error}");
-    assert!(error.to_string().contains("https://127.0.0.1:1"), "{error}");
+    error.to_string().assert_contains("https://127.0.0.1:1");
 
     let mut flags = plane().flags("default");
     flags.context = Some("nowhere".into());

@@ -1,6 +1,7 @@
 //! What is remembered of a chain: heads, the lock, vaults, revisions.
 
 use super::*;
+use chain_rehearsal::TextAssertions as _;
 
 #[tokio::test]
 async fn exactly_one_of_many_creators_gets_the_name() {
@@ -86,7 +87,7 @@ async fn a_newer_hosts_head_is_read_and_not_written() {
     mine.minimum_host = "0.1.0".into();
     let error = store.put_head(&mine, &stored.version).await.unwrap_err();
     assert!(matches!(error, StoreError::Newer { .. }), "{error}");
-    assert!(error.to_string().contains("99.0.0"), "{error}");
+    error.to_string().assert_contains("99.0.0");
 }
 
 #[tokio::test]
@@ -110,10 +111,7 @@ async fn the_lock_keeps_others_out_until_it_expires() {
         matches!(&error, LockError::Held { by, .. } if by == "alice@host"),
         "{error}"
     );
-    assert!(
-        error.to_string().contains("1970-01-01T00:17:40Z"),
-        "{error}"
-    );
+    error.to_string().assert_contains("1970-01-01T00:17:40Z");
     acquire(&store, &claim("bob"), 1_070_000, 60_000)
         .await
         .unwrap();
@@ -196,7 +194,7 @@ async fn a_vault_is_written_once_and_never_changes() {
         .replace(&secret, &namespace, "c-node-0-v1", &changed)
         .await
         .unwrap_err();
-    assert!(error.to_string().contains("immutable"), "{error}");
+    error.to_string().assert_contains("immutable");
 
     // A viewer is told what he may not, never that the key is not there.
     let viewer = plane().user(&connection, "vera", "view").await;
@@ -446,7 +444,7 @@ async fn a_place_of_another_is_refused_and_its_owner_named() {
         panic!("the name was free");
     };
     let said = refused().await;
-    assert!(said.contains("holds the state of another chain"), "{said}");
+    said.assert_contains("holds the state of another chain");
     assert!(said.contains(&format!("kubectl chain delete c -n {}", place.namespace)));
     let _ = at_home.delete_head(&stands).await.unwrap();
 
@@ -457,8 +455,8 @@ async fn a_place_of_another_is_refused_and_its_owner_named() {
         .await
         .unwrap();
     let said = refused().await;
-    assert!(said.contains("does not belong to a known chain"), "{said}");
-    assert!(said.contains("kubectl delete configmap chain-c"), "{said}");
+    said.assert_contains("does not belong to a known chain");
+    said.assert_contains("kubectl delete configmap chain-c");
 }
 
 #[tokio::test]
@@ -509,10 +507,7 @@ async fn the_way_home_ends_where_the_signpost_is_wrong_or_may_not_be_followed() 
     let gone = home_of(&place, home_reference).await.unwrap_err();
     assert!(matches!(gone, ClusterError::HomeMissing { .. }), "{gone}");
     let hint = gone.hint().unwrap();
-    assert!(
-        hint.contains("kubectl delete configmap chain-c -n open-"),
-        "{hint}"
-    );
+    hint.assert_contains("kubectl delete configmap chain-c -n open-");
 
     let _ = store.create_head(&head).await.unwrap();
     let user = plane().user(&place, "neighbour", "view").await;
@@ -521,7 +516,7 @@ async fn the_way_home_ends_where_the_signpost_is_wrong_or_may_not_be_followed() 
         matches!(closed, ClusterError::HomeForbidden { .. }),
         "{closed}"
     );
-    assert!(closed.to_string().contains(&home.namespace), "{closed}");
+    closed.to_string().assert_contains(&home.namespace);
     assert!(closed.hint().unwrap().contains("kind: Role"));
     for error in [&gone, &closed] {
         assert!(error.is_home_unavailable());

@@ -1,6 +1,7 @@
 //! Waiting for workloads, and why one is not ready.
 
 use super::*;
+use chain_rehearsal::TextAssertions as _;
 
 #[tokio::test]
 async fn waiting_ends_when_all_are_ready_and_says_why_not_otherwise() {
@@ -40,15 +41,11 @@ async fn waiting_ends_when_all_are_ready_and_says_why_not_otherwise() {
         .await
         .unwrap_err();
     let text = error.to_string();
-    assert!(text.contains("2 of 4 workloads are not ready"), "{text}");
-    assert!(
-        text.contains("c-2: pod c-2-0: container") && text.contains("ImagePullBackOff"),
-        "{text}"
-    );
-    assert!(
-        text.contains("c-3: FailedCreate") && text.contains("nobody"),
-        "{text}"
-    );
+    text.assert_contains("2 of 4 workloads are not ready");
+    text.assert_contains("c-2: pod c-2-0: container");
+    text.assert_contains("ImagePullBackOff");
+    text.assert_contains("c-3: FailedCreate");
+    text.assert_contains("nobody");
     let looked = current_progress(&connection, "c", &all).await.unwrap();
     assert_eq!(looked.iter().filter(|p| p.ready).count(), 2);
 

@@ -1,5 +1,6 @@
 //! Files of other tools and names of any script, to the objects that come of them.
 
+use chain_rehearsal::TextAssertions as _;
 use serde_json::Value;
 
 use super::{Place, objects};
@@ -37,7 +38,7 @@ fn a_channel_of_1_4_may_have_an_endorsement_policy() {
     let output = place.command(&line).output().unwrap();
     let said = String::from_utf8_lossy(&output.stderr);
     assert!(output.status.success(), "{said}");
-    assert!(said.contains("marsh: policy Endorsement"), "{said}");
+    said.assert_contains("marsh: policy Endorsement");
 }
 
 #[test]
@@ -52,11 +53,8 @@ fn the_hint_about_a_name_that_is_too_long_says_whose() {
         ),
     );
     let said = place.refused(&format!("create -f chain.yaml {DRY}"), 1);
-    assert!(said.contains(&format!("chaincode {long}")), "{said}");
-    assert!(
-        said.contains("hint: use a name of at most 45 characters for the chaincode"),
-        "{said}"
-    );
+    said.assert_contains(&format!("chaincode {long}"));
+    said.assert_contains("hint: use a name of at most 45 characters for the chaincode");
 }
 
 /// What a channel knows an organisation by never changes, whatever a file says later.
@@ -78,10 +76,7 @@ fn a_chain_that_is_there_keeps_its_msp_ids() {
         let output = place.command(&line).output().unwrap();
         let said = String::from_utf8_lossy(&output.stderr);
         assert!(output.status.success(), "{said}");
-        assert!(
-            said.contains("`mspId` of org oldmill cannot be changed: keeping OldmillMSP"),
-            "{said}"
-        );
+        said.assert_contains("`mspId` of org oldmill cannot be changed: keeping OldmillMSP");
         assert_eq!(ids(&place), (true, false), "{line}");
     }
     let made = place.run(&format!("create other -f new.yaml {DRY}"));

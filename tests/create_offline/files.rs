@@ -3,6 +3,7 @@
 use std::time::{Duration, Instant};
 
 use super::{Place, objects};
+use chain_rehearsal::TextAssertions as _;
 
 const CHAIN: &str = "\
 # Das Netz der Mühle
@@ -80,7 +81,7 @@ fn a_file_is_the_same_however_an_editor_saves_it() {
     let place = Place::new();
     place.save("plain.yaml", CHAIN);
     let wanted = place.spec("-f plain.yaml");
-    assert!(wanted.contains("name: east"), "{wanted}");
+    wanted.assert_contains("name: east");
     let latin: Vec<u8> = CHAIN
         .chars()
         .map(|c| u8::try_from(u32::from(c)).unwrap())
@@ -139,7 +140,7 @@ fn text_of_a_code_page_is_read_when_it_says_so_and_else_told_with_its_encoding()
         [0x30, 0x82, 0x01, 0x00, 0xff, 0xfe, 0x02, 0x01, 0x00, 0x03],
     );
     let said = place.refused("create -f key.der --dry-run=client", 1);
-    assert!(said.contains("not a text file"), "{said}");
+    said.assert_contains("not a text file");
 }
 
 #[test]
@@ -178,10 +179,7 @@ fn files_that_belong_together_are_one_chain() {
     let said = place.command("convert both.yaml").output().unwrap().stderr;
     let said = String::from_utf8(said).unwrap();
     let line = CRYPTO.lines().count() + 1 + 2;
-    assert!(
-        said.contains(&format!("both.yaml line {line}: /Profiles/Yard")),
-        "{said}"
-    );
+    said.assert_contains(&format!("both.yaml line {line}: /Profiles/Yard"));
 }
 
 #[test]
@@ -327,7 +325,8 @@ fn entries_may_be_names_and_numbers_may_be_quoted() {
             for part in parts {
                 assert!(said.contains(part), "{text}: {said}");
             }
-            assert!(!said.contains("struct") && !said.contains("enum"), "{said}");
+            said.assert_lacks("struct");
+            said.assert_lacks("enum");
         }
     }
 }
@@ -349,7 +348,7 @@ fn a_file_beyond_the_bounds_is_refused_soon() {
         place.save("chain.yaml", text);
         let begun = Instant::now();
         let message = place.refused("create -f chain.yaml --dry-run=client", 1);
-        assert!(message.contains(said), "{message}");
+        message.assert_contains(said);
         assert!(begun.elapsed() < Duration::from_secs(20), "{said}");
     }
 }

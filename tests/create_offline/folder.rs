@@ -4,6 +4,7 @@ use std::os::unix::fs::PermissionsExt as _;
 use std::process::Command as Program;
 
 use super::*;
+use chain_rehearsal::TextAssertions as _;
 
 /// What Git would take of the current folder.
 fn taken(place: &Place) -> String {
@@ -34,27 +35,22 @@ fn no_private_key_is_taken_by_git() {
         let line = format!("create demo --stack {stack} --output-dir {name}");
         let output = place.command(&line).output().unwrap();
         let said = String::from_utf8_lossy(&output.stderr).into_owned();
-        assert!(
-            said.contains(&format!(
-                "{name}/.gitignore excludes the private keys in its directory from Git"
-            )),
-            "{said}"
-        );
+        said.assert_contains(&format!(
+            "{name}/.gitignore excludes the private keys in its directory from Git"
+        ));
     }
     place.run("create demo --output-dir apart --no-secrets");
     let taken = taken(&place);
     assert!(
         taken.contains("fabric/demo.yaml") && taken.contains("quorum/quorum/demo/genesis.json")
     );
-    assert!(!taken.contains("apart.secrets"), "{taken}");
+    taken.assert_lacks("apart.secrets");
     for file in taken.lines() {
         let meta = std::fs::symlink_metadata(place.path().join(file)).unwrap();
         let open = meta.is_symlink() || meta.permissions().mode() & 0o077 != 0;
         assert!(open, "{file} is for its owner alone");
-        assert!(
-            !file.contains("secrets") && !file.contains("/state/"),
-            "{file}"
-        );
+        file.assert_lacks("secrets");
+        file.assert_lacks("/state/");
     }
 }
 
@@ -86,9 +82,7 @@ fn manifests_are_alone_in_a_folder_and_an_older_folder_gets_it() {
     let said = place.run("create demo --stack fabric --orgs 1 --output-dir out");
     assert_eq!(said.lines().count(), 4, "{said}");
     assert!(files(&place.path().join("out")) == before);
-    assert!(
-        place
-            .run("create demo --stack fabric --orgs 1 --output-dir out")
-            .contains("unchanged")
-    );
+    place
+        .run("create demo --stack fabric --orgs 1 --output-dir out")
+        .assert_contains("unchanged");
 }

@@ -1,5 +1,6 @@
 //! The structure of `--help`, and the commands `explain` and `options`.
 
+use chain_rehearsal::TextAssertions as _;
 use chain_runtime::Catalog;
 use kubectl_chain::app;
 
@@ -32,7 +33,7 @@ fn help_without_a_stack_is_short_and_starts_with_examples() {
         assert!(help.lines().count() <= 80, "{help}");
         assert!(help.find("Examples:").unwrap() < help.find("Usage:").unwrap());
         assert_contains(&help, &["--nodes <N>", "--force-conflicts", "\n  evm "]);
-        assert!(!help.contains("--super-admin"), "{help}");
+        help.assert_lacks("--super-admin");
         assert_eq!(help.matches("\nOptions:\n").count(), 1, "{help}");
         for line in ["help VERB", "VERB -h", "-n get VERB --nodes 4 --help"] {
             assert_eq!(place.run(&line.replace("VERB", verb)), help, "{line}");
@@ -46,7 +47,7 @@ fn help_with_a_stack_adds_only_the_flags_of_that_stack() {
     for line in ["create --stack evm --help", "apply --help --stack=evm"] {
         let help = place.run(line);
         assert_contains(&help, &["--client <PLUGIN>", "--seed-image <IMAGE>"]);
-        assert!(!help.contains("--orgs <"), "{help}");
+        help.assert_lacks("--orgs <");
         assert_fits(&help);
     }
 }
@@ -69,7 +70,7 @@ fn every_command_is_in_one_group_and_global_flags_are_listed_once() {
             let help = place.run(&format!("{path} --help"));
             let usage = format!("Usage: kubectl chain {path}");
             assert_contains(&help, &[&usage, "Examples:", "kubectl chain options"]);
-            assert!(!help.contains("--tls-server-name"), "{help}");
+            help.assert_lacks("--tls-server-name");
             assert_fits(&help);
         }
     }
@@ -107,7 +108,7 @@ fn explain_describes_stacks_roles_options_and_keys() {
     assert_contains(&explain("evm.ingress"), &["VALUES:   none, one-to-one"]);
     assert_contains(&explain("spec.nodes.host"), &["host <string>"]);
     let completed = place.run("__complete explain evm.cl");
-    assert!(completed.starts_with("evm.client\t"), "{completed}");
+    completed.assert_starts_with("evm.client\t");
 
     let error = place.refused("explain evm.clent", 1);
     assert_contains(&error, &["`client`?", "run: kubectl chain explain evm\n"]);
@@ -137,5 +138,5 @@ fn the_help_of_an_operation_shows_its_arguments_and_an_example() {
 fn internal_hooks_are_not_offered_as_operations() {
     let completed = Place::new().run("__complete run c");
     assert_contains(&completed, &["channel-list\t"]);
-    assert!(!completed.contains("catch-up"), "{completed}");
+    completed.assert_lacks("catch-up");
 }

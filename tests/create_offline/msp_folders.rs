@@ -1,6 +1,7 @@
 //! Identities of a Fabric chain in the output folder, as Fabric's own programs read them.
 
 use super::*;
+use chain_rehearsal::TextAssertions as _;
 
 #[test]
 fn each_identity_is_an_msp_folder_beside_its_flat_files() {
@@ -21,7 +22,7 @@ fn each_identity_is_an_msp_folder_beside_its_flat_files() {
     ] {
         assert_eq!(text(there), text(flat), "{there}");
     }
-    assert!(text("msp/config.yaml").contains("AdminOUIdentifier"));
+    text("msp/config.yaml").assert_contains("AdminOUIdentifier");
     assert!(!org.join("msp/keystore").exists());
     #[cfg(unix)]
     for secret in [

@@ -3,6 +3,7 @@
 use std::path::PathBuf;
 
 use super::{Place, files};
+use chain_rehearsal::TextAssertions as _;
 
 /// The only folder that a command made.
 fn made(place: &Place, line: &str) -> PathBuf {
@@ -52,7 +53,7 @@ fn a_device_under_another_id_is_refused_with_its_field() {
         &format!("kind: Chain\nspec:\n  nodes:\n  - services: {{stack: {{options: {options}}}}}\n"),
     );
     let said = place.refused("create demo -f chain.yaml --dry-run=client", 1);
-    assert!(said.contains("has the device ID"), "{said}");
+    said.assert_contains("has the device ID");
 }
 
 #[test]
@@ -60,11 +61,11 @@ fn volumes_are_printed_for_kubectl() {
     let place = Place::new();
     let text = place.run("run storage local nodes=minikube --stack cita-cloud");
     for kind in ["StorageClass", "PersistentVolume", "PersistentVolumeClaim"] {
-        assert!(text.contains(&format!("kind: \"{kind}\"")), "{text}");
+        text.assert_contains(&format!("kind: \"{kind}\""));
     }
     let said = place.refused(
         "run storage local nodes=a name=cluster0_pvc --stack cita-cloud",
         1,
     );
-    assert!(said.contains("cluster0_pvc"), "{said}");
+    said.assert_contains("cluster0_pvc");
 }

@@ -4,6 +4,7 @@ use std::os::unix::fs::symlink;
 use std::process::{Command as Program, Output};
 
 use super::*;
+use chain_rehearsal::TextAssertions as _;
 
 /// Runs the program through a symlink, as kubectl runs what krew has installed.
 fn blockchain(place: &Place, line: &str) -> Output {
@@ -54,7 +55,7 @@ fn under_another_name_data_is_the_same() {
     );
     let line = "create -f chain.yaml --dry-run=client -o spec";
     let spec = String::from_utf8(blockchain(&place, line).stdout).unwrap();
-    assert!(spec.contains("by: kubectl chain create\n"), "{spec}");
+    spec.assert_contains("by: kubectl chain create\n");
     assert_eq!(spec, place.run(line));
 }
 

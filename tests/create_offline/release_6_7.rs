@@ -3,6 +3,7 @@
 use std::path::Path;
 use std::process::Command;
 
+use chain_rehearsal::TextAssertions as _;
 use serde_json::{Value, json};
 
 use super::{Place, files, objects};
@@ -157,11 +158,8 @@ fn a_pod_has_five_services_without_root_and_no_key_outside_of_a_secret() {
             assert_eq!(ready, command);
         }
         let image = container["image"].as_str().unwrap();
-        assert!(
-            image.starts_with("registry.devops.rivtower.com/cita-cloud/")
-                && image.ends_with(":v6.7.3"),
-            "{image}"
-        );
+        image.assert_starts_with("registry.devops.rivtower.com/cita-cloud/");
+        image.assert_ends_with(":v6.7.3");
     }
     assert_eq!(containers[0]["ports"][0]["containerPort"], 40000);
     assert_eq!(containers[0]["ports"][0]["protocol"], "UDP");
@@ -186,7 +184,7 @@ fn the_older_release_stays_the_usual_one_and_says_which_is_maintained() {
     let said = told("create --nodes 1 --dry-run=client -o name");
     assert_eq!(said.matches("--release 6.7").count(), 1, "{said}");
     let said = told("create --nodes 1 --release 6.7 --dry-run=client -o name");
-    assert!(!said.contains("--release"), "{said}");
+    said.assert_lacks("--release");
 }
 
 #[test]
@@ -221,15 +219,15 @@ fn a_genesis_at_time_0_is_refused() {
     let output = Place::new().command(line).output().unwrap();
     let said = String::from_utf8_lossy(&output.stderr).to_lowercase();
     assert!(!output.status.success());
-    assert!(said.contains("timestamp"), "{said}");
+    said.assert_contains("timestamp");
 }
 
 #[test]
 fn a_file_that_one_node_names_is_stored_as_its_text() {
     let place = place_with("raft-sm");
     let spec = place.run("create -f test-chain-0/config.toml --dry-run=client -o spec");
-    assert!(spec.contains("nodeAddress"), "{spec}");
-    assert!(!spec.contains("/node_address"), "{spec}");
+    spec.assert_contains("nodeAddress");
+    spec.assert_lacks("/node_address");
     // Among the validators, and as what node0 named.
     let address = "05b42e29420837ebfc2ed23d3e27908fd10b862b";
     assert_eq!(spec.matches(address).count(), 2, "{spec}");

@@ -1,5 +1,6 @@
 //! Release v5.0.0 of CITA-Cloud: the files in which it differs, and that a chain stays with its release.
 
+use chain_rehearsal::TextAssertions as _;
 use cita_cloud_formats::kms::{Generation, Password};
 use cita_cloud_formats::kms_db;
 use cita_cloud_formats::v6::Family;
@@ -13,10 +14,7 @@ fn its_files_are_those_of_its_own_generation() {
     place.run("create demo --release v5.0.0 --nodes 2 --kms-password-file pw --output-dir out");
     let node = place.path().join("out/cita-cloud/demo/node0");
     let network = std::fs::read_to_string(node.join("network-config.toml")).unwrap();
-    assert!(
-        network.starts_with("enable_tls = true\nport = 40000\n"),
-        "{network}"
-    );
+    network.assert_starts_with("enable_tls = true\nport = 40000\n");
     let database = std::fs::read(node.join("kms.db")).unwrap();
     let password = Password::parse("own").unwrap();
     let open = |generation| kms_db::open(&database, Family::Sm, &password, generation, 1);
@@ -38,7 +36,7 @@ fn a_chain_of_one_generation_does_not_go_on_with_another() {
     place.run("create demo --nodes 1 --output-dir out");
     let line = "apply demo --release v5.0.0 --nodes 1 --output-dir out";
     let said = place.refused(line, 1);
-    assert!(said.contains("release is v4.0.0, not v5.0.0"), "{said}");
+    said.assert_contains("release is v4.0.0, not v5.0.0");
 }
 
 #[test]
@@ -62,8 +60,5 @@ fn an_account_that_is_there_already_belongs_to_one_node() {
         &format!("kind: Chain\nspec:\n  nodes:\n{node}{node}"),
     );
     let said = place.refused("create two -f chain.yaml --dry-run=client", 1);
-    assert!(
-        said.contains("has the same account as another node"),
-        "{said}"
-    );
+    said.assert_contains("has the same account as another node");
 }

@@ -1,5 +1,6 @@
 //! What is typed, and what it is taken for: values that no cluster takes, numbers beside names, flags of other stacks.
 
+use chain_rehearsal::TextAssertions as _;
 use serde_json::{Value, json};
 
 use super::*;
@@ -90,7 +91,7 @@ fn a_flag_whose_value_no_cluster_takes_is_named_with_what_is_expected() {
     ] {
         let message = place.refused(&format!("create x --dry-run=client {flags}"), 2);
         assert!(message.contains(said), "{flags}\n{message}");
-        assert!(!message.contains("use '-- "), "{message}");
+        message.assert_lacks("use '-- ");
     }
 }
 
@@ -156,10 +157,8 @@ fn a_key_whose_value_no_cluster_takes_is_named_with_its_line() {
     ] {
         place.write("chain.yaml", &format!("{head}    {label}\n"));
         let message = place.refused("create x -f chain.yaml --dry-run=client -o name", 1);
-        assert!(
-            message.contains("chain.yaml:5: ") && message.contains(said),
-            "{message}"
-        );
+        message.assert_contains("chain.yaml:5: ");
+        message.assert_contains(said);
     }
 }
 
@@ -168,21 +167,12 @@ fn a_flag_of_another_stack_is_told_with_that_stack() {
     let place = Place::new();
     let line = "create x --dry-run=client -o name";
     let said = place.refused(&format!("{line} --client-image a:1"), 1);
-    assert!(
-        said.contains("--client-image is a flag of stack `quorum`, but the chain uses stack `cita-cloud`\nhint: add --stack quorum"),
-        "{said}"
-    );
+    said.assert_contains("--client-image is a flag of stack `quorum`, but the chain uses stack `cita-cloud`\nhint: add --stack quorum");
     let said = place.refused(&format!("{line} --stack cita-cloud --client-image a:1"), 2);
-    assert!(
-        said.contains("--client-image is a flag of stack 'quorum': add --stack quorum")
-            && !said.contains("similar"),
-        "{said}"
-    );
+    said.assert_contains("--client-image is a flag of stack 'quorum': add --stack quorum");
+    said.assert_lacks("similar");
     let said = place.refused(&format!("{line} --stack quorum --privacy-image a:1"), 1);
-    assert!(
-        said.contains("--privacy-image: the chain has no plugin for the role `privacy`\nhint: choose one: --privacy constellation or --privacy tessera"),
-        "{said}"
-    );
+    said.assert_contains("--privacy-image: the chain has no plugin for the role `privacy`\nhint: choose one: --privacy constellation or --privacy tessera");
 }
 
 #[test]
@@ -209,10 +199,10 @@ fn a_number_of_nodes_goes_together_with_their_names() {
         let spec = json!({"stack": stack, "nodes": [{"name": "a"}, {"name": "b"}]});
         let (grown, said) = spec_after(&place, &spec, "--nodes 3");
         assert_eq!(grown["nodes"], json!([{"name": "a"}, {"name": "b"}, {}]));
-        assert!(!said.contains("removes"), "{said}");
+        said.assert_lacks("removes");
         let (less, said) = spec_after(&place, &spec, "--nodes 1");
         assert_eq!(less["nodes"], json!([{"name": "a"}]));
-        assert!(said.contains("--nodes 1 removes b"), "{said}");
+        said.assert_contains("--nodes 1 removes b");
     }
 }
 
@@ -235,7 +225,7 @@ fn numbers_of_a_fabric_network_go_together_with_its_entries() {
             {"name": "org3"}, {"name": "org4"},
         ])
     );
-    assert!(!said.contains("removes"), "{said}");
+    said.assert_lacks("removes");
     let names = place.run("create x -f chain.yaml --dry-run=client -o name --peers 3 --orgs 4");
     assert_eq!(
         names.matches("statefulset.apps/x-peer").count(),
@@ -253,5 +243,5 @@ fn numbers_of_a_fabric_network_go_together_with_its_entries() {
         after["channels"],
         json!([{"name": "c", "orgs": ["org1", "org2"]}, {"name": "d"}])
     );
-    assert!(said.contains("--users 1 removes alice of org1"), "{said}");
+    said.assert_contains("--users 1 removes alice of org1");
 }

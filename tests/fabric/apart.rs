@@ -4,6 +4,7 @@
 use super::Operator;
 use super::front::Front;
 use super::plane::plane;
+use chain_rehearsal::TextAssertions as _;
 
 const ALPHA: &str = "kind: Chain
 metadata: {name: far}
@@ -51,9 +52,9 @@ async fn a_peer_in_another_cluster_gets_blocks_by_the_address_outside() {
     );
     let from_alpha = alpha.run("export far --party alpha");
     for address in ["orderer.far.example:443", "one.far.example:443"] {
-        assert!(from_alpha.contains(address), "{from_alpha}");
+        from_alpha.assert_contains(address);
     }
-    assert!(!from_alpha.contains("for-alpha-alone"), "{from_alpha}");
+    from_alpha.assert_lacks("for-alpha-alone");
 
     beta.write_file("alpha.yaml", &from_alpha);
     beta.run("join -f alpha.yaml --stack fabric --orgs fartwo --peers 1 --channel shared --wait");
@@ -61,7 +62,7 @@ async fn a_peer_in_another_cluster_gets_blocks_by_the_address_outside() {
     beta.write_file("chain.yaml", &BETA.replace("two.far", "ONE.far"));
     let said = beta.fails("apply -f chain.yaml");
     let refusal = "the address one.far.example:443 of peer0.fartwo is already used by alpha-peer0.farone of another party";
-    assert!(said.contains(refusal), "{said}");
+    said.assert_contains(refusal);
     assert_eq!(
         beta.run("history far").lines().count(),
         history.lines().count()
@@ -71,7 +72,7 @@ async fn a_peer_in_another_cluster_gets_blocks_by_the_address_outside() {
     beta.run("apply -f chain.yaml --wait");
     beta.run("run cert-renew fartwo --chain far");
     let from_beta = beta.run("export far --party beta");
-    assert!(from_beta.contains("two.far.example:443"), "{from_beta}");
+    from_beta.assert_contains("two.far.example:443");
 
     alpha.write_file("beta.yaml", &from_beta);
     alpha.run("join -f beta.yaml");

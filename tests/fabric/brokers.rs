@@ -4,6 +4,7 @@ use std::fs;
 use std::os::unix::fs::PermissionsExt as _;
 use std::path::Path;
 
+use chain_rehearsal::TextAssertions as _;
 use fabric_service::Release;
 
 use super::Operator;
@@ -47,10 +48,10 @@ async fn one_apply_grows_brokers_and_their_ensemble() {
     let create = "create old --stack fabric --release 1.4 --orderer orderer_kafka --kafka kafka_zookeeper \
         --namespaces one --orgs 1 --peers 1 --orderers 1 --kafkas 1 --zookeepers 1 --wait";
     let (_, _, said) = one.output(create);
-    assert!(said.contains("hint: `--kafkas 4`"), "{said}");
+    said.assert_contains("hint: `--kafkas 4`");
     let (code, out, said) = one.output("apply old --kafkas 4 --zookeepers 3 --wait");
     assert_eq!(code, Some(0), "{out}\n{said}");
-    assert!(said.ends_with("chain old is ready\n"), "{said}");
+    said.assert_ends_with("chain old is ready\n");
     for (name, word) in [("replicas", "0,1,2"), ("config", "min.insync.replicas=2")] {
         assert_eq!(fs::read_to_string(exec.join(name)).unwrap().trim(), word);
     }
@@ -63,13 +64,7 @@ async fn one_apply_grows_brokers_and_their_ensemble() {
     assert_eq!(front.ledger().audit.fault(), None);
     // What would leave no majority is refused, and holds up nobody.
     let said = one.fails("apply old --zookeepers 1");
-    assert!(
-        said.contains("1 of 3 ZooKeeper servers are not a quorum"),
-        "{said}"
-    );
-    assert!(
-        said.contains("kubectl chain apply old --zookeepers 2"),
-        "{said}"
-    );
+    said.assert_contains("1 of 3 ZooKeeper servers are not a quorum");
+    said.assert_contains("kubectl chain apply old --zookeepers 2");
     one.run("apply old --zookeepers 3");
 }

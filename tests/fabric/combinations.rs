@@ -1,7 +1,5 @@
 //! Each orderer with each state database and each way to run chaincode: the server takes every object, strictly.
 
-use std::process::Command;
-
 use super::Operator;
 use super::plane::plane;
 
@@ -56,16 +54,7 @@ async fn every_combination_is_taken_strictly_by_the_server() {
     }
     assert!(lines.len() > 20, "{}", lines.len());
     for line in lines {
-        let yaml = one.run(&format!("{line} --dry-run=client -o yaml"));
-        one.write_file("objects.yaml", &yaml);
-        let output = Command::new("kubectl")
-            .args(["apply", "--dry-run=server", "--validate=strict", "-f"])
-            .arg(one.home.path().join("objects.yaml"))
-            .env("KUBECONFIG", &one.kubeconfig)
-            .output()
-            .unwrap();
-        let said = String::from_utf8_lossy(&output.stderr);
-        assert!(output.status.success(), "{line}\n{said}");
+        let said = one.validate_output(&format!("{line} --dry-run=client -o yaml"));
         assert!(!said.contains("Warning"), "{line}\n{said}");
     }
 }

@@ -4,6 +4,7 @@ use super::Operator;
 use super::front::Front;
 use super::live::picture;
 use super::plane::plane;
+use chain_rehearsal::TextAssertions as _;
 
 #[tokio::test(flavor = "multi_thread")]
 async fn an_orderer_comes_and_goes_and_certificates_are_renewed_while_calls_go_on() {
@@ -23,7 +24,7 @@ async fn an_orderer_comes_and_goes_and_certificates_are_renewed_while_calls_go_o
     assert!(seen.nodes.contains("orderer/orderer1.orderer"), "{seen:?}");
     one.run(add);
     let said = one.run("status grows --probe");
-    assert!(said.contains("mychannel=consenter"), "{said}");
+    said.assert_contains("mychannel=consenter");
 
     // Over the same keys: who was a consenter stays one, and clients find the new certificates served.
     let before: Vec<String> = served(&front);

@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use chain_rehearsal::TextAssertions as _;
 use fabric_rehearsal::ledger::Ledger;
 use serde_json::Value;
 
@@ -150,7 +151,7 @@ fn calls_and_looks(one: &Operator, front: &Front, blocks: u64) {
         let height = height.to_string();
         let row = ["mychannel", node, &height];
         let is_row = |line: &str| line.split_whitespace().take(3).eq(row);
-        assert!(said.starts_with("CHANNEL "), "{said}");
+        said.assert_starts_with("CHANNEL ");
         assert!(said.lines().any(is_row), "{said}");
     }
     one.run("run channel-fetch mychannel --chain live block=newest json=true");

@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 
 use chain_cluster::object_api::ApiKind;
 use chain_cluster::request::{ListQuery, Preconditions};
+use chain_rehearsal::TextAssertions as _;
 use serde_json::Value;
 
 use super::Operator;
@@ -50,22 +51,20 @@ async fn the_way_home(one: &Operator, other: &Operator) {
         assert_eq!(said["home"]["namespace"], home.as_str());
         assert!(said["home"]["uid"].is_string() && said["home"]["context"].is_null());
         let kinds = said["groupKinds"].to_string();
-        assert!(kinds.contains("StatefulSet.apps"), "{kinds}");
+        kinds.assert_contains("StatefulSet.apps");
     }
     assert!(signpost(one, home).await.is_none(), "the head is there");
 
     // Lists.
     let shown = here.run("get");
     let way = format!("primary: -n {home}");
-    assert!(shown.contains("net") && shown.contains(&way), "{shown}");
+    shown.assert_contains("net");
+    shown.assert_contains(&way);
     assert_eq!(here.run("get -o name").trim(), "chain/net");
     let (code, document, said) = here.output("get net -o yaml");
     assert_eq!(code, Some(0), "{said}");
-    assert!(
-        document.contains(&format!("namespace: {home}")),
-        "{document}"
-    );
-    assert!(document.contains("stack: fabric"), "{document}");
+    document.assert_contains(&format!("namespace: {home}"));
+    document.assert_contains("stack: fabric");
     let all = here.run("get -A --no-headers");
     let ours = [home.as_str(), "nsa", "nsb", "nso"];
     let places = all.lines().filter_map(|it| it.split_whitespace().next());
@@ -82,39 +81,33 @@ async fn the_way_home(one: &Operator, other: &Operator) {
     }
     let (code, lines, said) = here.output("logs peer0");
     assert_eq!((code, said.as_str()), (Some(0), ""));
-    assert!(lines.contains("net-peer0-0"), "{lines}");
+    lines.assert_contains("net-peer0-0");
     let (code, lines, said) = here.output("logs peer0.nsb");
     assert!(code == Some(0) && said.contains(&note), "{said}");
-    assert!(lines.contains("net-peer0-0"), "{lines}");
+    lines.assert_contains("net-peer0-0");
 
     // Operations and changes.
     let (code, shown, said) = here.output("run");
     assert!(code == Some(0) && said.contains(&note), "{said}");
-    assert!(shown.contains("channel-create"), "{shown}");
+    shown.assert_contains("channel-create");
     here.run("run --chain net");
     here.run("stop peer0.nsb --chain net");
     here.run("start peer0.nsb");
     one.run("apply net --wait");
     let said = here.fails("stop --all");
     let typed = format!("kubectl chain stop --all --chain net -n {home}");
-    assert!(said.contains(&typed), "{said}");
+    said.assert_contains(&typed);
     let said = here.fails("delete net -y --purge");
     let typed = format!("kubectl chain delete net --purge -n {home}");
-    assert!(said.contains(&typed), "{said}");
+    said.assert_contains(&typed);
     let said = here.fails("create net --stack fabric --peers 1");
-    assert!(
-        said.contains("has objects of another chain named `net`"),
-        "{said}"
-    );
-    assert!(said.contains(home.as_str()), "{said}");
+    said.assert_contains("has objects of another chain named `net`");
+    said.assert_contains(home.as_str());
 
     // Another chain of that name: refused before anything is written.
     let said = other.fails("create net --stack fabric --orgs nsa,nsfree --orderer-org nsother");
-    assert!(
-        said.contains("chain \"net\" cannot use namespace \"nsa\"")
-            && said.contains(&format!("kubectl chain delete net -n {home}")),
-        "{said}"
-    );
+    said.assert_contains("chain \"net\" cannot use namespace \"nsa\"");
+    said.assert_contains(&format!("kubectl chain delete net -n {home}"));
     let kind = ApiKind::known("", "Namespace").unwrap();
     let made = other.admin.get(&kind, "", "nsfree").await.unwrap();
     assert!(made.is_none(), "it was made before the refusal");
@@ -127,10 +120,10 @@ async fn the_way_home(one: &Operator, other: &Operator) {
     let closed = format!("namespace \"{home}\", which you do not have permission to read");
     let (code, shown, said) = here.output("status net --as neighbour");
     assert!(code == Some(0) && said.contains(&closed), "{said}");
-    assert!(shown.contains("1/1 nodes ready"), "{shown}");
+    shown.assert_contains("1/1 nodes ready");
     here.run("logs peer0 --as neighbour");
     let (_, _, said) = here.output("logs --as neighbour");
-    assert!(said.contains(&closed), "{said}");
+    said.assert_contains(&closed);
     for line in ["run", "apply net --peers 2", "get net -o yaml"] {
         let said = here.fails(&format!("{line} --as neighbour"));
         assert!(said.contains(&closed), "{line}: {said}");
@@ -142,10 +135,7 @@ async fn the_way_home(one: &Operator, other: &Operator) {
     let gone = one.admin.delete(&map, "nsb", "chain-net", &any).await;
     gone.unwrap();
     let again = one.run("apply net");
-    assert!(
-        again.lines().all(|line| line.ends_with(" unchanged")),
-        "{again}"
-    );
+    again.assert_lines_end_with(" unchanged");
     assert!(signpost(one, "nsb").await.is_some());
 }
 
@@ -276,10 +266,7 @@ async fn each_organisation_lives_in_a_namespace_of_its_own() {
     one.run(&format!("create net {spec} --dry-run=server"));
     let said = one.run(&format!("create net {spec} --wait"));
     for namespace in ["nsa", "nsb", "nso"] {
-        assert!(
-            said.contains(&format!("namespace/{namespace} created")),
-            "{said}"
-        );
+        said.assert_contains(&format!("namespace/{namespace} created"));
     }
     // The Service is the host's name in certificates; the pod's controller carries the chain's name.
     assert_eq!(names(&one, "", "Service", "nsa").await, ["peer0"]);
@@ -293,50 +280,36 @@ async fn each_organisation_lives_in_a_namespace_of_its_own() {
     );
     let status = one.run("status net");
     for node in ["peer0.nsa", "peer0.nsb", "orderer2.nso"] {
-        assert!(status.contains(node), "{status}");
+        status.assert_contains(node);
     }
-    assert!(status.contains("5/5 nodes ready"), "{status}");
-    assert!(
-        one.run("logs peer0.nsb --chain net")
-            .contains("net-peer0-0")
-    );
+    status.assert_contains("5/5 nodes ready");
+    one.run("logs peer0.nsb --chain net")
+        .assert_contains("net-peer0-0");
     // An organisation's own: no other's lines.
     let of_org = one.run("logs nsb --chain net --prefix");
-    assert!(
-        of_org.contains("net-peer0-0") && !of_org.contains("nsa"),
-        "{of_org}"
-    );
+    of_org.assert_contains("net-peer0-0");
+    of_org.assert_lacks("nsa");
     // Another chain whose organisation has that namespace does not take the Service over.
     let other = Operator::new(plane(), "fabricother").await;
     let said =
         other.fails("create other --stack fabric --orgs nsa --orderer-org nsother --peers 1");
-    assert!(said.contains("service/peer0"), "{said}");
+    said.assert_contains("service/peer0");
     // Nor when asked to: the chain whose it is lives, and the stack knows the way out.
     let said = other
         .fails("create other --stack fabric --orgs nsa --orderer-org nsother --peers 1 --adopt");
-    assert!(
-        said.contains("service/peer0") && said.contains("chain \"net\""),
-        "{said}"
-    );
-    assert!(
-        said.contains("--namespaces one") && !said.contains("--adopt"),
-        "{said}"
-    );
+    said.assert_contains("service/peer0");
+    said.assert_contains("chain \"net\"");
+    said.assert_contains("--namespaces one");
+    said.assert_lacks("--adopt");
     the_way_home(&one, &other).await;
     // A peer more touches no other.
     let before = names(&one, "", "Secret", "nsa").await;
     // It may be typed in any of the places.
     let (code, _, said) = at(&one, "nsa").output("apply net --peers 2 --wait");
     assert_eq!(code, Some(0), "{said}");
-    assert!(
-        said.contains("using the primary namespace of chain net"),
-        "{said}"
-    );
+    said.assert_contains("using the primary namespace of chain net");
     let again = one.run("apply net");
-    assert!(
-        again.lines().all(|line| line.ends_with(" unchanged")),
-        "{again}"
-    );
+    again.assert_lines_end_with(" unchanged");
     let after = names(&one, "", "Secret", "nsa").await;
     assert!(
         before.iter().all(|it| after.contains(it)),
@@ -346,7 +319,7 @@ async fn each_organisation_lives_in_a_namespace_of_its_own() {
     // Without --purge the places stay taken, as the home does.
     one.run("delete net -y");
     let said = other.fails("create net --stack fabric --orgs nsa --orderer-org nsother --peers 1");
-    assert!(said.contains("belongs to another chain"), "{said}");
+    said.assert_contains("belongs to another chain");
     one.run("delete net -y --purge");
     for namespace in ["nsa", "nsb", "nso"] {
         for (group, kind) in [

@@ -5,6 +5,7 @@ use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD as BASE64;
 use chain_cluster::object_api::ApiKind;
 use chain_cluster::request::ListQuery;
+use chain_rehearsal::TextAssertions as _;
 use serde_json::Value;
 
 use super::Operator;
@@ -82,20 +83,17 @@ async fn a_second_party_comes_into_the_channel_and_signs_in_a_home_of_its_own() 
         "create pair {base} --orgs pone --orderer-org porder --orderers 1"
     ));
     let from_alpha = alpha.run("export pair --party alpha --reach cluster");
-    assert!(!from_alpha.contains("PRIVATE"), "{from_alpha}");
-    assert!(
-        from_alpha.contains("orderer0.porder.svc:7050"),
-        "{from_alpha}"
-    );
+    from_alpha.assert_lacks("PRIVATE");
+    from_alpha.assert_contains("orderer0.porder.svc:7050");
 
     // Who joins has the block of the channel, and no orderers of its own.
     beta.write_file("alpha.yaml", &from_alpha);
     let (code, out, said) = beta.output(&format!("join -f alpha.yaml {base} --orgs ptwo"));
     assert_eq!(code, Some(0), "{out}\n{said}");
-    assert!(said.contains("are not members yet"), "{said}");
+    said.assert_contains("are not members yet");
     let status = beta.run("status pair -o json");
-    assert!(status.contains("peer0.ptwo"), "{status}");
-    assert!(!status.contains("orderer"), "{status}");
+    status.assert_contains("peer0.ptwo");
+    status.assert_lacks("orderer");
 
     // What the second tells has its organisation, and the same channel.
     let from_beta = beta.run("export pair --party beta --reach cluster");
@@ -113,14 +111,11 @@ async fn a_second_party_comes_into_the_channel_and_signs_in_a_home_of_its_own() 
     assert_eq!(alpha.of_chain("apps", "StatefulSet").await, sets);
     // Now it is somebody who can be added: so far the first party alone decides.
     let said = alpha.fails("run channel-add-org shared org=nobody --chain pair");
-    assert!(said.contains("ptwo"), "{said}");
+    said.assert_contains("ptwo");
     alpha.run("run channel-add-org shared org=ptwo --chain pair");
     let (code, out, said) = beta.output("run bring-up --chain pair");
     assert_eq!(code, Some(0), "{out}\n{said}");
-    assert!(
-        said.contains("kubectl chain run chaincode-deploy kv"),
-        "{said}"
-    );
+    said.assert_contains("kubectl chain run chaincode-deploy kv");
     let seen = picture(&front.ledger(), "shared");
     let members = ["PoneMSP", "PtwoMSP"].map(|it| (it.to_owned(), true));
     assert_eq!(seen.members, members.into());
@@ -165,15 +160,15 @@ async fn a_second_party_comes_into_the_channel_and_signs_in_a_home_of_its_own() 
     let open = carry(&alpha, &beta, &mut sent);
     let alone = format!("run channel-submit shared --chain pair --file {open}");
     let said = alpha.fails(&alone);
-    assert!(said.contains("still missing: PtwoMSP"), "{said}");
+    said.assert_contains("still missing: PtwoMSP");
     let said = beta.run(&format!(
         "run channel-sign shared --chain pair --file {open}"
     ));
-    assert!(said.contains("signed by PtwoMSP"), "{said}");
+    said.assert_contains("signed by PtwoMSP");
     let signed = carry(&beta, &alpha, &mut sent);
     let both = format!("{alone} --file {signed}");
     let said = beta.fails(&both);
-    assert!(said.contains("no orderer in channel shared"), "{said}");
+    said.assert_contains("no orderer in channel shared");
     for _ in 0..2 {
         alpha.run(&both);
         let seen = picture(&front.ledger(), "shared");

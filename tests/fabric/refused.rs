@@ -2,6 +2,7 @@
 
 use super::Operator;
 use super::plane::plane;
+use chain_rehearsal::TextAssertions as _;
 
 #[tokio::test(flavor = "multi_thread")]
 async fn what_cannot_work_is_refused_by_its_name() {
@@ -50,20 +51,18 @@ async fn what_cannot_work_is_refused_by_its_name() {
         }
     }
     let said = one.fails("create bad --stack fabirc --dry-run=client -o name");
-    assert!(
-        said.contains("unknown stack `fabirc`") && said.contains("did you mean `fabric`?"),
-        "{said}"
-    );
+    said.assert_contains("unknown stack `fabirc`");
+    said.assert_contains("did you mean `fabric`?");
     // Who names no stack has the default one, and is told whose flag it is.
     let said = one.fails("apply bad --peers 3 --dry-run=client -o name");
-    assert!(said.contains("--stack fabric"), "{said}");
+    said.assert_contains("--stack fabric");
     // A file is told by its line.
     one.write_file(
         "chain.yaml",
         "kind: Chain\nmetadata: {name: bad}\nspec:\n  stack: fabric\n  orgs:\n  - {name: a, mspId: X}\n  - name: b\n    mspId: X\n",
     );
     let said = one.fails("create -f chain.yaml --dry-run=client -o name");
-    assert!(said.contains("the same MSP ID, X"), "{said}");
+    said.assert_contains("the same MSP ID, X");
     // An even number of orderers works, and is warned of.
     let (code, _, said) =
         one.output("create even --stack fabric --orderers 2 --channel c --dry-run=client -o name");

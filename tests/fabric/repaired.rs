@@ -3,6 +3,7 @@
 use super::Operator;
 use super::front::Front;
 use super::plane::plane;
+use chain_rehearsal::TextAssertions as _;
 
 #[tokio::test(flavor = "multi_thread")]
 async fn lost_data_fails_the_probe_until_the_node_is_repaired() {
@@ -19,17 +20,17 @@ async fn lost_data_fails_the_probe_until_the_node_is_repaired() {
     let (code, report, _) = operator.output("status lost --probe");
     assert_eq!(code, Some(1), "{report}");
     let hint = "kubectl chain repair peer0.org1 --chain lost -n ";
-    assert!(report.contains(hint), "{report}");
+    report.assert_contains(hint);
     operator.run("repair peer0.org1 --chain lost -y");
     operator.run("status lost --probe");
     operator.run(r#"run chaincode-invoke kv --chain lost call=["add","n","1"]"#);
 
     operator.run("run orderer-add --chain lost");
     let error = operator.fails("rollback lost");
-    assert!(error.contains("orderer-remove orderer3.orderer"), "{error}");
+    error.assert_contains("orderer-remove orderer3.orderer");
 
     // Three of the four consenters must run, and one of them has no ledger.
     front.ledger().lose_volume("orderer/orderer1.orderer");
     let error = operator.fails("stop orderer2.orderer --chain lost");
-    assert!(error.contains("3 must run"), "{error}");
+    error.assert_contains("3 must run");
 }

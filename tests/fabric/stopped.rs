@@ -4,6 +4,7 @@ use std::process::{Child, ExitStatus};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
+use chain_rehearsal::TextAssertions as _;
 use fabric_rehearsal::driver::{Fault, Faults};
 
 use super::Operator;
@@ -129,7 +130,7 @@ async fn a_timeout_ends_the_wait_for_silent_nodes_and_the_next_run_goes_on() {
         }
         said = one.fails("apply silent --timeout 3s");
     }
-    assert!(said.contains("timed out after 3 s"), "{said}");
+    said.assert_contains("timed out after 3 s");
     let _front = Front::of(plane(), "silent").unwrap();
     one.run("apply silent --wait");
     one.run(r#"run chaincode-invoke kv --chain silent call=["add","n","1"]"#);

@@ -6,6 +6,7 @@ use std::process::Command;
 use std::sync::OnceLock;
 
 use chain_plugin_toolchain::{CONTRACT_VERSION, section};
+use chain_rehearsal::TextAssertions as _;
 use chain_runtime::contract::operate::Request;
 use chain_runtime::limits::{DEFAULT_CALL_TIME, MAX_INSTANCES};
 use chain_runtime::sandbox::Entropy;
@@ -101,7 +102,7 @@ fn in_each_call(how: u8) -> String {
         .map(|(code, call)| {
             let said = soon(call, || make_call(*code, how).unwrap_err().to_string());
             let named = format!(" failed in {call}: ");
-            assert!(said.contains(&named), "{said}");
+            said.assert_contains(&named);
             said.replace(&named, " failed in CALL: ")
         })
         .collect();
@@ -153,7 +154,7 @@ fn the_page_has_what_is_said_about_each_failure() {
 
     let looped = in_each_call(b'l');
     let usual = format!("after {} s", DEFAULT_CALL_TIME.as_secs());
-    assert!(looped.ends_with("it timed out after 1 s"), "{looped}");
+    looped.assert_ends_with("it timed out after 1 s");
     add("Infinite loop", &looped.replace("after 1 s", &usual));
     add("Trap", &in_each_call(b't'));
     for (what, guest) in [
@@ -206,5 +207,5 @@ fn a_component_may_start_some_modules_but_not_any_number() {
     };
     start(MAX_INSTANCES).unwrap();
     let said = start(MAX_INSTANCES + 1).unwrap_err().to_string();
-    assert!(said.contains("instance count too high"), "{said}");
+    said.assert_contains("instance count too high");
 }

@@ -1,6 +1,7 @@
 //! The command: flags that descriptors bring, and a secret that is not shared.
 
 use super::*;
+use chain_rehearsal::TextAssertions as _;
 
 /// `kubectl chain create demo` with the three plugins as files and a home of its own.
 fn create(words: SampleNames, home: &std::path::Path, more: &[&str]) -> Command {
@@ -88,10 +89,7 @@ fn the_command_says_which_secret_is_not_shared() {
         let home = tempfile::tempdir().unwrap();
         let output = create(words, home.path(), &["-o", "name"]).assert().code(1);
         let stderr = String::from_utf8_lossy(&output.get_output().stderr).into_owned();
-        assert!(
-            stderr.contains(&words.translate("plugin pebble_chorus binds seed of talker")),
-            "{stderr}"
-        );
+        stderr.assert_contains(&words.translate("plugin pebble_chorus binds seed of talker"));
         assert!(output.get_output().stdout.is_empty());
     }
 }

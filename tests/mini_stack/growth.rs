@@ -2,6 +2,7 @@
 
 use super::operations::join;
 use super::*;
+use chain_rehearsal::TextAssertions as _;
 
 #[test]
 fn a_new_node_is_vouched_for_by_its_old_circle_and_sits_where_the_first_told_it() {
@@ -27,7 +28,7 @@ fn a_new_node_is_vouched_for_by_its_old_circle_and_sits_where_the_first_told_it(
 
         let nobody = join(words, &node, &[], None, &resolved, &grown).unwrap_err();
         let expected = words.translate("operation join of pebble_chorus failed: no node gave a seat: node/circle0/node0: no answer; node/circle1/node1: no answer; node/circle0/node2: no answer");
-        assert!(nobody.starts_with(&expected), "{nobody}");
+        nobody.assert_starts_with(&expected);
         let one = ["node/circle1/node1"];
         let mute = Some("node/circle0/node0");
         let (on, key, state) = join(words, &node, &one, mute, &resolved, &grown).unwrap();
@@ -81,7 +82,7 @@ fn a_new_node_changes_of_the_old_objects_only_lists_of_peers_and_the_budget() {
         }
         // One more may be down, or must run.
         let budget = changed.pop().unwrap();
-        assert!(budget.starts_with("poddisruptionbudget"), "{budget}");
+        budget.assert_starts_with("poddisruptionbudget");
         let peers = [0, 1, 2].map(|i| format!("configmap/demo-node{i}-live"));
         assert_eq!(changed, peers);
         for new in after

@@ -3,6 +3,7 @@
 
 use super::guests::with_plugin_sections;
 use super::*;
+use chain_rehearsal::TextAssertions as _;
 
 fn plugin(descriptor: &Value) -> Plugin {
     let empty = wat::parse_str("(component)").unwrap();
@@ -35,8 +36,8 @@ fn secrets_of_a_plugin_that_one_node_has_are_not_remembered() {
         {"name": "node0", "services": {"store": {"plugin": "locked", "options": {"password": "hunter2", "size": 7}}}},
     ]}));
     let remembered = serde_json::to_string(&resolved.spec).unwrap();
-    assert!(remembered.contains("\"size\":7"), "{remembered}");
-    assert!(!remembered.contains("hunter2"), "{remembered}");
+    remembered.assert_contains("\"size\":7");
+    remembered.assert_lacks("hunter2");
 }
 
 #[test]

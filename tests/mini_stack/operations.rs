@@ -1,6 +1,7 @@
 //! Operations and hooks in pods that are played: what they ask, and what they remember.
 
 use super::*;
+use chain_rehearsal::TextAssertions as _;
 
 /// Pods of a chain: those that live answer `seat 17`, and what is remembered is written down. The one that hangs gives no
 /// answer before that.
@@ -145,7 +146,7 @@ pub(super) fn join(
         id.as_str().unwrap()
     );
     for line in pods.said.lock().unwrap().iter() {
-        assert!(line.ends_with(&asked), "{line}");
+        line.assert_ends_with(&asked);
     }
     driven.map_err(|fault| fault.to_string())?;
     Ok(pods.remembered.into_inner().unwrap().unwrap())
@@ -241,10 +242,8 @@ fn an_operation_speaks_as_a_node_by_a_key_that_no_guest_sees() {
             ..operation
         });
         let fault = report.map(|_| ()).unwrap_err();
-        assert!(
-            fault.contains("secret `seed` of") && fault.contains("`secrets`"),
-            "{fault}"
-        );
+        fault.assert_contains("secret `seed` of");
+        fault.assert_contains("`secrets`");
         assert!(spoke.is_none());
     }
 }

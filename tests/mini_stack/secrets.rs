@@ -1,6 +1,7 @@
 //! A secret that is shared by consent: who may read it, and where it lies.
 
 use super::*;
+use chain_rehearsal::TextAssertions as _;
 
 #[test]
 fn with_consent_the_secret_is_read_and_bound_and_stays_in_its_vault() {
@@ -12,17 +13,14 @@ fn with_consent_the_secret_is_read_and_bound_and_stays_in_its_vault() {
         let set = &object(&prepared.objects, "StatefulSet", "demo-node0");
         let chorus = container(set, &words.translate("chorus"));
         let mounts = chorus["volumeMounts"].to_string();
-        assert!(
-            mounts.contains(&words.translate("/etc/chorus/seed")),
-            "{mounts}"
-        );
+        mounts.assert_contains(&words.translate("/etc/chorus/seed"));
         let talker = container(set, &words.translate("talker"));
         assert_eq!(
             talker["image"],
             json!(words.translate("registry.example/pebble/talker:1.0"))
         );
         let volumes = set.value["spec"]["template"]["spec"]["volumes"].to_string();
-        assert!(volumes.contains("demo-vault-node-"), "{volumes}");
+        volumes.assert_contains("demo-vault-node-");
     }
 }
 

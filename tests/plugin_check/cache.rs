@@ -3,6 +3,7 @@
 use std::path::PathBuf;
 
 use super::*;
+use chain_rehearsal::TextAssertions as _;
 
 /// A home directory that contains a third-party plugin.
 struct User(tempfile::TempDir);
@@ -85,9 +86,9 @@ fn who_has_no_cache_is_told_why_unless_none_is_wanted() {
     std::fs::write(user.path(".cache"), "").unwrap();
     let said = note(&mut user.command());
     let folder = user.path(".cache/kubectl-chain/plugins");
-    assert!(said.contains(folder.to_str().unwrap()), "{said}");
-    assert!(said.contains("Not a directory"), "{said}");
-    assert!(said.contains("hint: set KUBECTL_CHAIN_CACHE to"), "{said}");
+    said.assert_contains(folder.to_str().unwrap());
+    said.assert_contains("Not a directory");
+    said.assert_contains("hint: set KUBECTL_CHAIN_CACHE to");
 
     let own = user.path("own");
     assert_eq!(note(user.command().env("KUBECTL_CHAIN_CACHE", &own)), "");
@@ -114,6 +115,6 @@ fn without_space_nothing_is_left_behind() {
         .env_remove("XDG_CONFIG_HOME")
         .current_dir(user.0.path());
     let said = note(&mut command);
-    assert!(said.contains("File too large"), "{said}");
+    said.assert_contains("File too large");
     assert!(user.cached().is_empty(), "{:?}", user.cached());
 }

@@ -3,6 +3,7 @@
 use std::path::PathBuf;
 
 use super::*;
+use chain_rehearsal::TextAssertions as _;
 
 /// A user with a temporary home directory.
 pub struct User(tempfile::TempDir);
@@ -89,10 +90,10 @@ fn a_plugin_is_installed_with_what_the_user_grants() {
         "plugin/pebble installed\n"
     );
     let said = user.fails("plugin install pebble_chorus.wasm", 1);
-    assert!(said.contains("requests:    take:talker/seed"), "{said}");
-    assert!(said.contains("hint: pass --grant PERMISSION"), "{said}");
+    said.assert_contains("requests:    take:talker/seed");
+    said.assert_contains("hint: pass --grant PERMISSION");
     let said = user.fails("plugin install pebble_chorus.wasm --grant root", 1);
-    assert!(said.contains("it requests take:talker/seed"), "{said}");
+    said.assert_contains("it requests take:talker/seed");
     let said = user.run("plugin install pebble_chorus.wasm -y");
     assert_eq!(
         said,
@@ -110,7 +111,7 @@ fn a_plugin_is_installed_with_what_the_user_grants() {
         "pebble\npebble_chorus\n"
     );
     user.run("plugin remove pebble_chorus");
-    assert!(!user.run("plugin list").contains("pebble_chorus"));
+    user.run("plugin list").assert_lacks("pebble_chorus");
     let said = user.fails("plugin remove pebble_chorus", 1);
     assert!(said.contains("plugin `pebble_chorus` is not installed"));
 }
@@ -119,9 +120,9 @@ fn a_plugin_is_installed_with_what_the_user_grants() {
 fn a_chain_of_installed_plugins_goes_round_by_its_files() {
     let user = User::with_plugins();
     let help = user.run("create --stack pebble --help");
-    assert!(help.contains("--talker-greeting"), "{help}");
+    help.assert_contains("--talker-greeting");
     let completed = user.run("__complete create --stack pebble --talker pe");
-    assert!(completed.starts_with("pebble_talker\t"), "{completed}");
+    completed.assert_starts_with("pebble_talker\t");
     // Without --stack a chain is of the stack that it was of before.
     let spec = user.run("create --dry-run=client -o spec");
     assert!(!spec.contains("pebble") && !spec.contains("plugins:"));
@@ -134,16 +135,13 @@ fn a_chain_of_installed_plugins_goes_round_by_its_files() {
     user.run("apply demo --nodes 3 --output-dir out");
 
     let spec = user.run(&format!("{CREATE} --dry-run=client -o spec"));
-    assert!(spec.contains("plugins:"), "{spec}");
+    spec.assert_contains("plugins:");
     user.write("chain.yaml", spec.as_bytes());
     let again = "create -f chain.yaml --locked --dry-run=client -o spec";
     let digest = digest_in(&spec, "pebble_talker");
     assert_eq!(digest_in(&user.run(again), "pebble_talker"), digest);
     let said = user.fails(&format!("{CREATE} --locked --dry-run=client"), 1);
-    assert!(
-        said.contains("--locked: the file does not pin a build"),
-        "{said}"
-    );
+    said.assert_contains("--locked: the file does not pin a build");
 
     // If a plugin is missing, the error shows how to install it and blames no other option.
     user.run("plugin remove pebble_talker");
@@ -221,20 +219,18 @@ fn plugins_are_carried_to_a_site_without_a_network() {
     user.run("plugin save plugins.tgz pebble pebble_chorus");
     let other = User::new();
     std::fs::copy(user.path("plugins.tgz"), other.path("plugins.tgz")).unwrap();
-    assert!(
-        other
-            .fails("plugin load plugins.tgz", 1)
-            .contains("-y to confirm and grant all")
-    );
+    other
+        .fails("plugin load plugins.tgz", 1)
+        .assert_contains("-y to confirm and grant all");
     let said = other.run("plugin load plugins.tgz --grant pebble_chorus=take:talker/seed");
-    assert!(said.contains("plugin/pebble_chorus installed"), "{said}");
+    said.assert_contains("plugin/pebble_chorus installed");
     assert_eq!(
         other.run("plugin list --stack pebble -o name"),
         "pebble\npebble_chorus\n"
     );
     other.write("plugins.tgz", b"apiVersion: v1\n");
     let said = other.fails("plugin load plugins.tgz", 1);
-    assert!(said.contains("is not an archive from"), "{said}");
+    said.assert_contains("is not an archive from");
 }
 
 #[test]
@@ -247,8 +243,8 @@ fn a_damaged_list_is_told_and_mended() {
     assert!(output.status.success(), "{said}");
     assert!(said.starts_with("warning: ") && said.contains("is corrupt"));
     let hint = "run: kubectl chain plugin list --rebuild";
-    assert!(said.contains(hint), "{said}");
-    assert!(user.fails("plugin remove pebble", 1).contains(hint));
+    said.assert_contains(hint);
+    user.fails("plugin remove pebble", 1).assert_contains(hint);
     let listed = user.run("plugin list --rebuild --stack pebble -o name");
     assert_eq!(listed.lines().count(), 3, "{listed}");
     user.run(&format!("{CREATE} --dry-run=client"));

@@ -6,6 +6,7 @@ use std::process::Command as Process;
 use super::guests::{collect, put, target};
 use super::installed::User;
 use super::*;
+use chain_rehearsal::TextAssertions as _;
 
 /// Runs a program in the folder of the project; it must not fail.
 fn run(program: &str, args: &[&str], folder: &Path) {
@@ -54,6 +55,6 @@ fn the_plugin_in_javascript_works() {
     let flags = "--monitor-retention 10d --dry-run=client -o yaml";
     let rendered = user.run(&format!("{create} {flags}"));
     for part in ["-retentionPeriod=10d", "demo-node3:6060"] {
-        assert!(rendered.contains(part), "{rendered}");
+        rendered.assert_contains(part);
     }
 }

@@ -1,6 +1,7 @@
 //! Common mistakes in a new plugin: predictable keys, randomness outside `provision`, and panics.
 
 use chain_model::spec::RawFile;
+use chain_rehearsal::TextAssertions as _;
 
 use super::*;
 
@@ -45,14 +46,8 @@ async fn a_secret_that_does_not_come_from_entropy_is_none() {
         let said = found_with(json!({"mistake": mistake})).await;
         assert_eq!(said.len(), 2, "one for each node: {said:?}");
         for line in said {
-            assert!(
-                line.starts_with("rehearsal F  the secret `key` for node/"),
-                "{line}"
-            );
-            assert!(
-                line.ends_with(&format!("{what}, so it is predictable")),
-                "{line}"
-            );
+            line.assert_starts_with("rehearsal F  the secret `key` for node/");
+            line.assert_ends_with(&format!("{what}, so it is predictable"));
         }
     }
     // A value from the user is the same in every run, but is still a secret.
@@ -86,7 +81,7 @@ async fn a_panic_is_told_with_its_line() {
     assert!(said[0].contains(": it panicked at "), "{said:?}");
     let place = format!("src/lib.rs:{line}:");
     let (_, why) = said[0].split_once(&place).expect(&said[0]);
-    assert!(why.contains(": no key for node/"), "{why}");
+    why.assert_contains(": no key for node/");
 }
 
 #[test]
@@ -103,10 +98,10 @@ fn the_name_of_a_built_in_plugin_is_taken() {
     let path = path.display().to_string();
     let (code, out, said) = run(&["plugin", "check", &path], home.path());
     assert_eq!(code, Some(1), "{out}\n{said}");
-    assert!(out.contains("plugin/qbft identity failed"), "{out}");
+    out.assert_contains("plugin/qbft identity failed");
     let taken =
         "error: qbft: /name: `qbft` is the name of a built-in plugin of stack quorum\nhint: ";
-    assert!(said.contains(taken), "{said}");
+    said.assert_contains(taken);
 
     // Its next version may have it.
     let words = ["plugin", "check", &path, "--against", "qbft"];

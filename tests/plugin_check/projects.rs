@@ -8,6 +8,7 @@ use std::sync::OnceLock;
 use super::guests::{build_plugins, collect, project_target, put, target};
 use super::installed::User;
 use super::*;
+use chain_rehearsal::TextAssertions as _;
 
 /// Name, stack and role of the projects that are built. The other plugins use nothing of the first, items and facts of each node
 /// of the second, facts that never change of the third, and files of the fourth.
@@ -67,7 +68,7 @@ fn new_projects_pass_their_tests_without_a_warning() {
     let out = String::from_utf8_lossy(&output.stdout);
     let said = String::from_utf8_lossy(&output.stderr);
     assert!(output.status.success(), "{out}\n{said}");
-    assert!(!said.contains("warning: unused"), "{said}");
+    said.assert_lacks("warning: unused");
     let passed = out.matches("test result: ok").count();
     assert_eq!(passed, PROJECTS.len(), "{out}");
 }
@@ -109,11 +110,12 @@ fn a_project_is_begun_in_a_new_place_and_with_words_that_there_are() {
     assert!(!user.path("mine").exists());
 
     let completed = user.run("__complete plugin new mine --stack quorum --role mon");
-    assert!(completed.starts_with("monitor\tquorum\n"), "{completed}");
+    completed.assert_starts_with("monitor\tquorum\n");
     let line = "plugin new mine --stack quorum --role monitor --language js";
-    assert!(user.run(line).contains("mine/wit/contract.wit written\n"));
+    user.run(line)
+        .assert_contains("mine/wit/contract.wit written\n");
     let said = user.fails(line, 1);
-    assert!(said.contains("already exists"), "{said}");
+    said.assert_contains("already exists");
 }
 
 #[test]
@@ -153,7 +155,7 @@ fn an_input_that_is_printed_makes_the_call() {
 
     user.write("input.json", b"{}");
     let said = user.fails(&format!("plugin run {own} render --input input.json"), 1);
-    assert!(said.contains("`render` requires `topology`"), "{said}");
+    said.assert_contains("`render` requires `topology`");
 }
 
 #[test]
@@ -173,7 +175,7 @@ fn what_a_plugin_renders_is_held_against_what_it_rendered_before() {
 
     let said = user.fails("plugin test", 1);
     let missing = "by_flags/rendered.yaml is missing; pass --bless to create it";
-    assert!(said.contains(missing), "{said}");
+    said.assert_contains(missing);
     let lines =
         |result: &str| format!("tests/golden/by_file {result}\ntests/golden/by_flags {result}\n");
     assert_eq!(user.run("plugin test --bless"), lines("written"));
@@ -199,11 +201,9 @@ fn a_component_from_elsewhere_becomes_a_plugin() {
     let bare = section::without(&component, &sections).unwrap();
     user.write("gauge.wasm", &bare);
     let said = user.fails("plugin info gauge.wasm", 1);
-    assert!(said.contains("kubectl chain plugin build"), "{said}");
-    assert!(
-        user.run("plugin build gauge.wasm")
-            .contains("gauge.wasm built")
-    );
+    said.assert_contains("kubectl chain plugin build");
+    user.run("plugin build gauge.wasm")
+        .assert_contains("gauge.wasm built");
     let shown = user.run("plugin info gauge.wasm");
-    assert!(shown.contains("my_storage"), "{shown}");
+    shown.assert_contains("my_storage");
 }

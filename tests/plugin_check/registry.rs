@@ -3,6 +3,7 @@
 use std::os::unix::fs::PermissionsExt as _;
 use std::time::{Duration, Instant};
 
+use chain_rehearsal::TextAssertions as _;
 use serde_json::json;
 
 use super::installed::User;
@@ -15,7 +16,7 @@ fn pushed() -> (User, OciRegistry, String) {
     user.write("good.wasm", &hostile_component("good"));
     let artefact = format!("oci://{}/team/hostile:1", registry.address);
     let said = user.run(&format!("plugin push good.wasm {artefact}"));
-    assert!(said.starts_with(&format!("{artefact}@sha256:")), "{said}");
+    said.assert_starts_with(&format!("{artefact}@sha256:"));
     (user, registry, artefact)
 }
 
@@ -45,7 +46,7 @@ fn what_is_pushed_is_installed_elsewhere_and_updated() {
     user.run(&format!("plugin push newer.wasm {artefact}"));
     assert_eq!(other.run("plugin update"), "plugin/hostile updated\n");
     let shown = other.run("plugin info hostile -o json");
-    assert!(shown.contains(&digest(&newer)), "{shown}");
+    shown.assert_contains(&digest(&newer));
 }
 
 #[test]
@@ -53,7 +54,7 @@ fn what_is_missing_cut_or_changed_is_not_installed() {
     let (user, registry, artefact) = pushed();
     let refused = |source: &str, why: &str| {
         let said = user.fails(&format!("plugin install {source}"), 1);
-        assert!(said.contains(why), "{said}");
+        said.assert_contains(why);
         assert_eq!(said.matches("error:").count(), 1, "{said}");
     };
     let other = format!("oci://{}/team/hostile:2", registry.address);
@@ -80,7 +81,7 @@ fn what_is_missing_cut_or_changed_is_not_installed() {
     });
     refused(&artefact, "is larger than the limit of 1 MiB");
     refused("oci://registry.example/x", "the tag is missing");
-    assert!(!user.run("plugin list").contains("hostile"));
+    user.run("plugin list").assert_lacks("hostile");
 }
 
 #[test]
@@ -89,9 +90,9 @@ fn a_login_is_that_of_docker() {
     registry.set(|it| it.is_closed = true);
     let install = format!("plugin install {artefact}");
     let said = user.fails(&install, 1);
-    assert!(said.contains("who are you"), "{said}");
+    said.assert_contains("who are you");
     let hint = format!("hint: docker login {}", registry.address);
-    assert!(said.contains(&hint), "{said}");
+    said.assert_contains(&hint);
 
     let config = |text: &str| {
         std::fs::create_dir_all(user.path(".docker")).unwrap();
@@ -113,7 +114,7 @@ fn a_login_is_that_of_docker() {
     config(r#"{"credsStore": "none"}"#);
     let said = user.fails(&install, 1);
     let expected = format!("cannot get credentials for {address} from docker-credential-none");
-    assert!(said.contains(&expected), "{said}");
+    said.assert_contains(&expected);
 
     // As in Docker, the credential store takes precedence over an entry in `auths`.
     let config_with_entry = |password: &str| {
@@ -131,10 +132,7 @@ fn a_login_is_that_of_docker() {
     user.run(&install);
     failing_helper("the keychain is locked");
     let errors = user.fails(&install, 1);
-    assert!(
-        errors.contains("failed: the keychain is locked"),
-        "{errors}"
-    );
+    errors.assert_contains("failed: the keychain is locked");
 }
 
 #[test]
@@ -158,18 +156,15 @@ fn rate_limited_requests_are_retried_within_bounds() {
 
     limit(manifest, 3600);
     let errors = user.fails(&install, 1);
-    assert!(
-        errors.contains("429 Too Many Requests: slow down"),
-        "{errors}"
-    );
-    assert!(errors.contains("again in 3600 seconds"), "{errors}");
+    errors.assert_contains("429 Too Many Requests: slow down");
+    errors.assert_contains("again in 3600 seconds");
     assert_eq!(registry.count(manifest), 3);
 
     for _ in 0..6 {
         limit(manifest, 0);
     }
     let errors = user.fails(&install, 1);
-    assert!(errors.contains("again later"), "{errors}");
+    errors.assert_contains("again later");
     assert_eq!(registry.count(manifest), 3 + 5);
 }
 
@@ -207,16 +202,14 @@ fn a_redirect_target_gets_no_credentials() {
     );
     storage.reply_once("GET /blob", 401, &challenge, b"");
     let log = user.fails(&format!("{install} -v=6"), 1);
-    assert!(log.contains("denied access"), "{log}");
+    log.assert_contains("denied access");
     assert_eq!(storage.count("GET /blob"), 2);
     storage.set(|state| assert_eq!(state.authorizations, [""; 0]));
 
     let request = format!("GET http://{}/blob 401 Unauthorized in ", storage.address);
-    assert!(log.contains(&request), "{log}");
-    assert!(
-        !log.contains("hunter2") && !log.contains("for-ann"),
-        "{log}"
-    );
+    log.assert_contains(&request);
+    log.assert_lacks("hunter2");
+    log.assert_lacks("for-ann");
 }
 
 #[test]
@@ -227,16 +220,13 @@ fn chunked_responses_and_redirects_are_bounded() {
     let body = format!("200000\r\n{}\r\n0\r\n\r\n", " ".repeat(0x20_0000));
     registry.reply_once(manifest, 200, "Transfer-Encoding: chunked", body.as_bytes());
     let errors = user.fails(&install, 1);
-    assert!(
-        errors.contains("larger than the limit of 1 MiB"),
-        "{errors}"
-    );
+    errors.assert_contains("larger than the limit of 1 MiB");
 
     for _ in 0..6 {
         registry.reply_once(manifest, 302, "Location: 1", b"");
     }
     let errors = user.fails(&install, 1);
-    assert!(errors.contains("too many redirects"), "{errors}");
+    errors.assert_contains("too many redirects");
 }
 
 #[test]
@@ -261,7 +251,7 @@ fn a_tag_can_be_an_image_index() {
     let fails_with = |manifests: Value, expected: &str| {
         tag_index(manifests);
         let errors = user.fails(&install, 1);
-        assert!(errors.contains(expected), "{errors}");
+        errors.assert_contains(expected);
     };
     let manifest = registry.state.lock().unwrap().manifests["team/hostile:1"].clone();
     let second_manifest = [manifest.as_slice(), b"\n"].concat();
@@ -286,7 +276,7 @@ fn a_tag_can_be_an_image_index() {
     assert_eq!(user.run(&install), "plugin/hostile installed\n");
     tag_index(json!([plugin]));
     let output = user.run(&format!("plugin install {repository}@{pinned}"));
-    assert!(output.starts_with("plugin/hostile "), "{output}");
+    output.assert_starts_with("plugin/hostile ");
     assert_eq!(user.run("plugin update"), "plugin/hostile unchanged\n");
 }
 
@@ -307,10 +297,8 @@ fn an_index_leads_to_a_plugin_and_says_which_it_must_be() {
     };
     std::fs::create_dir(user.path("index")).unwrap();
     entry(&digest(b"another"));
-    assert!(
-        user.fails("plugin install hostile", 1)
-            .contains("index add")
-    );
+    user.fails("plugin install hostile", 1)
+        .assert_contains("index add");
     assert_eq!(
         user.run("plugin index add acme index"),
         "index/acme added\n"
@@ -318,16 +306,16 @@ fn an_index_leads_to_a_plugin_and_says_which_it_must_be() {
     let found = user.run("plugin search HARM");
     assert!(found.contains("acme/hostile") && !found.contains('\u{1b}'));
     let said = user.fails("plugin install hostile", 1);
-    assert!(said.contains("digest mismatch for"), "{said}");
+    said.assert_contains("digest mismatch for");
     entry(&digest(&component));
     assert_eq!(
         user.run("plugin install acme/hostile@0.0.0"),
         "plugin/hostile installed\n"
     );
     let said = user.fails("plugin install hostil", 1);
-    assert!(said.contains("did you mean `hostile`?"), "{said}");
+    said.assert_contains("did you mean `hostile`?");
     let listed = user.run("plugin index list");
-    assert!(listed.contains("acme"), "{listed}");
+    listed.assert_contains("acme");
     user.run("plugin index remove acme");
     assert!(user.path("index/hostile.toml").exists());
 }

@@ -4,6 +4,7 @@ use std::path::PathBuf;
 use std::sync::OnceLock;
 
 use chain_model::spec::RawFile;
+use chain_rehearsal::TextAssertions as _;
 
 use super::guests::{build_plugins, target};
 use super::*;
@@ -93,9 +94,10 @@ async fn a_secret_that_others_can_read_is_found_wherever_it_stands() {
         let said = found(&checks_with(mistake).await);
         assert_eq!(said.len(), 2, "one for each node: {said:?}");
         for line in said {
-            assert!(line.starts_with("rehearsal F  "), "{line}");
+            line.assert_starts_with("rehearsal F  ");
             let told = format!("{place} contains {secret}");
-            assert!(line.contains(&told) && line.ends_with(" (hex)"), "{line}");
+            line.assert_contains(&told);
+            line.assert_ends_with(" (hex)");
         }
     }
 }
@@ -110,7 +112,7 @@ async fn a_permission_that_nothing_used_is_named_and_one_that_is_used_is_not() {
     // Nothing is known of the fields of a CRD.
     let detail = &checks.last().unwrap().detail;
     let skipped = ", fields of PodMonitor of monitoring.coreos.com/v1 not checked";
-    assert!(detail.ends_with(skipped), "{detail}");
+    detail.assert_ends_with(skipped);
 
     let said = found(&checks_with("folder of the node").await);
     assert_eq!(said, Vec::<String>::new());

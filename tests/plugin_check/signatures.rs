@@ -10,6 +10,7 @@ mod sigstore;
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use blake2::{Blake2b512, Digest as _};
+use chain_rehearsal::TextAssertions as _;
 use ring::rand::SystemRandom;
 use ring::signature::{ECDSA_P256_SHA256_ASN1_SIGNING, EcdsaKeyPair, Ed25519KeyPair, KeyPair as _};
 
@@ -90,22 +91,20 @@ fn a_file_is_installed_and_updated_if_its_maker_signed_it() {
     user.write("minisign.pub", maker.key().as_bytes());
     let install = "plugin install good.wasm --key minisign.pub";
     let said = user.fails(install, 1);
-    assert!(said.contains("found no good.wasm.minisig"), "{said}");
+    said.assert_contains("found no good.wasm.minisig");
     user.write("good.wasm.minisig", &other.sign(&component));
     let said = user.fails(install, 1);
-    assert!(said.contains("minisign key 0202020202020202"), "{said}");
+    said.assert_contains("minisign key 0202020202020202");
     user.write("good.wasm.minisig", &maker.sign(b"another"));
     let said = user.fails(install, 1);
-    assert!(
-        said.contains("the signature does not match the file"),
-        "{said}"
-    );
-    assert!(!user.run("plugin list").contains("hostile"));
+    said.assert_contains("the signature does not match the file");
+    user.run("plugin list").assert_lacks("hostile");
     user.write("good.wasm.minisig", &maker.sign(&component));
     assert_eq!(user.run(install), "plugin/hostile installed\n");
     let shown: Value = serde_json::from_str(&user.run("plugin info hostile -o json")).unwrap();
     assert_eq!(shown["signedBy"], maker.key());
-    assert!(user.run("plugin list -o json").contains(&maker.key()));
+    user.run("plugin list -o json")
+        .assert_contains(&maker.key());
 
     let newer = newer(&component);
     user.write("good.wasm", &newer);
@@ -113,17 +112,14 @@ fn a_file_is_installed_and_updated_if_its_maker_signed_it() {
     let said = user.fails("plugin update hostile", 1);
     let key = maker.key();
     for part in ["the minisign key 0202020202020202", "--key KEY", &key] {
-        assert!(said.contains(part), "{said}");
+        said.assert_contains(part);
     }
     user.write("good.wasm.minisig", &maker.sign(&newer));
     assert_eq!(user.run("plugin update"), "plugin/hostile updated\n");
     // An unsigned build cannot silently replace a signed build either.
     user.write("good.wasm", &component);
     let said = user.fails("plugin install good.wasm", 1);
-    assert!(
-        said.contains("the new build has no verified signature"),
-        "{said}"
-    );
+    said.assert_contains("the new build has no verified signature");
 }
 
 #[test]
@@ -138,9 +134,9 @@ fn an_index_with_a_key_leads_to_nothing_unsigned() {
     user.write(&file, &component);
     let key = maker.key();
     user.run(&format!("plugin index add acme index --key {key}"));
-    assert!(user.run("plugin index list").contains(&key));
+    user.run("plugin index list").assert_contains(&key);
     let said = user.fails("plugin install hostile", 1);
-    assert!(said.contains("is not signed: found no"), "{said}");
+    said.assert_contains("is not signed: found no");
 
     // An entry may say where else the signature is.
     let server = OciRegistry::start();
@@ -163,7 +159,7 @@ fn an_index_with_a_key_leads_to_nothing_unsigned() {
     // The key goes with the index.
     user.run("plugin index remove acme");
     user.run("plugin index add acme index");
-    assert!(!user.run("plugin index list").contains(&key));
+    user.run("plugin index list").assert_lacks(&key);
 }
 
 #[test]
@@ -178,7 +174,7 @@ fn an_artefact_is_signed_as_cosign_does_and_so_is_all_of_its_publisher() {
     let (_, manifest) = artefact_of.rsplit_once('@').unwrap();
     let install = format!("plugin install {artefact} --key cosign.pub");
     let said = user.fails(&install, 1);
-    assert!(said.contains("found no cosign signature"), "{said}");
+    said.assert_contains("found no cosign signature");
     // What cosign puts beside an artefact; `about` is the digest that it has signed.
     let sign = |about: &str| {
         let text = json!({"critical": {
@@ -202,10 +198,7 @@ fn an_artefact_is_signed_as_cosign_does_and_so_is_all_of_its_publisher() {
     };
     sign(&digest(b"another"));
     let said = user.fails(&install, 1);
-    assert!(
-        said.contains("the signature does not match the file"),
-        "{said}"
-    );
+    said.assert_contains("the signature does not match the file");
     sign(manifest);
     assert_eq!(user.run(&install), "plugin/hostile installed\n");
 
@@ -213,7 +206,7 @@ fn an_artefact_is_signed_as_cosign_does_and_so_is_all_of_its_publisher() {
     user.write("newer.wasm", &newer(&component));
     user.run(&format!("plugin push newer.wasm {other}"));
     let said = user.fails(&format!("plugin install {other}"), 1);
-    assert!(said.contains("--unsigned"), "{said}");
+    said.assert_contains("--unsigned");
     let said = user.run(&format!("plugin install {other} --unsigned -y"));
     assert_eq!(said, "plugin/hostile updated\n");
 
@@ -231,10 +224,7 @@ fn a_key_also_verifies_a_bundle_beside_the_file() {
     user.write("cosign.pub", signer.key().as_bytes());
     let install = "plugin install good.wasm --key cosign.pub";
     let error = user.fails(install, 1);
-    assert!(
-        error.contains("found no good.wasm.sig or good.wasm.sigstore.json"),
-        "{error}"
-    );
+    error.assert_contains("found no good.wasm.sig or good.wasm.sigstore.json");
     let bundle = json!({"messageSignature": {"signature": signer.sign(&component)}});
     user.write("good.wasm.sigstore.json", bundle.to_string().as_bytes());
     assert_eq!(user.run(install), "plugin/hostile installed\n");

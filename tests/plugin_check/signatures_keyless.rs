@@ -1,5 +1,6 @@
 //! A component is installed only if its maker has signed it, whom the user names as cosign does; and updated only by the same one.
 
+use chain_rehearsal::TextAssertions as _;
 use rcgen::KeyPair;
 use serde_json::{Value, json};
 
@@ -31,7 +32,7 @@ fn a_file_is_installed_and_updated_if_its_maker_signed_it() {
     let install = format!("plugin install good.wasm {ANN_SIGNS}");
     user.write("good.wasm", &component);
     let said = user.fails(&install, 1);
-    assert!(said.contains("found no good.wasm.sigstore.json"), "{said}");
+    said.assert_contains("found no good.wasm.sigstore.json");
     let write = |bundle: Value| user.write(BUNDLE, bundle.to_string().as_bytes());
     write(sigstore.sign(&component, ANN));
     assert_eq!(user.run(&install), "plugin/hostile installed\n");
@@ -54,7 +55,7 @@ fn a_file_is_installed_and_updated_if_its_maker_signed_it() {
         "the new build is signed by bob@acme.example (https://accounts.example)",
         "--certificate-identity NAME",
     ] {
-        assert!(said.contains(part), "{said}");
+        said.assert_contains(part);
     }
     write(sigstore.sign(&newer, ANN));
     assert_eq!(user.run("plugin update"), "plugin/hostile updated\n");
@@ -166,7 +167,7 @@ fn each_fault_is_refused_in_words_of_its_own() {
         assert!(said.contains(expected), "{words}\n{said}");
         assert!(said.contains("\nhint: "), "{words}\n{said}");
     }
-    assert!(!user.run("plugin list").contains("hostile"));
+    user.run("plugin list").assert_lacks("hostile");
     user.write(BUNDLE, whole.as_bytes());
     user.run(&install);
 }
@@ -182,15 +183,12 @@ fn a_trusted_root_is_asked_for_with_the_command_that_writes_it() {
     let said = user.fails(&install, 1);
     let command = "cosign trusted-root create --with-default-services --out ";
     for part in ["mkdir -p ", command, "trusted_root.json", "--trusted-root"] {
-        assert!(said.contains(part), "{said}");
+        said.assert_contains(part);
     }
     user.write("root.json", b"{}");
     let named = format!("{install} --trusted-root root.json");
     let said = user.fails(&named, 1);
-    assert!(
-        said.contains("invalid Sigstore trusted root root.json"),
-        "{said}"
-    );
+    said.assert_contains("invalid Sigstore trusted root root.json");
     let root = sigstore.trusted_root();
     let strangers = Sigstore::new().trusted_root();
     for (part, words) in [
@@ -207,7 +205,7 @@ fn a_trusted_root_is_asked_for_with_the_command_that_writes_it() {
         other[part] = strangers[part].clone();
         user.write("root.json", other.to_string().as_bytes());
         let said = user.fails(&named, 1);
-        assert!(said.contains(words), "{said}");
+        said.assert_contains(words);
     }
     user.write("root.json", root.to_string().as_bytes());
     assert_eq!(user.run(&named), "plugin/hostile installed\n");
@@ -220,7 +218,7 @@ fn a_trusted_root_is_asked_for_with_the_command_that_writes_it() {
     user.fails(&format!("{pattern} --certificate-identity ann"), 2);
     user.run(&format!("{pattern} --trusted-root root.json"));
     let shown = user.run("plugin info hostile");
-    assert!(shown.contains("regexp:^ann@"), "{shown}");
+    shown.assert_contains("regexp:^ann@");
 }
 
 /// A plugin in a registry. Returns its reference, and the digest of its manifest.
@@ -284,10 +282,7 @@ fn an_artefact_is_signed_by_what_older_versions_of_cosign_write() {
     let install = format!("plugin install {artefact} {ANN_SIGNS}");
     sign(&digest(b"another"));
     let said = user.fails(&install, 1);
-    assert!(
-        said.contains("the signature does not match the file"),
-        "{said}"
-    );
+    said.assert_contains("the signature does not match the file");
     sign(&manifest);
     assert_eq!(user.run(&install), "plugin/hostile installed\n");
 }
@@ -299,7 +294,7 @@ fn an_artefact_is_signed_by_a_bundle_that_refers_to_it() {
     let (artefact, manifest) = push(&user, &registry);
     let install = format!("plugin install {artefact} {ANN_SIGNS}");
     let said = user.fails(&install, 1);
-    assert!(said.contains("found no cosign signature"), "{said}");
+    said.assert_contains("found no cosign signature");
     let sign = |about: &[u8]| {
         let kind = "application/vnd.dev.sigstore.bundle.v0.3+json";
         let bundle = sigstore.sign_artefact(about, ANN).to_string().into_bytes();
@@ -321,10 +316,7 @@ fn an_artefact_is_signed_by_a_bundle_that_refers_to_it() {
     };
     sign(b"another");
     let said = user.fails(&install, 1);
-    assert!(
-        said.contains("the signature does not match the file"),
-        "{said}"
-    );
+    said.assert_contains("the signature does not match the file");
     let key = format!("team/hostile:{manifest}");
     let signed = registry.state.lock().unwrap().manifests[&key].clone();
     sign(&signed);

@@ -1,5 +1,6 @@
 //! Signatures that cosign 3 stores as OCI referrers, on a registry that pages the list.
 
+use chain_rehearsal::TextAssertions as _;
 use serde_json::{Value, json};
 
 use super::Cosign;
@@ -88,8 +89,8 @@ impl Setup {
 
     fn assert_fails(&self, reason: &str) {
         let error = self.user.fails(&self.install, 1);
-        assert!(error.contains(reason), "{error}");
-        assert!(!error.contains("--unsigned"), "{error}");
+        error.assert_contains(reason);
+        error.assert_lacks("--unsigned");
     }
 }
 

@@ -123,16 +123,7 @@ async fn every_combination_is_taken_strictly_by_the_server() {
             let line = format!(
                 "create evm --stack evm --consensus {consensus} {more} --monitor prometheus --dry-run=client -o yaml"
             );
-            let yaml = one.run(&line);
-            one.write_file("objects.yaml", &yaml);
-            let output = std::process::Command::new("kubectl")
-                .args(["apply", "--dry-run=server", "--validate=strict", "-f"])
-                .arg(one.home.path().join("objects.yaml"))
-                .env("KUBECONFIG", &one.kubeconfig)
-                .output()
-                .unwrap();
-            let said = String::from_utf8_lossy(&output.stderr);
-            assert!(output.status.success(), "{line}\n{said}");
+            one.validate_output(&line);
         }
     }
 }

@@ -1,7 +1,5 @@
 //! Each consensus with each privacy manager and each Ingress: the server takes every object, strictly.
 
-use std::process::Command;
-
 use super::Operator;
 use super::plane::plane;
 
@@ -19,16 +17,7 @@ async fn every_combination_is_taken_strictly_by_the_server() {
                 let line = format!(
                     "create mix --stack quorum --consensus {consensus} {privacy} {ingress} --explorer cakeshop --monitor prometheus --dry-run=client -o yaml"
                 );
-                let yaml = one.run(&line);
-                one.write_file("objects.yaml", &yaml);
-                let output = Command::new("kubectl")
-                    .args(["apply", "--dry-run=server", "--validate=strict", "-f"])
-                    .arg(one.home.path().join("objects.yaml"))
-                    .env("KUBECONFIG", &one.kubeconfig)
-                    .output()
-                    .unwrap();
-                let said = String::from_utf8_lossy(&output.stderr);
-                assert!(output.status.success(), "{line}\n{said}");
+                let said = one.validate_output(&line);
                 assert!(!said.contains("Warning"), "{line}\n{said}");
                 count += 1;
             }

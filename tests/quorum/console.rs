@@ -4,6 +4,7 @@ use std::os::unix::fs::PermissionsExt as _;
 
 use super::Operator;
 use super::plane::plane;
+use chain_rehearsal::TextAssertions as _;
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_console_hears_what_is_piped_and_its_exit_code_is_told() {
@@ -34,6 +35,6 @@ async fn a_console_hears_what_is_piped_and_its_exit_code_is_told() {
     assert_eq!((code, out), (Some(0), heard("")), "{said}");
     let (code, out, said) = console("eth.x\nmore\n");
     assert_eq!((code, out), (Some(1), heard("eth.x")), "{said}");
-    assert!(said.contains("code 5"), "{said}");
+    said.assert_contains("code 5");
     std::fs::remove_file(&stub).unwrap();
 }

@@ -2,6 +2,7 @@
 
 use super::Operator;
 use super::plane::plane;
+use chain_rehearsal::TextAssertions as _;
 
 const FILE: &str = "\
 genesis:
@@ -35,10 +36,8 @@ async fn a_file_of_qubernetes_is_a_chain_and_external_nodes_are_a_party() {
     one.write_file("qubernetes.yaml", FILE);
     let (code, chain, said) = one.output("convert qubernetes.yaml");
     assert_eq!(code, Some(0), "{said}");
-    assert!(
-        chain.contains("stack: quorum") && chain.contains("quorum-node2"),
-        "{chain}"
-    );
+    chain.assert_contains("stack: quorum");
+    chain.assert_contains("quorum-node2");
     assert!(said.contains("geth"), "the misplaced key is told: {said}");
 
     one.run("create net -f qubernetes.yaml");
@@ -52,13 +51,10 @@ async fn a_file_of_qubernetes_is_a_chain_and_external_nodes_are_a_party() {
     assert_eq!(genesis["alloc"].as_object().unwrap().len(), 2);
     // The same file again changes nothing.
     let again = one.run("apply net -f qubernetes.yaml");
-    assert!(
-        again.lines().all(|line| line.ends_with(" unchanged")),
-        "{again}"
-    );
+    again.assert_lines_end_with(" unchanged");
 
     let external = one.run("export net -o qubernetes --host net.example");
-    assert!(external.starts_with("external_nodes:"), "{external}");
+    external.assert_starts_with("external_nodes:");
     two.run("create peer --stack quorum --consensus istanbul --privacy tessera --nodes 2");
     let before = two.file("genesis.json").await;
     two.write_file("external_nodes.yaml", &external);
@@ -168,7 +164,7 @@ fn folders_of_keys_that_are_there_are_kept() {
     ] {
         let keys = Keys::new(&file, &folders, account);
         let (made, said) = keys.create("qubernetes.yaml");
-        assert!(said.contains("unlocked with an empty password"), "{said}");
+        said.assert_contains("unlocked with an empty password");
         assert_eq!(keys.kept(&made), [true, true], "{account}");
         let chain = keys.command("convert qubernetes.yaml").stdout;
         std::fs::write(keys.home.path().join("chain.yaml"), chain).unwrap();
@@ -184,15 +180,12 @@ fn nodes_without_a_folder_of_keys_are_new_and_told() {
     ] {
         let (made, told) = Keys::new(&file, &[], "").create("qubernetes.yaml");
         assert!(made.contains("net-quorum-node2"));
-        assert!(told.contains(said), "{told}");
+        told.assert_contains(said);
     }
     let keys = Keys::new(&plain(), &["out/config/key1"], "acctkeyfile.json");
     let (made, said) = keys.create("qubernetes.yaml");
     assert_eq!(keys.kept(&made), [true, false]);
-    assert!(
-        said.contains("quorum-node2 gets new keys: none found in out/config/key2"),
-        "{said}"
-    );
+    said.assert_contains("quorum-node2 gets new keys: none found in out/config/key2");
 }
 
 /// A chain whose keys were born before the folder was made, or looked at, is the same when it is made again.

@@ -4,6 +4,7 @@ use std::io::{Read as _, Write as _};
 use std::net::TcpListener;
 use std::path::Path;
 
+use chain_rehearsal::TextAssertions as _;
 use serde_json::{Value, json};
 
 use super::Operator;
@@ -42,17 +43,11 @@ async fn what_leaves_too_few_validators_is_refused_with_the_arithmetic_and_the_w
     let before = one.of_chain("apps", "StatefulSet").await;
     for line in ["apply r --nodes 2", "apply r --nodes 2 --dry-run=server"] {
         let said = one.fails(line);
-        assert!(
-            said.contains("4 validators, 3 must run; this leaves 2: node0, node1\n"),
-            "{said}"
-        );
-        assert!(
-            said.contains("run remove-validator validator=node3"),
-            "{said}"
-        );
+        said.assert_contains("4 validators, 3 must run; this leaves 2: node0, node1\n");
+        said.assert_contains("run remove-validator validator=node3");
     }
     let said = one.fails("stop node0 node1");
-    assert!(said.contains("this leaves 2: node2, node3\n"), "{said}");
+    said.assert_contains("this leaves 2: node2, node3\n");
     assert_eq!(
         one.of_chain("apps", "StatefulSet").await.len(),
         before.len()
@@ -63,19 +58,16 @@ async fn what_leaves_too_few_validators_is_refused_with_the_arithmetic_and_the_w
     assert_eq!(budget(&one, "r-validators").await, spec);
     may_go(&one, "r-validators", 0).await;
     let said = one.fails("stop node0");
-    assert!(
-        said.contains("this leaves 2: node1, node2; node3 is already down")
-            && said.contains("kubectl chain start node3 --chain r"),
-        "{said}"
-    );
+    said.assert_contains("this leaves 2: node1, node2; node3 is already down");
+    said.assert_contains("kubectl chain start node3 --chain r");
     // Restarts count it too.
     let said = one.fails("apply r --client-verbosity 4");
-    assert!(said.contains("3 must run, and node3 is stopped"), "{said}");
+    said.assert_contains("3 must run, and node3 is stopped");
     one.run("apply r --client-verbosity 3");
     // It is missed all the same when it is removed, and nothing more may go.
     one.run("apply r --nodes 3 --allow-quorum-loss");
     let said = one.fails("apply r --nodes 2");
-    assert!(said.contains("this leaves 2: node0, node1\n"), "{said}");
+    said.assert_contains("this leaves 2: node0, node1\n");
     one.run("apply r --nodes 2 --allow-quorum-loss");
     // What stands still may be stopped, and brought back.
     one.run("stop node0");
@@ -143,9 +135,6 @@ async fn the_chain_itself_says_who_votes() {
     let port = node(vec![address("node0"), address("node1")]);
     lead(&pods, &one.admin.namespace, "v-node0-0", port);
     let said = one.fails("stop node1");
-    assert!(
-        said.contains("2 validators, 2 must run; this leaves 1: node0\n"),
-        "{said}"
-    );
+    said.assert_contains("2 validators, 2 must run; this leaves 1: node0\n");
     one.run("apply v --nodes 2");
 }

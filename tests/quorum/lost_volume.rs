@@ -2,6 +2,7 @@
 
 use super::Operator;
 use super::plane::{plane, wait_until_gone};
+use chain_rehearsal::TextAssertions as _;
 
 /// Deletes the PVCs and the pod of a node.
 async fn lose_volumes(operator: &Operator, workload: &str) {
@@ -38,11 +39,10 @@ async fn lost_private_state_is_reported_until_the_user_accepts_the_loss() {
     // Nothing changes before the user has seen and accepted the loss.
     let claims = one.of_chain("", "PersistentVolumeClaim").await.len();
     let plan = one.run("repair node1 --dry-run");
-    assert!(
-        plan.starts_with("node1: cannot be recovered: ") && plan.contains("private"),
-        "{plan}"
-    );
-    assert!(one.fails("repair node1").contains(&format!("{repair} -y")));
+    plan.assert_starts_with("node1: cannot be recovered: ");
+    plan.assert_contains("private");
+    one.fails("repair node1")
+        .assert_contains(&format!("{repair} -y"));
     assert_eq!(
         one.of_chain("", "PersistentVolumeClaim").await.len(),
         claims
@@ -52,13 +52,12 @@ async fn lost_private_state_is_reported_until_the_user_accepts_the_loss() {
     for line in ["apply p --wait", "status p", "doctor p"] {
         reports_repair(line);
     }
-    assert!(one.run("repair node1 -y").ends_with("node1 repaired\n"));
+    one.run("repair node1 -y")
+        .assert_ends_with("node1 repaired\n");
     one.run("status p");
     assert_eq!(one.run("repair p node1"), "node1 needs no repair\n");
-    assert!(
-        one.fails("repair node7")
-            .contains("`node7` not found in the chain")
-    );
+    one.fails("repair node7")
+        .assert_contains("`node7` not found in the chain");
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -86,7 +85,7 @@ async fn a_terminating_pod_is_no_running_voter() {
         ready,
     );
     let stderr = one.fails("stop node0");
-    assert!(stderr.contains("node3 is already down"), "{stderr}");
+    stderr.assert_contains("node3 is already down");
     finalizers("null");
     wait_until_gone(&one.admin, "t-node3-0").await;
 
@@ -94,15 +93,12 @@ async fn a_terminating_pod_is_no_running_voter() {
     one.run("stop node0 --allow-quorum-loss");
     let (code, stdout, _) = one.output("doctor t");
     assert_eq!(code, Some(1), "{stdout}");
-    assert!(
-        stdout.contains("no quorum: 3 of 4 validators must run; stopped: node0, node3"),
-        "{stdout}"
-    );
+    stdout.assert_contains("no quorum: 3 of 4 validators must run; stopped: node0, node3");
     one.run("doctor t --no-probe");
     one.run("stop t --all");
     let (code, stdout, _) = one.output("status t --probe");
     assert_eq!(code, Some(1), "{stdout}");
-    assert!(stdout.contains("the chain is stopped"), "{stdout}");
+    stdout.assert_contains("the chain is stopped");
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -110,8 +106,8 @@ async fn a_node_that_votes_is_not_removed() {
     let one = Operator::new(plane(), "voter").await;
     one.run("create f --stack quorum --consensus qbft --nodes 5");
     let stderr = one.fails("apply f --nodes 4");
-    assert!(stderr.contains("node4 is one of 5 validators"), "{stderr}");
-    assert!(stderr.contains("remove-validator"), "{stderr}");
+    stderr.assert_contains("node4 is one of 5 validators");
+    stderr.assert_contains("remove-validator");
     assert_eq!(one.of_chain("apps", "StatefulSet").await.len(), 5);
     one.run("apply f --nodes 4 --allow-quorum-loss");
 }

@@ -1,5 +1,6 @@
 //! Two parties with a cluster, a home and a kubeconfig each: nothing is carried but one file each way.
 
+use chain_rehearsal::TextAssertions as _;
 use serde_json::{Value, json};
 
 use super::Operator;
@@ -39,7 +40,7 @@ async fn parties_join_each_other_by_one_file_each_way() {
     alpha.run(&format!("create demo {flags} --nodes 3"));
     let pods = alpha.of_chain("apps", "StatefulSet").await;
     let from_alpha = alpha.run("export demo --party alpha --host alpha.example");
-    assert!(!from_alpha.contains("PRIVATE"), "{from_alpha}");
+    from_alpha.assert_lacks("PRIVATE");
 
     // The second party's chain has the first one's genesis, and keys of its own.
     beta.write_file("alpha.yaml", &from_alpha);
@@ -51,7 +52,7 @@ async fn parties_join_each_other_by_one_file_each_way() {
     let list = beta.file("permissioned-nodes.json").await;
     for node in ["node0", "node1", "node2"] {
         let port = node_port(&alpha, node, "p2p").await;
-        assert!(list.contains(&format!("@alpha.example:{port}?")), "{list}");
+        list.assert_contains(&format!("@alpha.example:{port}?"));
     }
 
     // The first one learns the second's nodes; its pods stay as they are.
@@ -65,7 +66,7 @@ async fn parties_join_each_other_by_one_file_each_way() {
     let list = alpha.file("permissioned-nodes.json").await;
     for node in ["node0", "node1"] {
         let port = node_port(&beta, node, "p2p").await;
-        assert!(list.contains(&format!("@beta.example:{port}?")), "{list}");
+        list.assert_contains(&format!("@beta.example:{port}?"));
     }
     assert_eq!(alpha.file("genesis.json").await, genesis);
     let after = alpha.of_chain("apps", "StatefulSet").await;
@@ -73,10 +74,7 @@ async fn parties_join_each_other_by_one_file_each_way() {
         assert_eq!(set["spec"]["template"], after[name]["spec"]["template"]);
     }
     let again = alpha.run("join -f beta.yaml");
-    assert!(
-        again.lines().all(|line| line.ends_with(" unchanged")),
-        "{again}"
-    );
+    again.assert_lines_end_with(" unchanged");
 
     // A third party needs no more than the second's file.
     let gamma = Operator::new(plane(), "gamma").await;
@@ -90,22 +88,18 @@ async fn parties_join_each_other_by_one_file_each_way() {
     assert_ne!(edited, from_beta);
     alpha.write_file("edited.yaml", &edited);
     let said = alpha.fails("join -f edited.yaml");
-    assert!(
-        said.contains("/spec/subjects/0/endpoints/") && said.contains("/address"),
-        "{said}"
-    );
+    said.assert_contains("/spec/subjects/0/endpoints/");
+    said.assert_contains("/address");
     alpha.write_file("own.yaml", &from_alpha);
-    assert!(
-        alpha
-            .fails("join -f own.yaml")
-            .contains("was exported from this chain")
-    );
+    alpha
+        .fails("join -f own.yaml")
+        .assert_contains("was exported from this chain");
     let other = Operator::new(second, "other").await;
     other.run(&format!("create demo {flags} --nodes 3"));
     let from_other = other.run("export demo --party other --host other.example");
     alpha.write_file("other.yaml", &from_other);
     let said = alpha.fails("join -f other.yaml");
-    assert!(said.contains("/spec/fingerprint"), "{said}");
+    said.assert_contains("/spec/fingerprint");
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -118,13 +112,11 @@ async fn addresses_are_those_that_balancers_gave() {
     one.run(&format!("create scale {flags} --expose-type LoadBalancer"));
     // Its controller has not come round yet; node ports are there, but nobody said so.
     let said = one.fails("export scale --party one");
-    assert!(
-        said.contains("port p2p of node/node0") && said.contains("balancer"),
-        "{said}"
-    );
+    said.assert_contains("port p2p of node/node0");
+    said.assert_contains("balancer");
     let pending = one.run("run endpoints --chain scale");
-    assert!(pending.starts_with("NODE "), "{pending}");
-    assert!(pending.contains("   -\n"), "{pending}");
+    pending.assert_starts_with("NODE ");
+    pending.assert_contains("   -\n");
     let services = one.of_chain("", "Service").await;
     let outside: Vec<&String> = services
         .keys()
@@ -148,22 +140,17 @@ async fn addresses_are_those_that_balancers_gave() {
     }
     let shown = one.run("run endpoints --chain scale");
     let shown = shown.split_whitespace().collect::<Vec<_>>().join(" ");
-    assert!(
-        shown.contains(&format!(
-            "node0 ws scale-node0.{}.svc:8546 203.0.113.7:8546",
-            one.admin.namespace
-        )),
-        "{shown}"
-    );
+    shown.assert_contains(&format!(
+        "node0 ws scale-node0.{}.svc:8546 203.0.113.7:8546",
+        one.admin.namespace
+    ));
     two.write_file("one.yaml", &told);
     two.run(&format!("join -f one.yaml {flags} --expose-type NodePort"));
     let list = two.file("permissioned-nodes.json").await;
-    assert!(
-        list.contains("@203.0.113.7:30303?") && list.contains("@lb.example:30303?"),
-        "{list}"
-    );
+    list.assert_contains("@203.0.113.7:30303?");
+    list.assert_contains("@lb.example:30303?");
     let config = two.file("tessera-config.json").await;
-    assert!(config.contains("http://203.0.113.7:9001"), "{config}");
+    config.assert_contains("http://203.0.113.7:9001");
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -223,7 +210,7 @@ async fn an_ingress_gives_addresses_with_and_without_tls() {
     );
     let told = one.run("export front --party one --host nodes.example");
     let p2p = node_port(&one, "node1", "p2p").await;
-    assert!(told.contains(&format!("nodes.example:{p2p}")), "{told}");
+    told.assert_contains(&format!("nodes.example:{p2p}"));
 
     // Without Services outside, Ingresses are all there is.
     chain(plain, "ClusterIP");
@@ -237,10 +224,8 @@ async fn an_ingress_gives_addresses_with_and_without_tls() {
         assert!(shown.contains(address), "{address}\n{shown}");
     }
     let said = one.fails("export front --party one --host nodes.example");
-    assert!(
-        said.contains("port p2p of node/node0") && !said.contains("port tm"),
-        "{said}"
-    );
+    said.assert_contains("port p2p of node/node0");
+    said.assert_lacks("port tm");
 
     // Peers come by a Service that somebody put beside ours, and to the privacy manager by TLS, where the Ingress ends it.
     for node in ["node0", "node1"] {
@@ -265,20 +250,14 @@ async fn an_ingress_gives_addresses_with_and_without_tls() {
         );
     }
     let told = one.run("export front --party one --host nodes.example");
-    assert!(
-        told.contains("https://node0-tm.chain.example:443"),
-        "{told}"
-    );
+    told.assert_contains("https://node0-tm.chain.example:443");
     let p2p = node_port(&one, "node1", "p2p").await;
     two.write_file("one.yaml", &told);
     two.run("join -f one.yaml --consensus qbft --privacy tessera --expose-type NodePort --nodes 1");
     let list = two.file("permissioned-nodes.json").await;
-    assert!(list.contains(&format!("@nodes.example:{p2p}?")), "{list}");
+    list.assert_contains(&format!("@nodes.example:{p2p}?"));
     let config = two.file("tessera-config.json").await;
-    assert!(
-        config.contains("\"https://node1-tm.chain.example:443\""),
-        "{config}"
-    );
+    config.assert_contains("\"https://node1-tm.chain.example:443\"");
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -307,29 +286,25 @@ async fn a_party_that_leaves_is_no_longer_named_as_a_peer() {
     assert_ne!(together, alone);
 
     let said = one.fails("join --remove tow --chain parting");
-    assert!(
-        said.contains("no party `tow`") && said.contains("known parties: two"),
-        "{said}"
-    );
+    said.assert_contains("no party `tow`");
+    said.assert_contains("known parties: two");
     one.run("join --remove two --chain parting --dry-run=server");
     assert_eq!(one.file("permissioned-nodes.json").await, together);
     let said = one.fails("join --remove two --chain parting --dry-run=client");
-    assert!(said.contains("--dry-run=server"), "{said}");
+    said.assert_contains("--dry-run=server");
     one.run("join --remove two --chain parting");
     assert_eq!(one.file("permissioned-nodes.json").await, alone);
     assert_eq!(one.file("genesis.json").await, genesis);
     let tessera = one.file("tessera-config.json").await;
-    assert!(!tessera.contains(&two.admin.namespace), "{tessera}");
+    tessera.assert_lacks(&two.admin.namespace);
     let after = one.of_chain("apps", "StatefulSet").await;
     for (name, set) in &pods {
         assert_eq!(set["spec"]["template"], after[name]["spec"]["template"]);
     }
-    assert!(
-        !one.run("export parting --party one --reach cluster")
-            .contains(&two.admin.namespace)
-    );
+    one.run("export parting --party one --reach cluster")
+        .assert_lacks(&two.admin.namespace);
     let again = one.fails("join --remove two --chain parting");
-    assert!(again.contains("this chain has no other parties"), "{again}");
+    again.assert_contains("this chain has no other parties");
     // Who left may come back.
     one.run("join -f two.yaml");
     assert_eq!(one.file("permissioned-nodes.json").await, together);
@@ -345,17 +320,14 @@ async fn a_chain_in_another_namespace_is_reached_inside_the_cluster() {
     );
     one.run("create near --stack quorum --nodes 3");
     let said = one.fails("export near --party one");
-    assert!(said.contains("--reach cluster"), "{said}");
+    said.assert_contains("--reach cluster");
     two.write_file(
         "one.yaml",
         &one.run("export near --party one --reach cluster"),
     );
     two.run("join -f one.yaml --nodes 1");
     let list = two.file("permissioned-nodes.json").await;
-    assert!(
-        list.contains(&format!(".{}.svc:30303?", one.admin.namespace)),
-        "{list}"
-    );
+    list.assert_contains(&format!(".{}.svc:30303?", one.admin.namespace));
 }
 
 /// A file of a chain whose three nodes are reached at one host.
@@ -387,10 +359,7 @@ async fn parties_of_qbft_join_and_endpoints_tell_what_the_server_assigned() {
             .lines()
             .find(|line| line.split_whitespace().take(2).eq(["node1", port]));
         let line = line.unwrap_or_else(|| panic!("{port}: {told}"));
-        assert!(
-            line.ends_with(&format!(" alpha.example:{number}")),
-            "{line}"
-        );
+        line.assert_ends_with(&format!(" alpha.example:{number}"));
     }
     let from_alpha = alpha.run("export demo --party alpha");
     beta.write_file("alpha.yaml", &from_alpha);
@@ -410,7 +379,7 @@ async fn parties_of_qbft_join_and_endpoints_tell_what_the_server_assigned() {
             (&alpha, "node2")
         };
         let port = node_port(other, node, "p2p").await;
-        assert!(list.contains(&format!("@{at}:{port}?")), "{list}");
+        list.assert_contains(&format!("@{at}:{port}?"));
     }
     assert_eq!(alpha.file("genesis.json").await, genesis);
 }
@@ -432,7 +401,7 @@ async fn a_party_of_raft_waits_for_its_number_and_knows_the_founders_by_their_ad
     for port in [30042, 30050, 30058] {
         let raft = port + 1;
         let place = format!("@alpha.example:{port}?discport=0&raftport={raft}");
-        assert!(founders.contains(&place), "{founders}");
+        founders.assert_contains(&place);
     }
     let from_alpha = alpha.run("export demo --party alpha");
     beta.write_file("alpha.yaml", &from_alpha);
@@ -457,16 +426,12 @@ async fn a_party_of_raft_waits_for_its_number_and_knows_the_founders_by_their_ad
     assert_eq!(alpha.file("static-nodes.json").await, founders);
     let list = alpha.file("permissioned-nodes.json").await;
     let port = node_port(&beta, "node0", "raft").await;
-    assert!(
-        list.contains("@beta.example:") && list.contains(&format!("raftport={port}")),
-        "{list}"
-    );
+    list.assert_contains("@beta.example:");
+    list.assert_contains(&format!("raftport={port}"));
 
     // The number that alpha's members gave, by `raft-add`.
     beta.run("run raft-number member=node0 number=4");
     let pod = pod().await;
-    assert!(
-        pod.contains("\"--raftjoinexisting\",\"4\"") && !pod.contains("\"pending\""),
-        "{pod}"
-    );
+    pod.assert_contains("\"--raftjoinexisting\",\"4\"");
+    pod.assert_lacks("\"pending\"");
 }

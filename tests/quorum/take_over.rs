@@ -2,6 +2,7 @@
 
 use std::sync::atomic::{AtomicU64, Ordering};
 
+use chain_rehearsal::TextAssertions as _;
 use serde_json::{Value, json};
 
 use super::Operator;
@@ -88,11 +89,8 @@ async fn a_network_moves_node_by_node_and_back() {
         lead(&pods, &one.admin.namespace, &pod, port);
     }
     let plan = one.run("take-over demo --dry-run");
-    assert!(
-        plan.starts_with(
-            "node1: would stop deployment/node1-deployment, then start statefulset/demo-node1"
-        ),
-        "{plan}"
+    plan.assert_starts_with(
+        "node1: would stop deployment/node1-deployment, then start statefulset/demo-node1",
     );
     let moved = one.run("take-over demo node1");
     assert_eq!(
@@ -102,19 +100,13 @@ async fn a_network_moves_node_by_node_and_back() {
     assert_eq!(reached(&one, "node1").trim(), "pod/demo-node1-0");
     assert!(reached(&one, "node2").starts_with("pod/node2-deployment-"));
     let said = one.fails("start demo --all");
-    assert!(
-        said.contains("deployment/node2-deployment is still running")
-            && said.contains("kubectl chain take-over demo"),
-        "{said}"
-    );
+    said.assert_contains("deployment/node2-deployment is still running");
+    said.assert_contains("kubectl chain take-over demo");
 
     let (code, moved, said) = one.output("take-over demo");
     assert_eq!(code, Some(0), "{said}");
-    assert!(moved.contains("node1 unchanged\n"), "{moved}");
-    assert!(
-        said.contains("the original workloads are scaled to zero"),
-        "{said}"
-    );
+    moved.assert_contains("node1 unchanged\n");
+    said.assert_contains("the original workloads are scaled to zero");
     for node in 1..=4 {
         let pod = format!("pod/demo-node{node}-0");
         assert_eq!(reached(&one, &format!("node{node}")).trim(), pod);
@@ -123,7 +115,7 @@ async fn a_network_moves_node_by_node_and_back() {
 
     one.run("take-over demo node4 --back");
     assert!(reached(&one, "node4").starts_with("pod/node4-deployment-"));
-    assert!(one.fails("take-over demo node9").contains("node9"));
+    one.fails("take-over demo node9").assert_contains("node9");
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -131,5 +123,5 @@ async fn a_chain_of_its_own_takes_nobodys_place() {
     let one = Operator::new(plane(), "own").await;
     one.run("create own --stack quorum --nodes 1");
     let said = one.fails("take-over own");
-    assert!(said.contains("use the `convert` command"), "{said}");
+    said.assert_contains("use the `convert` command");
 }

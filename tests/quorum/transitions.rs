@@ -1,5 +1,6 @@
 //! Rules that change at a later block of a chain that lives: one edit, a restart of each node, and the same genesis block.
 
+use chain_rehearsal::TextAssertions as _;
 use serde_json::{Value, json};
 
 use super::Operator;
@@ -39,10 +40,7 @@ async fn a_transition_ahead_restarts_the_nodes_and_one_in_the_past_is_refused() 
     let ahead = chain("transitions: [{block: 5000, blockPeriod: 2}]");
     one.write_file("chain.yaml", &ahead);
     let said = one.fails("apply -f chain.yaml");
-    assert!(
-        said.contains("cannot get the block height from any node"),
-        "{said}"
-    );
+    said.assert_contains("cannot get the block height from any node");
 
     // It is at block 1000. What leads there goes with the pod.
     let port = serve(|| json!("0x3e8"));
@@ -57,18 +55,18 @@ async fn a_transition_ahead_restarts_the_nodes_and_one_in_the_past_is_refused() 
         ));
         one.write_file("early.yaml", &early);
         let said = one.fails("apply -f early.yaml");
-        assert!(said.contains(why), "{said}");
-        assert!(said.contains("use block 1049 or later"), "{said}");
+        said.assert_contains(why);
+        said.assert_contains("use block 1049 or later");
     }
     assert_eq!(one.of_chain("apps", "StatefulSet").await.len(), 4);
 
     let (code, out, told) = one.output("apply -f chain.yaml --dry-run=server");
     assert_eq!(code, Some(0), "{out}\n{told}");
     let plan = "plan: from block 5000: a block every 2 s (current block 1000";
-    assert!(told.contains(plan), "{told}");
+    told.assert_contains(plan);
     let (code, out, told) = one.output("apply -f chain.yaml");
     assert_eq!(code, Some(0), "{out}\n{told}");
-    assert!(told.contains(plan), "{told}");
+    told.assert_contains(plan);
     let all =
         json!([{"block": 0, "contractsizelimit": 32}, {"block": 5000, "blockperiodseconds": 2}]);
     assert_eq!(read(&one).await, (all, block));
@@ -81,12 +79,12 @@ async fn a_transition_ahead_restarts_the_nodes_and_one_in_the_past_is_refused() 
     // Once more: nothing changes, and nobody is asked.
     let (code, _, told) = one.output("apply -f chain.yaml");
     assert_eq!(code, Some(0), "{told}");
-    assert!(!told.contains("from block 5000: "), "{told}");
+    told.assert_lacks("from block 5000: ");
 
     // What is still to come is taken back by an empty list, and not by silence.
     one.write_file("chain.yaml", &chain(""));
     let said = one.fails("apply -f chain.yaml");
-    assert!(said.contains("`transitions: []`"), "{said}");
+    said.assert_contains("`transitions: []`");
     one.write_file("chain.yaml", &chain("transitions: []"));
     tell();
     one.run("apply -f chain.yaml");
@@ -112,5 +110,5 @@ async fn besu_gets_them_by_a_flag_too_and_refuses_what_it_does_not_know() {
         json!({"qbft": [{"block": 5000, "emptyblockperiodseconds": 60}]})
     );
     let said = one.fails(r#"apply b --client-transitions [{"block":5000,"gasLimit":900000000}]"#);
-    assert!(said.contains("`gasLimit`"), "{said}");
+    said.assert_contains("`gasLimit`");
 }

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use chain_rehearsal::TextAssertions as _;
 use serde_json::Value;
 
 use super::Operator;
@@ -49,10 +50,10 @@ async fn a_node_more_changes_nothing_but_the_lists_that_name_peers() {
     let pods = one.of_chain("", "Pod").await;
 
     let shown = one.run(&format!("apply {flags} --nodes 4 --dry-run=server"));
-    assert!(shown.contains("created (server dry run)"), "{shown}");
+    shown.assert_contains("created (server dry run)");
     let (code, out, told) = one.output(&format!("apply {flags} --nodes 4 --wait"));
     assert_eq!(code, Some(0), "{out}\n{told}");
-    assert!(told.contains("plan: add node/node3\n"), "{told}");
+    told.assert_contains("plan: add node/node3\n");
     let summary = told.lines().find(|line| line.starts_with("plan: create "));
     assert!(
         summary.is_some_and(|line| !line.contains("; delete ") && !line.contains("; keep ")),
@@ -80,14 +81,12 @@ async fn a_node_more_changes_nothing_but_the_lists_that_name_peers() {
 
     // What only the genesis reads cannot change, and says so.
     let said = one.fails(&format!("apply {flags} --nodes 4 --client-chain-id 77"));
-    assert!(
-        said.contains("chainId") && said.contains("cannot be changed to"),
-        "{said}"
-    );
+    said.assert_contains("chainId");
+    said.assert_contains("cannot be changed to");
 
     // A node less: its objects go, its vault and its volume stay.
     let said = one.run(&format!("apply {flags} --nodes 3"));
-    assert!(said.contains("pruned"), "{said}");
+    said.assert_contains("pruned");
     let less = all(&one).await;
     let kept = |kind: &str| less.keys().filter(|(it, _)| it == kind).count();
     assert_eq!(kept("StatefulSet"), 3);
@@ -117,19 +116,17 @@ async fn a_node_that_was_stopped_stays_so_until_it_is_started() {
     assert_eq!(changed, ["statefulset.apps/halts-node1 configured"]);
     assert_eq!(replicas("halts-node1").await, 0);
     assert_eq!(replicas("halts-node0").await, 1);
-    assert!(
-        one.run("stop node1")
-            .contains("unchanged (already stopped)")
-    );
+    one.run("stop node1")
+        .assert_contains("unchanged (already stopped)");
     // Who adds a node does not start another by the way.
     one.run(&format!("apply halts {flags} --nodes 4"));
     assert_eq!(replicas("halts-node1").await, 0);
     assert_eq!(replicas("halts-node3").await, 1);
-    assert!(one.fails("stop node9").contains("did you mean"));
+    one.fails("stop node9").assert_contains("did you mean");
     one.run("stop --all");
     assert_eq!(replicas("halts-node0").await, 0);
     wait_until_gone(&one.admin, "halts-node0-0").await;
-    assert!(one.run("status halts").contains("Stopped"));
+    one.run("status halts").assert_contains("Stopped");
     // One of a chain that is stopped as a whole.
     one.run("start node2");
     assert_eq!(replicas("halts-node2").await, 1);
@@ -150,10 +147,8 @@ async fn a_node_that_was_stopped_stays_so_until_it_is_started() {
         "metadata: {name: halts}\nspec: {stack: quorum, nodes: 4, stopped: [node7], services: {consensus: istanbul}}\n",
     );
     let said = one.fails("apply -f bad.yaml");
-    assert!(
-        said.contains("spec.stopped") && said.contains("did you mean"),
-        "{said}"
-    );
+    said.assert_contains("spec.stopped");
+    said.assert_contains("did you mean");
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -162,9 +157,7 @@ async fn a_chain_id_belongs_to_one_chain_of_a_namespace() {
     let flags = "--stack quorum --nodes 1 --client-chain-id";
     one.run(&format!("create first {flags} 77"));
     let said = one.fails(&format!("create second {flags} 77"));
-    assert!(
-        said.contains("first") && said.contains("quorum-chain-id/77"),
-        "{said}"
-    );
+    said.assert_contains("first");
+    said.assert_contains("quorum-chain-id/77");
     one.run(&format!("create second {flags} 78"));
 }

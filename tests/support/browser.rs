@@ -1,6 +1,6 @@
 //! A real browser without a window: Chromium from PATH, driven by its `DevTools` protocol over a pipe.
 
-#![allow(dead_code, clippy::print_stderr)]
+#![allow(clippy::print_stderr)]
 
 use std::io::{BufRead as _, BufReader, Write as _};
 use std::path::PathBuf;

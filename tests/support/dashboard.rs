@@ -1,10 +1,8 @@
 //! The command `dashboard` while it runs, and what every stack has to show on its page.
 
-#![allow(dead_code)]
-
 use std::io::{BufRead as _, BufReader};
 use std::path::PathBuf;
-use std::process::{Child, Command, Stdio};
+use std::process::{Child, Stdio};
 
 use super::browser::Browser;
 use super::operator::Operator;
@@ -31,15 +29,8 @@ impl Drop for Dashboard {
 impl Dashboard {
     /// Starts it, and reads the address.
     pub fn start(one: &Operator) -> Self {
-        let made = one.command("dashboard");
-        let mut command = Command::new(made.get_program());
-        command.args(made.get_args()).current_dir(one.home.path());
-        for (name, value) in made.get_envs() {
-            match value {
-                Some(value) => command.env(name, value),
-                None => command.env_remove(name),
-            };
-        }
+        let mut command = one.program();
+        command.args(one.command("dashboard").get_args());
         let command = command.stdin(Stdio::null()).stdout(Stdio::piped());
         let mut process = command.stderr(Stdio::null()).spawn().unwrap();
         let mut url = String::new();

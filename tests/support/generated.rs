@@ -1,6 +1,6 @@
 //! Parts of the pages below `docs/` that tests write: each stands between `<!-- NAME: generated -->` and `<!-- end -->`.
 
-#![allow(dead_code, clippy::expect_used)]
+#![allow(clippy::expect_used)]
 
 use std::path::Path;
 use std::sync::{Mutex, PoisonError};

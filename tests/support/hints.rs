@@ -1,7 +1,5 @@
 //! Checks every command that a test's output suggests: the command line parser must accept it, and it must name a namespace.
 
-#![allow(dead_code)]
-
 use std::process::{Command, Output};
 use std::sync::LazyLock;
 

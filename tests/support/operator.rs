@@ -1,7 +1,5 @@
 //! Runs `kubectl chain` as one user: in a namespace of a test control plane, and with a home folder of its own.
 
-#![allow(dead_code)]
-
 use std::collections::BTreeMap;
 use std::path::PathBuf;
 
@@ -72,22 +70,28 @@ impl Operator {
         command
     }
 
-    /// Starts the command in the background and discards its output.
-    pub fn start(&self, line: &str, variables: &[(&str, &str)]) -> std::process::Child {
-        let made = self.command(line);
-        let mut command = std::process::Command::new(made.get_program());
-        command
-            .args(made.get_args())
-            .current_dir(self.home.path())
-            .stdin(std::process::Stdio::null())
-            .stdout(std::process::Stdio::null())
-            .stderr(std::process::Stdio::null());
-        for (name, value) in made.get_envs() {
+    /// The program without arguments, in the environment of [`Self::command`] but without a timeout.
+    pub fn program(&self) -> std::process::Command {
+        let template = self.command("");
+        let mut command = std::process::Command::new(template.get_program());
+        command.current_dir(self.home.path());
+        for (name, value) in template.get_envs() {
             match value {
                 Some(value) => command.env(name, value),
                 None => command.env_remove(name),
             };
         }
+        command
+    }
+
+    /// Starts the command in the background and discards its output.
+    pub fn start(&self, line: &str, variables: &[(&str, &str)]) -> std::process::Child {
+        let mut command = self.program();
+        command
+            .args(self.command(line).get_args())
+            .stdin(std::process::Stdio::null())
+            .stdout(std::process::Stdio::null())
+            .stderr(std::process::Stdio::null());
         command.envs(variables.iter().copied()).spawn().unwrap()
     }
 
@@ -130,6 +134,19 @@ impl Operator {
         let said = String::from_utf8_lossy(&output.stderr);
         assert!(output.status.success(), "kubectl {words:?} {last}\n{said}");
         String::from_utf8_lossy(&output.stdout).into_owned()
+    }
+
+    /// Panics unless the API server accepts the YAML that `line` prints. Returns the warnings of kubectl.
+    pub fn validate_output(&self, line: &str) -> String {
+        let output = Command::new("kubectl")
+            .args(["apply", "--dry-run=server", "--validate=strict", "-f", "-"])
+            .write_stdin(self.run(line))
+            .env("KUBECONFIG", &self.kubeconfig)
+            .output()
+            .unwrap();
+        let said = String::from_utf8_lossy(&output.stderr).into_owned();
+        assert!(output.status.success(), "{line}\n{said}");
+        said
     }
 
     /// Sets the address of a load balancer in the status of an object, as the load balancer's controller does.

@@ -1,7 +1,5 @@
 //! Extracts commands and files from documentation pages, for the tests that run them.
 
-#![allow(dead_code)]
-
 use std::path::Path;
 use std::process::Command;
 

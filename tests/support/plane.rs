@@ -3,8 +3,6 @@
 //! `CHAIN_TEST_KUBECONFIG` names another cluster to use instead. Each test works in a namespace of its own and need not
 //! tidy up.
 
-#![allow(dead_code)]
-
 use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::sync::OnceLock;

@@ -98,9 +98,7 @@ pub(super) fn load(
     context: &Context,
 ) -> anyhow::Result<(SharedPlugin, Catalog)> {
     let mut catalog = context.engine.catalog.clone();
-    for path in others {
-        catalog.add_file(path)?;
-    }
+    catalog.add_files(others)?;
     let plugin = if is_file_name(plugin) {
         catalog.add_file(Path::new(plugin))?
     } else {

@@ -12,11 +12,13 @@
 mod chain;
 pub mod driver;
 mod queue;
+mod text_assertions;
 
 pub use chain::{Chain, Definition, Error};
 pub use chain_render::operate::{done, failure};
 pub use chain_runtime::contract::operate::{Exec, Failure, Http, Report, Response, Turn};
 pub use chain_runtime::contract::{Blob, Diagnostic, Endpoint, Severity, Subject};
+pub use text_assertions::TextAssertions;
 
 /// The errors of an operation that failed.
 pub type Diagnostics = Vec<Diagnostic>;

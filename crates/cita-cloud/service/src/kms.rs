@@ -25,7 +25,7 @@ use crate::{CHAIN, KmsFacts, Release, Run, facts, new_account, recorded_validato
 
 const SERVICE: Service = Service::Kms;
 
-/// The key of the super admin's account, for its operations: 64 hex digits.
+/// A copy of the super admin's key (64 hex digits), so that its operations read no other account's key.
 pub const ADMIN_KEY: &str = "admin_key";
 /// The password, as the kms reads it.
 pub const KEY_FILE: &str = "key_file";

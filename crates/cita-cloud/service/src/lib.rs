@@ -29,6 +29,7 @@ pub mod rpc;
 pub mod run;
 #[cfg(test)]
 mod simulator;
+mod stack_options;
 pub mod v6;
 
 pub use authorities::Authorities;
@@ -36,9 +37,10 @@ pub use chain_info::ChainInfo;
 pub use container::ServiceContainer;
 pub use facts::{Grpc, KmsFacts, NetworkFacts};
 pub use paths::DATA;
-pub use plugin_pods::{CHAIN, Nodes};
+pub use plugin_pods::{CHAIN, Nodes, fixture};
 pub use release::Release;
 pub use run::Run;
+pub use stack_options::StackOptions;
 
 /// The release of the stack that these plugins belong to.
 pub const RELEASE: &str = "v4.0.0";

@@ -125,6 +125,7 @@ fn hex(bytes: &[u8]) -> String {
 
 #[cfg(test)]
 mod tests {
+    use crate::fixture;
     use chain_plugin_sdk::TestHost;
     use serde_json::json;
 
@@ -138,15 +139,9 @@ mod tests {
             bytes: bytes.to_vec(),
         });
         let what = Request {
-            operation: NAME.to_owned(),
-            subject: "chain".to_owned(),
-            role: "kms".to_owned(),
-            instance: "kms".to_owned(),
-            options: "{}".to_owned(),
-            args: args.to_string(),
             files: file.into_iter().collect(),
-            now_ms: 0,
             seed: vec![7; 32],
+            ..fixture::request(NAME, "chain", "kms", args)
         };
         create(&all, &what, Family::Sm).unwrap()
     }

@@ -6,9 +6,9 @@
 
 use chain_plugin_sdk::async_operation::{AsyncOperation, StepRunner, join_all};
 use chain_plugin_sdk::descriptor::Operation;
-use chain_plugin_sdk::{Act, Diagnostics, Exec, Host, Logs, Report, Request, Topology, error};
+use chain_plugin_sdk::{Act, Diagnostics, Exec, Host, Logs, Request, Topology, error};
 use plugin_pods::fault::refuse_with;
-use plugin_pods::operation::step;
+use plugin_pods::operation::{report, step};
 use serde_json::json;
 
 use crate::{ChainInfo, health, query};
@@ -122,12 +122,7 @@ pub fn restart_order(topology: Topology, request: &Request, host: &dyn Host) -> 
             Some(leader) => (format!("the leader is {}", chain.name(&leader)), json!({})),
             None => ("the leader is unknown".to_owned(), json!({})),
         };
-        Ok(Report {
-            text,
-            table: table.to_string(),
-            files: Vec::new(),
-            notes: Vec::new(),
-        })
+        Ok(report(text, &table, Vec::new()))
     })
 }
 

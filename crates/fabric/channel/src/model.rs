@@ -92,6 +92,21 @@ pub struct Application {
 }
 
 impl Channel {
+    /// A channel with default policies and no organizations.
+    pub fn new(id: &str, release: Release) -> Self {
+        Self {
+            id: id.to_owned(),
+            release,
+            organizations: Vec::new(),
+            orderer: None,
+            application: Application::default(),
+            capabilities: None,
+            policies: Policies::new(),
+            consortium: None,
+            consortiums: BTreeMap::new(),
+        }
+    }
+
     /// Whether this is a system channel: one that holds consortiums instead of peers.
     pub fn is_system(&self) -> bool {
         !self.consortiums.is_empty()

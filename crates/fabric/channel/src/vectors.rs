@@ -9,8 +9,8 @@ use serde_json::Value;
 
 use crate::genesis::Seed;
 use crate::model::{
-    AnchorPeer, Application, BatchSize, BftConsenter, BftOptions, Channel, Consensus, Msp, NodeOus,
-    Orderer, Organization, OrganizationRole, Policies, RaftConsenter, RaftOptions, Release,
+    AnchorPeer, BatchSize, BftConsenter, BftOptions, Channel, Consensus, Msp, NodeOus, Orderer,
+    Organization, OrganizationRole, Policies, RaftConsenter, RaftOptions, Release,
 };
 
 macro_rules! fixture {
@@ -148,8 +148,6 @@ pub fn system_channel(block: &Value, consensus: Consensus) -> Channel {
         preferred_max_bytes: 512 * 1024,
     };
     Channel {
-        id: "syschan".to_owned(),
-        release: Release::V1_4,
         organizations: vec![organization(
             &group["groups"]["Orderer"]["groups"]["OrdererOrg"],
             "OrdererOrg",
@@ -157,10 +155,6 @@ pub fn system_channel(block: &Value, consensus: Consensus) -> Channel {
             OrganizationRole::Orderer,
         )],
         orderer: Some(orderer),
-        application: Application::default(),
-        capabilities: None,
-        policies: Policies::new(),
-        consortium: None,
         consortiums: [(
             "SampleConsortium".to_owned(),
             ["Org1MSP", "Org2MSP"]
@@ -169,6 +163,7 @@ pub fn system_channel(block: &Value, consensus: Consensus) -> Channel {
                 .collect(),
         )]
         .into(),
+        ..Channel::new("syschan", Release::V1_4)
     }
 }
 
@@ -195,15 +190,9 @@ pub fn created_channel() -> Channel {
         })
         .collect();
     Channel {
-        id: "mychannel".to_owned(),
-        release: Release::V1_4,
         organizations,
-        orderer: None,
-        application: Application::default(),
-        capabilities: None,
-        policies: Policies::new(),
         consortium: Some("SampleConsortium".to_owned()),
-        consortiums: std::collections::BTreeMap::new(),
+        ..Channel::new("mychannel", Release::V1_4)
     }
 }
 
@@ -250,15 +239,9 @@ pub fn raft_channel() -> Channel {
         preferred_max_bytes: 512 * 1024,
     };
     Channel {
-        id: "mychannel".to_owned(),
-        release: Release::V2_5,
         organizations,
         orderer: Some(orderer),
-        application: Application::default(),
-        capabilities: None,
-        policies: Policies::new(),
-        consortium: None,
-        consortiums: std::collections::BTreeMap::new(),
+        ..Channel::new("mychannel", Release::V2_5)
     }
 }
 
@@ -296,18 +279,12 @@ pub fn bft_channel() -> Channel {
         OrganizationRole::Application,
     );
     Channel {
-        id: "bftchan".to_owned(),
-        release: Release::V3_1,
         organizations: vec![ordering, peers],
         orderer: Some(Orderer::new(Consensus::Bft {
             consenters,
             options: Box::new(BftOptions::default()),
         })),
-        application: Application::default(),
-        capabilities: None,
-        policies: Policies::new(),
-        consortium: None,
-        consortiums: std::collections::BTreeMap::new(),
+        ..Channel::new("bftchan", Release::V3_1)
     }
 }
 
@@ -344,8 +321,6 @@ pub fn scratch_channel() -> Channel {
     // Its maker writes this number although it is 0; the tools of Fabric leave it out.
     orderer.max_channels = Some(0);
     Channel {
-        id: "scratch".to_owned(),
-        release: Release::V2_5,
         organizations: vec![
             Organization {
                 name: "OrdererOrg".to_owned(),
@@ -373,10 +348,6 @@ pub fn scratch_channel() -> Channel {
             },
         ],
         orderer: Some(orderer),
-        application: Application::default(),
-        capabilities: None,
-        policies: Policies::new(),
-        consortium: None,
-        consortiums: std::collections::BTreeMap::new(),
+        ..Channel::new("scratch", Release::V2_5)
     }
 }

@@ -35,8 +35,8 @@ pub use lifecycle::{
     InstallChaincodeResult, InstalledChaincode, InstalledReference, InstalledReferences,
     LocalPackage, Mismatches, QueryApprovedChaincodeDefinitionArgs,
     QueryApprovedChaincodeDefinitionResult, QueryChaincodeDefinitionArgs,
-    QueryChaincodeDefinitionResult, QueryChaincodeDefinitionsArgs, QueryChaincodeDefinitionsResult,
-    QueryInstalledChaincodeArgs, QueryInstalledChaincodesArgs, QueryInstalledChaincodesResult,
+    QueryChaincodeDefinitionResult, QueryChaincodeDefinitionsResult, QueryInstalledChaincodeArgs,
+    QueryInstalledChaincodesArgs, QueryInstalledChaincodesResult,
 };
 pub use proposals::{
     ChaincodeHeaderExtension, ChaincodeId, ChaincodeInput, ChaincodeInvocationSpec,

@@ -150,15 +150,10 @@ fn owned_keys(object: &Value) -> BTreeSet<String> {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::object_api::test_id;
 
     fn id(group: &str, kind: &str) -> ObjectId {
-        ObjectId {
-            group: group.to_owned(),
-            kind: kind.to_owned(),
-            namespace: "team".to_owned(),
-            name: "c-0".to_owned(),
-            cluster: String::new(),
-        }
+        test_id(group, kind, "team", "c-0")
     }
 
     #[test]

@@ -104,19 +104,14 @@ pub(super) fn occurrences(event: &Value) -> (Option<Timestamp>, u64) {
 
 #[cfg(test)]
 mod tests {
+    use crate::object_api::test_id;
     use serde_json::json;
 
     use super::*;
 
     #[test]
     fn an_event_is_of_the_node_whose_pod_it_is_about() {
-        let id = |group: &str, kind: &str, name: &str| ObjectId {
-            group: group.to_owned(),
-            kind: kind.to_owned(),
-            namespace: "n".to_owned(),
-            name: name.to_owned(),
-            cluster: String::new(),
-        };
+        let id = |group: &str, kind: &str, name: &str| test_id(group, kind, "n", name);
         let inventory = [
             id("apps", "StatefulSet", "c-1"),
             id("apps", "StatefulSet", "c-1-x"),

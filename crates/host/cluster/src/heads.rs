@@ -166,19 +166,3 @@ async fn reach(
         .of(location.cluster)?
         .in_namespace(location.namespace))
 }
-
-/// As [`list_other_namespaces`], for the chains whose heads are in the connection's namespace. Empty when the heads may not be
-/// listed.
-///
-/// # Errors
-/// The server does not answer.
-pub async fn find_other_namespaces(
-    flags: &ConnectFlags,
-    connection: &Connection,
-    chain: Option<&str>,
-) -> Result<OtherNamespaces, ClusterError> {
-    match heads(connection, Some(&connection.namespace)).await {
-        Err(error) if error.is_forbidden() => Ok(OtherNamespaces::new()),
-        found => Ok(list_other_namespaces(flags, connection, &found?, chain).await),
-    }
-}

@@ -296,6 +296,18 @@ impl Connection {
     }
 }
 
+/// The ID of an object in the primary cluster.
+#[cfg(test)]
+pub(crate) fn test_id(group: &str, kind: &str, namespace: &str, name: &str) -> ObjectId {
+    ObjectId {
+        group: group.to_owned(),
+        kind: kind.to_owned(),
+        namespace: namespace.to_owned(),
+        name: name.to_owned(),
+        cluster: String::new(),
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

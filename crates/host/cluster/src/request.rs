@@ -72,34 +72,15 @@ impl Connection {
     /// # Errors
     /// See [`ClusterError`].
     pub async fn get_path(&self, path: &str) -> Result<Value, ClusterError> {
-        self.call(&Call {
-            verb: "get",
-            method: Method::GET,
-            path: path.to_owned(),
-            kind: None,
-            namespace: "",
-            name: "",
-            content_type: JSON,
-            accept: JSON,
-            body: Vec::new(),
-            writes: false,
-        })
-        .await
+        self.call(&Call::new("get", Method::GET, path.to_owned()))
+            .await
     }
 
     /// Sends a POST that stores nothing, such as a `SelfSubjectRulesReview`.
     pub(super) async fn post_query(&self, path: &str, body: &Value) -> Result<Value, ClusterError> {
         self.call(&Call {
-            verb: "create",
-            method: Method::POST,
-            path: path.to_owned(),
-            kind: None,
-            namespace: "",
-            name: "",
-            content_type: JSON,
-            accept: JSON,
             body: bytes_of(body),
-            writes: false,
+            ..Call::new("create", Method::POST, path.to_owned())
         })
         .await
     }
@@ -114,18 +95,8 @@ impl Connection {
         namespace: &str,
         name: &str,
     ) -> Result<Option<Value>, ClusterError> {
-        let call = Call {
-            verb: "get",
-            method: Method::GET,
-            path: format!("{}/{}", kind.path(namespace), name),
-            kind: Some(kind),
-            namespace,
-            name,
-            content_type: JSON,
-            accept: JSON,
-            body: Vec::new(),
-            writes: false,
-        };
+        let path = format!("{}/{}", kind.path(namespace), name);
+        let call = Call::new("get", Method::GET, path).about(kind, namespace, name);
         match self.call(&call).await {
             Ok(object) => Ok(Some(object)),
             Err(error) if error.is_not_found() => Ok(None),
@@ -157,20 +128,12 @@ impl Connection {
                 }
             }
             let call = Call {
-                verb: "list",
-                method: Method::GET,
-                path,
-                kind: Some(kind),
-                namespace,
-                name: "",
-                content_type: JSON,
                 accept: if query.metadata_only {
                     METADATA_LIST
                 } else {
                     JSON
                 },
-                body: Vec::new(),
-                writes: false,
+                ..Call::new("list", Method::GET, path).about(kind, namespace, "")
             };
             let answer = match self.call_for_bytes(&call).await {
                 // The `continue` token has expired between two pages: begin again.
@@ -217,23 +180,17 @@ impl Connection {
         namespace: &str,
         object: &Value,
     ) -> Result<Value, ClusterError> {
+        let path = format!(
+            "{}?fieldManager={FIELD_MANAGER}&fieldValidation=Strict",
+            kind.path(namespace)
+        );
+        let name = object.pointer("/metadata/name").and_then(Value::as_str);
+        let name = name.unwrap_or_default();
         self.call(&Call {
-            verb: "create",
-            method: Method::POST,
-            path: format!(
-                "{}?fieldManager={FIELD_MANAGER}&fieldValidation=Strict",
-                kind.path(namespace)
-            ),
-            kind: Some(kind),
-            namespace,
-            name: object
-                .pointer("/metadata/name")
-                .and_then(Value::as_str)
-                .unwrap_or_default(),
-            content_type: JSON,
             accept: METADATA,
             body: bytes_of(object),
             writes: true,
+            ..Call::new("create", Method::POST, path).about(kind, namespace, name)
         })
         .await
     }
@@ -246,17 +203,10 @@ impl Connection {
         namespace: &str,
         object: &Value,
     ) -> Result<Value, ClusterError> {
+        let path = format!("{}?dryRun=All", kind.path(namespace));
         self.call(&Call {
-            verb: "create",
-            method: Method::POST,
-            path: format!("{}?dryRun=All", kind.path(namespace)),
-            kind: Some(kind),
-            namespace,
-            name: "",
-            content_type: JSON,
-            accept: JSON,
             body: bytes_of(object),
-            writes: false,
+            ..Call::new("create", Method::POST, path).about(kind, namespace, "")
         })
         .await
     }
@@ -272,20 +222,15 @@ impl Connection {
         name: &str,
         object: &Value,
     ) -> Result<Value, ClusterError> {
+        let path = format!(
+            "{}/{name}?fieldManager={FIELD_MANAGER}&fieldValidation=Strict",
+            kind.path(namespace)
+        );
         self.call(&Call {
-            verb: "update",
-            method: Method::PUT,
-            path: format!(
-                "{}/{name}?fieldManager={FIELD_MANAGER}&fieldValidation=Strict",
-                kind.path(namespace)
-            ),
-            kind: Some(kind),
-            namespace,
-            name,
-            content_type: JSON,
             accept: METADATA,
             body: bytes_of(object),
             writes: true,
+            ..Call::new("update", Method::PUT, path).about(kind, namespace, name)
         })
         .await
     }
@@ -330,16 +275,11 @@ impl Connection {
             bytes_of(object)
         };
         self.call(&Call {
-            verb: "patch",
-            method: Method::PATCH,
-            path,
-            kind: Some(kind),
-            namespace,
-            name,
             content_type: APPLY,
             accept: if mode.dry_run { JSON } else { METADATA },
             body,
             writes: !mode.dry_run,
+            ..Call::new("patch", Method::PATCH, path).about(kind, namespace, name)
         })
         .await
     }
@@ -368,17 +308,11 @@ impl Connection {
             "propagationPolicy": "Background",
             "preconditions": conditions,
         });
+        let path = format!("{}/{name}", kind.path(namespace));
         let call = Call {
-            verb: "delete",
-            method: Method::DELETE,
-            path: format!("{}/{name}", kind.path(namespace)),
-            kind: Some(kind),
-            namespace,
-            name,
-            content_type: JSON,
-            accept: JSON,
             body: bytes_of(&body),
             writes: true,
+            ..Call::new("delete", Method::DELETE, path).about(kind, namespace, name)
         };
         match self.call(&call).await {
             Ok(_) => Ok(true),

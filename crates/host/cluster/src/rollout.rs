@@ -418,15 +418,10 @@ fn choose(
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::object_api::test_id;
 
     fn id(name: &str) -> ObjectId {
-        ObjectId {
-            group: "apps".into(),
-            kind: "StatefulSet".into(),
-            namespace: "n".into(),
-            name: name.into(),
-            cluster: String::new(),
-        }
+        test_id("apps", "StatefulSet", "n", name)
     }
 
     #[test]

@@ -173,6 +173,7 @@ impl LeavingPods<'_> {
 
 #[cfg(test)]
 mod tests {
+    use crate::object_api::test_id;
     use serde_json::json;
 
     use super::*;
@@ -183,13 +184,7 @@ mod tests {
     }
 
     fn id(name: &str) -> ObjectId {
-        ObjectId {
-            group: "apps".into(),
-            kind: "StatefulSet".into(),
-            namespace: "n".into(),
-            name: name.into(),
-            cluster: String::new(),
-        }
+        test_id("apps", "StatefulSet", "n", name)
     }
 
     #[test]

@@ -79,6 +79,16 @@ impl Catalog {
         shared
     }
 
+    /// Adds the files that `--plugin` names, in order.
+    ///
+    /// # Errors
+    /// See [`Self::add_file`].
+    pub fn add_files(&mut self, paths: &[impl AsRef<Path>]) -> Result<(), PluginError> {
+        paths
+            .iter()
+            .try_for_each(|path| self.add_file(path.as_ref()).map(drop))
+    }
+
     /// Adds a `.wasm` file. It takes precedence over a built-in or installed plugin with the same name.
     ///
     /// # Errors

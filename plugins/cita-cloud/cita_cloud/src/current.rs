@@ -11,9 +11,9 @@ use cita_cloud_service::v6::facts::{ServiceFacts, metrics_port};
 use cita_cloud_service::v6::{CONFIGURED_ROLES, RELEASE, config_toml, file};
 use cita_cloud_service::{Nodes, facts};
 
-use crate::exposure::{self, Exposure};
+use crate::exposure::Exposure;
 use crate::names;
-use crate::objects::{facing_outside, protocol, service_port};
+use crate::objects::{expose, facing_outside, protocol, service_port};
 use crate::options::Extra;
 
 /// Label of all pods of a chain; the host's own, which every selector must have.
@@ -86,7 +86,7 @@ pub fn render_node(
         .chain(clients)
         .map(|port| service_port(port, None))
         .collect();
-    let mut builder = RenderedBuilder::new()
+    let builder = RenderedBuilder::new()
         .file(file::CONFIG, config(at, workload)?)
         .pod(&json!({"metadata": {
             "labels": labels(chain, Some(workload)),
@@ -106,20 +106,8 @@ pub fn render_node(
     if !extra.options.expose_executor {
         return Ok(builder.build());
     }
-    let number = exposure::slot(nodes, node)?;
-    let mut ports = Vec::new();
-    for port in extra.client_ports("executor") {
-        let node_port = exposure.of_node(number, &port.name);
-        if let Some(port) = node_port {
-            builder = builder.claim(format!("nodeport/{}/{port}", node.cluster));
-        }
-        ports.push(service_port(port, node_port));
-    }
-    if !ports.is_empty() {
-        let name = names::executor(workload);
-        builder = builder.object(&facing_outside(&name, exposure, &selector, &ports));
-    }
-    Ok(builder.build())
+    let (name, ports) = (names::executor(workload), extra.client_ports("executor"));
+    Ok(expose(builder, nodes, node, exposure, &name, &selector, ports)?.build())
 }
 
 /// The sections of all services, as `cloud-config` writes them, without secrets and without what all nodes have in common.

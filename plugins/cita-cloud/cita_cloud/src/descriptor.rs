@@ -1,7 +1,7 @@
 //! The descriptor of the stack: roles, kinds, volumes, the rollout group, its own container.
 
 use chain_plugin_sdk::descriptor::{
-    Descriptor, Image, KeptSpec, Kind, Need, Operation, Phase, Release, Role, Rollout, Volume,
+    Descriptor, Image, Kind, Need, Operation, Phase, Release, Role, Rollout, Volume,
 };
 use chain_plugin_sdk::schema;
 use chain_plugin_sdk::serde_json::Value;
@@ -9,19 +9,13 @@ use cita_cloud_formats::syncthing::config::SYNC_PORT;
 use cita_cloud_service::{
     CHAIN, RELEASE, Release as Older, STACK, STACK_ROLE, container, facts, gate, run, v6,
 };
-use plugin_pods::descriptor::{health, metrics, need, observe};
+use plugin_pods::descriptor::{health, kept_by_node, metrics, need, observe};
 
 use crate::roles::{CURRENT_ROLES, ROLES};
 use crate::{convert, made, options, status, sync, tools};
 
 /// The descriptor of the stack.
 pub fn descriptor() -> Descriptor {
-    let kept = |name: &str, secret: bool| KeptSpec {
-        name: name.to_owned(),
-        kinds: vec!["node".to_owned()],
-        secret,
-        ..KeptSpec::default()
-    };
     let own = |kind: &str| Need {
         phase: Phase::Render,
         role: STACK_ROLE.to_owned(),
@@ -62,9 +56,9 @@ pub fn descriptor() -> Descriptor {
         .chain(v6::CONFIGURED_ROLES.map(sections_of))
         .collect(),
         kept: vec![
-            kept(sync::CERTIFICATE, false),
-            kept(sync::KEY, true),
-            kept(sync::DEVICE_ID, false),
+            kept_by_node(sync::CERTIFICATE, false),
+            kept_by_node(sync::KEY, true),
+            kept_by_node(sync::DEVICE_ID, false),
         ],
         container: sync::CONTAINER.to_owned(),
         images: [Image {

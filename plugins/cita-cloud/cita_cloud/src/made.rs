@@ -88,18 +88,13 @@ fn device(what: &Request) -> Result<Report, Diagnostics> {
 mod tests {
     use super::*;
     use cita_cloud_formats::syncthing::taken;
+    use cita_cloud_service::fixture;
 
     fn asked(operation: &str, args: &Value) -> Result<Option<Report>, Diagnostics> {
         report(&Request {
-            operation: operation.to_owned(),
-            subject: "chain".to_owned(),
-            role: "stack".to_owned(),
-            instance: "stack".to_owned(),
-            options: "{}".to_owned(),
-            args: args.to_string(),
-            files: Vec::new(),
             now_ms: 1_767_272_400_000,
             seed: vec![7; 32],
+            ..fixture::request(operation, "chain", "stack", args)
         })
     }
 

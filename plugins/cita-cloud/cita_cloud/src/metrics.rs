@@ -40,12 +40,7 @@ pub fn report(all: &Topology, host: &dyn Host) -> Report {
         );
         (Answer::default(), vec![warning("metrics", "", message)])
     };
-    Report {
-        text: SUMMARY.to_owned(),
-        table: json!(answer).to_string(),
-        files: Vec::new(),
-        notes,
-    }
+    plugin_pods::operation::report(SUMMARY, &json!(answer), notes)
 }
 
 /// For a chain with so many seconds between two blocks.

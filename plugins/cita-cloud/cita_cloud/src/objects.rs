@@ -160,20 +160,33 @@ pub fn of_node(
     if !extra.options.expose_executor {
         return Ok(builder);
     }
+    let (name, ports) = (names::executor(workload), extra.client_ports("executor"));
+    expose(builder, nodes, node, exposure, &name, &selector, ports)
+}
+
+/// Adds the Service `name` for access to `ports` from outside, and claims their node ports.
+pub fn expose<'a>(
+    mut builder: RenderedBuilder,
+    nodes: &Nodes,
+    node: &Subject,
+    exposure: &Exposure,
+    name: &str,
+    selector: &Value,
+    ports: impl Iterator<Item = &'a Port>,
+) -> Result<RenderedBuilder, Diagnostics> {
     let number = exposure::slot(nodes, node)?;
-    let mut ports = Vec::new();
-    for port in extra.client_ports("executor") {
+    let mut entries = Vec::new();
+    for port in ports {
         let node_port = exposure.of_node(number, &port.name);
         if let Some(port) = node_port {
             builder = builder.claim(format!("nodeport/{}/{port}", node.cluster));
         }
-        ports.push(service_port(port, node_port));
+        entries.push(service_port(port, node_port));
     }
-    if ports.is_empty() {
+    if entries.is_empty() {
         return Ok(builder);
     }
-    let name = names::executor(workload);
-    Ok(builder.object(&facing_outside(&name, exposure, &selector, &ports)))
+    Ok(builder.object(&facing_outside(name, exposure, selector, &entries)))
 }
 
 /// Adds the Service that leads to a node from the nine ports of its block.
@@ -219,17 +232,8 @@ fn with_monitor(
     if monitor.is_empty() {
         return Ok(builder);
     }
-    let (mut builder, mut ports) = (builder, Vec::new());
-    let number = exposure::slot(nodes, node)?;
-    for port in &monitor {
-        let node_port = exposure.of_node(number, &port.name);
-        if let Some(port) = node_port {
-            builder = builder.claim(format!("nodeport/{}/{port}", node.cluster));
-        }
-        ports.push(service_port(port, node_port));
-    }
-    let name = names::monitor(names::workload_of(node));
-    Ok(builder.object(&facing_outside(&name, exposure, selector, &ports)))
+    let (name, ports) = (names::monitor(names::workload_of(node)), monitor.iter());
+    expose(builder, nodes, node, exposure, &name, selector, ports)
 }
 
 /// The `NetworkPolicy`: nodes reach each other, and everyone reaches the ports for clients.

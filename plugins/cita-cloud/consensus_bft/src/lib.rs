@@ -6,7 +6,7 @@
 mod node_key;
 
 use chain_plugin_sdk::async_operation::AsyncOperation;
-use chain_plugin_sdk::descriptor::{Descriptor, KeptSpec, Phase, Port, SecretRequest};
+use chain_plugin_sdk::descriptor::{Descriptor, Phase, Port, SecretRequest};
 use chain_plugin_sdk::{
     CallContext, Change, Delivery, Diagnostics, Host, Operate, Outcome, Plugin, Provisioned,
     Rendered, Request, Topology, Turn, export_plugin,
@@ -17,7 +17,7 @@ use cita_cloud_formats::service::Service;
 use cita_cloud_service::container::{self, ServiceContainer};
 use cita_cloud_service::v6::voters;
 use cita_cloud_service::{Grpc, Nodes, Release, Run, facts, kms, recorded_validators};
-use plugin_pods::descriptor::{need, quorum};
+use plugin_pods::descriptor::{kept_by_node, need, quorum};
 
 const SERVICE: Service = Service::Consensus;
 
@@ -36,12 +36,6 @@ fn port() -> Port {
 
 impl Plugin for Consensus {
     fn descriptor() -> Descriptor {
-        let kept = |name: &str, secret: bool| KeptSpec {
-            name: name.to_owned(),
-            kinds: vec!["node".to_owned()],
-            secret,
-            ..KeptSpec::default()
-        };
         let take = |item: &str| SecretRequest {
             role: "kms".to_owned(),
             item: item.to_owned(),
@@ -56,7 +50,10 @@ impl Plugin for Consensus {
                 of_node(Phase::Operate, "kms"),
                 recorded_validators::facts_need("kms"),
             ],
-            kept: vec![kept(node_key::FILE, true), kept(node_key::ADDRESS, false)],
+            kept: vec![
+                kept_by_node(node_key::FILE, true),
+                kept_by_node(node_key::ADDRESS, false),
+            ],
             takes: vec![take(kms_db::FILE_NAME), take(kms::KEY_FILE)],
             operations: vec![quorum(
                 VOTERS,
@@ -84,7 +81,7 @@ impl Plugin for Consensus {
     fn provision(&self, at: &CallContext<'_>) -> Result<Provisioned, Diagnostics> {
         let grpc_port = SERVICE.grpc_port();
         Ok(Provisioned {
-            keep: node_key::kept(at)?,
+            keep: node_key::kept_by_node(at)?,
             ..facts::provisioned(&Grpc { grpc_port })
         })
     }

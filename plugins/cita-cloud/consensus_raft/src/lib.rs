@@ -273,24 +273,21 @@ mod tests {
     use super::*;
     use chain_plugin_sdk::serde_json::{Value, from_str, json};
     use chain_plugin_sdk::{Content, TestHost};
+    use cita_cloud_service::fixture;
 
     const VECTORS: &str = include_str!("../../../../tests/fixtures/cita-cloud/vectors.json");
 
     fn node(ordinal: u32) -> Subject {
         Subject {
-            id: format!("node/node{ordinal}"),
-            kind: "node".to_owned(),
-            name: format!("node{ordinal}"),
             parent: Some("chain".to_owned()),
             ordinal,
-            born_ms: 0,
-            foreign: false,
-            cluster: String::new(),
             namespace: "default".to_owned(),
             workload: Some(format!("statefulset/test-chain-{ordinal}")),
-            endpoints: Vec::new(),
-            folder: String::new(),
-            extra: "{}".to_owned(),
+            ..fixture::subject(
+                &format!("node/node{ordinal}"),
+                "node",
+                &format!("node{ordinal}"),
+            )
         }
     }
 
@@ -299,14 +296,12 @@ mod tests {
     }
 
     fn rendered_of(subjects: Vec<Subject>, of: u32) -> Rendered {
-        let consensus = Consensus::open(Topology {
-            chain: "test-chain".to_owned(),
-            stack: "cita-cloud".to_owned(),
-            release: "v4.0.0".to_owned(),
+        let consensus = Consensus::open(fixture::topology(
+            "test-chain",
+            "cita-cloud",
+            "v4.0.0",
             subjects,
-            host_features: Vec::new(),
-            extra: "{}".to_owned(),
-        })
+        ))
         .unwrap();
         let id = format!("node/node{of}");
         let host = TestHost::new()

@@ -69,25 +69,16 @@ fn answer(nodes: &[String], count: usize) -> Report {
 #[cfg(test)]
 mod tests {
     use chain_plugin_sdk::{Outcome, Response, Subject, TestHost, Turn};
+    use cita_cloud_service::fixture;
 
     use super::*;
 
     fn subject(id: &str, ordinal: u32, born_ms: u64) -> Subject {
         let (kind, name) = id.split_once('/').unwrap_or((id, id));
         Subject {
-            id: id.to_owned(),
-            kind: kind.to_owned(),
-            name: name.to_owned(),
-            parent: None,
             ordinal,
             born_ms,
-            foreign: false,
-            cluster: String::new(),
-            namespace: String::new(),
-            workload: None,
-            endpoints: Vec::new(),
-            folder: String::new(),
-            extra: "{}".to_owned(),
+            ..fixture::subject(id, kind, name)
         }
     }
 
@@ -108,28 +99,11 @@ mod tests {
         let mut subjects = vec![subject("chain", 0, 1)];
         let nodes = births.iter().zip(0..);
         subjects.extend(nodes.map(|(born, at)| subject(&format!("node/node{at}"), at, *born)));
-        let topology = Topology {
-            chain: "c".to_owned(),
-            stack: "cita-cloud".to_owned(),
-            release: "v4.0.0".to_owned(),
-            subjects,
-            host_features: Vec::new(),
-            extra: "{}".to_owned(),
-        };
+        let topology = fixture::topology("c", "cita-cloud", "v4.0.0", subjects);
         let facts =
             json!({"chainId": "0x1", "blockInterval": 6, "genesisHash": "0x2", "validators": 4});
         let host = TestHost::new().fact(CHAIN, "controller", &facts);
-        let what = Request {
-            operation: NAME.to_owned(),
-            subject: CHAIN.to_owned(),
-            role: "consensus".to_owned(),
-            instance: "consensus".to_owned(),
-            options: "{}".to_owned(),
-            args: json!({"ready": ready}).to_string(),
-            files: Vec::new(),
-            now_ms: 0,
-            seed: Vec::new(),
-        };
+        let what = fixture::request(NAME, CHAIN, "consensus", &json!({"ready": ready}));
         let mut run = start(topology, &what, &host).unwrap();
         let mut turn = run.next(Vec::new());
         for answer in answers {

@@ -19,10 +19,10 @@ use cita_cloud_service::facts::{self, ChainFacts};
 use cita_cloud_service::v6::container::{self, CONFIG_PATH, ServiceContainer};
 use cita_cloud_service::v6::facts::{CryptoFacts, ServiceFacts, log_config, metrics_port};
 use cita_cloud_service::v6::{HEALTHY_SECONDS, config_toml, crypto, file};
-use cita_cloud_service::{CHAIN, Nodes, SUPER_ADMIN};
+use cita_cloud_service::{CHAIN, Nodes, SUPER_ADMIN, StackOptions};
 use plugin_pods::descriptor::need;
 
-use crate::options::{Options, StackOptions};
+use crate::options::Options;
 
 const SERVICE: Service = Service::Controller;
 

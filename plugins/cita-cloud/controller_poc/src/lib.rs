@@ -21,9 +21,11 @@ use cita_cloud_formats::sys_config::SysConfig;
 use cita_cloud_service::container::{self, ServiceContainer};
 use cita_cloud_service::facts::{self, ChainFacts};
 use cita_cloud_service::release::Images;
-use cita_cloud_service::{Authorities, CHAIN, Grpc, KmsFacts, Nodes, Release, Run, SUPER_ADMIN};
+use cita_cloud_service::{
+    Authorities, CHAIN, Grpc, KmsFacts, Nodes, Release, Run, SUPER_ADMIN, StackOptions,
+};
 
-use crate::options::{Options, StackOptions};
+use crate::options::Options;
 
 const SERVICE: Service = Service::Controller;
 

@@ -1,8 +1,7 @@
-//! The options of the controller, and those of the stack that it reads.
+//! The options of the controller.
 
 use chain_plugin_sdk::schema::{JsonSchema, MAX_SAFE_INTEGER, SmartDefault, schemars};
-use chain_plugin_sdk::serde_json;
-use chain_plugin_sdk::{CallContext, Diagnostics, Topology, error};
+use chain_plugin_sdk::{CallContext, Diagnostics, error};
 use cita_cloud_formats::chain_id::ChainId;
 use cita_cloud_formats::controller_config::check_block_delay_number;
 use cita_cloud_formats::genesis::Genesis;
@@ -68,29 +67,5 @@ impl Options {
                 vec![error("prevhash", "/prevhash", message)]
             }),
         }
-    }
-}
-
-/// The options of the stack that the controller reads.
-#[derive(Debug, Clone, Default, Deserialize)]
-#[serde(rename_all = "camelCase", default)]
-pub struct StackOptions {
-    /// Address of the super admin, if the user has one.
-    pub super_admin: Option<String>,
-}
-
-impl StackOptions {
-    /// The options of the stack in a topology.
-    pub fn of(topology: &Topology) -> Result<Self, Diagnostics> {
-        #[derive(Default, Deserialize)]
-        #[serde(default)]
-        struct Extra {
-            options: Option<StackOptions>,
-        }
-        let extra: Extra = serde_json::from_str(&topology.extra).map_err(|fault| {
-            let message = format!("invalid stack options: {fault}");
-            vec![error("options", "", message)]
-        })?;
-        Ok(extra.options.unwrap_or_default())
     }
 }

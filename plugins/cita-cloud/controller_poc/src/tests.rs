@@ -3,6 +3,7 @@
 use super::*;
 use chain_plugin_sdk::serde_json::{Value, from_str, json};
 use chain_plugin_sdk::{Call, Content, Source, Subject, Target, TestHost};
+use cita_cloud_service::fixture;
 
 const VECTORS: &str = include_str!("../../../../tests/fixtures/cita-cloud/vectors.json");
 
@@ -11,19 +12,10 @@ const BORN: u64 = 1_618_560_000_000;
 
 fn subject(id: &str, kind: &str, ordinal: u32, born_ms: u64) -> Subject {
     Subject {
-        id: id.to_owned(),
-        kind: kind.to_owned(),
-        name: id.rsplit('/').next().unwrap().to_owned(),
-        parent: None,
         ordinal,
         born_ms,
-        foreign: false,
-        cluster: String::new(),
         namespace: "default".to_owned(),
-        workload: None,
-        endpoints: Vec::new(),
-        folder: String::new(),
-        extra: "{}".to_owned(),
+        ..fixture::subject(id, kind, id.rsplit('/').next().unwrap())
     }
 }
 

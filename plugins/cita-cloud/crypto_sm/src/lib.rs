@@ -9,7 +9,7 @@ use chain_plugin_sdk::{
 };
 use cita_cloud_formats::v6::{Account, Family};
 use cita_cloud_service::admin::AdminOperation;
-use cita_cloud_service::v6::crypto;
+use cita_cloud_service::{kms, v6::crypto};
 
 /// The plugin.
 #[derive(Debug)]
@@ -43,7 +43,7 @@ pub struct Operation(AdminOperation);
 
 impl Operate for Operation {
     fn start(all: Topology, what: Request, host: &dyn Host) -> Result<Self, Diagnostics> {
-        crypto::operation(all, &what, host, Family::Sm).map(Self)
+        kms::operation(all, &what, host, Family::Sm).map(Self)
     }
 
     fn next(&mut self, outcomes: Vec<Outcome>, _host: &dyn Host) -> Turn {

@@ -5,13 +5,14 @@
 
 mod couchdb;
 
-use chain_plugin_sdk::descriptor::{Descriptor, Image, KeptSpec, Port};
+use chain_plugin_sdk::descriptor::{Descriptor, Image, Port};
 use chain_plugin_sdk::{
     CallContext, Diagnostics, Plugin, Provisioned, Rendered, Topology, export_plugin, schema,
 };
 use cita_cloud_formats::service::Service;
 use cita_cloud_service::container::{self, ServiceContainer};
 use cita_cloud_service::{Grpc, Release, Run, facts};
+use plugin_pods::descriptor::kept_by_node;
 
 const SERVICE: Service = Service::Executor;
 
@@ -30,15 +31,12 @@ fn ports() -> Vec<Port> {
 
 impl Plugin for Executor {
     fn descriptor() -> Descriptor {
-        let kept = |name: &str, secret: bool| KeptSpec {
-            name: name.to_owned(),
-            kinds: vec!["node".to_owned()],
-            secret,
-            ..KeptSpec::default()
-        };
         let mut descriptor = Descriptor {
             options: container::options(schema::of::<couchdb::Options>()),
-            kept: vec![kept(couchdb::PASSWORD, true), kept(couchdb::USER, false)],
+            kept: vec![
+                kept_by_node(couchdb::PASSWORD, true),
+                kept_by_node(couchdb::USER, false),
+            ],
             ports: ports(),
             series: Release::series(),
             resources: container::requests("50m", "64Mi"),
@@ -66,7 +64,7 @@ impl Plugin for Executor {
     fn provision(&self, at: &CallContext<'_>) -> Result<Provisioned, Diagnostics> {
         let grpc_port = SERVICE.grpc_port();
         Ok(Provisioned {
-            keep: couchdb::kept(at)?,
+            keep: couchdb::kept_by_node(at)?,
             ..facts::provisioned(&Grpc { grpc_port })
         })
     }

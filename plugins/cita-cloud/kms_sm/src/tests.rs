@@ -5,23 +5,14 @@ use chain_plugin_sdk::serde_json::{Value, from_str, json};
 use chain_plugin_sdk::{Delivery, Item, Source, Subject, Target, TestHost};
 use cita_cloud_formats::kms::{Generation, Password};
 use cita_cloud_formats::kms_db;
+use cita_cloud_service::fixture;
 use cita_cloud_service::kms::ADMIN_KEY;
 
 fn subject(id: &str, kind: &str) -> Subject {
     Subject {
-        id: id.to_owned(),
-        kind: kind.to_owned(),
-        name: String::new(),
         parent: Some("chain".to_owned()),
-        ordinal: 0,
-        born_ms: 0,
-        foreign: false,
-        cluster: String::new(),
         namespace: "default".to_owned(),
-        workload: None,
-        endpoints: Vec::new(),
-        folder: String::new(),
-        extra: "{}".to_owned(),
+        ..fixture::subject(id, kind, "")
     }
 }
 
@@ -30,17 +21,15 @@ fn kms() -> Kms {
 }
 
 fn kms_of(release: &str) -> Kms {
-    Kms::open(Topology {
-        chain: "c".to_owned(),
-        stack: "cita-cloud".to_owned(),
-        release: release.to_owned(),
-        subjects: vec![
+    Kms::open(fixture::topology(
+        "c",
+        "cita-cloud",
+        release,
+        vec![
             subject("node/node0", "node"),
             subject("account/super-admin", "account"),
         ],
-        host_features: Vec::new(),
-        extra: "{}".to_owned(),
-    })
+    ))
     .unwrap()
 }
 

@@ -3,19 +3,14 @@
 use super::*;
 use chain_plugin_sdk::serde_json::{Value, from_str, json};
 use chain_plugin_sdk::{Binding, Content, Endpoint, Source, Subject, Target, TestHost};
+use cita_cloud_service::fixture;
 
 const VECTORS: &str = include_str!("../../../../tests/fixtures/cita-cloud/vectors.json");
 
 fn node(ordinal: u32) -> Subject {
     Subject {
-        id: format!("node/node{ordinal}"),
-        kind: "node".to_owned(),
-        name: format!("node{ordinal}"),
         parent: Some("chain".to_owned()),
         ordinal,
-        born_ms: 0,
-        foreign: false,
-        cluster: String::new(),
         namespace: "default".to_owned(),
         workload: Some(format!("statefulset/test-chain-{ordinal}")),
         endpoints: vec![Endpoint {
@@ -24,20 +19,21 @@ fn node(ordinal: u32) -> Subject {
             number: 40000,
             outside: None,
         }],
-        folder: String::new(),
-        extra: "{}".to_owned(),
+        ..fixture::subject(
+            &format!("node/node{ordinal}"),
+            "node",
+            &format!("node{ordinal}"),
+        )
     }
 }
 
 fn network(nodes: u32) -> Network {
-    Network::open(Topology {
-        chain: "test-chain".to_owned(),
-        stack: "cita-cloud".to_owned(),
-        release: "v4.0.0".to_owned(),
-        subjects: (0..nodes).map(node).collect(),
-        host_features: Vec::new(),
-        extra: "{}".to_owned(),
-    })
+    Network::open(fixture::topology(
+        "test-chain",
+        "cita-cloud",
+        "v4.0.0",
+        (0..nodes).map(node).collect(),
+    ))
     .unwrap()
 }
 

@@ -6,6 +6,7 @@ use chain_plugin_sdk::{
     Act, Call, Content, Endpoint, Operate, Outcome, Report, Request, Response, Severity, TestHost,
     Turn,
 };
+use cita_cloud_service::fixture;
 use fabric_identity::Certificate;
 
 fn network(nodes: usize) -> Network {
@@ -205,15 +206,8 @@ fn host_with_lifetimes(days: &[i64]) -> TestHost {
 fn operate(name: &str, args: &Value, mut host: TestHost) -> (Report, Vec<String>, TestHost) {
     let network = network(3);
     let request = Request {
-        operation: name.to_owned(),
-        subject: CHAIN.to_owned(),
-        role: "network".to_owned(),
-        instance: "network".to_owned(),
-        options: "{}".to_owned(),
-        args: args.to_string(),
-        files: Vec::new(),
         now_ms: NOW.unsigned_abs() * 1000,
-        seed: Vec::new(),
+        ..fixture::request(name, CHAIN, "network", args)
     };
     let topology = network.nodes.topology.clone();
     let mut run = expiry::Operation::start(topology, request, &host).unwrap();

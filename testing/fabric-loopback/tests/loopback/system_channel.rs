@@ -13,8 +13,7 @@ use fabric_channel::block::{block_header_hash, open_config_block};
 use fabric_channel::edit;
 use fabric_channel::lint::{Severity, Target, lint_block};
 use fabric_channel::model::{
-    AnchorPeer, Application, Channel, Consensus, Orderer, OrganizationRole, Policies, RaftOptions,
-    Release,
+    AnchorPeer, Channel, Consensus, Orderer, OrganizationRole, RaftOptions, Release,
 };
 use fabric_channel::policy;
 use fabric_channel::update::{
@@ -58,15 +57,10 @@ fn system_channel(plan: &Plan, consensus: Consensus) -> Channel {
         .iter()
         .map(|(org, ..)| org.in_channel(&org.domain, OrganizationRole::Application));
     Channel {
-        id: SYSTEM.to_owned(),
-        release: Release::V1_4,
         organizations: vec![organization],
         orderer: Some(orderer),
-        application: Application::default(),
-        capabilities: None,
-        policies: Policies::new(),
-        consortium: None,
         consortiums: BTreeMap::from([(CONSORTIUM.to_owned(), peers.collect())]),
+        ..Channel::new(SYSTEM, Release::V1_4)
     }
 }
 
@@ -80,15 +74,9 @@ fn application_channel(plan: &Plan) -> Channel {
         one
     });
     Channel {
-        id: CHANNEL.to_owned(),
-        release: Release::V1_4,
         organizations: organizations.collect(),
-        orderer: None,
-        application: Application::default(),
-        capabilities: None,
-        policies: Policies::new(),
         consortium: Some(CONSORTIUM.to_owned()),
-        consortiums: BTreeMap::new(),
+        ..Channel::new(CHANNEL, Release::V1_4)
     }
 }
 

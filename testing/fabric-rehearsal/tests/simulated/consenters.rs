@@ -1,6 +1,7 @@
 //! Adds and removes consenters of a running channel, with Raft and with BFT.
 
 use chain_rehearsal::Report;
+use chain_rehearsal::TextAssertions as _;
 use fabric_channel::tree::bft_quorum;
 use fabric_proto::Message as _;
 use fabric_proto::configuration::Orderers as Mapping;
@@ -117,7 +118,7 @@ fn the_policy_over_blocks_names_the_consenters_of_now() {
         &none,
     );
     let text = format!("{:?}", fault.unwrap_err());
-    assert!(text.contains("would have 3 consenters"), "{text}");
+    text.assert_contains("would have 3 consenters");
     assert!(network.log.amended.is_empty());
     assert_eq!((ledger.summary(), ledger.blocks()), before);
     assert_eq!(audit_faults(&ledger), None);

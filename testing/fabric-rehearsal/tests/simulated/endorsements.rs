@@ -2,6 +2,7 @@
 //! endorsements as files.
 
 use chain_rehearsal::Blob;
+use chain_rehearsal::TextAssertions as _;
 use fabric_rehearsal::driver::Faults;
 use fabric_service::Release;
 use serde_json::{Value, json};
@@ -32,7 +33,7 @@ fn two_parties_commit_a_chaincode_and_call_it() {
         assert_eq!(raised, [(first, 1)]);
         assert_eq!(sums(&mut parties), ["1", "1"]);
         let last = reports.last().unwrap();
-        assert!(last.text.contains("is committed in block"), "{}", last.text);
+        last.text.assert_contains("is committed in block");
         assert_eq!(audit_faults(&parties.ledger), None);
         for home in &parties.homes {
             assert!(home.warnings.is_empty(), "{:?}", home.warnings);
@@ -216,12 +217,8 @@ fn a_proposal_that_the_chaincode_left_behind_is_refused() {
     for party in [ONE, TWO] {
         let late = parties.run_operation(party, "chaincode-endorse", CHANNEL, &none, &second.files);
         let late = late.unwrap();
-        assert!(
-            late.text
-                .contains("already committed on channel mychannel with sequence 1"),
-            "{}",
-            late.text
-        );
+        late.text
+            .assert_contains("already committed on channel mychannel with sequence 1");
         assert_eq!(late.files, []);
     }
     let call = made[6].clone();
@@ -280,21 +277,13 @@ fn both_parties_commit_at_once_and_it_is_done_once() {
     let first = parties
         .run_operation(ONE, "chaincode-commit", BASIC, &none, &wishes[ONE])
         .unwrap();
-    assert!(
-        first.text.contains("is committed in block"),
-        "{}",
-        first.text
-    );
+    first.text.assert_contains("is committed in block");
     let second = parties
         .run_operation(ONE, "channel-submit", CHANNEL, &none, &ready.files)
         .unwrap();
-    assert!(
-        second
-            .text
-            .contains("already committed on channel mychannel with sequence 1"),
-        "{}",
-        second.text
-    );
+    second
+        .text
+        .assert_contains("already committed on channel mychannel with sequence 1");
     assert_eq!(audit_faults(&parties.ledger), None);
 }
 
@@ -319,14 +308,14 @@ fn who_has_orderers_alone_hands_in_for_the_others() {
             .run_operation(party, "chaincode-deploy", BASIC, &none, &[])
             .unwrap();
         let text = hand_in(&mut parties, &approval.files);
-        assert!(text.contains("is in block"), "{text}");
+        text.assert_contains("is in block");
     }
     let wish = parties
         .run_operation(1, "chaincode-deploy", BASIC, &none, &[])
         .unwrap();
     let early = parties.run_operation(0, "chaincode-endorse", CHANNEL, &none, &wish.files);
     let text = format!("{:?}", early.unwrap_err());
-    assert!(text.contains("no peer in channel mychannel"), "{text}");
+    text.assert_contains("no peer in channel mychannel");
     let answer = parties
         .run_operation(2, "chaincode-endorse", CHANNEL, &none, &wish.files)
         .unwrap();
@@ -340,11 +329,7 @@ fn who_has_orderers_alone_hands_in_for_the_others() {
         let done = parties
             .run_operation(party, "chaincode-deploy", BASIC, &none, &[])
             .unwrap();
-        assert!(
-            done.text.contains("is committed on mychannel"),
-            "{}",
-            done.text
-        );
+        done.text.assert_contains("is committed on mychannel");
     }
     assert_eq!(audit_faults(&parties.ledger), None);
 }
@@ -364,7 +349,7 @@ fn a_proposal_grows_old_where_peers_look_at_its_time() {
         let late = BY_ONE[4].run(&mut parties, &made, &Faults::none());
         if ages {
             let text = format!("{:?}", late.unwrap_err());
-            assert!(text.contains("is 20 minutes old"), "{text}");
+            text.assert_contains("is 20 minutes old");
             // What is endorsed already does not grow old: an approval on its way, for days.
             assert!(parties.ledger.audit.refusals.is_empty());
         } else {
@@ -381,7 +366,7 @@ fn private_input_goes_into_no_file() {
     let call = json!({"call": "add n 1", "transient": "{\"k\": \"c2VjcmV0\"}"});
     let fault = parties.run_operation(ONE, "chaincode-invoke", BASIC, &call, &[]);
     let text = format!("{:?}", fault.unwrap_err());
-    assert!(text.contains("endorsements from Org2MSP"), "{text}");
+    text.assert_contains("endorsements from Org2MSP");
     // Alone it would be enough: then nothing of it is in the transaction.
     let file = File {
         policy: "OR('Org1MSP.peer', 'Org2MSP.peer')",

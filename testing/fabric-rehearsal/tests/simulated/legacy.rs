@@ -1,5 +1,6 @@
 //! Chaincode of 1.4: installed from a file, instantiated once, upgraded by another version.
 
+use chain_rehearsal::TextAssertions as _;
 use chain_rehearsal::{Blob, Diagnostics, Report};
 use fabric_proto::Message as _;
 use fabric_proto::configuration::{KafkaBrokers, OrdererAddresses};
@@ -94,19 +95,12 @@ fn a_chaincode_of_1_4_is_deployed_called_and_upgraded() {
         let what = ("chaincode-deploy", BASIC, &none);
         let fault =
             run_with_faults(&mut network, &mut ledger, what, &[], &Faults::none()).unwrap_err();
-        assert!(
-            format!("{fault:?}").contains("is not installed on"),
-            "{fault:?}"
-        );
+        format!("{fault:?}").assert_contains("is not installed on");
         for _ in 0..2 {
             let report = deploys(&mut network, &mut ledger, &Faults::none()).unwrap();
-            assert!(
-                report
-                    .text
-                    .contains(&format!("basic {version} is instantiated")),
-                "{}",
-                report.text
-            );
+            report
+                .text
+                .assert_contains(&format!("basic {version} is instantiated"));
         }
         let data = instantiated(&ledger);
         assert_eq!(data.version, version);
@@ -132,10 +126,7 @@ fn a_chaincode_of_1_4_is_deployed_called_and_upgraded() {
     assert_eq!(report.text, "4");
     let what = ("chaincode-approve", BASIC, &none);
     let fault = run_with_faults(&mut network, &mut ledger, what, &[], &Faults::none()).unwrap_err();
-    assert!(
-        format!("{fault:?}").contains("this chain runs 1.4"),
-        "{fault:?}"
-    );
+    format!("{fault:?}").assert_contains("this chain runs 1.4");
     is_clean(&ledger);
 }
 
@@ -183,10 +174,7 @@ fn different_code_under_one_version_is_told() {
         }
     }
     let fault = deploys(&mut network, &mut ledger, &Faults::none()).unwrap_err();
-    assert!(
-        format!("{fault:?}").contains("peers have different code"),
-        "{fault:?}"
-    );
+    format!("{fault:?}").assert_contains("peers have different code");
 }
 
 fn upgrades(
@@ -242,18 +230,12 @@ fn an_upgrade_writes_the_version_and_moves_the_chaincode() {
         assert_eq!(ledger.summary(), before.0, "{args}");
     }
     let report = upgrades(&mut network, &mut ledger, &Faults::none()).unwrap();
-    assert!(
-        report.text.contains("basic 2.0 is instantiated"),
-        "{}",
-        report.text
-    );
+    report.text.assert_contains("basic 2.0 is instantiated");
     let amended = network.log.amended.clone();
     assert_eq!(amended.len(), 1);
     let text = amended[0].to_string();
-    assert!(
-        text.contains("\"version\":\"2.0\"") && text.contains("OR('Org1MSP.peer'"),
-        "{text}"
-    );
+    text.assert_contains("\"version\":\"2.0\"");
+    text.assert_contains("OR('Org1MSP.peer'");
     let data = instantiated(&ledger);
     assert_eq!(data.version, "2.0");
     assert_ne!(data.policy, before.1.policy);
@@ -308,10 +290,7 @@ fn code_goes_to_other_parties_as_a_file() {
     deploys(&mut network, &mut ledger, &Faults::none()).unwrap();
     let what = ("chaincode-package", BASIC, &none);
     let fault = run_with_faults(&mut network, &mut ledger, what, &[], &Faults::none()).unwrap_err();
-    assert!(
-        format!("{fault:?}").contains("no code was given"),
-        "{fault:?}"
-    );
+    format!("{fault:?}").assert_contains("no code was given");
     is_clean(&ledger);
 }
 

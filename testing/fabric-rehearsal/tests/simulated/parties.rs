@@ -1,5 +1,6 @@
 //! Two parties in one network, each with its own cluster: what one cannot do alone it sends to the other as files.
 
+use chain_rehearsal::TextAssertions as _;
 use serde_json::json;
 
 use crate::homes::{BASIC, CHANNEL, File};
@@ -13,19 +14,19 @@ fn a_change_is_signed_in_one_home_and_submitted_from_another() {
     let open = parties.run_operation(0, "channel-update", CHANNEL, &wish, &[]);
     let open = open.unwrap();
     assert_eq!(open.files.len(), 1, "{}", open.text);
-    assert!(open.text.contains("Org2MSP"), "{}", open.text);
+    open.text.assert_contains("Org2MSP");
     // Its own signature is not enough, whoever sends it.
     let alone = parties.run_operation(0, "channel-submit", CHANNEL, &json!({}), &open.files);
     let text = format!("{:?}", alone.unwrap_err());
-    assert!(text.contains("Org2MSP"), "{text}");
+    text.assert_contains("Org2MSP");
     let signed = parties.run_operation(1, "channel-sign", CHANNEL, &json!({}), &open.files);
     let signed = signed.unwrap();
-    assert!(signed.text.contains("signed by Org2MSP"), "{}", signed.text);
+    signed.text.assert_contains("signed by Org2MSP");
     let files = [open.files.clone(), signed.files.clone()].concat();
     // Who has no orderer cannot submit.
     let far = parties.run_operation(1, "channel-submit", CHANNEL, &json!({}), &files);
     let text = format!("{:?}", far.unwrap_err());
-    assert!(text.contains("no orderer"), "{text}");
+    text.assert_contains("no orderer");
     for _ in 0..2 {
         let done = parties.run_operation(0, "channel-submit", CHANNEL, &json!({}), &files);
         done.unwrap();
@@ -71,10 +72,10 @@ fn a_chaincode_waits_for_who_has_not_approved() {
     let first = parties.run_operation(0, "chaincode-deploy", BASIC, &json!({}), &[]);
     let first = first.unwrap();
     let note = &first.notes[0].message;
-    assert!(note.contains("missing: Org2MSP"), "{note}");
+    note.assert_contains("missing: Org2MSP");
     let commit = parties.run_operation(0, "chaincode-commit", BASIC, &json!({}), &[]);
     let text = format!("{:?}", commit.unwrap_err());
-    assert!(text.contains("missing: Org2MSP"), "{text}");
+    text.assert_contains("missing: Org2MSP");
     assert!(parties.ledger.audit.raised.is_empty());
     assert!(parties.ledger.audit.invalid.is_empty());
 }

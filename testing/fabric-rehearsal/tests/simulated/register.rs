@@ -1,6 +1,7 @@
 //! Registration at a model of a Fabric CA server: with faults at every request, each identity is registered once, and the password
 //! that the user saw is valid.
 
+use chain_rehearsal::TextAssertions as _;
 use chain_rehearsal::{Diagnostics, Report};
 use fabric_rehearsal::driver::{Fault, Faults, run};
 use fabric_rehearsal::network::{Network, Orderers, Spec};
@@ -69,28 +70,20 @@ fn a_name_is_registered_once_and_its_password_shown_once() {
         json!([{"name": "role", "value": "teller", "ecert": true}])
     );
     assert_eq!(known.request["max_enrollments"], 2);
-    assert!(
-        report.text.contains("https://alice:PASSWORD@ca.org1:7054"),
-        "{}",
-        report.text
-    );
+    report
+        .text
+        .assert_contains("https://alice:PASSWORD@ca.org1:7054");
     // The password stands in nothing that is remembered.
     let state = network.state(CA, role::STACK).unwrap().to_string();
-    assert!(
-        !state.contains(&known.secret) && !state.contains("alice"),
-        "{state}"
-    );
+    state.assert_lacks(&known.secret);
+    state.assert_lacks("alice");
 
     // Again: nothing changes, and what differs is told.
     let again = registers(&mut network, &mut registry, &alice(), &Faults::none()).unwrap();
     assert_eq!(shown(&again), None);
-    assert!(
-        again
-            .text
-            .contains("already registered at ca.org1 as admin"),
-        "{}",
-        again.text
-    );
+    again
+        .text
+        .assert_contains("already registered at ca.org1 as admin");
     assert!(
         again.notes[0].message.contains("not client"),
         "{:?}",
@@ -173,11 +166,9 @@ fn a_server_that_starts_is_waited_for_and_one_that_does_not_is_told() {
     registry.servers.get_mut(CA).unwrap().failing_requests = u32::MAX;
     let fault = registers(&mut network, &mut registry, &alice(), &Faults::none()).unwrap_err();
     let fault = format!("{fault:?}");
-    assert!(
-        fault.contains("ca.org1 does not respond") && fault.contains("503"),
-        "{fault}"
-    );
-    assert!(fault.contains("kubectl chain logs ca.org1"), "{fault}");
+    fault.assert_contains("ca.org1 does not respond");
+    fault.assert_contains("503");
+    fault.assert_contains("kubectl chain logs ca.org1");
 }
 
 #[test]
@@ -189,34 +180,26 @@ fn refusals_say_what_to_do() {
         format!("{fault:?}")
     };
     let several = told(json!({"name": "alice"}));
-    assert!(
-        several.contains("org=NAME") && several.contains("org1, org2"),
-        "{several}"
-    );
+    several.assert_contains("org=NAME");
+    several.assert_contains("org1, org2");
     let unknown = told(json!({"name": "alice", "org": "org9"}));
-    assert!(
-        unknown.contains("organization org9 has no CA server"),
-        "{unknown}"
-    );
+    unknown.assert_contains("organization org9 has no CA server");
     let odd = told(json!({"name": "a/../b", "org": "org1"}));
-    assert!(odd.contains("expected at most 64 letters"), "{odd}");
+    odd.assert_contains("expected at most 64 letters");
     // Who was refused was never registered, and nothing is left behind.
     assert!(!registry.servers[CA].known.contains_key("alice"));
     // A database of an earlier chain.
     let server = registry.servers.get_mut(CA).unwrap();
     server.known.get_mut("admin").unwrap().secret = "another".to_owned();
     let fault = registers(&mut chain, &mut registry, &alice(), &Faults::none()).unwrap_err();
-    assert!(
-        format!("{fault:?}").contains("rejected its administrator"),
-        "{fault:?}"
-    );
+    format!("{fault:?}").assert_contains("rejected its administrator");
 
     let kinds = json!({"orderers": 1, "orgs": 1, "peers": 1});
     let mut without = Network::new(Spec::new(Release::V2_5, Orderers::Raft, &kinds)).unwrap();
     let mut nobody = Registry::new(&without).unwrap();
     let wish = json!({"name": "alice"});
     let fault = registers(&mut without, &mut nobody, &wish, &Faults::none()).unwrap_err();
-    assert!(format!("{fault:?}").contains("--ca fabric_ca"), "{fault:?}");
+    format!("{fault:?}").assert_contains("--ca fabric_ca");
 }
 
 /// A server knows no affiliation at first: one that is named is made, with faults at every request.

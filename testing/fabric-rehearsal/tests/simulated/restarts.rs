@@ -11,7 +11,7 @@ use fabric_rehearsal::network::{Network, Orderers, Spec, kinds};
 use fabric_service::Release;
 use serde_json::{Value, json};
 
-use crate::operations::{self, done};
+use crate::operations::{self, attempt, done};
 
 fn run_operation(network: &mut Network, ledger: &mut Ledger, name: &str, subject: &str) -> Report {
     operations::run_operation(network, ledger, name, subject, &json!({}))
@@ -95,13 +95,12 @@ fn a_gate_says_what_is_missing_and_gives_up() {
     for chain in ledger.chains.values_mut() {
         chain.ordering.consenters.as_mut().unwrap().remove(1);
     }
-    let fault = done(
+    let fault = attempt(
         &mut network,
         &mut ledger,
         "orderer-gate",
         ORDERER,
         &json!({}),
-        &Faults::none(),
     );
     let text = format!("{:?}", fault.unwrap_err());
     for part in [

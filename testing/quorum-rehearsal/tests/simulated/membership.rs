@@ -2,6 +2,7 @@
 
 mod repair;
 
+use chain_rehearsal::TextAssertions as _;
 use quorum_rehearsal::driver::{OperationCall, sweep};
 use quorum_rehearsal::network::Network;
 use quorum_service::fixture;
@@ -79,10 +80,7 @@ fn another_partys_node_is_a_member_once_at_its_address() {
         let number = network.cluster.number(&fixture::client(8).node_id);
         assert_eq!((network.cluster.additions, number), (1, Some(4)));
         let url = &network.cluster.members.values().last().unwrap().url;
-        assert!(
-            url.ends_with("@beta.example:31001?discport=0&raftport=31002"),
-            "{url}"
-        );
+        url.assert_ends_with("@beta.example:31001?discport=0&raftport=31002");
         assert!(
             network.remembered.is_empty(),
             "its number is its own party's"

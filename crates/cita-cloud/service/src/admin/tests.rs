@@ -1,5 +1,6 @@
 //! The operations against a controller that takes what its super admin signs.
 
+use crate::fixture;
 use chain_plugin_sdk::{Act, Response, TestHost};
 use cita_cloud_formats::account::Account;
 use cita_cloud_formats::protobuf::{Message as _, RawTransaction};
@@ -81,17 +82,7 @@ fn chain() -> Chain {
 }
 
 fn request(operation: &str, args: &Value) -> Request {
-    Request {
-        operation: operation.to_owned(),
-        subject: "chain".to_owned(),
-        role: "kms".to_owned(),
-        instance: "kms".to_owned(),
-        options: "{}".to_owned(),
-        args: args.to_string(),
-        files: Vec::new(),
-        now_ms: 0,
-        seed: Vec::new(),
-    }
+    fixture::request(operation, "chain", "kms", args)
 }
 
 fn topology(release: &str) -> Topology {

@@ -3,24 +3,19 @@
 //! The role has no container: the services of this generation have their cryptography inside.
 
 use chain_plugin_sdk::descriptor::{Descriptor, KeptSpec, Phase};
-use chain_plugin_sdk::{
-    CallContext, Diagnostic, Diagnostics, Host, Provisioned, Request, Topology, error, schema,
-    warning,
-};
+use chain_plugin_sdk::{CallContext, Diagnostic, Diagnostics, Provisioned, error, schema, warning};
 use cita_cloud_formats::v6::Family;
 use cita_cloud_formats::v6::account::{Account, AccountOfScalar};
 use plugin_pods::descriptor::{need, text_item};
 
 use super::facts::CryptoFacts;
 use super::{RELEASE, REPOSITORY, TAG, file, own_key};
-use crate::admin::{self, AdminOperation, Signer};
+use crate::admin;
+use crate::kms::ADMIN_KEY;
 use crate::{CHAIN, STACK, SUPER_ADMIN, facts, new_account, recorded_validators};
 
 /// The role.
 pub const ROLE: &str = "crypto";
-
-/// The super admin's key once more, for its operations: so they read no other account's.
-const ADMIN_KEY: &str = "admin_key";
 
 /// The descriptor of a plugin that makes accounts of a family.
 #[must_use]
@@ -124,18 +119,4 @@ pub fn image_warning(at: &CallContext<'_>, plugin: &str, features: &str) -> Opti
         "set `--{role}-image` to an image built with `--no-default-features --features {features}`"
     );
     Some(warning("crypto", "", message).hint(hint))
-}
-
-/// Begins an operation of the super admin, or makes an account.
-pub fn operation(
-    all: Topology,
-    what: &Request,
-    host: &dyn Host,
-    family: Family,
-) -> Result<AdminOperation, Diagnostics> {
-    if what.operation == new_account::NAME {
-        return new_account::create(&all, what, family).map(AdminOperation::made);
-    }
-    let signer = || Signer::of(what, host, family, ADMIN_KEY);
-    AdminOperation::start(all, what, host, signer)
 }

@@ -145,6 +145,7 @@ pub async fn ask_validators(runner: &StepRunner, ready: &[String]) -> Option<Vec
 
 #[cfg(test)]
 mod tests {
+    use crate::fixture;
     use chain_plugin_sdk::{Outcome, Response, TestHost, Turn};
 
     use super::*;
@@ -155,17 +156,12 @@ mod tests {
             let facts = json!({"grpcPort": 1, "config": {}, "validatorAddress": address});
             host = host.fact(id, "consensus", &facts);
         }
-        let what = Request {
-            operation: "voters".to_owned(),
-            subject: "chain".to_owned(),
-            role: "consensus".to_owned(),
-            instance: "consensus".to_owned(),
-            options: "{}".to_owned(),
-            args: json!({"ready": ["node/a"]}).to_string(),
-            files: Vec::new(),
-            now_ms: 0,
-            seed: Vec::new(),
-        };
+        let what = fixture::request(
+            "voters",
+            "chain",
+            "consensus",
+            &json!({"ready": ["node/a"]}),
+        );
         let mut topology = TestHost::topology(&nodes);
         RELEASE.clone_into(&mut topology.release);
         let mut run = start(topology, &what, &host, |_| Needed::Majority).unwrap();

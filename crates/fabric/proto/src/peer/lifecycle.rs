@@ -283,9 +283,6 @@ pub struct QueryChaincodeDefinitionResult {
     pub approvals: BTreeMap<String, bool>,
 }
 
-/// Argument of `QueryChaincodeDefinitions`: nothing.
-pub type QueryChaincodeDefinitionsArgs = Empty;
-
 /// Result of `QueryChaincodeDefinitions`. Its entries have the fields of a definition's arguments.
 #[derive(Clone, PartialEq, Eq, ::prost::Message)]
 pub struct QueryChaincodeDefinitionsResult {

@@ -103,16 +103,11 @@ fn is_refusal(error: &ClusterError) -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::object_api::test_id;
     use crate::preflight::Severity;
 
     fn found(new: bool, message: &str) -> Option<(Severity, String)> {
-        let id = |name: &str| ObjectId {
-            group: "apps".to_owned(),
-            kind: "StatefulSet".to_owned(),
-            namespace: "n".to_owned(),
-            name: name.to_owned(),
-            cluster: String::new(),
-        };
+        let id = |name: &str| test_id("apps", "StatefulSet", "n", name);
         let sample = PodSample {
             workloads: vec![id("c-0"), id("c-1")],
             has_new_workload: new,

@@ -7,6 +7,7 @@ use http::{Method, Request, header};
 use kube::client::Body;
 use serde_json::Value;
 
+use super::JSON;
 use super::call_error::CallError;
 use crate::connect::Connection;
 use crate::error::{ClientError, ClusterError};
@@ -38,7 +39,29 @@ pub(super) struct Call<'a> {
     pub(super) writes: bool,
 }
 
-impl Call<'_> {
+impl<'a> Call<'a> {
+    /// A JSON request for a path. It has no body and writes nothing.
+    pub(super) fn new(verb: &'static str, method: Method, path: String) -> Self {
+        Self {
+            verb,
+            method,
+            path,
+            kind: None,
+            namespace: "",
+            name: "",
+            content_type: JSON,
+            accept: JSON,
+            body: Vec::new(),
+            writes: false,
+        }
+    }
+
+    /// Sets the object that messages name. `name` is empty for a collection.
+    pub(super) fn about(mut self, kind: &'a ApiKind, namespace: &'a str, name: &'a str) -> Self {
+        (self.kind, self.namespace, self.name) = (Some(kind), namespace, name);
+        self
+    }
+
     /// The object for messages: `configmap/chain-x`, `statefulsets.apps`, or the path.
     pub(super) fn what(&self) -> String {
         match (self.kind, self.name) {

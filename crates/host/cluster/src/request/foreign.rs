@@ -4,7 +4,7 @@ use http::Method;
 use serde_json::Value;
 
 use super::call::Call;
-use super::{APPLY, FIELD_MANAGER, JSON, METADATA, bytes_of, escape};
+use super::{APPLY, FIELD_MANAGER, METADATA, bytes_of, escape};
 use crate::connect::Connection;
 use crate::error::ClusterError;
 use crate::object_api::ApiKind;
@@ -13,18 +13,8 @@ use chain_model::state::ObjectId;
 const MERGE_PATCH: &str = "application/merge-patch+json";
 
 fn patch_call<'a>(kind: &'a ApiKind, id: &'a ObjectId, query: &str) -> Call<'a> {
-    Call {
-        verb: "patch",
-        method: Method::PATCH,
-        path: format!("{}/{}?{query}", kind.path(&id.namespace), id.name),
-        kind: Some(kind),
-        namespace: &id.namespace,
-        name: &id.name,
-        content_type: JSON,
-        accept: JSON,
-        body: Vec::new(),
-        writes: false,
-    }
+    let path = format!("{}/{}?{query}", kind.path(&id.namespace), id.name);
+    Call::new("patch", Method::PATCH, path).about(kind, &id.namespace, &id.name)
 }
 
 impl Connection {

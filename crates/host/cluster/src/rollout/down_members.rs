@@ -123,6 +123,7 @@ fn text<'a>(object: &'a Value, pointer: &str) -> Option<&'a str> {
 
 #[cfg(test)]
 mod tests {
+    use crate::object_api::test_id;
     use serde_json::json;
 
     use super::*;
@@ -157,13 +158,7 @@ mod tests {
 
     #[test]
     fn the_grace_period_ends_before_the_rollout_times_out() {
-        let id = ObjectId {
-            group: "apps".into(),
-            kind: "StatefulSet".into(),
-            namespace: "n".into(),
-            name: "a".into(),
-            cluster: String::new(),
-        };
+        let id = test_id("apps", "StatefulSet", "n", "a");
         let mut members = DownMembers::default();
         assert!(!members.is_in_grace(&id, Duration::from_mins(5)));
         let since = Instant::now().checked_sub(Duration::from_secs(6)).unwrap();

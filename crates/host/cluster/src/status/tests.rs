@@ -1,6 +1,7 @@
 //! Nodes as they are made of workloads, pods and events, and chains as they are held against their records.
 
 use super::*;
+use crate::object_api::test_id;
 use serde_json::json;
 
 /// What was listed in a namespace.
@@ -258,13 +259,7 @@ fn head(more: Value) -> Head {
 }
 
 fn id(group: &str, kind: &str, name: &str) -> ObjectId {
-    ObjectId {
-        group: group.to_owned(),
-        kind: kind.to_owned(),
-        namespace: "default".to_owned(),
-        name: name.to_owned(),
-        cluster: String::new(),
-    }
+    test_id(group, kind, "default", name)
 }
 
 /// The chain as it is shown when its revision has three `StatefulSets` and a Service.

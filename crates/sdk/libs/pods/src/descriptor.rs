@@ -1,7 +1,7 @@
 //! Constructors for entries of descriptors, and for kept items.
 
 use chain_plugin_sdk::Item;
-use chain_plugin_sdk::descriptor::{Need, Operation, Phase};
+use chain_plugin_sdk::descriptor::{KeptSpec, Need, Operation, Phase};
 use serde_json::json;
 
 /// A need: in `phase` the plugin reads the facts that `role` gives in the phase `from` about subjects of `kind`.
@@ -124,5 +124,15 @@ pub fn repair(name: &str, summary: &str, kind: &str, tracks_lost_volumes: bool) 
         hook: "repair".to_owned(),
         args: json!({"type": "object", "additionalProperties": false, "properties": properties}),
         ..Operation::default()
+    }
+}
+
+/// An item that each node keeps.
+pub fn kept_by_node(name: &str, secret: bool) -> KeptSpec {
+    KeptSpec {
+        name: name.to_owned(),
+        kinds: vec!["node".to_owned()],
+        secret,
+        ..KeptSpec::default()
     }
 }

@@ -155,27 +155,25 @@ fn outside(endpoint: &Endpoint) -> Option<(String, u16)> {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::fixture;
 
     fn node(ordinal: u32, cluster: &str, namespace: &str, outside: Option<&str>) -> Subject {
         Subject {
-            id: format!("node/node{ordinal}"),
-            kind: NODE.to_owned(),
-            name: format!("node{ordinal}"),
             parent: Some(CHAIN.to_owned()),
             ordinal,
-            born_ms: 0,
-            foreign: false,
             cluster: cluster.to_owned(),
             namespace: namespace.to_owned(),
-            workload: None,
             endpoints: vec![Endpoint {
                 port: "network".to_owned(),
                 service: format!("c-{ordinal}"),
                 number: 40000,
                 outside: outside.map(str::to_owned),
             }],
-            folder: String::new(),
-            extra: "{}".to_owned(),
+            ..fixture::subject(
+                &format!("node/node{ordinal}"),
+                NODE,
+                &format!("node{ordinal}"),
+            )
         }
     }
 
@@ -188,14 +186,7 @@ mod tests {
     }
 
     fn nodes(subjects: Vec<Subject>) -> Nodes {
-        Nodes::new(Topology {
-            chain: "c".to_owned(),
-            stack: "s".to_owned(),
-            release: "r".to_owned(),
-            subjects,
-            host_features: Vec::new(),
-            extra: "{}".to_owned(),
-        })
+        Nodes::new(fixture::topology("c", "s", "r", subjects))
     }
 
     #[test]

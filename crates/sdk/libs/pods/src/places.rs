@@ -112,6 +112,7 @@ pub fn places<'a>(
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::fixture;
 
     fn spec(names: &[&str]) -> ExpandSpec {
         let entry = |name: &&str| NodeSpec {
@@ -126,19 +127,9 @@ mod tests {
 
     fn born(name: &str, ordinal: u32) -> Subject {
         Subject {
-            id: format!("node/{name}"),
-            kind: NODE.to_owned(),
-            name: name.to_owned(),
-            parent: None,
             ordinal,
             born_ms: 1,
-            foreign: false,
-            cluster: String::new(),
-            namespace: String::new(),
-            workload: None,
-            endpoints: Vec::new(),
-            folder: String::new(),
-            extra: "{}".to_owned(),
+            ..fixture::subject(&format!("node/{name}"), NODE, name)
         }
     }
 

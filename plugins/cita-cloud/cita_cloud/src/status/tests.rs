@@ -3,6 +3,7 @@
 use super::*;
 use chain_plugin_sdk::serde_json::Value;
 use chain_plugin_sdk::{Act, Failure, Outcome, Response, Severity, TestHost, Turn};
+use cita_cloud_service::fixture;
 
 fn run(interval: Option<u32>) -> AsyncOperation {
     run_with("consensus_raft", interval)
@@ -22,17 +23,7 @@ fn run_with(consensus: &str, interval: Option<u32>) -> AsyncOperation {
         host_features: Vec::new(),
         extra: json!({"services": [{"role": "consensus", "plugin": consensus}]}).to_string(),
     };
-    let request = Request {
-        operation: "status".to_owned(),
-        subject: "node/node0".to_owned(),
-        role: "stack".to_owned(),
-        instance: "stack".to_owned(),
-        options: "{}".to_owned(),
-        args: "{}".to_owned(),
-        files: Vec::new(),
-        now_ms: 0,
-        seed: Vec::new(),
-    };
+    let request = fixture::request("status", "node/node0", "stack", &json!({}));
     start(&topology, request, &host).unwrap()
 }
 

@@ -8,6 +8,7 @@ use std::fmt::Write as _;
 use chain_plugin_sdk::{
     Act, Exec, Failure, Operate as _, Outcome, Report, Request, Response, Step, Turn,
 };
+use plugin_pods::fixture::request as request_for;
 
 use super::*;
 
@@ -272,15 +273,9 @@ impl Pods {
             host.state(id, &serde_json::from_str(it).unwrap())
         });
         let request = Request {
-            operation: operation.to_owned(),
-            subject: subject.to_owned(),
-            role: role::KAFKA.to_owned(),
-            instance: role::KAFKA.to_owned(),
-            options: "{}".to_owned(),
-            args: "{}".to_owned(),
-            files: Vec::new(),
             now_ms: self.now,
             seed: vec![0; 32],
+            ..request_for(operation, subject, role::KAFKA, &json!({}))
         };
         let mut work = match EnsembleOperation::start(self.topology.clone(), request, &host) {
             Ok(work) => work,

@@ -1,9 +1,10 @@
 //! The ensemble: who joins it, who leaves, and whether all serve.
 
 use chain_plugin_sdk::async_operation::StepRunner;
-use chain_plugin_sdk::{Act, Diagnostics, Report, Step};
+use chain_plugin_sdk::{Act, Diagnostics, Report};
 use fabric_service::CHAIN;
 use fabric_service::fault::refuse_with;
+use plugin_pods::operation::step;
 use serde_json::json;
 
 use super::retry::{STALL_LIMIT_MS, start_retry};
@@ -223,13 +224,7 @@ async fn remember(runner: &StepRunner, on: &str, state: String) -> Result<(), Di
 }
 
 async fn act(runner: &StepRunner, on: &str, act: Act) -> Result<(), Diagnostics> {
-    let step = Step {
-        on: on.to_owned(),
-        says: String::new(),
-        sensitive: false,
-        timeout_ms: 0,
-        act,
-    };
+    let step = step(on, "", 0, act);
     let answer = runner.act(step).await.answer;
     let failed = |message| refuse_with("zookeeper", "", message, "run the same command again");
     answer.map(drop).map_err(|it| failed(it.message))

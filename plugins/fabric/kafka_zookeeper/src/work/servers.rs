@@ -3,9 +3,10 @@
 use std::collections::BTreeSet;
 
 use chain_plugin_sdk::async_operation::{StepRunner, join_all};
-use chain_plugin_sdk::{Act, Diagnostics, Exec, Failure, Host, Step, Topology};
+use chain_plugin_sdk::{Act, Diagnostics, Exec, Failure, Host, Topology};
 use fabric_service::fault::refuse_with;
 use fabric_service::{Network, kind, port};
+use plugin_pods::operation::step;
 
 use crate::config::Member;
 use crate::topics::{self, Topic};
@@ -147,13 +148,7 @@ impl Servers {
             stdin,
             tty: false,
         };
-        let step = Step {
-            on: server.to_owned(),
-            says: String::new(),
-            sensitive: false,
-            timeout_ms,
-            act: Act::Exec(exec),
-        };
+        let step = step(server, "", timeout_ms, Act::Exec(exec));
         let response = runner.act(step).await.answer?;
         let said = String::from_utf8_lossy(&response.body).into_owned();
         if response.code == 0 {

@@ -1,5 +1,6 @@
 //! Addresses of nodes that change while their network lives.
 
+use chain_rehearsal::TextAssertions as _;
 use chain_rehearsal::{Exec, Failure, Http, Response};
 use fabric_channel::model::Consensus;
 use fabric_channel::read::channel_model;
@@ -70,7 +71,7 @@ fn channels_learn_addresses_one_orderer_at_a_time() {
 
         network.change(&nodes(count, true)).unwrap();
         let told = notes(&mut network, &mut ledger);
-        assert!(told.contains("kubectl chain run address-update"), "{told}");
+        told.assert_contains("kubectl chain run address-update");
         let report = update(&mut network, &mut ledger);
         // Their certificates had the names before, so nobody dials them anew.
         let told = format!("{:?}", report.notes);
@@ -144,7 +145,7 @@ fn an_orderer_that_others_do_not_reach_is_put_back() {
         "2 of the channel's consenters are active",
         "reverted to orderer0.orderer:7050",
     ] {
-        assert!(text.contains(part), "{text}");
+        text.assert_contains(part);
     }
     let mut after = known(&apart.0);
     // The order of endpoints means nothing.
@@ -165,8 +166,8 @@ fn a_name_that_a_certificate_has_not_is_refused_first() {
     let (none, faults) = (json!({}), Faults::none());
     let ended = done(&mut network, &mut ledger, what.0, what.1, &none, &faults);
     let text = format!("{:?}", ended.unwrap_err());
-    assert!(text.contains("elsewhere.example"), "{text}");
-    assert!(text.contains("cert-renew orderer only=orderer2"), "{text}");
+    text.assert_contains("elsewhere.example");
+    text.assert_contains("cert-renew orderer only=orderer2");
     assert_eq!(ledger.blocks(), blocks);
 }
 
@@ -249,7 +250,7 @@ fn an_address_that_cannot_lead_to_its_node_is_refused_first() {
     }
     let report = update(&nodes(4, true), &mut pods).unwrap();
     let told = format!("{:?}", report.notes);
-    assert!(!told.contains("only after a restart"), "{told}");
+    told.assert_lacks("only after a restart");
     assert_eq!(pods.0.blocks(), blocks + 5);
 }
 
@@ -266,7 +267,7 @@ fn a_peer_is_known_by_its_host_once_its_certificate_has_that() {
         network.change(&kinds).unwrap();
         let (peer, none) = ("peer/peer0.org1", json!({}));
         let report = run_operation(&mut network, &mut ledger, "peer-status", peer, &none);
-        assert!(report.table.contains(shown), "{}", report.table);
+        report.table.assert_contains(shown);
     }
 }
 
@@ -304,6 +305,6 @@ fn a_network_that_does_not_come_up_tells_the_host_that_leads_nowhere() {
     );
     let text = format!("{:?}", ended.unwrap_err());
     for part in ["no answer", "orderer0.example, which does not resolve"] {
-        assert!(text.contains(part), "{text}");
+        text.assert_contains(part);
     }
 }

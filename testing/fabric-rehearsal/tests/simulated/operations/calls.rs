@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 
 use super::*;
+use chain_rehearsal::TextAssertions as _;
 
 #[test]
 fn a_chaincode_is_called() {
@@ -18,16 +19,9 @@ fn a_chaincode_is_called() {
         let report = run_operation(&mut network, &mut ledger, "chaincode-query", BASIC, &get);
         assert_eq!(report.text, "4");
         let wrong = json!({"call": "get nothing"});
-        let refused = done(
-            &mut network,
-            &mut ledger,
-            "chaincode-query",
-            BASIC,
-            &wrong,
-            &Faults::none(),
-        );
+        let refused = attempt(&mut network, &mut ledger, "chaincode-query", BASIC, &wrong);
         let text = format!("{:?}", refused.unwrap_err());
-        assert!(text.contains("key nothing does not exist"), "{text}");
+        text.assert_contains("key nothing does not exist");
         is_clean(&ledger, "called");
     }
 }
@@ -58,10 +52,7 @@ fn a_call_of_a_chaincode_that_is_not_defined_says_so_and_ends_soon() {
         }
         assert!(network.log.slept_ms < 10_000, "{}", network.log.slept_ms);
         let first = &network.log.says[0].1;
-        assert!(
-            first.contains("is not defined on channel mychannel; waiting"),
-            "{first}"
-        );
+        first.assert_contains("is not defined on channel mychannel; waiting");
         assert_eq!(network.log.says.len(), 1, "{:?}", network.log.says);
         run_operation(
             &mut network,
@@ -105,10 +96,7 @@ fn the_user_says_whose_peers_are_asked() {
         &none,
     );
     let text = format!("{:?}", refused.unwrap_err());
-    assert!(
-        text.contains("available organizations: org1, org2"),
-        "{text}"
-    );
+    text.assert_contains("available organizations: org1, org2");
     is_clean(&ledger, "asked one");
 
     let (mut network, mut ledger) = with("AND('Org1MSP.peer', 'Org2MSP.peer')");
@@ -121,7 +109,7 @@ fn the_user_says_whose_peers_are_asked() {
         &none,
     );
     let text = format!("{:?}", refused.unwrap_err());
-    assert!(text.contains("also requires org1"), "{text}");
+    text.assert_contains("also requires org1");
     let both = json!({"call": "add n 2", "orgs": "org2,org1"});
     run_operation(&mut network, &mut ledger, "chaincode-invoke", BASIC, &both);
     is_clean(&ledger, "asked both");
@@ -159,7 +147,7 @@ fn a_call_is_made_once_whatever_is_lost_and_whoever_is_killed() {
                 );
                 // What is remembered meanwhile tells nobody what was called, and afterwards it is forgotten.
                 let remembered = format!("{:?}", network.log.remembered);
-                assert!(!remembered.contains("counter"), "{remembered}");
+                remembered.assert_lacks("counter");
                 let left = network.state(BASIC, fabric_service::role::STACK).unwrap();
                 assert_eq!(left["calls"], json!({}), "{fault:?} at {at}");
             }

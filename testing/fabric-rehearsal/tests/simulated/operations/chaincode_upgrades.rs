@@ -1,5 +1,6 @@
 //! A chaincode answers at every step of an upgrade, and only peers with a current ledger are trusted.
 
+use chain_rehearsal::TextAssertions as _;
 use chain_rehearsal::{Failure, Http, Response};
 use fabric_rehearsal::driver::Responder;
 use fabric_service::kind;
@@ -102,7 +103,7 @@ fn the_old_server_stays_until_another_party_has_approved() {
     let none = json!({});
     let report = run_operation(&mut network, &mut ledger, "chaincode-deploy", BASIC, &none);
     let warning = &report.notes[1].message;
-    assert!(warning.ends_with("committed: basic.org1"), "{warning}");
+    warning.assert_ends_with("committed: basic.org1");
 
     // The next run of the pipeline makes both organizations local again.
     apply(&mut network, &mut ledger, &upgraded);
@@ -172,7 +173,7 @@ fn a_peer_that_is_catching_up_is_not_asked_for_the_sequence() {
         network.amend(&json!({})).unwrap();
         let blocks = nodes.current.blocks();
         let report = bring_up(&mut network, &mut nodes).unwrap();
-        assert!(report.text.contains("sequence 2"), "{}", report.text);
+        report.text.assert_contains("sequence 2");
         assert_eq!(nodes.current.blocks(), blocks, "{peers} peers");
     }
 }

@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 
 use super::*;
+use chain_rehearsal::TextAssertions as _;
 
 /// Whoever makes the package for peers makes it as its servers know it, whatever the user says of it.
 #[test]
@@ -17,7 +18,7 @@ fn a_package_has_the_time_to_dial_that_the_user_says() {
     let limits = fabric_transaction::package::Limits::default();
     let read = fabric_transaction::package::read(&report.files[0].bytes, &limits).unwrap();
     let code = format!("{:?}", read.code);
-    assert!(code.contains("20s"), "{code}");
+    code.assert_contains("20s");
     let call = json!({"call": "add n 1"});
     run_operation(&mut network, &mut ledger, "chaincode-invoke", BASIC, &call);
     is_clean(&ledger, "deployed");
@@ -123,17 +124,8 @@ fn collections_are_of_the_definition_and_indexes_of_the_package() {
     is_clean(&ledger, "collections");
     // None may go.
     network.change(&kinds(1, 1)).unwrap();
-    let gone = done(
-        &mut network,
-        &mut ledger,
-        "chaincode-deploy",
-        BASIC,
-        &none,
-        &Faults::none(),
-    );
+    let gone = attempt(&mut network, &mut ledger, "chaincode-deploy", BASIC, &none);
     let text = format!("{:?}", gone.unwrap_err());
-    assert!(
-        text.contains("secrets") && text.contains("a committed collection cannot be removed"),
-        "{text}"
-    );
+    text.assert_contains("secrets");
+    text.assert_contains("a committed collection cannot be removed");
 }

@@ -1,6 +1,7 @@
 //! From 1.4 to 2.5: Kafka gives way to Raft, orderers leave the system channel, and chaincodes run on until they get a definition.
 
 use chain_rehearsal::Blob;
+use chain_rehearsal::TextAssertions as _;
 use fabric_channel::model::{Consensus, Orderer};
 use fabric_channel::read::{capability_names, channel_model};
 use fabric_transaction::package;
@@ -19,7 +20,7 @@ fn old(orderers: Orderers, more: &Value) -> Spec {
 }
 
 fn fails(network: &mut Network, ledger: &mut Ledger, operation: &str, args: &Value) -> String {
-    let ended = done(network, ledger, operation, "chain", args, &Faults::none());
+    let ended = attempt(network, ledger, operation, "chain", args);
     format!("{:?}", ended.unwrap_err())
 }
 
@@ -39,10 +40,8 @@ fn kafka_gives_way_to_raft_in_all_channels_and_the_brokers_go() {
         "upgrade",
         &json!({"release": "2.5"}),
     );
-    assert!(
-        why.contains("Kafka orderers") && why.contains(name),
-        "{why}"
-    );
+    why.assert_contains("Kafka orderers");
+    why.assert_contains(name);
     assert!(network.log.amended.is_empty());
 
     let pause = json!({"pause": true});
@@ -85,10 +84,7 @@ fn a_single_orderer_without_consensus_stays_where_it_is() {
         "upgrade",
         &json!({"release": "2.5"}),
     );
-    assert!(
-        why.contains("cannot upgrade an orderer of type solo to 2.5"),
-        "{why}"
-    );
+    why.assert_contains("cannot upgrade an orderer of type solo to 2.5");
     assert!(network.log.amended.is_empty());
     assert_eq!(ledger.blocks(), blocks);
 }
@@ -98,7 +94,7 @@ fn orderers_leave_the_system_channel_and_channels_learn_the_new_lifecycle() {
     let (mut network, mut ledger) = brought_up(old(Orderers::Raft, &json!({})));
     let args = json!({"release": "2.5"});
     let why = fails(&mut network, &mut ledger, "upgrade", &args);
-    assert!(why.contains("peer0.org1 runs 1.4.12"), "{why}");
+    why.assert_contains("peer0.org1 runs 1.4.12");
     assert_eq!(network.log.amended, std::slice::from_ref(&args));
 
     replaced(&mut network, &mut ledger, Release::V2_5);
@@ -109,14 +105,10 @@ fn orderers_leave_the_system_channel_and_channels_learn_the_new_lifecycle() {
         "upgrade",
         &json!({"release": "3.1"}),
     );
-    assert!(why.contains("run upgrade 2.5"), "{why}");
+    why.assert_contains("run upgrade 2.5");
     let report = run_operation(&mut network, &mut ledger, "upgrade", "chain", &args);
     assert!(network.log.amended.is_empty(), "nothing is left to replace");
-    assert!(
-        report.text.contains("left the system channel"),
-        "{}",
-        report.text
-    );
+    report.text.assert_contains("left the system channel");
     for orderer in ledger.orderers.values() {
         assert_eq!(orderer.system, None);
         assert!(orderer.channels.contains_key("mychannel"));
@@ -146,7 +138,7 @@ fn orderers_leave_the_system_channel_and_channels_learn_the_new_lifecycle() {
         "upgrade",
         &json!({"release": "3.1"}),
     );
-    assert!(why.contains("not all nodes run 3.1"), "{why}");
+    why.assert_contains("not all nodes run 3.1");
 }
 
 #[test]
@@ -185,10 +177,7 @@ fn a_chaincode_of_1_4_can_be_called_in_2_5_and_keeps_the_chain_from_3_1() {
     let args = json!({"release": "2.5"});
     let report = run_operation(&mut network, &mut ledger, "upgrade", "chain", &args);
     let told = format!("{:?}", report.notes);
-    assert!(
-        told.contains("the 1.4 lifecycle is still used by basic"),
-        "{told}"
-    );
+    told.assert_contains("the 1.4 lifecycle is still used by basic");
     run_operation(&mut network, &mut ledger, "chaincode-invoke", BASIC, &call);
     let get = json!({"call": "get n"});
     let report = run_operation(&mut network, &mut ledger, "chaincode-query", BASIC, &get);
@@ -200,10 +189,7 @@ fn a_chaincode_of_1_4_can_be_called_in_2_5_and_keeps_the_chain_from_3_1() {
         "upgrade",
         &json!({"release": "3.1"}),
     );
-    assert!(
-        why.contains("the 1.4 lifecycle is still used by basic"),
-        "{why}"
-    );
+    why.assert_contains("the 1.4 lifecycle is still used by basic");
     assert!(network.log.amended.is_empty());
 }
 
@@ -219,7 +205,7 @@ fn the_system_channel_is_shown_in_1_4_alone() {
             ("observe", "chain", json!({"ready": [first]})),
         ] {
             let table = run_operation(&mut network, &mut ledger, hook, subject, &args).table;
-            assert!(table.contains("mychannel"), "{table}");
+            table.assert_contains("mychannel");
             assert_eq!(table.contains("syschannel"), is_shown, "{table}");
         }
     }

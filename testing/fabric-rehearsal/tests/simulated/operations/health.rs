@@ -1,6 +1,7 @@
 //! The hook `health` reports each way in which a network stops committing, and nothing on a healthy network.
 
 use chain_plugin_sdk::health::PERMANENT;
+use chain_rehearsal::TextAssertions as _;
 use chain_rehearsal::{Diagnostic, Severity};
 use fabric_rehearsal::driver::Responder as _;
 use fabric_rehearsal::ledger::restart::VIEW_CHANGE_AFTER_MS;
@@ -230,7 +231,7 @@ fn a_consenter_without_a_node_is_reported_until_it_is_removed() {
         &none,
     );
     let hint = refusal.unwrap_err().remove(0).hint.unwrap();
-    assert!(hint.contains("orderer-remove orderer2.orderer"), "{hint}");
+    hint.assert_contains("orderer-remove orderer2.orderer");
 
     network.change(&kinds(2, 1)).unwrap();
     ledger.stop(orderer);

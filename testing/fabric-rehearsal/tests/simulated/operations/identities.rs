@@ -1,6 +1,7 @@
 //! Revoking identities: every channel of the organisation refuses them, those that are made later too.
 
 use chain_rehearsal::Blob;
+use chain_rehearsal::TextAssertions as _;
 use fabric_identity::certificate::Certificate;
 use fabric_identity::revocation::RevocationList;
 use fabric_proto::Message as _;
@@ -34,13 +35,9 @@ fn who_is_revoked_is_refused_in_every_channel_and_in_later_ones() {
     let who = json!({"name": "User1@org1"});
     said(&network, &ledger, "mychannel", "User1").unwrap();
     let report = run_operation(&mut network, &mut ledger, REVOKE, "chain", &who);
-    assert!(
-        report.text.starts_with("User1@org1 revoked: "),
-        "{}",
-        report.text
-    );
+    report.text.assert_starts_with("User1@org1 revoked: ");
     let why = said(&network, &ledger, "mychannel", "User1").unwrap_err();
-    assert!(why.contains("revoked"), "{why}");
+    why.assert_contains("revoked");
     said(&network, &ledger, "mychannel", "Admin").unwrap();
     let blocks = ledger.blocks();
     run_operation(&mut network, &mut ledger, REVOKE, "chain", &who);
@@ -74,11 +71,9 @@ fn peers_have_the_list_in_their_own_folder_where_that_is_wanted() {
     let (mut network, mut ledger) = brought_up(spec);
     assert_eq!(list(&network).as_deref(), Some(""));
     let report = run_operation(&mut network, &mut ledger, REVOKE, "chain", &who);
-    assert!(
-        report.text.contains("kubectl chain restart peer0.org1"),
-        "{}",
-        report.text
-    );
+    report
+        .text
+        .assert_contains("kubectl chain restart peer0.org1");
     assert_eq!(network.log.amended, [json!({})]);
     network.amend(&json!({})).unwrap();
     let revoked = list(&network).unwrap();
@@ -87,7 +82,7 @@ fn peers_have_the_list_in_their_own_folder_where_that_is_wanted() {
     assert!(revoked.revokes(&user));
     let (mut network, mut ledger) = brought_up(alone());
     let report = run_operation(&mut network, &mut ledger, REVOKE, "chain", &who);
-    assert!(!report.text.contains("restart"), "{}", report.text);
+    report.text.assert_lacks("restart");
     network.amend(&json!({})).unwrap();
     assert_eq!(list(&network), None);
 }
@@ -131,14 +126,7 @@ fn nobody_is_revoked_without_whom_the_network_stands_still() {
         ("Eve", "user or node Eve not found"),
     ] {
         let args = json!({"name": name});
-        let ended = done(
-            &mut network,
-            &mut ledger,
-            REVOKE,
-            "chain",
-            &args,
-            &Faults::none(),
-        );
+        let ended = attempt(&mut network, &mut ledger, REVOKE, "chain", &args);
         let fault = ended.unwrap_err();
         assert!(fault[0].message.contains(word), "{name}: {fault:?}");
         assert!(fault[0].hint.is_some(), "{name}");

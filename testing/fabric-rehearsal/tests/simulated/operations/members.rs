@@ -1,6 +1,7 @@
 //! Adding and removing organisations, orderers and other parties.
 
 use super::*;
+use chain_rehearsal::TextAssertions as _;
 
 /// Gives everything of some organisations to another party; what they publish stays known.
 fn give_away(network: &mut Network, orgs: &[&str]) {
@@ -125,8 +126,8 @@ fn a_party_without_orderers_waits_for_its_membership() {
     let report = run_operation(&mut second, &mut ledger, "after-ready", "chain", &none);
     let told = &report.notes[0];
     let text = format!("{} {}", told.message, told.hint.clone().unwrap_or_default());
-    assert!(text.contains("are not members yet"), "{text}");
-    assert!(text.contains("channel-add-org mychannel"), "{text}");
+    text.assert_contains("are not members yet");
+    text.assert_contains("channel-add-org mychannel");
 
     first.amend(&both).unwrap();
     give_away(&mut first, &["org/org2"]);

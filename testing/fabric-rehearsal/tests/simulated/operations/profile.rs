@@ -1,5 +1,6 @@
 //! The connection profile: what a client finds there is what nodes serve, and it holds no key.
 
+use chain_rehearsal::TextAssertions as _;
 use fabric_identity::certificate::Certificate;
 use fabric_service::{kind, role};
 
@@ -40,7 +41,7 @@ fn it_names_nodes_as_their_certificates_do_and_whom_to_trust() {
         };
         let (mut network, mut ledger) = brought_up(spec);
         let (profile, text) = profile(&mut network, &mut ledger, "org/org1", &json!({}));
-        assert!(!text.contains("PRIVATE KEY"), "{text}");
+        text.assert_lacks("PRIVATE KEY");
         assert_eq!(profile["version"], "1.0.0");
         assert_eq!(profile["client"]["organization"], "org1");
         assert_eq!(profile["organizations"]["org1"]["mspid"], "Org1MSP");
@@ -89,7 +90,7 @@ fn it_names_nodes_as_their_certificates_do_and_whom_to_trust() {
 
 /// What is refused, and how that is mended.
 fn refused(network: &mut Network, ledger: &mut Ledger, org: &str, args: &Value) -> String {
-    let ended = done(network, ledger, PROFILE, org, args, &Faults::none());
+    let ended = attempt(network, ledger, PROFILE, org, args);
     let fault = ended.unwrap_err();
     let hint = fault[0].hint.as_deref().unwrap();
     format!("{} | {hint}", fault[0].message)
@@ -100,12 +101,12 @@ fn from_outside_it_names_the_hosts_and_who_has_none() {
     let (mut network, mut ledger) = brought_up(alone());
     let outside = json!({"outside": true});
     let said = refused(&mut network, &mut ledger, "org/org1", &outside);
-    assert!(said.contains("org/org1 has no peer"), "{said}");
-    assert!(said.contains("`host`"), "{said}");
+    said.assert_contains("org/org1 has no peer");
+    said.assert_contains("`host`");
     expose(&mut network, kind::PEER);
     let report = run_operation(&mut network, &mut ledger, PROFILE, "org/org1", &outside);
     let note = &report.notes[0].message;
-    assert!(note.ends_with("no address: orderer0.orderer"), "{note}");
+    note.assert_ends_with("no address: orderer0.orderer");
     expose(&mut network, kind::ORDERER);
     let report = run_operation(&mut network, &mut ledger, PROFILE, "org/org1", &outside);
     assert!(report.notes.is_empty(), "{:?}", report.notes);
@@ -119,12 +120,12 @@ fn peers_of_another_party_without_an_address_are_left_out() {
     let (mut network, mut ledger) = brought_up(alone());
     let none = json!({});
     let said = refused(&mut network, &mut ledger, "org/orderer", &none);
-    assert!(said.contains("org/orderer has no peer"), "{said}");
+    said.assert_contains("org/orderer has no peer");
     for subject in &mut network.topology.subjects {
         subject.foreign |= subject.id == "org/org2" || subject.name == "peer0.org2";
     }
     let said = refused(&mut network, &mut ledger, "org/org2", &none);
-    assert!(said.contains("belongs to another party"), "{said}");
+    said.assert_contains("belongs to another party");
     let report = run_operation(&mut network, &mut ledger, PROFILE, "org/org1", &none);
     assert!(
         report.notes[0].message.contains("peer0.org2"),

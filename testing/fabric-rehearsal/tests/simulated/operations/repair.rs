@@ -25,7 +25,7 @@ fn try_plan(
 ) -> Result<Plan, Diagnostics> {
     let before = (ledger.summary(), ledger.blocks());
     let args = json!({"plan": true, "ready": running(ledger, stopped)});
-    let report = done(network, ledger, hook(node), node, &args, &Faults::none());
+    let report = attempt(network, ledger, hook(node), node, &args);
     assert_eq!((ledger.summary(), ledger.blocks()), before);
     Ok(serde_json::from_str(&report?.table).unwrap())
 }
@@ -219,15 +219,7 @@ fn the_only_orderer_needs_a_backup() {
     // A join with block 0 would start a second history under the same name.
     let (mut network, mut ledger) = brought_up(alone());
     ledger.lose_volume(ORDERER0);
-    done(
-        &mut network,
-        &mut ledger,
-        "bring-up",
-        "chain",
-        &json!({}),
-        &Faults::none(),
-    )
-    .unwrap_err();
+    attempt(&mut network, &mut ledger, "bring-up", "chain", &json!({})).unwrap_err();
     assert!(ledger.orderers[ORDERER0].channels.is_empty());
 }
 

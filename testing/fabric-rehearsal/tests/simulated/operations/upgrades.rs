@@ -1,5 +1,6 @@
 //! From one release to the next, and from Raft to BFT.
 
+use chain_rehearsal::TextAssertions as _;
 use chain_rehearsal::{Failure, Http, Response};
 use fabric_channel::model::Consensus;
 use fabric_channel::read::{capability_names, channel_model};
@@ -21,14 +22,7 @@ pub fn replaced(network: &mut Network, ledger: &mut Ledger, release: Release) {
 fn channels_are_raised_when_all_nodes_run_the_release_and_not_before() {
     let (mut network, mut ledger) = brought_up(raft());
     let (before, args) = (ledger.summary(), json!({"release": "3.1"}));
-    let ended = done(
-        &mut network,
-        &mut ledger,
-        "upgrade",
-        "chain",
-        &args,
-        &Faults::none(),
-    );
+    let ended = attempt(&mut network, &mut ledger, "upgrade", "chain", &args);
     let fault = ended.unwrap_err();
     assert!(
         fault[0].message.contains("peer0.org1 runs 2.5.16"),
@@ -55,18 +49,11 @@ fn a_node_that_does_not_tell_its_version_is_not_said_to_be_old() {
     replaced(&mut network, &mut ledger, Release::V3_1);
     ledger.stop("peer/peer0.org1");
     let args = json!({"release": "3.1"});
-    let ended = done(
-        &mut network,
-        &mut ledger,
-        "upgrade",
-        "chain",
-        &args,
-        &Faults::none(),
-    );
+    let ended = attempt(&mut network, &mut ledger, "upgrade", "chain", &args);
     let text = format!("{:?}", ended.unwrap_err());
     let said = "cannot verify that these nodes run 3.1: peer0.org1: peer/peer0.org1 does not run";
-    assert!(text.contains(said), "{text}");
-    assert!(!text.contains("not all nodes"), "{text}");
+    text.assert_contains(said);
+    text.assert_lacks("not all nodes");
 }
 
 #[test]
@@ -74,14 +61,7 @@ fn steps_that_fabric_does_not_go_are_refused_before_anything_changes() {
     let (mut network, mut ledger) = brought_up(solo());
     let blocks = ledger.blocks();
     let args = json!({"release": "3.1"});
-    let ended = done(
-        &mut network,
-        &mut ledger,
-        "upgrade",
-        "chain",
-        &args,
-        &Faults::none(),
-    );
+    let ended = attempt(&mut network, &mut ledger, "upgrade", "chain", &args);
     let fault = ended.unwrap_err();
     assert!(
         fault[0]
@@ -180,7 +160,7 @@ fn orderers_start_with_bft_when_each_has_the_block_that_says_so() {
         &faults,
     );
     let text = format!("{:?}", ended.unwrap_err());
-    assert!(text.contains("orderer3"), "{text}");
+    text.assert_contains("orderer3");
     assert!(network.log.amended.is_empty());
 }
 
@@ -196,14 +176,7 @@ fn too_few_orderers_or_too_old_ones_stay_with_raft() {
         let (mut network, mut ledger) = brought_up(spec);
         let blocks = ledger.blocks();
         let (name, none) = ("consensus-migrate", json!({}));
-        let ended = done(
-            &mut network,
-            &mut ledger,
-            name,
-            "chain",
-            &none,
-            &Faults::none(),
-        );
+        let ended = attempt(&mut network, &mut ledger, name, "chain", &none);
         let fault = ended.unwrap_err();
         assert!(fault[0].message.contains(word), "{fault:?}");
         assert_eq!(ledger.blocks(), blocks);

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use chain_rehearsal::TextAssertions as _;
 use chain_rehearsal::{Report, Turn};
 use quorum_rehearsal::driver::{OperationCall, run};
 use quorum_rehearsal::network::Network;
@@ -48,10 +49,7 @@ fn a_validator_that_disagrees_on_the_proposer_order_stops_the_restarts() {
         .passive_until
         .insert(RESTARTED.to_owned(), u64::MAX);
     let error = gate(&mut network).0.unwrap_err();
-    assert!(
-        error.contains("run restart-validators force=true"),
-        "{error}"
-    );
+    error.assert_contains("run restart-validators force=true");
     let force = OperationCall::new("restart-validators", "chain", json!({"force": true}));
     let end = run(&mut network, &force, &BTreeMap::new());
     assert!(matches!(end.turn, Turn::Done(_)), "{end:?}");
@@ -73,10 +71,7 @@ fn a_node_that_stays_behind_stops_the_restarts() {
     let mut network = Network::voting("qbft", 4, 4);
     network.ledger.stuck.insert(RESTARTED.to_owned(), 2);
     let error = gate(&mut network).0.unwrap_err();
-    assert!(
-        error.starts_with("node1 did not catch up to block 5 in 600 s"),
-        "{error}"
-    );
+    error.assert_starts_with("node1 did not catch up to block 5 in 600 s");
 }
 
 #[test]
@@ -85,7 +80,7 @@ fn a_halt_stops_the_restarts_only_if_the_restart_may_have_caused_it() {
     let others = ["node/node2".to_owned(), "node/node3".to_owned()];
     network.ledger.backed_off.extend(others.clone());
     let error = gate(&mut network).0.unwrap_err();
-    assert!(error.contains("run restart-validators"), "{error}");
+    error.assert_contains("run restart-validators");
     network.now_ms += 3_600_000;
     assert!(gate(&mut network).0.unwrap()[0].ends_with("halted before the restart"));
     network.silent.extend(others);

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use chain_plugin_sdk::repair::Plan;
+use chain_rehearsal::TextAssertions as _;
 use chain_rehearsal::Turn;
 use quorum_rehearsal::driver::{OperationCall, run, sweep};
 use quorum_rehearsal::network::Network;
@@ -50,7 +51,7 @@ fn a_member_is_not_touched_while_the_others_have_no_quorum() {
     let mut network = Network::raft(3, 0);
     network.silent.insert("node/node2".to_owned());
     let error = rejoin(&mut network, json!({"lostVolumes": ["data"]})).unwrap_err();
-    assert!(error.contains("1 connected, 2 needed"), "{error}");
+    error.assert_contains("1 connected, 2 needed");
     assert!(network.is_up(BROKEN));
 }
 

@@ -1,0 +1,50 @@
+//! Values of the contract for unit tests. Every field without a parameter is empty or zero.
+
+use chain_plugin_sdk::{Request, Subject, Topology};
+use serde_json::Value;
+
+/// A subject without a pod.
+pub fn subject(id: &str, kind: &str, name: &str) -> Subject {
+    Subject {
+        id: id.to_owned(),
+        kind: kind.to_owned(),
+        name: name.to_owned(),
+        parent: None,
+        ordinal: 0,
+        born_ms: 0,
+        foreign: false,
+        cluster: String::new(),
+        namespace: String::new(),
+        workload: None,
+        endpoints: Vec::new(),
+        folder: String::new(),
+        extra: "{}".to_owned(),
+    }
+}
+
+/// A topology without services or options.
+pub fn topology(chain: &str, stack: &str, release: &str, subjects: Vec<Subject>) -> Topology {
+    Topology {
+        chain: chain.to_owned(),
+        stack: stack.to_owned(),
+        release: release.to_owned(),
+        subjects,
+        host_features: Vec::new(),
+        extra: "{}".to_owned(),
+    }
+}
+
+/// A request to run an operation of the only instance of `role`.
+pub fn request(operation: &str, subject: &str, role: &str, args: &Value) -> Request {
+    Request {
+        operation: operation.to_owned(),
+        subject: subject.to_owned(),
+        role: role.to_owned(),
+        instance: role.to_owned(),
+        options: "{}".to_owned(),
+        args: args.to_string(),
+        files: Vec::new(),
+        now_ms: 0,
+        seed: Vec::new(),
+    }
+}
