@@ -10,7 +10,7 @@ use std::process::{Command, Output, Stdio};
 use std::sync::Mutex;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
-use support::{blocks, chain_file, commands, fenced, words};
+use support::{blocks, chain_file, commands, fenced, provide_chaincode, words};
 
 use crate::support::pages as support;
 
@@ -108,6 +108,7 @@ impl Checker {
         // The commands that were rendered with the current `chain.yaml`.
         let mut done = BTreeSet::new();
         for block in blocks(&page.text) {
+            provide_chaincode(folder, &block);
             let mut lines = commands(&block);
             if let Some(file) = chain_file(&block) {
                 std::fs::write(folder.join("chain.yaml"), file).unwrap();

@@ -36,6 +36,20 @@ pub fn chain_file(block: &str) -> Option<&str> {
     block.starts_with("# chain.yaml\n").then_some(block)
 }
 
+/// Creates a minimal Go chaincode in each folder that a block names, such as `./chaincode-go`.
+///
+/// Readers have these folders from their own project or from `fabric-samples`.
+pub fn provide_chaincode(folder: &Path, block: &str) {
+    let paths = block
+        .split(|it: char| it.is_whitespace() || "=,}".contains(it))
+        .filter(|it| it.starts_with("./") && it.ends_with("chaincode-go"));
+    for source in paths.map(|it| folder.join(it)) {
+        std::fs::create_dir_all(&source).unwrap();
+        std::fs::write(source.join("go.mod"), "module example.com/chaincode\n").unwrap();
+        std::fs::write(source.join("main.go"), "package main\n").unwrap();
+    }
+}
+
 /// Returns the `kubectl chain` commands in a block, including their continuation lines.
 pub fn commands(block: &str) -> Vec<String> {
     let joined = block.replace("\\\n", " ");

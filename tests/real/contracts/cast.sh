@@ -17,13 +17,13 @@ expect() {
 commit() {
 	local hash
 	hash=$(send "$@")
-	expect "status of $hash" "$("$cast" receipt "$hash" status)" '1 (success)'
+	expect "status of $hash" "$("$cast" receipt "$hash" status)" true
 }
 
-expect 'chain ID' "$("$cast" chain-id)" "$CHAIN_ID"
+expect 'chain ID' "$("$cast" chain-id)" "$ETH_CHAIN_ID"
 deployment=$(send --create "$(<"$1/Token.bin")")
 token=$("$cast" receipt "$deployment" contractAddress)
-commit "$token" 'mint(address,uint256)' "$ACCOUNT_ADDRESS" 7
-commit "$token" 'transferFrom(address,address,uint256)' "$ACCOUNT_ADDRESS" "$recipient" 7
+commit "$token" 'mint(address,uint256)' "$ETH_FROM" 7
+commit "$token" 'transferFrom(address,address,uint256)' "$ETH_FROM" "$recipient" 7
 expect owner "$("$cast" call "$token" 'ownerOf(uint256)(address)' 7)" "$recipient"
 expect URI "$("$cast" call "$token" 'tokenURI(uint256)(string)' 7)" '"token:7"'

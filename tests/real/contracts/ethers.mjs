@@ -7,13 +7,13 @@ import { join } from 'node:path';
 import { ContractFactory, JsonRpcProvider, Wallet, WebSocketProvider, parseEther } from 'ethers';
 
 const [folder, name] = process.argv.slice(2);
-const { RPC_URL, WS_URL, CHAIN_ID, ACCOUNT_ADDRESS, PRIVATE_KEY } = process.env;
+const { ETH_RPC_URL, ETH_WS_URL, ETH_CHAIN_ID, ETH_FROM, PRIVATE_KEY } = process.env;
 
-const provider = new JsonRpcProvider(RPC_URL);
+const provider = new JsonRpcProvider(ETH_RPC_URL);
 provider.pollingInterval = 500;
 const wallet = new Wallet(PRIVATE_KEY, provider);
-assert.equal(wallet.address, ACCOUNT_ADDRESS);
-assert.equal((await provider.getNetwork()).chainId, BigInt(CHAIN_ID));
+assert.equal(wallet.address, ETH_FROM);
+assert.equal((await provider.getNetwork()).chainId, BigInt(ETH_CHAIN_ID));
 
 // `wait` throws if the transaction was reverted.
 async function commit(sending) {
@@ -34,7 +34,7 @@ const checks = {
 
     // The account has funds, and the gas limit is above the cap that Osaka sets by default.
     await commit(wallet.sendTransaction({ to: recipient, value: parseEther('1'), gasLimit: 2 ** 24 + 1 }));
-    const socket = new WebSocketProvider(WS_URL);
+    const socket = new WebSocketProvider(ETH_WS_URL);
     await new Promise((resolve) => socket.once('block', resolve));
     assert.equal(await socket.getBalance(recipient), parseEther('1'));
   },
