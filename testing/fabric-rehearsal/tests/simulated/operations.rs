@@ -54,6 +54,17 @@ pub fn done(
     run(network, ledger, operation, subject, args, &[], faults)
 }
 
+/// Runs an operation without faults, and returns its result.
+pub fn attempt(
+    network: &mut Network,
+    ledger: &mut Ledger,
+    operation: &str,
+    subject: &str,
+    args: &Value,
+) -> Result<Report, Diagnostics> {
+    done(network, ledger, operation, subject, args, &Faults::none())
+}
+
 /// Runs an operation to its end, without faults.
 pub fn run_operation(
     network: &mut Network,
@@ -62,7 +73,7 @@ pub fn run_operation(
     subject: &str,
     args: &Value,
 ) -> Report {
-    let ended = done(network, ledger, operation, subject, args, &Faults::none());
+    let ended = attempt(network, ledger, operation, subject, args);
     ended.unwrap_or_else(|fault| {
         panic!(
             "{operation}: {fault:?}\nrefused: {:#?}\nlog: {:#?}",
