@@ -81,7 +81,7 @@ impl Plugin for Consensus {
     fn provision(&self, at: &CallContext<'_>) -> Result<Provisioned, Diagnostics> {
         let grpc_port = SERVICE.grpc_port();
         Ok(Provisioned {
-            keep: node_key::kept_by_node(at)?,
+            keep: node_key::kept(at)?,
             ..facts::provisioned(&Grpc { grpc_port })
         })
     }

@@ -64,7 +64,7 @@ impl Plugin for Executor {
     fn provision(&self, at: &CallContext<'_>) -> Result<Provisioned, Diagnostics> {
         let grpc_port = SERVICE.grpc_port();
         Ok(Provisioned {
-            keep: couchdb::kept_by_node(at)?,
+            keep: couchdb::kept(at)?,
             ..facts::provisioned(&Grpc { grpc_port })
         })
     }
