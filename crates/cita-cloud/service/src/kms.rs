@@ -21,7 +21,7 @@ use serde_json::json;
 use crate::admin::{self, AdminOperation, Signer};
 use crate::container::{self, ServiceContainer};
 use crate::release::Images;
-use crate::{CHAIN, KmsFacts, Release, Run, facts, new_account, recorded_validators};
+use crate::{CHAIN, KmsFacts, Release, Run, app_account, facts, new_account};
 
 const SERVICE: Service = Service::Kms;
 
@@ -96,7 +96,7 @@ pub fn descriptor(kind: &Kind) -> Descriptor {
         ],
         operations: admin::operations(ADMIN_KEY)
             .into_iter()
-            .chain([new_account::operation()])
+            .chain([new_account::operation(), app_account::operation()])
             .collect(),
         ports: vec![port()],
         resources: container::requests("10m", "16Mi"),
@@ -104,6 +104,7 @@ pub fn descriptor(kind: &Kind) -> Descriptor {
         images: kind.images.declared(),
         ..container::descriptor(SERVICE, kind.name, kind.summary, kind.images.v4)
     };
+    descriptor.kept.extend(app_account::kept());
     let provisioned = [kinds(), vec![CHAIN.to_owned()]].concat();
     descriptor.on.insert(Phase::Provision, provisioned);
     // At info this generation logs the hash of its password, and whoever may view a namespace reads logs.
@@ -135,7 +136,7 @@ impl Kms {
     /// Makes the account of a subject once, and tells its address.
     pub fn provision(&self, at: &CallContext<'_>) -> Result<Provisioned, Diagnostics> {
         if at.call.subject == CHAIN {
-            return Ok(recorded_validators::provision(at));
+            return app_account::provision(at, self.kind.family);
         }
         let is_account = self.accounts.contains(&at.call.subject);
         let (keep, address, key_id) = if let Some(address) = at.kept_text(NODE_ADDRESS) {
@@ -194,7 +195,7 @@ impl Kms {
     }
 }
 
-/// Begins an operation of the super admin, whose account the plugin keeps, or makes an account.
+/// Begins an operation of the super admin, whose account the plugin keeps, makes an account, or answers the hook `connect`.
 pub fn operation(
     all: Topology,
     what: &Request,
@@ -203,6 +204,9 @@ pub fn operation(
 ) -> Result<AdminOperation, Diagnostics> {
     if what.operation == new_account::NAME {
         return new_account::create(&all, what, family).map(AdminOperation::made);
+    }
+    if what.operation == app_account::OPERATION {
+        return app_account::describe(what, host, family).map(AdminOperation::made);
     }
     let signer = || Signer::of(what, host, family, ADMIN_KEY);
     AdminOperation::start(all, what, host, signer)

@@ -5,6 +5,7 @@
 //! Nothing here depends on one implementation of a service.
 
 pub mod admin;
+pub mod app_account;
 pub mod authorities;
 pub mod chain_info;
 pub mod container;

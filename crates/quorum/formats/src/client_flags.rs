@@ -51,6 +51,8 @@ pub struct ClientFlags {
     pub ws_port: u16,
     /// Listen on the web socket. The original names its port but never does.
     pub ws: bool,
+    /// The namespaces of the web socket, separated by commas; those of HTTP when absent.
+    pub ws_apis: Option<String>,
     /// The port at which peers connect.
     pub p2p_port: u16,
     /// Serve metrics on port 6060.
@@ -198,7 +200,8 @@ impl ClientFlags {
         if self.ws {
             flags.extend(["--ws".to_owned(), ws_address, any()]);
         }
-        flags.extend([ws_api, apis, ws_port, self.ws_port.to_string()]);
+        let ws_apis = self.ws_apis.clone().unwrap_or(apis);
+        flags.extend([ws_api, ws_apis, ws_port, self.ws_port.to_string()]);
         flags
     }
 }
@@ -230,6 +233,7 @@ mod tests {
             http_port: 8545,
             ws_port: 8546,
             ws: false,
+            ws_apis: None,
             p2p_port: 30303,
             metrics: false,
             extra: vec!["--own".to_owned()],

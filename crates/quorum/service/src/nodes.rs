@@ -111,6 +111,17 @@ pub fn enode(nodes: &Nodes, node: &Subject, id: NodeId) -> Result<Enode, Diagnos
     Ok(Enode::new(id, endpoint))
 }
 
+/// How many peers a node needs to become ready: one if another node was created before it or with it. So adding a node changes no
+/// other pod.
+///
+/// External Services lead only to ready pods. Nodes that connect through them, as in chains with several clusters or parties, need
+/// no peer: otherwise each node would wait for the others.
+pub fn min_peers(nodes: &Nodes, node: &Subject) -> u8 {
+    let from_outside = nodes.extra.peers_outside() || nodes.clusters().len() > 1;
+    let is_older = |other: &Subject| other.id != node.id && other.born_ms <= node.born_ms;
+    u8::from(!from_outside && nodes.own().any(is_older))
+}
+
 /// One of the node's own options, which the stack passes along in its `extra`.
 pub fn node_option(node: &Subject, name: &str) -> Option<Value> {
     let extra: Value = serde_json::from_str(&node.extra).ok()?;

@@ -11,7 +11,7 @@ use quorum_service::{
 };
 use serde_json::{Value, json};
 
-use crate::{gate, health, options, status};
+use crate::{connect, gate, health, options, status};
 
 /// What distinguishes the stacks that are made of this crate.
 #[derive(Debug, Clone, Copy)]
@@ -74,7 +74,9 @@ fn descriptor(profile: &StackProfile) -> Descriptor {
             need(Phase::Operate, CLIENT, Phase::Configure, CHAIN, true),
             need(Phase::Operate, CLIENT, Phase::Provision, "node", true),
             need(Phase::Operate, CONSENSUS, Phase::Configure, CHAIN, true),
+            need(Phase::Operate, PRIVACY, Phase::Provision, "node", true),
         ],
+        takes: vec![connect::key_request()],
         labels: vec!["node".to_owned()],
         volumes: vec![
             volume(DATA_VOLUME, "10Gi", "disk"),
@@ -106,6 +108,7 @@ fn descriptor(profile: &StackProfile) -> Descriptor {
             },
             gate::operation(),
             health::operation(),
+            connect::operation(),
         ],
         releases: [(
             profile.release.to_owned(),

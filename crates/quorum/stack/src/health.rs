@@ -18,6 +18,8 @@ use quorum_service::probe::{ChainProbe, NodeState, POLL_INTERVAL_MS, Progress};
 use quorum_service::restart_validators;
 use serde_json::json;
 
+use crate::rpc_service;
+
 /// The name of the operation.
 pub const NAME: &str = "health";
 
@@ -42,7 +44,9 @@ pub fn start(
     let args: Arguments = serde_json::from_str(&request.args).map_err(fault_at("args", ""))?;
     let probe = ChainProbe::new(topology, host)?;
     Ok(AsyncOperation::new(request.now_ms, |runner| async move {
-        Ok(summary(check(&runner, &probe, &args).await))
+        let mut notes = check(&runner, &probe, &args).await;
+        notes.extend(rpc_service::unfiltered_warning(&probe.nodes));
+        Ok(summary(notes))
     }))
 }
 

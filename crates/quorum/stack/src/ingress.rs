@@ -10,8 +10,8 @@ use quorum_service::fault::refuse_with;
 use quorum_service::{CLIENT, Nodes, PRIVACY};
 use serde_json::{Value, json};
 
-use crate::names;
 use crate::options::{Ingress, Options};
+use crate::{names, rpc_service};
 
 /// Refuses one Ingress for all nodes where paths cannot tell them apart.
 pub fn check(nodes: &Nodes, options: &Options) -> Result<(), Diagnostics> {
@@ -87,19 +87,48 @@ pub fn of_chain(nodes: &Nodes, options: &Options) -> Option<(Value, Option<Diagn
 }
 
 fn paths(nodes: &Nodes, node: &Subject, options: &Options, prefix: &str) -> Vec<Value> {
-    let path = |name: &str, port: &Port| {
-        let (path, kind) = match port.path.as_str() {
-            "" => (format!("{prefix}/quorum-{name}"), "Prefix"),
-            only => (only.to_owned(), "Exact"),
-        };
-        json!({"path": path, "pathType": kind, "backend": backend(node, port)})
+    let entry = |port: &Port| {
+        let (path, kind) = path(port, prefix);
+        let target = rpc_service::public_port(nodes, port);
+        json!({"path": path, "pathType": kind, "backend": backend(node, target)})
     };
+    routed_ports(nodes, options).map(entry).collect()
+}
+
+fn routed_ports<'a>(nodes: &'a Nodes, options: &Options) -> impl Iterator<Item = &'a Port> {
     let port = |purpose: &str| nodes.extra.port(CLIENT, purpose);
-    let rpc = port("rpc").map(|port| path("rpc", port));
     let ws = port("ws").filter(|_| options.ingress_ws);
-    rpc.into_iter()
-        .chain(ws.map(|port| path("ws", port)))
-        .collect()
+    port("rpc").into_iter().chain(ws)
+}
+
+/// The path of a port, and its `pathType`.
+fn path(port: &Port, prefix: &str) -> (String, &'static str) {
+    match port.path.as_str() {
+        "" => (format!("{prefix}/quorum-{}", port.purpose), "Prefix"),
+        only => (only.to_owned(), "Exact"),
+    }
+}
+
+/// The URL of a node's port, if an Ingress with a host name routes to it. `scheme` is the scheme without TLS.
+pub fn url(
+    nodes: &Nodes,
+    node: &Subject,
+    options: &Options,
+    port: &Port,
+    scheme: &str,
+) -> Option<String> {
+    routed_ports(nodes, options).find(|routed| *routed == port)?;
+    let domain = options.ingress_host.as_deref()?;
+    let (host, prefix) = match options.ingress {
+        Ingress::None => return None,
+        Ingress::OneToOne => (format!("{}.{domain}", node.name), String::new()),
+        Ingress::OneToMany => (domain.to_owned(), format!("/{}", node.name)),
+    };
+    let secure = options.ingress_tls_secret.as_ref().map_or("", |_| "s");
+    Some(format!(
+        "{scheme}{secure}://{host}{}",
+        path(port, &prefix).0
+    ))
 }
 
 fn object(name: &str, host: Option<&str>, paths: Vec<Value>, options: &Options) -> Value {

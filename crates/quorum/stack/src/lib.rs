@@ -2,9 +2,10 @@
 //!
 //! One pod per node: the client and, if the chain has one, a privacy manager beside it. The stack decides which subjects the
 //! chain has ([`Network::expand`]) and renders what belongs to no single role: Services, Ingresses, the `NetworkPolicy`, and the
-//! labels that they select pods by. It has the operations `status`, `health`, `observe`, `catch-up` and `endpoints`. What differs between
+//! labels that they select pods by. It has the operations `status`, `health`, `observe`, `catch-up`, `connect` and `endpoints`. What differs between
 //! clients it knows by their facts and ports.
 
+mod connect;
 mod descriptor;
 mod endpoints;
 mod expand;
@@ -17,6 +18,7 @@ mod objects;
 mod observe;
 mod options;
 mod policy;
+mod rpc_service;
 mod status;
 mod support;
 
@@ -87,7 +89,7 @@ impl Network {
     }
 
     fn chain(&self) -> Rendered {
-        let mut builder = RenderedBuilder::new();
+        let mut builder = rpc_service::add(RenderedBuilder::new(), &self.nodes);
         if self.options.network_policy {
             let policy = policy::policy(&self.nodes);
             let mut clusters = self.nodes.clusters();
@@ -113,6 +115,7 @@ impl Operate for RunningOperation {
     fn start(topology: Topology, request: Request, host: &dyn Host) -> Result<Self, Diagnostics> {
         Ok(Self(match request.operation.as_str() {
             "endpoints" => AsyncOperation::ready(endpoints::list(topology)),
+            connect::NAME => AsyncOperation::ready(connect::describe(topology, &request, host)?),
             "observe" => observe::start(topology, &request, host)?,
             gate::NAME => gate::start(topology, request, host)?,
             health::NAME => health::start(topology, &request, host)?,

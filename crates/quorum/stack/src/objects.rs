@@ -9,7 +9,7 @@ use serde_json::{Value, json};
 
 use crate::expand::AUXILIARY_KINDS;
 use crate::exposure::{Exposure, ServiceType};
-use crate::names;
+use crate::{names, rpc_service};
 
 /// Label of all pods of a chain; the host's own, which every selector must have.
 const HOST_CHAIN: &str = "chain.dev/chain";
@@ -55,8 +55,11 @@ pub fn services(
 ) -> RenderedBuilder {
     let name = names::workload_of(subject);
     let selector = selector(&nodes.topology.chain, Some(name));
+    // Ingresses reach the proxy through this Service.
+    let proxy = rpc_service::proxy_port(nodes).filter(|_| subject.kind == "node");
     let inside: Vec<Value> = ports(nodes, subject)
-        .map(|port| entry(port, None))
+        .chain(proxy)
+        .map(|port| entry(port, port, None))
         .collect();
     if inside.is_empty() {
         return builder;
@@ -83,7 +86,7 @@ pub fn services(
         if let Some(number) = assigned {
             builder = builder.claim(format!("nodeport/{}/{number}", subject.cluster));
         }
-        facing.push(entry(port, assigned));
+        facing.push(entry(port, rpc_service::public_port(nodes, port), assigned));
     }
     if facing.is_empty() {
         return builder;
@@ -95,10 +98,10 @@ pub fn services(
     }))
 }
 
-fn entry(port: &Port, node_port: Option<u16>) -> Value {
-    let number = port.number;
+fn entry(port: &Port, target: &Port, node_port: Option<u16>) -> Value {
+    let (number, target) = (port.number, target.number);
     let mut value =
-        json!({"name": port.name, "port": number, "targetPort": number, "protocol": "TCP"});
+        json!({"name": port.name, "port": number, "targetPort": target, "protocol": "TCP"});
     if let (Some(node_port), Some(map)) = (node_port, value.as_object_mut()) {
         map.insert("nodePort".to_owned(), json!(node_port));
     }

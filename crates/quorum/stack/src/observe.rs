@@ -1,10 +1,13 @@
 //! The hook `observe`: the newest block of each node, who made it, who takes part in the consensus, and who is connected with
 //! whom. Each node gets one request with several calls, and nobody waits for a block.
 
+mod transactions;
+
 use std::collections::BTreeMap;
 
 use chain_plugin_sdk::async_operation::{AsyncOperation, StepRunner, join_all};
-use chain_plugin_sdk::observe::{Answer, Arguments, Ledger, Node};
+use chain_plugin_sdk::observe::{Answer, Ledger, Node};
+use chain_plugin_sdk::transactions::{Answer as FullAnswer, Arguments, Batch};
 use chain_plugin_sdk::{Diagnostics, Host, Report, Request, Topology};
 use quorum_service::facts::{ConsensusFacts, known};
 use quorum_service::fault::at as fault_at;
@@ -45,12 +48,12 @@ pub fn start(
         names: identities(&nodes, host),
         members: MembersCall::of(host),
         in_nanoseconds: consensus.is_some_and(|it| it.kind == RAFT),
-        peers: asked.peers,
         asked: nodes
             .own()
-            .filter(|node| asked.asks(&node.id))
+            .filter(|node| asked.observe.asks(&node.id))
             .map(|node| node.id.clone())
             .collect(),
+        args: asked,
     };
     Ok(AsyncOperation::new(what.now_ms, |runner| query.run(runner)))
 }
@@ -62,7 +65,7 @@ struct Query {
     names: BTreeMap<String, String>,
     members: Option<MembersCall>,
     in_nanoseconds: bool,
-    peers: bool,
+    args: Arguments,
     /// Ids of the nodes to ask.
     asked: Vec<String>,
 }
@@ -73,9 +76,16 @@ impl Query {
         let nodes = join_all(asked.collect::<Vec<_>>()).await;
         let nodes: BTreeMap<String, Node> = self.asked.iter().cloned().zip(nodes).collect();
         let answering = nodes.values().filter(|it| it.fault.is_empty()).count();
-        let answer = Answer {
-            called: String::new(),
-            nodes,
+        let batch = self.transactions(runner, &nodes).await;
+        let answer = FullAnswer {
+            observe: Answer {
+                called: String::new(),
+                nodes,
+            },
+            transactions: batch
+                .into_iter()
+                .map(|batch| (String::new(), batch))
+                .collect(),
         };
         Ok(Report {
             text: format!("{answering} of {} nodes respond", self.asked.len()),
@@ -83,6 +93,33 @@ impl Query {
             files: Vec::new(),
             notes: Vec::new(),
         })
+    }
+
+    /// The new transactions according to the highest node, if the host needs them.
+    async fn transactions(
+        &self,
+        runner: StepRunner,
+        nodes: &BTreeMap<String, Node>,
+    ) -> Option<Batch> {
+        self.args.cursors.as_ref()?;
+        let heights = nodes
+            .iter()
+            .filter_map(|(id, node)| Some((id.as_str(), node.ledgers.get("")?.height)));
+        let highest = heights.max_by_key(|(_, height)| *height)?;
+        let client = rpc::Client::new(runner, self.port.clone(), REQUEST_TIMEOUT_MS);
+        transactions::recent(&client, highest, self.args.cursor(""), |time| {
+            self.to_ms(time)
+        })
+        .await
+    }
+
+    /// Converts the timestamp of a block to milliseconds.
+    fn to_ms(&self, time: u64) -> u64 {
+        if self.in_nanoseconds {
+            time / 1_000_000
+        } else {
+            time.saturating_mul(1000)
+        }
     }
 
     async fn ask(&self, runner: &StepRunner, id: &str) -> Node {
@@ -93,7 +130,7 @@ impl Query {
                 calls.push((SIGNERS, json!([])));
             }
         }
-        if self.peers {
+        if self.args.observe.peers {
             calls.push((PEERS, json!([])));
         }
         let act = rpc::batch(&self.port, &calls);
@@ -128,13 +165,7 @@ impl Query {
                 minter(members).or_else(|| in_turn(members, height, number("difficulty")?))
             }),
         };
-        let time_ms = number("timestamp").map(|time| {
-            if self.in_nanoseconds {
-                time / 1_000_000
-            } else {
-                time.saturating_mul(1000)
-            }
-        });
+        let time_ms = number("timestamp").map(|time| self.to_ms(time));
         let ledger = Ledger {
             height,
             time_ms,

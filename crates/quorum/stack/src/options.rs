@@ -25,6 +25,7 @@ pub enum Ingress {
 /// The stack's options.
 #[derive(Debug, Clone, SmartDefault, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", default)]
+#[allow(clippy::struct_excessive_bools, reason = "each is an option")]
 pub struct Options {
     /// Ingress for JSON-RPC: one-to-one serves each node at <node>.<host>/quorum-rpc, one-to-many at <host>/<node>/quorum-rpc; Besu
     /// supports only <node>.<host>/
@@ -43,6 +44,14 @@ pub struct Options {
     pub ingress_ws: bool,
     /// expose the privacy managers to other parties at <node>-tm.<host>, without TLS; requires one-to-one
     pub ingress_privacy: bool,
+    /// run a proxy next to each node that serves only `rpcApis` to Ingresses, external Services and the Service <chain>-rpc; off
+    /// for chains that were created without it
+    #[default = true]
+    #[schemars(extend("x-chain-previous-default" = false))]
+    pub rpc_proxy: bool,
+    /// JSON-RPC namespaces that `rpcProxy` and WebSocket serve (default: eth, net, web3, txpool)
+    #[schemars(length(min = 1, max = 32), inner(pattern("^[a-z][a-zA-Z0-9]{0,31}$")))]
+    pub rpc_apis: Option<Vec<String>>,
     /// allow only traffic between nodes, to DNS, and to the client-facing ports
     #[default = true]
     pub network_policy: bool,
@@ -67,6 +76,14 @@ impl Options {
                 "/options/ingressHost",
                 "one Ingress per node requires a host name",
                 "add `--ingress-host chain.example`, or use `--ingress one-to-many`",
+            ));
+        }
+        if options.rpc_apis.is_some() && !options.rpc_proxy {
+            return Err(refuse_with(
+                "rpc-apis",
+                "/options/rpcApis",
+                "`rpcApis` has no effect, because `rpcProxy` is off",
+                "add `--rpc-proxy`",
             ));
         }
         if options.ingress_privacy && options.ingress != Ingress::OneToOne {

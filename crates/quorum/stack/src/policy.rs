@@ -7,6 +7,7 @@ use quorum_service::Nodes;
 use serde_json::{Value, json};
 
 use crate::objects::selector;
+use crate::rpc_service;
 
 /// The policy.
 pub fn policy(nodes: &Nodes) -> Value {
@@ -20,9 +21,12 @@ pub fn policy(nodes: &Nodes) -> Value {
             .flat_map(|service| &service.ports)
     };
     let rule = |port: &Port| json!({"port": port.number, "protocol": "TCP"});
-    let among: Vec<Value> = all().filter(|port| port.reach != "pod").map(rule).collect();
+    let proxy = rpc_service::proxy_port(nodes);
+    let among = all().filter(|port| port.reach != "pod").chain(proxy);
+    let among: Vec<Value> = among.map(rule).collect();
     let clients: Vec<Value> = all()
         .filter(|port| port.reach == "clients")
+        .chain(proxy)
         .map(rule)
         .collect();
     let peers: Vec<Value> = all()

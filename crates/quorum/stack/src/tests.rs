@@ -6,6 +6,7 @@ use chain_plugin_sdk::{Fragment, TestHost};
 use quorum_service::{CLIENT, CONSENSUS, EXPLORER, PRIVACY, STACK_ROLE};
 use serde_json::{Value, from_str};
 
+mod applications;
 mod status;
 
 const BORN: u64 = 1_700_000_000_000;

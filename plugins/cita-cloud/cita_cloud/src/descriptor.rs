@@ -12,7 +12,7 @@ use cita_cloud_service::{
 use plugin_pods::descriptor::{health, kept_by_node, metrics, need, observe};
 
 use crate::roles::{CURRENT_ROLES, ROLES};
-use crate::{convert, made, options, status, sync, tools};
+use crate::{connect, convert, made, options, status, sync, tools};
 
 /// The descriptor of the stack.
 pub fn descriptor() -> Descriptor {
@@ -87,6 +87,7 @@ pub fn descriptor() -> Descriptor {
         operations: [
             status(),
             catch_up(),
+            connect::operation(),
             health("check that the chain produces blocks and that all nodes follow it"),
             metrics(crate::metrics::SUMMARY),
             observe(

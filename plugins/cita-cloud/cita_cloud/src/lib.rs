@@ -5,6 +5,7 @@
 //! script, the file exchange (`sync`), Services and the `NetworkPolicy` (`objects`). Its operation `status` tells whether the
 //! chain makes blocks, and `observe` who makes them.
 
+mod connect;
 mod convert;
 mod current;
 mod descriptor;

@@ -4,7 +4,7 @@ use chain_plugin_sdk::async_operation::AsyncOperation;
 use chain_plugin_sdk::{Diagnostics, Host, Operate, Outcome, Request, Topology, Turn};
 use cita_cloud_service::{gate, health};
 
-use crate::{made, metrics, observe, status};
+use crate::{connect, made, metrics, observe, status};
 
 /// A running operation.
 #[derive(Debug)]
@@ -17,6 +17,7 @@ impl Operate for Operation {
         }
         Ok(Self(match request.operation.as_str() {
             gate::NAME => gate::start(topology, &request, host),
+            connect::NAME => AsyncOperation::ready(connect::describe(topology, &request, host)?),
             "health" => health::start(topology, &request, host)?,
             metrics::NAME => AsyncOperation::ready(metrics::report(&topology, host)),
             observe::NAME => observe::start(topology, &request, host)?,

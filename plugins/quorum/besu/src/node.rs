@@ -3,20 +3,20 @@
 use std::collections::BTreeSet;
 
 use chain_plugin_sdk::descriptor::Port;
-use chain_plugin_sdk::{
-    CallContext, Change, Delivery, Diagnostics, Rendered, RenderedBuilder, Subject,
-};
+use chain_plugin_sdk::{CallContext, Change, Delivery, Diagnostics, Rendered, RenderedBuilder};
 use quorum_formats::node_list::NodeList;
 use quorum_formats::version::Version;
 use quorum_service::facts::{ClientChain, ClientFacts, ConsensusFacts, ConsensusNode};
 use quorum_service::fault::{at as fault_at, refuse_with};
+pub use quorum_service::nodes::min_peers;
 use quorum_service::nodes::plain_enode;
+use quorum_service::rpc_proxy;
 use quorum_service::transitions::FILE as WITH_TRANSITIONS;
 use quorum_service::{CHAIN, CLIENT, CONSENSUS, DATA_VOLUME, MONITOR, Nodes, P2P, container};
 use serde_json::{Value, json};
 
 use crate::options::{CHAIN_ID_CLAIM, CONTAINER, Options};
-use crate::{genesis, keys, transitions};
+use crate::{genesis, keys, schedule};
 
 /// The folder of the chain.
 const DATA: &str = "/var/lib/besu";
@@ -95,7 +95,7 @@ pub fn render_chain(nodes: &Nodes, at: &CallContext<'_>) -> Result<Rendered, Dia
     });
     let list = NodeList::new(enodes.collect::<Result<_, Diagnostics>>()?)
         .map_err(fault_at("node-list", ""))?;
-    let mut builder = RenderedBuilder::new()
+    let mut builder = rpc_proxy::add_files(RenderedBuilder::new(), nodes)
         .file(LIST, list.render())
         .file(START, include_str!("start.sh"));
     if !options.allowed_accounts.is_empty() {
@@ -105,9 +105,11 @@ pub fn render_chain(nodes: &Nodes, at: &CallContext<'_>) -> Result<Rendered, Dia
         let text = format!("accounts-allowlist={}\n", json!(accounts));
         builder = builder.file(PERMISSIONS, text);
     }
-    if let Some(text) = transitions::genesis_file(at)? {
+    if let Some(text) = schedule::genesis_file(at)? {
         builder = builder.file(WITH_TRANSITIONS, text);
     }
+    let warnings = schedule::warnings(nodes, at)?;
+    builder = warnings.into_iter().fold(builder, RenderedBuilder::note);
     if options.from_goquorum {
         builder = builder.file(IMPORT, include_str!("import.sh"));
     }
@@ -146,35 +148,41 @@ pub fn render_node(nodes: &Nodes, at: &CallContext<'_>) -> Result<Rendered, Diag
     } else {
         (START, START_PROBES)
     };
-    let mut builder = RenderedBuilder::new()
-        .pod(&json!({
-            "metadata": {"annotations": {"kubectl.kubernetes.io/default-container": CONTAINER}},
-            "spec": {"terminationGracePeriodSeconds": GRACE_PERIOD_SECONDS},
-        }))
-        .container(&json!({
-            "name": CONTAINER,
-            "image": at.image(CONTAINER),
-            "command": ["sh", format!("{FILES}/{script}")],
-            "args": arguments(&options, &chain, &consensus.kind, nodes, version.as_ref()),
-            "env": [
-                {"name": "CHAIN_DATA", "value": DATA},
-                {"name": "CHAIN_NODES", "value": format!("{FILES}/nodes/{LIST}")},
-                {"name": "CHAIN_MEMORY_MIB", "valueFrom": memory},
-                {"name": "HOME", "value": DATA},
-            ],
-            "ports": container::ports(&ports()),
-            "startupProbe": probe("/liveness", 5, probes),
-            "livenessProbe": probe("/liveness", 30, 10),
-            "readinessProbe": probe(&ready, 10, 3),
-        }))
-        .volume(CONTAINER, DATA, DATA_VOLUME, "besu");
+    let pod = RenderedBuilder::new().pod(&json!({
+        "metadata": {"annotations": {"kubectl.kubernetes.io/default-container": CONTAINER}},
+        "spec": {"terminationGracePeriodSeconds": GRACE_PERIOD_SECONDS},
+    }));
+    let client = json!({
+        "name": CONTAINER,
+        "image": at.image(CONTAINER),
+        "command": ["sh", format!("{FILES}/{script}")],
+        "args": arguments(&options, &chain, &consensus.kind, nodes, version.as_ref()),
+        "env": [
+            {"name": "CHAIN_DATA", "value": DATA},
+            {"name": "CHAIN_NODES", "value": format!("{FILES}/nodes/{LIST}")},
+            {"name": "CHAIN_MEMORY_MIB", "valueFrom": memory},
+            {"name": "HOME", "value": DATA},
+        ],
+        "ports": container::ports(&ports()),
+        "startupProbe": probe("/liveness", 5, probes),
+        "livenessProbe": probe("/liveness", 30, 10),
+        "readinessProbe": probe(&ready, 10, 3),
+    });
+    let mut builder = rpc_proxy::add_containers(pod, client, nodes, node, at).volume(
+        CONTAINER,
+        DATA,
+        DATA_VOLUME,
+        "besu",
+    );
     if imports {
         let (path, file) = (format!("{FILES}/{IMPORT}"), at.own_of(CHAIN, IMPORT));
         builder = builder.bind(CONTAINER, &path, file, Delivery::Mounted, Change::Roll);
     }
-    let genesis_file = match transitions::of(at)? {
-        Some(_) => WITH_TRANSITIONS,
-        None => genesis::FILE,
+    schedule::check_image(at)?;
+    let genesis_file = if schedule::extends_genesis(at)? {
+        WITH_TRANSITIONS
+    } else {
+        genesis::FILE
     };
     Ok(bind_files(builder, at, &options, genesis_file).build())
 }
@@ -212,17 +220,6 @@ fn bind_files(
             mounted,
             roll,
         )
-}
-
-/// How many peers make a node ready: one, where another node was there before it or came with it. So a node that is added changes
-/// no pod of others.
-///
-/// The Service that faces outside leads to ready pods alone. Nodes that reach each other by it, as those of several clusters and
-/// parties do, are ready without a peer: else each would wait for the others.
-pub fn min_peers(nodes: &Nodes, node: &Subject) -> u8 {
-    let from_outside = nodes.extra.peers_outside() || nodes.clusters().len() > 1;
-    let was_there = |other: &Subject| other.id != node.id && other.born_ms <= node.born_ms;
-    u8::from(!from_outside && nodes.own().any(was_there))
 }
 
 fn arguments(
@@ -273,7 +270,8 @@ fn arguments(
     if options.ws {
         set("rpc-ws-enabled", "true");
         set("rpc-ws-host", "0.0.0.0");
-        set("rpc-ws-api", &apis);
+        let published = rpc_proxy::apis(&nodes.extra).unwrap_or(apis);
+        set("rpc-ws-api", &published.to_ascii_uppercase());
     }
     if options.graphql {
         set("graphql-http-enabled", "true");

@@ -24,6 +24,7 @@ use chain_plugin_sdk::{
 use quorum_service::block_timing::ClientPace;
 use quorum_service::container::{kept, need, requests};
 use quorum_service::facts::{self, ClientFacts};
+use quorum_service::funded_account;
 use quorum_service::nodes::enode;
 use quorum_service::{CHAIN, CLIENT, CONSENSUS, Nodes, PRIVACY, RELEASE, STACK};
 use serde::Serialize;
@@ -48,7 +49,6 @@ pub struct GoQuorum {
 
 impl Plugin for GoQuorum {
     fn descriptor() -> Descriptor {
-        let node = || vec!["node".to_owned()];
         let chain = || CHAIN.to_owned();
         let mut needs = Vec::new();
         for phase in [Phase::Configure, Phase::Render] {
@@ -71,25 +71,25 @@ impl Plugin for GoQuorum {
             series: vec![RELEASE.to_owned()],
             options: options::schema(),
             on: [
-                (Phase::Provision, node()),
+                (Phase::Provision, vec![chain(), "node".to_owned()]),
                 (Phase::Configure, vec![chain()]),
                 (Phase::Render, vec![chain(), "node".to_owned()]),
             ]
             .into(),
             needs,
-            kept: vec![
+            kept: [
                 kept(keys::NODE_KEY, true),
                 kept(keys::NODE_ID, false),
                 kept(keys::KEYSTORE, true),
                 kept(keys::ACCOUNT, false),
                 kept(keys::PASSWORD, true),
-            ],
+            ].into_iter().chain(funded_account::kept()).collect(),
             container: CONTAINER.to_owned(),
             images: vec![Image {
                 name: CONTAINER.to_owned(),
                 default: "quorumengineering/quorum:24.4.1".to_owned(),
-            }],
-            ports: node::ports(),
+            }, quorum_service::rpc_proxy::image()],
+            ports: [node::ports(), vec![quorum_service::rpc_proxy::port()]].concat(),
             resources: requests("100m", "512Mi"),
             operations: operations::operations(),
             // The standard parameters of scrypt take 256 MiB at once.
@@ -112,6 +112,9 @@ impl Plugin for GoQuorum {
     }
 
     fn provision(&self, at: &CallContext<'_>) -> Result<Provisioned, Diagnostics> {
+        if at.call.subject == CHAIN {
+            return funded_account::provision(&self.nodes, at);
+        }
         let node = self.nodes.subject(&at.call.subject)?;
         let (keep, identity) = keys::identity(at)?;
         let facts = ClientFacts {

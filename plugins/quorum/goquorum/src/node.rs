@@ -15,7 +15,7 @@ use quorum_service::facts::{
 use quorum_service::fault::{refuse, refuse_with};
 use quorum_service::{
     CHAIN, CLIENT, CONSENSUS, DATA_VOLUME, METRICS_PORT, MONITOR, Nodes, P2P, PRIVACY,
-    SOCKET_VOLUME, container,
+    SOCKET_VOLUME, container, rpc_proxy,
 };
 use serde_json::{Value, json};
 
@@ -48,7 +48,7 @@ pub fn ports() -> Vec<Port> {
 /// What the chain has once for all nodes: the list of nodes, and the scripts.
 pub fn render_chain(nodes: &Nodes, at: &CallContext<'_>) -> Result<Rendered, Diagnostics> {
     let list = peers::list(nodes, at, nodes.all())?;
-    let mut builder = RenderedBuilder::new()
+    let mut builder = rpc_proxy::add_files(RenderedBuilder::new(), nodes)
         .file(peers::LIST, list.render())
         .file(START, include_str!("start.sh"));
     for file in helpers::files(nodes, at)? {
@@ -119,6 +119,7 @@ pub fn render_node(nodes: &Nodes, at: &CallContext<'_>) -> Result<Rendered, Diag
         http_port: port("rpc"),
         ws_port: port("ws"),
         ws: options.ws,
+        ws_apis: rpc_proxy::apis(&nodes.extra),
         p2p_port: port(P2P),
         metrics: false,
         extra: further_arguments(&options, &version, nodes),
@@ -155,22 +156,26 @@ pub fn render_node(nodes: &Nodes, at: &CallContext<'_>) -> Result<Rendered, Diag
         Some(_) => (transitions::SCRIPT, transitions::FILE),
         None => (START, genesis::FILE),
     };
-    let mut builder = RenderedBuilder::new()
-        .pod(&json!({
-            "metadata": {"annotations": {"kubectl.kubernetes.io/default-container": CONTAINER}},
-            "spec": {"terminationGracePeriodSeconds": GRACE_PERIOD_SECONDS},
-        }))
-        .container(&json!({
-            "name": CONTAINER,
-            "image": at.image(CONTAINER),
-            "command": permissions::command(&format!("/opt/quorum/{start}"), has_permissions),
-            "args": arguments,
-            "env": environment,
-            "ports": container::ports(&ports()),
-            "startupProbe": probe(5, 120),
-            "readinessProbe": probe(10, 3),
-        }))
-        .volume(CONTAINER, DATA, DATA_VOLUME, "dd");
+    let pod = RenderedBuilder::new().pod(&json!({
+        "metadata": {"annotations": {"kubectl.kubernetes.io/default-container": CONTAINER}},
+        "spec": {"terminationGracePeriodSeconds": GRACE_PERIOD_SECONDS},
+    }));
+    let client = json!({
+        "name": CONTAINER,
+        "image": at.image(CONTAINER),
+        "command": permissions::command(&format!("/opt/quorum/{start}"), has_permissions),
+        "args": arguments,
+        "env": environment,
+        "ports": container::ports(&ports()),
+        "startupProbe": probe(5, 120),
+        "readinessProbe": probe(10, 3),
+    });
+    let mut builder = rpc_proxy::add_containers(pod, client, nodes, node, at).volume(
+        CONTAINER,
+        DATA,
+        DATA_VOLUME,
+        "dd",
+    );
     if socket.is_some() {
         builder = builder.volume(CONTAINER, SOCKETS, SOCKET_VOLUME, "");
     }

@@ -12,7 +12,7 @@ use super::facts::CryptoFacts;
 use super::{RELEASE, REPOSITORY, TAG, file, own_key};
 use crate::admin;
 use crate::kms::ADMIN_KEY;
-use crate::{CHAIN, STACK, SUPER_ADMIN, facts, new_account, recorded_validators};
+use crate::{CHAIN, STACK, SUPER_ADMIN, app_account, facts, new_account};
 
 /// The role.
 pub const ROLE: &str = "crypto";
@@ -31,7 +31,7 @@ pub fn descriptor(name: &str, summary: &str) -> Descriptor {
         series: vec![RELEASE.to_owned()],
         options: schema::of::<own_key::Options>(),
         on: [(Phase::Provision, [kinds(), vec![CHAIN.to_owned()]].concat())].into(),
-        kept: vec![
+        kept: [
             KeptSpec {
                 name: file::PRIVATE_KEY.to_owned(),
                 kinds: kinds(),
@@ -50,7 +50,10 @@ pub fn descriptor(name: &str, summary: &str) -> Descriptor {
                 secret: true,
                 ..KeptSpec::default()
             },
-        ],
+        ]
+        .into_iter()
+        .chain(app_account::kept())
+        .collect(),
         needs: vec![need(
             Phase::Operate,
             "consensus",
@@ -60,7 +63,7 @@ pub fn descriptor(name: &str, summary: &str) -> Descriptor {
         )],
         operations: admin::operations(ADMIN_KEY)
             .into_iter()
-            .chain([new_account::operation()])
+            .chain([new_account::operation(), app_account::operation()])
             .collect(),
         ..Descriptor::default()
     }
@@ -73,7 +76,7 @@ pub fn provision(
     of_scalar: AccountOfScalar,
 ) -> Result<Provisioned, Diagnostics> {
     if at.call.subject == CHAIN {
-        return Ok(recorded_validators::provision(at));
+        return app_account::provision(at, family);
     }
     let (keep, address) = if let Some(address) = at.kept_text(file::NODE_ADDRESS) {
         (Vec::new(), address)

@@ -143,9 +143,11 @@ impl ChainContext {
         given_by_path::keep_copies(&resolved, progress);
         let runtime = engine.runtime()?;
         let foreign = parties::subjects(&public.parties);
-        let subjects = expand(&resolved, Some(&head), foreign, head.born_ms, &runtime)?;
-        let services = resolved.all().cloned().collect();
-        let topology = topology(&resolved, subjects);
+        let with_defaults = chain_render::chain_update::keep_previous(&resolved, &revision);
+        let applied = with_defaults.as_ref().unwrap_or(&resolved);
+        let subjects = expand(applied, Some(&head), foreign, head.born_ms, &runtime)?;
+        let services = applied.all().cloned().collect();
+        let topology = topology(applied, subjects);
         Ok(Self {
             head,
             public,

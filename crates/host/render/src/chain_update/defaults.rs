@@ -9,8 +9,9 @@ use crate::resolve::Resolved;
 use chain_model::state::Revision;
 
 /// Returns the request with each option that the user left out set to its previous default, if the last revision has that value.
+/// An option that is newer than the last revision also has its previous default, but stays out of the spec.
 /// Returns `None` if there is no such option.
-pub(super) fn keep_previous(resolved: &Resolved, last: &Revision) -> Option<Resolved> {
+pub fn keep_previous(resolved: &Resolved, last: &Revision) -> Option<Resolved> {
     let stack = std::iter::once((&resolved.stack, Some(&last.spec)));
     let services = resolved.services.iter();
     let services = services.map(|service| {
@@ -20,24 +21,42 @@ pub(super) fn keep_previous(resolved: &Resolved, last: &Revision) -> Option<Reso
         )
     });
     let mut kept: Vec<(String, &Value)> = Vec::new();
+    let mut newer: Vec<(String, &Value)> = Vec::new();
     for (service, recorded) in stack.chain(services) {
         for (name, schema) in properties(&service.plugin.descriptor.options) {
-            let value = recorded.and_then(|recorded| recorded.get("options")?.get(name));
-            if let Some(value) = value
-                && schema.get(PREVIOUS_DEFAULT) == Some(value)
-                && !service.options.given.contains(name)
+            let (Some(recorded), Some(previous)) = (recorded, schema.get(PREVIOUS_DEFAULT)) else {
+                continue;
+            };
+            if service.options.given.contains(name) {
+                continue;
+            }
+            let place = place_of(service, name);
+            match recorded
+                .get("options")
+                .and_then(|options| options.get(name))
             {
-                kept.push((place_of(service, name), value));
+                Some(value) if value == previous => kept.push((place, previous)),
+                // A revision records every default, so its plugin did not have the option.
+                None if schema.get("default").is_some() => newer.push((place, previous)),
+                _ => {}
             }
         }
     }
-    if kept.is_empty() {
+    if kept.is_empty() && newer.is_empty() {
         return None;
     }
     let mut changed = resolved.clone();
     for (place, value) in kept {
         changed.choose(&place, value);
     }
+    for (place, _) in &newer {
+        changed.choose(place, &Value::Null);
+    }
+    let spec = changed.spec.clone();
+    for (place, value) in newer {
+        changed.choose(&place, value);
+    }
+    changed.spec = spec;
     // The next revision records these values, so they need no entry among the chosen ones.
     changed.chosen.clone_from(&resolved.chosen);
     Some(changed)

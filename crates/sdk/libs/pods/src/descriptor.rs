@@ -54,6 +54,16 @@ pub fn metrics(summary: &str) -> Operation {
     }
 }
 
+/// An operation with the hook `connect`, which describes how applications connect.
+pub fn connect(summary: &str) -> Operation {
+    Operation {
+        name: "connect".to_owned(),
+        summary: summary.to_owned(),
+        hook: "connect".to_owned(),
+        ..Operation::default()
+    }
+}
+
 /// An operation with the hook `observe`, which tells heights, leaders and connections; `covers` are the kinds of subjects that it
 /// asks.
 pub fn observe(summary: &str, covers: &[&str]) -> Operation {

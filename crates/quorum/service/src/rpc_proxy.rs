@@ -1,0 +1,161 @@
+//! The RPC proxy: a container next to the client that serves JSON-RPC to applications.
+//!
+//! Besu and GoQuorum have one HTTP listener each, with one set of APIs, and operations need the administrative APIs. So the
+//! stack publishes the port of this proxy instead, which forwards only the application APIs. The proxy also keeps the pod
+//! unready while the node is behind, and closes keep-alive connections before the node stops.
+
+use chain_plugin_sdk::descriptor::{Image, Port};
+use chain_plugin_sdk::{CallContext, Change, Delivery, RenderedBuilder, Subject};
+use serde_json::{Value, json};
+
+use crate::nodes::min_peers;
+use crate::{CHAIN, Extra, Nodes, container};
+
+/// The name of the container, of its image and of its port, and the purpose of that port.
+pub const NAME: &str = "rpc-proxy";
+
+/// The default of the stack option `rpcApis`.
+pub const APPLICATION_APIS: [&str; 4] = ["eth", "net", "web3", "txpool"];
+
+/// The folder of [`FILES`] in the container.
+const FOLDER: &str = "/etc/rpc-proxy";
+
+const FILES: [(&str, &str); 4] = [
+    ("filter.js", include_str!("rpc_proxy/filter.js")),
+    ("nginx.conf", include_str!("rpc_proxy/nginx.conf")),
+    ("readiness.js", include_str!("rpc_proxy/readiness.js")),
+    ("start.sh", include_str!("rpc_proxy/start.sh")),
+];
+
+/// Seconds that the proxy keeps serving in a terminating pod: until Services have dropped the pod, and open connections have
+/// reached their `keepalive_time`.
+const DRAIN_SECONDS: u32 = 6;
+
+/// The entry for the `images` of a client. The image must include the njs module, which the `slim` tags do not.
+pub fn image() -> Image {
+    Image {
+        name: NAME.to_owned(),
+        default: "nginx:1.30.6-alpine".to_owned(),
+    }
+}
+
+/// The entry for the `ports` of a client. Its reach is `pod`, because the stack opens it only if the proxy is enabled.
+pub fn port() -> Port {
+    container::port(NAME, 8555, "pod", NAME)
+}
+
+/// Whether the stack option `rpcProxy` is set.
+pub fn is_enabled(extra: &Extra) -> bool {
+    extra.options.get("rpcProxy") == Some(&Value::Bool(true))
+}
+
+/// The namespaces that applications may call, separated by commas. `None` if the proxy is disabled.
+pub fn apis(extra: &Extra) -> Option<String> {
+    let listed = extra.options.get("rpcApis").and_then(Value::as_array);
+    let names = listed.map_or_else(
+        || APPLICATION_APIS.to_vec(),
+        |names| names.iter().filter_map(Value::as_str).collect(),
+    );
+    is_enabled(extra).then(|| names.join(","))
+}
+
+/// Adds the proxy's files to the client's output for the chain, if the proxy is enabled.
+pub fn add_files(builder: RenderedBuilder, nodes: &Nodes) -> RenderedBuilder {
+    let files = FILES.iter().filter(|_| is_enabled(&nodes.extra));
+    files.fold(builder, |builder, (name, text)| {
+        builder.file(&format!("{NAME}-{name}"), *text)
+    })
+}
+
+/// Adds the container `client` to the pod of a node, followed by the proxy if it is enabled.
+pub fn add_containers(
+    builder: RenderedBuilder,
+    mut client: Value,
+    nodes: &Nodes,
+    node: &Subject,
+    at: &CallContext<'_>,
+) -> RenderedBuilder {
+    let Some(apis) = apis(&nodes.extra) else {
+        return builder.container(&client);
+    };
+    let stop_after = |seconds: u32| json!({"preStop": {"sleep": {"seconds": seconds}}});
+    if let Some(fields) = client.as_object_mut() {
+        fields.insert("lifecycle".to_owned(), stop_after(DRAIN_SECONDS + 1));
+    }
+    let proxy = json!({
+        "name": NAME,
+        "image": at.image(NAME),
+        "command": ["sh", format!("{FOLDER}/start.sh")],
+        "env": [
+            {"name": "PORT", "value": port().number.to_string()},
+            {"name": "RPC_APIS", "value": apis},
+            {"name": "MIN_PEERS", "value": min_peers(nodes, node).to_string()},
+        ],
+        "ports": container::ports(&[port()]),
+        "resources": {
+            "requests": {"cpu": "10m", "memory": "32Mi"},
+            "limits": {"cpu": "500m", "memory": "256Mi"},
+        },
+        "readinessProbe": {
+            "httpGet": {"path": "/rpc-proxy/ready", "port": NAME},
+            "periodSeconds": 2,
+            "timeoutSeconds": 5,
+            "failureThreshold": 3,
+        },
+        "lifecycle": stop_after(DRAIN_SECONDS),
+        "volumeMounts": [{"name": NAME, "mountPath": "/tmp"}],
+    });
+    let builder = builder
+        .container(&client)
+        .container(&proxy)
+        .pod(&json!({"spec": {"volumes": [{"name": NAME, "emptyDir": {}}]}}));
+    FILES.iter().fold(builder, |builder, (name, _)| {
+        let file = at.own_of(CHAIN, &format!("{NAME}-{name}"));
+        let path = format!("{FOLDER}/{name}");
+        builder.bind(NAME, &path, file, Delivery::Mounted, Change::Roll)
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use chain_plugin_sdk::TestHost;
+
+    use super::*;
+    use crate::{CLIENT, fixture};
+
+    fn containers(options: &Value) -> Vec<Value> {
+        let mut topology = fixture::topology(2, 0);
+        topology.extra = json!({"options": options}).to_string();
+        let nodes = Nodes::new(topology);
+        let node = nodes.subject("node/node1").unwrap();
+        let call = TestHost::call(&node.id, CLIENT, &json!({}), &[(NAME, "nginx:1")]);
+        let (host, client) = (TestHost::new(), json!({"name": "client"}));
+        let builder = add_containers(
+            RenderedBuilder::new(),
+            client,
+            &nodes,
+            node,
+            &host.at(&call),
+        );
+        let fragments = builder.build().fragments.into_iter();
+        let pods = fragments.map(|fragment| serde_json::from_str::<Value>(&fragment.body).unwrap());
+        pods.filter_map(|pod| pod.pointer("/spec/containers/0").cloned())
+            .collect()
+    }
+
+    #[test]
+    fn without_the_option_the_client_is_unchanged() {
+        for options in [json!({}), json!({"rpcProxy": false, "rpcApis": ["eth"]})] {
+            assert_eq!(containers(&options), [json!({"name": "client"})]);
+        }
+    }
+
+    #[test]
+    fn the_proxy_gets_the_apis_and_stops_before_the_client() {
+        let both = containers(&json!({"rpcProxy": true, "rpcApis": ["eth", "debug"]}));
+        assert_eq!(both[1]["env"][1]["value"], "eth,debug");
+        let delay =
+            |container: &Value| container["lifecycle"]["preStop"]["sleep"]["seconds"].as_u64();
+        assert_eq!((delay(&both[1]), delay(&both[0])), (Some(6), Some(7)));
+    }
+}

@@ -1,0 +1,81 @@
+// Tests of the proxy's scripts, with a stand-in for nginx's request object. Run them with `node --test`.
+
+import assert from 'node:assert/strict';
+import fs from 'node:fs';
+import os from 'node:os';
+import path from 'node:path';
+import test from 'node:test';
+
+const folder = fs.mkdtempSync(path.join(os.tmpdir(), 'rpc-proxy-'));
+const warmUpFile = path.join(folder, 'warm-up');
+test.after(() => fs.rmSync(folder, { recursive: true }));
+Object.assign(process.env, { RPC_APIS: 'eth,net', MIN_PEERS: '1' });
+
+async function load(name) {
+    const source = fs.readFileSync(new URL(name, import.meta.url), 'utf8').replace('/tmp/warm-up', warmUpFile);
+    return (await import(`data:text/javascript,${encodeURIComponent(source)}`)).default;
+}
+
+const filter = await load('filter.js');
+const readiness = await load('readiness.js');
+
+// Returns the body that reaches the client, or the status of a refusal.
+function forwarded(requestText, method = 'POST') {
+    let result;
+    const r = { method, requestText, headersOut: {}, variables: { filtered_body: '' } };
+    filter.handle(Object.assign(r, {
+        return: (status) => (result = status),
+        internalRedirect: () => (result = r.variables.filtered_body),
+    }));
+    return result;
+}
+
+async function isReady(results) {
+    let status;
+    const answer = (call) => ({ id: call.id, result: results[call.method] });
+    await readiness.handle({
+        return: (code) => (status = code),
+        subrequest: async (_, { body }) => ({ status: 200, responseText: JSON.stringify(JSON.parse(body).map(answer)) }),
+    });
+    return status === 200;
+}
+
+test('an allowed request keeps its text', () => {
+    const text = '{"id": 18446744073709551615, "method": "eth_blockNumber"}';
+    assert.equal(forwarded(text), text);
+});
+
+test('a batch loses only the methods that are not allowed', () => {
+    const calls = JSON.parse(forwarded('[{"id":1,"method":"net_version"},{"id":2,"method":"admin_peers"}]'));
+    assert.deepEqual(calls.map((call) => [call.id, call.method]), [[1, 'net_version'], [2, 'disabled:admin_peers']]);
+});
+
+test('no spelling of another method reaches the client', () => {
+    for (const text of [
+        '{"METHOD":"admin_peers"}',
+        '{"method":"eth_call","Method":"admin_peers"}',
+        '{"method":"admin_peers","method":null}',
+        '{"m\\u0065thod":"\\u0061dmin_peers"}',
+        '{"method":"ethx_call"}',
+    ]) {
+        assert.match(JSON.parse(forwarded(text)).method, /^disabled:/, text);
+    }
+    assert.equal(forwarded('{"method":"eth_call"}{"method":"admin_peers"}'), 400);
+    assert.equal(forwarded('{"method":"admin_peers"}', 'GET'), '');
+});
+
+test('a started node is ready once it has the blocks of its peers', async () => {
+    fs.writeFileSync(warmUpFile, '');
+    const connected = { admin_peers: [{ protocols: { eth: { head: '0x01' } } }] };
+    assert.equal(await isReady({ admin_peers: [] }), false);
+    assert.equal(await isReady(connected), false);
+    assert.equal(await isReady({ ...connected, eth_getBlockTransactionCountByHash: '0x0' }), true);
+    assert.equal(await isReady({ admin_peers: [] }), true);
+});
+
+test('after the warm-up, only a node that is catching up is unready', async () => {
+    fs.writeFileSync(warmUpFile, String(Date.now() - 1));
+    const behind = { eth_syncing: { currentBlock: '0x1', highestBlock: '0x4' } };
+    assert.equal(await isReady({ ...behind, net_peerCount: '0x1' }), false);
+    assert.equal(await isReady({ ...behind, net_peerCount: '0x0' }), true);
+});

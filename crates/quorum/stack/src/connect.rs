@@ -1,0 +1,174 @@
+//! The hook `connect`: the URLs, the chain ID and the account that applications use.
+
+mod snippets;
+
+use chain_plugin_sdk::connect::{Answer, Arguments, Endpoint, Variable};
+use chain_plugin_sdk::descriptor::{Operation, Phase, Port, SecretRequest};
+use chain_plugin_sdk::{
+    Diagnostic, Diagnostics, Host, Ref, Report, Request, Severity, Subject, Topology, warning,
+};
+use quorum_service::facts::{ClientChain, PrivacyNode, known};
+use quorum_service::fault::{at as fault_at, refuse, refuse_with};
+use quorum_service::operation::report;
+use quorum_service::{CHAIN, CLIENT, Nodes, PRIVACY, funded_account};
+use serde_json::json;
+
+use crate::options::Options;
+use crate::{ingress, names, rpc_service};
+
+/// The name of the operation and of its hook.
+pub const NAME: &str = "connect";
+
+/// The name that `--user` accepts for the funded account.
+const USER: &str = "funded";
+
+/// How many nodes get a variable with their privacy key. The host limits the number of variables.
+const MAX_PRIVACY_KEYS: usize = 200;
+
+/// The entry for the descriptor.
+pub fn operation() -> Operation {
+    Operation {
+        args: json!({"type": "object", "x-chain-addresses": true}),
+        secrets: vec![funded_account::KEY.to_owned()],
+        ..plugin_pods::descriptor::connect("show the URLs, chain ID and account for applications")
+    }
+}
+
+/// The descriptor's request for the key of the funded account.
+pub fn key_request() -> SecretRequest {
+    SecretRequest {
+        role: CLIENT.to_owned(),
+        item: funded_account::KEY.to_owned(),
+        phases: vec![Phase::Operate],
+    }
+}
+
+/// Returns the settings. Fails if the user names an unknown account.
+pub fn describe(
+    topology: Topology,
+    request: &Request,
+    host: &dyn Host,
+) -> Result<Report, Diagnostics> {
+    let args: Arguments = serde_json::from_str(&request.args).map_err(fault_at("args", ""))?;
+    let nodes = Nodes::new(topology);
+    let options = Options::of(&nodes.extra.options)?;
+    let mut answer = Answer::default();
+    for (name, role, purpose, scheme, variable) in [
+        ("rpc", CLIENT, "rpc", "http", "ETH_RPC_URL"),
+        ("ws", CLIENT, "ws", "ws", "ETH_WS_URL"),
+        ("tessera", PRIVACY, "third-party", "http", "TESSERA_URL"),
+    ] {
+        let port = nodes.extra.port(role, purpose);
+        let found = port.and_then(|port| endpoint(&nodes, &options, port, name, scheme));
+        if let Some(endpoint) = found {
+            let url = args.url(&endpoint);
+            answer.variables.push(Variable::new(variable, url));
+            answer.endpoints.push(endpoint);
+        }
+    }
+    if let Some(chain) = known::<ClientChain>(host, CHAIN, CLIENT) {
+        let id = chain.chain_id.to_string();
+        answer.variables.push(Variable::new("ETH_CHAIN_ID", id));
+    }
+    let remarks = add_account(&mut answer, &nodes, &args, host)?;
+    answer.variables.extend(privacy_keys(&nodes, host));
+    answer.snippets = snippets::all(&nodes, host);
+    Ok(report("", &json!(answer), remarks))
+}
+
+/// The nodes in the order of preference: those in the primary cluster first.
+fn preferred_nodes(nodes: &Nodes) -> Vec<&Subject> {
+    let mut own: Vec<&Subject> = nodes.own().collect();
+    own.sort_by_key(|node| !node.cluster.is_empty());
+    own
+}
+
+fn endpoint(
+    nodes: &Nodes,
+    options: &Options,
+    port: &Port,
+    name: &str,
+    scheme: &str,
+) -> Option<Endpoint> {
+    let mut serving = preferred_nodes(nodes);
+    let first = *serving.first()?;
+    // Each node has its own private state, so no other node can stand in.
+    let is_private = nodes.extra.service(PRIVACY).is_some();
+    if is_private {
+        serving.truncate(1);
+    }
+    let shared = rpc_service::name(nodes).filter(|_| !is_private);
+    let service = shared.unwrap_or_else(|| names::workload_of(first).to_owned());
+    let published = || {
+        let (host, number) = nodes.address_outside(first, &port.name)?;
+        Some(format!("{scheme}://{host}:{number}"))
+    };
+    let outside = ingress::url(nodes, first, options, port, scheme).or_else(published);
+    Some(Endpoint {
+        name: name.to_owned(),
+        scheme: scheme.to_owned(),
+        port: port.number,
+        local_port: port.number,
+        nodes: serving.iter().map(|node| node.id.clone()).collect(),
+        service: format!("{service}.{}.svc:{}", first.namespace, port.number),
+        outside: outside.unwrap_or_default(),
+    })
+}
+
+/// Adds the funded account, or returns a note if the chain has none.
+fn add_account(
+    answer: &mut Answer,
+    nodes: &Nodes,
+    args: &Arguments,
+    host: &dyn Host,
+) -> Result<Diagnostics, Diagnostics> {
+    let item = |name: &str| {
+        let bytes = host.kept(&Ref {
+            role: CLIENT.to_owned(),
+            instance: CLIENT.to_owned(),
+            subject: CHAIN.to_owned(),
+            name: name.to_owned(),
+        });
+        String::from_utf8(bytes?).ok()
+    };
+    let address = item(funded_account::ADDRESS);
+    if let Some(user) = &args.user
+        && (user != USER || address.is_none())
+    {
+        let existing = match address {
+            Some(_) => format!("the only user is {USER}"),
+            None => "the chain has no funded account".to_owned(),
+        };
+        let message = format!("user {user} does not exist: {existing}");
+        return Err(refuse_with("user", "", message, nodes.chain_command(NAME)));
+    }
+    let Some(address) = address else {
+        let message = "the chain has no funded account; set PRIVATE_KEY to a key of your own";
+        return Ok(vec![Diagnostic {
+            severity: Severity::Info,
+            ..warning("account", "", message)
+        }]);
+    };
+    answer.users.push(USER.to_owned());
+    answer.variables.push(Variable::new("ETH_FROM", address));
+    if args.credentials {
+        let key = item(funded_account::KEY)
+            .ok_or_else(|| refuse("account", "", "cannot read the key of the funded account"))?;
+        answer.variables.push(Variable::private("PRIVATE_KEY", key));
+    }
+    Ok(Vec::new())
+}
+
+/// The privacy manager's public key of the node behind the URLs, and of each node by name.
+fn privacy_keys(nodes: &Nodes, host: &dyn Host) -> Vec<Variable> {
+    let key = |node: &Subject| Some(known::<PrivacyNode>(host, &node.id, PRIVACY)?.public_key);
+    let own = preferred_nodes(nodes).first().and_then(|node| key(node));
+    let own = own.map(|key| Variable::new("TESSERA_PUBLIC_KEY", key));
+    let named = nodes.all().filter_map(|node| {
+        let suffix = node.name.to_ascii_uppercase().replace('-', "_");
+        let name = format!("TESSERA_PUBLIC_KEY_{suffix}");
+        Some(Variable::new(name, key(node)?))
+    });
+    let named = named.take(MAX_PRIVACY_KEYS);
+    own.into_iter().chain(named).collect()
+}

@@ -1,0 +1,89 @@
+//! How applications reach JSON-RPC: the Service `<chain>-rpc` in front of all ready nodes, and the port of the RPC proxy.
+
+use chain_plugin_sdk::descriptor::Port;
+use chain_plugin_sdk::{Diagnostic, RenderedBuilder, warning};
+use quorum_service::{CLIENT, Nodes, rpc_proxy};
+use serde_json::{Value, json};
+
+use crate::exposure::{Exposure, ServiceType};
+use crate::options::{Ingress, Options};
+use crate::{names, objects};
+
+/// The end of the Service's name.
+const SUFFIX: &str = "rpc";
+
+/// The host's pod label with the kind of the subject.
+const HOST_KIND: &str = "chain.dev/kind";
+
+/// The port of the RPC proxy, if the nodes have one.
+pub fn proxy_port(nodes: &Nodes) -> Option<&Port> {
+    let port = nodes.extra.port(CLIENT, rpc_proxy::NAME);
+    port.filter(|_| rpc_proxy::is_enabled(&nodes.extra))
+}
+
+/// The port to which applications are sent in place of `port`: the proxy for the client's JSON-RPC, and otherwise `port` itself.
+pub fn public_port<'a>(nodes: &'a Nodes, port: &'a Port) -> &'a Port {
+    let is_rpc = nodes.extra.port(CLIENT, "rpc") == Some(port);
+    proxy_port(nodes).filter(|_| is_rpc).unwrap_or(port)
+}
+
+/// The name of the Service, if the chain has one. The Service of a node named `rpc` takes precedence.
+pub fn name(nodes: &Nodes) -> Option<String> {
+    let is_free = nodes.own().all(|node| node.name != SUFFIX);
+    let exists = is_free && proxy_port(nodes).is_some();
+    exists.then(|| names::workload(&nodes.topology.chain, SUFFIX))
+}
+
+/// Adds the Service to each cluster that has nodes.
+pub fn add(builder: RenderedBuilder, nodes: &Nodes) -> RenderedBuilder {
+    let chain = &nodes.topology.chain;
+    let Some(name) = name(nodes) else {
+        let message = format!(
+            "Service {chain}-{SUFFIX} leads only to the node named {SUFFIX}, instead of all nodes"
+        );
+        let note = proxy_port(nodes).map(|_| warning("rpc-service", "/nodes", message));
+        return note.into_iter().fold(builder, RenderedBuilder::note);
+    };
+    let mut selector = objects::selector(chain, None);
+    if let Some(labels) = selector.as_object_mut() {
+        labels.insert(HOST_KIND.to_owned(), json!("node"));
+    }
+    // A named target port leaves out the pods that have not restarted with the proxy yet.
+    let entry = |port: &Port| {
+        let target = &public_port(nodes, port).name;
+        json!({"name": port.name, "port": port.number, "targetPort": target, "protocol": "TCP"})
+    };
+    let ports = ["rpc", "ws"].map(|purpose| nodes.extra.port(CLIENT, purpose));
+    let ports: Vec<Value> = ports.into_iter().flatten().map(entry).collect();
+    let service = json!({
+        "apiVersion": "v1", "kind": "Service",
+        "metadata": {"name": name},
+        // Filters and pending nonces exist on one node only, so each application stays with its node.
+        "spec": {"type": "ClusterIP", "selector": selector, "sessionAffinity": "ClientIP", "ports": ports},
+    });
+    let clusters = nodes.clusters().into_iter();
+    clusters.fold(builder, |builder, cluster| {
+        builder.object_in(cluster, &service)
+    })
+}
+
+/// A warning if the chain publishes the client's own port, although the client supports the proxy.
+pub fn unfiltered_warning(nodes: &Nodes) -> Option<Diagnostic> {
+    nodes.extra.port(CLIENT, rpc_proxy::NAME)?;
+    let options = Options::of(&nodes.extra.options).ok()?;
+    let publisher = match Exposure::of(&nodes.extra.expose).ok()?.kind {
+        _ if rpc_proxy::is_enabled(&nodes.extra) => return None,
+        ServiceType::NodePort => "NodePorts",
+        ServiceType::LoadBalancer => "load balancers",
+        ServiceType::ClusterIp if options.ingress == Ingress::None => return None,
+        ServiceType::ClusterIp => "an Ingress",
+    };
+    let message = format!(
+        "the admin, debug and consensus APIs are published through {publisher} without authentication, because `rpcProxy` is off"
+    );
+    let hint = format!(
+        "to publish only the application APIs, which restarts the nodes one at a time, run: {} --rpc-proxy",
+        nodes.chain_command("apply")
+    );
+    Some(warning("published-apis", "/options/rpcProxy", message).hint(hint))
+}

@@ -1,0 +1,151 @@
+//! What applications get: the proxy behind published ports, the Service of all nodes, and the hook `connect`.
+
+use chain_plugin_sdk::connect::Answer;
+use quorum_service::container::item;
+use quorum_service::{fixture, funded_account, rpc_proxy};
+
+use super::*;
+
+fn proxied() -> ExpandSpec {
+    let mut spec = spec(2);
+    spec.services[0].ports.push(rpc_proxy::port());
+    spec
+}
+
+fn topology(mut spec: ExpandSpec, options: &Value, expose: &Value) -> Topology {
+    (spec.options, spec.expose) = (options.clone(), expose.clone());
+    Topology {
+        subjects: expand(&spec, &[]).unwrap(),
+        extra: json!({"services": spec.services, "options": options, "expose": expose}).to_string(),
+        ..fixture::topology(0, 0)
+    }
+}
+
+fn answer(topology: Topology, host: &TestHost, args: &Value) -> Result<Answer, Diagnostics> {
+    let request = fixture::request(STACK_ROLE, connect::NAME, CHAIN, args);
+    Ok(from_str(&connect::describe(topology, &request, host)?.table).unwrap())
+}
+
+fn variables(answer: &Answer) -> Vec<String> {
+    let variables = answer.variables.iter();
+    let lines = variables.map(|variable| format!("{}={}", variable.name, variable.value));
+    lines.collect()
+}
+
+#[test]
+fn published_json_rpc_leads_to_the_proxy() {
+    for (is_enabled, target) in [(true, 8555), (false, 8545)] {
+        let options =
+            json!({"rpcProxy": is_enabled, "ingress": "one-to-one", "ingressHost": "a.example"});
+        let expose = json!({"type": "LoadBalancer"});
+        let objects = rendered(&proxied(), &options, &expose, "node/node1");
+        let services = of_kind(&objects, "Service");
+        assert_eq!(services[0]["spec"]["ports"][0]["targetPort"], 8545);
+        let outside = services[1]["spec"]["ports"].as_array().unwrap();
+        let targets: Vec<&Value> = outside.iter().map(|port| &port["targetPort"]).collect();
+        assert_eq!(json!(targets), json!([target, 8546, 30303]));
+        let route = &of_kind(&objects, "Ingress")[0]["spec"]["rules"][0]["http"]["paths"][0];
+        assert_eq!(route["backend"]["service"]["port"]["number"], target);
+    }
+}
+
+#[test]
+fn one_service_leads_to_the_proxies_of_ready_nodes() {
+    let of_chain = |spec: &ExpandSpec, is_enabled: bool| {
+        rendered(spec, &json!({"rpcProxy": is_enabled}), &json!({}), CHAIN)
+    };
+    let objects = of_chain(&proxied(), true);
+    let service = of_kind(&objects, "Service")[0];
+    assert_eq!(service["metadata"]["name"], "demo-rpc");
+    assert_eq!(service["spec"]["ports"][0]["targetPort"], "rpc-proxy");
+    assert_eq!(service["spec"]["publishNotReadyAddresses"], Value::Null);
+    let open = &of_kind(&objects, "NetworkPolicy")[0]["spec"]["ingress"][1]["ports"];
+    assert_eq!(open[2]["port"], 8555);
+
+    assert_eq!(of_chain(&proxied(), false), of_chain(&spec(2), true));
+    let mut conflicting = proxied();
+    conflicting.nodes[1].name = Some("rpc".to_owned());
+    assert!(of_kind(&of_chain(&conflicting, true), "Service").is_empty());
+}
+
+#[test]
+fn a_chain_that_publishes_all_apis_gets_a_warning() {
+    let hint = |options: Value, kind: &str| {
+        let nodes = Nodes::new(topology(proxied(), &options, &json!({"type": kind})));
+        rpc_service::unfiltered_warning(&nodes)?.hint
+    };
+    let command = "kubectl chain apply demo -n ns --rpc-proxy";
+    assert!(
+        hint(json!({"rpcProxy": false}), "NodePort")
+            .unwrap()
+            .ends_with(command)
+    );
+    assert!(
+        hint(
+            json!({"rpcProxy": false, "ingress": "one-to-many"}),
+            "ClusterIP"
+        )
+        .is_some()
+    );
+    assert_eq!(hint(json!({"rpcProxy": false}), "ClusterIP"), None);
+    assert_eq!(hint(json!({"rpcProxy": true}), "NodePort"), None);
+}
+
+#[test]
+fn connect_returns_the_urls_and_the_funded_account() {
+    let facts = json!({"chainId": 7, "networkId": 7, "genesisHash": "0x00", "fork": "osaka"});
+    let account = [
+        item(funded_account::ADDRESS, "0xA", false),
+        item(funded_account::KEY, "0xB", true),
+    ];
+    let host = TestHost::new()
+        .fact(CHAIN, CLIENT, &facts)
+        .kept(CHAIN, CLIENT, &account);
+    let options = json!({"rpcProxy": true, "ingress": "one-to-many", "ingressHost": "a.example", "ingressTlsSecret": "tls"});
+    let ask = |args: Value| answer(topology(proxied(), &options, &json!({})), &host, &args);
+    let full = ask(json!({"credentials": true})).unwrap();
+    let expected = [
+        "ETH_RPC_URL=http://demo-rpc.ns.svc:8545",
+        "ETH_WS_URL=ws://demo-rpc.ns.svc:8546",
+        "ETH_CHAIN_ID=7",
+        "ETH_FROM=0xA",
+        "PRIVATE_KEY=0xB",
+    ];
+    assert_eq!(variables(&full), expected);
+    assert!(full.variables[4].private);
+    assert_eq!(full.endpoints[1].outside, "wss://a.example/node0/quorum-ws");
+    assert!(full.snippets[1].text.ends_with("\"$PRIVATE_KEY\""));
+    assert_eq!(variables(&ask(json!({})).unwrap()), expected[..4]);
+    let unknown = ask(json!({"user": "node0"})).unwrap_err();
+    assert_eq!(
+        unknown[0].message,
+        "user node0 does not exist: the only user is funded"
+    );
+}
+
+#[test]
+fn connect_stays_with_one_node_if_the_chain_has_private_state() {
+    let mut private = proxied();
+    let ports = json!([{"name": "tm-third-party", "number": 9080, "reach": "clients", "purpose": "third-party"}]);
+    private.services.push(service(PRIVACY, ports));
+    let host = TestHost::new()
+        .fact("node/node0", PRIVACY, &json!({"publicKey": "A="}))
+        .fact("node/node1", PRIVACY, &json!({"publicKey": "B="}));
+    let topology = topology(private, &json!({"rpcProxy": true}), &json!({}));
+    let found = answer(topology, &host, &json!({"credentials": true})).unwrap();
+    let expected = [
+        "ETH_RPC_URL=http://demo-node0.ns.svc:8545",
+        "ETH_WS_URL=ws://demo-node0.ns.svc:8546",
+        "TESSERA_URL=http://demo-node0.ns.svc:9080",
+        "TESSERA_PUBLIC_KEY=A=",
+        "TESSERA_PUBLIC_KEY_NODE0=A=",
+        "TESSERA_PUBLIC_KEY_NODE1=B=",
+    ];
+    assert_eq!(variables(&found), expected);
+    assert_eq!(found.endpoints[0].nodes, ["node/node0"]);
+    assert!(
+        found.snippets[1]
+            .text
+            .ends_with("--legacy --evm-version istanbul")
+    );
+}
