@@ -14,7 +14,7 @@ TARGET := $(or $(CARGO_TARGET_DIR),target)
 BUILTINS := $(or $(CHAIN_BUILTINS),target/builtins)
 # Every crate under plugins/ that can become a component.
 PLUGINS ?= $(shell grep -lE '^crate-type.*"cdylib"' plugins/*/*/Cargo.toml 2>/dev/null)
-SCRIPTS := setup .ci/run $(wildcard tests/controlplane/build tests/controlplane/run tests/demo/run tests/bench/run tests/real/contracts/cast.sh) \
+SCRIPTS := setup .ci/run $(wildcard tests/controlplane/build tests/controlplane/run tests/demo/run tests/bench/run) \
 	$(filter-out %.go %.py,$(wildcard packaging/*))
 
 # Where `make lint` installs its tools: all of them with micromamba, or else only cargo-deny.
@@ -88,6 +88,7 @@ test-real-cluster: $(if $(CHAIN_TEST_BINARY),,build)
 	npm ci --prefix tests/real/gateway --ignore-scripts --no-audit --no-fund
 	npm ci --prefix tests/real/contracts --ignore-scripts --no-audit --no-fund
 	CGO_ENABLED=0 go -C tests/real test ./client
+	node --test crates/quorum/service/src/rpc_proxy/scripts.test.mjs
 	CHAIN_TEST_BINARY=$(abspath $(or $(CHAIN_TEST_BINARY),$(TARGET)/release/kubectl-chain)) CGO_ENABLED=0 \
 		go -C tests/real test -v -count=1 -timeout=0 -run 'TestReal/$(RUN)'
 
