@@ -2,6 +2,7 @@
 //! nodes, show their status, tell heights and leaders to whoever looks, and which orderers must run.
 
 pub mod backup;
+pub mod connect;
 pub mod gate;
 pub mod health;
 pub mod identities;
@@ -126,11 +127,18 @@ pub fn descriptions() -> impl Iterator<Item = Operation> {
         exec: owned(&[kind::ORDERER, kind::PEER]),
         ..operation
     });
-    [hook, voters, observe, metrics, backup]
-        .into_iter()
-        .chain(recovery_hooks)
-        .chain(status_hooks)
-        .chain(restart_hooks)
+    [
+        hook,
+        voters,
+        observe,
+        metrics,
+        backup,
+        connect::description(),
+    ]
+    .into_iter()
+    .chain(recovery_hooks)
+    .chain(status_hooks)
+    .chain(restart_hooks)
 }
 
 /// Starts a hook. None if the request is for an operation that users run by name.
@@ -152,6 +160,9 @@ pub fn start(
         AsyncOperation::new(now, move |runner| turn.run(runner))
     } else if name == metrics::NAME {
         let report = metrics::metrics(all, host)?;
+        AsyncOperation::new(now, |_| async { Ok(report) })
+    } else if name == connect::NAME {
+        let report = connect::connect(all.clone(), what, host)?;
         AsyncOperation::new(now, |_| async { Ok(report) })
     } else if name == health::NAME {
         health::start(all.clone(), what, host)?

@@ -3,6 +3,7 @@
 mod addresses;
 mod calls;
 mod chaincode_upgrades;
+mod connect;
 mod deployment;
 mod faults;
 mod from_legacy;

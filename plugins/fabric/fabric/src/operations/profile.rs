@@ -95,23 +95,46 @@ struct Authority {
     tls_ca_certs: Option<Pem<[String; 1]>>,
 }
 
+/// Where a client reaches a node.
+#[derive(Debug, Clone)]
+pub struct Target {
+    /// `HOST:PORT`.
+    pub address: String,
+    /// A host name in the node's TLS certificate.
+    pub tls_name: String,
+}
+
+/// The addresses that a profile has for this party's nodes.
+#[derive(Debug)]
+pub enum Addresses {
+    /// The names of Services.
+    Cluster,
+    /// External addresses.
+    Outside,
+    /// Forwarded ports, by node ID. Other nodes are omitted.
+    Forwarded(BTreeMap<String, Target>),
+}
+
 /// Addresses and certificates of all nodes.
 struct Directory<'a> {
     network: &'a Network,
     host: &'a dyn Host,
-    outside: bool,
+    addresses: Addresses,
 }
 
 impl Directory<'_> {
     /// The address of a node's port for clients. None if it has none outside of the cluster.
-    fn address(&self, node: &Subject, port: &str) -> Result<Option<(String, u16)>, Diagnostics> {
-        if node.foreign {
-            return Ok(self.network.address(node, port).ok());
-        }
-        if !self.outside {
-            return self.network.address(node, port).map(Some);
-        }
-        Ok(Network::outside(node, port))
+    fn address(&self, node: &Subject, port: &str) -> Result<Option<Target>, Diagnostics> {
+        let address = match &self.addresses {
+            _ if node.foreign => self.network.address(node, port).ok(),
+            Addresses::Cluster => Some(self.network.address(node, port)?),
+            Addresses::Outside => Network::outside(node, port),
+            Addresses::Forwarded(targets) => return Ok(targets.get(&node.id).cloned()),
+        };
+        Ok(address.map(|(host, number)| Target {
+            address: format!("{host}:{number}"),
+            tls_name: host,
+        }))
     }
 
     /// Names of the orderers and peers that are left out of the profile, since they have no address.
@@ -133,12 +156,12 @@ impl Directory<'_> {
     ) -> Result<BTreeMap<String, Node>, Diagnostics> {
         let mut all = BTreeMap::new();
         for node in self.network.children(&org.id, of_kind) {
-            if let Some((host, number)) = self.address(node, port)? {
+            if let Some(Target { address, tls_name }) = self.address(node, port)? {
                 let about = Node {
-                    url: format!("grpcs://{host}:{number}"),
+                    url: format!("grpcs://{address}"),
                     grpc_options: GrpcOptions {
-                        ssl_target_name_override: host.clone(),
-                        hostname_override: host,
+                        ssl_target_name_override: tls_name.clone(),
+                        hostname_override: tls_name,
                     },
                     tls_ca_certs: Pem {
                         pem: tls_ca.to_owned(),
@@ -158,12 +181,12 @@ impl Directory<'_> {
     ) -> Result<BTreeMap<String, Authority>, Diagnostics> {
         let mut all = BTreeMap::new();
         for server in self.network.children(&org.id, kind::CA) {
-            if let Some((host, number)) = self.address(server, port::CA)? {
+            if let Some(Target { address, .. }) = self.address(server, port::CA)? {
                 let facts: Option<CaServer> = fact(self.host, &server.id, role::CA)?;
                 let tls = facts.is_none_or(|it| it.tls);
                 let scheme = if tls { "https" } else { "http" };
                 let about = Authority {
-                    url: format!("{scheme}://{host}:{number}"),
+                    url: format!("{scheme}://{address}"),
                     tls_ca_certs: tls.then(|| Pem {
                         pem: [tls_ca.to_owned()],
                     }),
@@ -230,6 +253,28 @@ impl Directory<'_> {
     }
 }
 
+impl Profile {
+    fn to_json(&self) -> Result<String, Diagnostics> {
+        let text = serde_json::to_string_pretty(self).map_err(fault_at("profile", ""))?;
+        Ok(text + "\n")
+    }
+}
+
+/// Returns the profile of one of this party's organizations as JSON.
+pub fn json_text(
+    network: &Network,
+    host: &dyn Host,
+    org: &Subject,
+    addresses: Addresses,
+) -> Result<String, Diagnostics> {
+    let directory = Directory {
+        network,
+        host,
+        addresses,
+    };
+    directory.profile(org)?.to_json()
+}
+
 /// Makes the profile as a file.
 pub fn make(network: &Network, what: &Request, host: &dyn Host) -> Result<Report, Diagnostics> {
     let args: Value = serde_json::from_str(&what.args).map_err(fault_at("args", ""))?;
@@ -242,7 +287,10 @@ pub fn make(network: &Network, what: &Request, host: &dyn Host) -> Result<Report
     let directory = Directory {
         network,
         host,
-        outside: args.get("outside").and_then(Value::as_bool) == Some(true),
+        addresses: match args.get("outside") {
+            Some(Value::Bool(true)) => Addresses::Outside,
+            _ => Addresses::Cluster,
+        },
     };
     let profile = directory.profile(of)?;
     let without_address = directory.without_address(&profile);
@@ -262,8 +310,7 @@ pub fn make(network: &Network, what: &Request, host: &dyn Host) -> Result<Report
         );
         vec![warning("addresses", "", message).hint(hint)]
     };
-    let mut bytes = serde_json::to_vec_pretty(&profile).map_err(fault_at("profile", ""))?;
-    bytes.push(b'\n');
+    let bytes = profile.to_json()?.into_bytes();
     let text = format!(
         "{}: the file contains addresses and certificates for clients of {}, but no private key; user keys are in key \
          Secrets in namespace {}",
