@@ -1,6 +1,7 @@
 //! `kubectl chain dashboard`: a page on loopback that shows chains live. It only reads.
 
 mod board;
+mod endpoints;
 mod events;
 mod guard;
 mod node_log;
@@ -25,9 +26,9 @@ use chain_cluster::Connection;
 
 /// Serve a live dashboard for your browser
 ///
-/// The dashboard shows node status, endpoints, connections, blocks, events and
-/// logs. It is read-only and listens on 127.0.0.1. Any local user who has the
-/// printed URL can open it.
+/// The dashboard shows node status, endpoints, connections, blocks,
+/// transactions, events and logs. It is read-only and listens on 127.0.0.1. Any
+/// local user who has the printed URL can open it.
 ///
 /// Nodes are polled only while the page is open. Press Ctrl-C to stop.
 #[derive(Debug, Clone, Args)]

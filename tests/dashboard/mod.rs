@@ -6,6 +6,7 @@ use std::io::{Read as _, Write as _};
 use std::net::TcpStream;
 
 use chain_cluster::object_api::ApiKind;
+use chain_rehearsal::TextAssertions as _;
 use dashboard::{Dashboard, show};
 use operator::Operator;
 use plane::plane;
@@ -89,12 +90,20 @@ async fn the_page_has_what_the_nodes_say_and_nobody_else_reads_it() {
     assert_eq!(node["health"], "ready");
     assert_eq!(node["ledgers"][0]["part"], "validator");
     assert!(node["endpoints"][0]["inside"].is_string(), "{node}");
+    assert_eq!(chain["transactions"][0]["status"], "success");
+    chain["endpoints"][0]["url"]
+        .to_string()
+        .assert_contains(".svc:8545");
+    chain["connectCommand"]
+        .to_string()
+        .assert_contains("kubectl chain connect tide");
 
     let (code, log) = get(&format!("{}log?chain=tide&node=node0", page.url), "");
     let log: Value = serde_json::from_str(&log).unwrap();
     assert!(code == 200 && log["lines"][0]["text"].is_string(), "{log}");
     let (_, log) = get(&format!("{}log?chain=tide&node=nobody", page.url), "");
-    assert!(log.contains("problem") && log.contains("nobody"), "{log}");
+    log.assert_contains("problem");
+    log.assert_contains("nobody");
 
     let state = format!("{}state", page.url);
     assert_eq!(get(&state, "Host: evil.example\r\n").0, 421);
@@ -109,16 +118,14 @@ async fn the_picture_is_the_same_for_other_tools() {
         return;
     };
     let text = one.run("graph");
-    assert!(text.starts_with("graph LR\n"), "{text}");
+    text.assert_starts_with("graph LR\n");
     assert_eq!(text.matches(" --- ").count(), 6, "{text}");
     assert_eq!(text.matches(", leader").count(), 1, "{text}");
     assert_eq!(one.run("graph tide -o dot").matches(" -- ").count(), 6);
     assert_eq!(one.run("graph -o svg").matches("<path ").count(), 6);
     let quiet = one.run("graph --offline");
-    assert!(
-        quiet.contains("node3") && !quiet.contains(" --- "),
-        "{quiet}"
-    );
+    quiet.assert_contains("node3");
+    quiet.assert_lacks(" --- ");
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -136,7 +143,7 @@ async fn a_server_takes_what_metrics_prints() {
         "configmap/tide-alerts",
         "configmap/tide-dashboard",
     ] {
-        assert!(taken.contains(&format!("{object} created")), "{taken}");
+        taken.assert_contains(&format!("{object} created"));
     }
     // They are not the chain's: it leaves them alone.
     one.run("apply tide --nodes 3");
@@ -163,7 +170,7 @@ async fn blocks_of_cita_cloud_are_counted_where_its_release_serves_metrics() {
     }
     one.run(&format!("create four {small}"));
     let (_, manifests, said) = one.output("metrics four --scrape operator");
-    assert!(said.contains("v4.0.0 does not serve metrics"), "{said}");
+    said.assert_contains("v4.0.0 does not serve metrics");
     assert!(manifests.contains("ChainNodeDown") && !manifests.contains("PodMonitor"));
 }
 
@@ -204,6 +211,10 @@ async fn a_chain_is_looked_at_in_a_browser_by_keyboard_and_on_a_phone() {
         browser.evaluate("document.querySelectorAll('#events b, #events img').length"),
         0
     );
+
+    browser
+        .wait("document.querySelector('#transactions').textContent.includes('<b>0xb2</b>success')");
+    browser.wait("/tide.*svc:8545/.test(document.querySelector('#connect').innerText)");
 
     browser.wait("document.querySelector('.chart').innerText.includes('Time between blocks')");
     browser.wait("/^0 to [0-9.]+ m?s$/.test(document.querySelector('.chart .scale').innerText)");

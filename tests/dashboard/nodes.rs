@@ -39,7 +39,12 @@ pub async fn ethereum(enodes: Vec<String>, validators: Vec<String>) -> u16 {
             "eth_getBlockByNumber" => json!({
                 "number": format!("{height:#x}"), "difficulty": "0x1",
                 "timestamp": format!("{:#x}", height + 1_700_000_000),
+                "transactions": [format!("0x{height:064x}")],
             }),
+            "eth_getBlockTransactionCountByNumber" => json!("0x1"),
+            "eth_getTransactionReceipt" => {
+                json!({"from": "0xa1", "to": "<b>0xb2</b>", "status": "0x1"})
+            }
             "istanbul_getValidators" => json!(validators),
             "istanbul_getSignersFromBlock" => {
                 let turn = usize::try_from(height).unwrap() % validators.len();

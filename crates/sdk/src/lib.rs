@@ -13,14 +13,16 @@
 //! `docs/reference/contract.md` is the reference, and `sample-plugins/` has complete plugins.
 //!
 //! With `default-features = false`, the crate contains the JSON types that the host and plugins exchange:
-//! [`backup`], [`change`], [`companion_files`], [`descriptor`], [`health`], [`metrics`], [`observe`], [`quorum`],
-//! [`repair`] and [`spec`]. It also contains the [`duration`] parser.
+//! [`backup`], [`change`], [`companion_files`], [`connect`], [`descriptor`], [`folder`], [`health`], [`metrics`],
+//! [`observe`], [`quorum`], [`repair`] and [`spec`]. It also contains the [`duration`] parser.
 
 pub mod backup;
 pub mod change;
 pub mod companion_files;
+pub mod connect;
 pub mod descriptor;
 pub mod duration;
+pub mod folder;
 pub mod health;
 pub mod metrics;
 pub mod observe;
@@ -29,6 +31,7 @@ pub mod repair;
 #[cfg(feature = "schema")]
 pub mod schema;
 pub mod spec;
+pub mod transactions;
 
 #[cfg(feature = "guest")]
 pub mod async_operation;

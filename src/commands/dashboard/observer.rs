@@ -13,6 +13,7 @@ use serde::Serialize;
 use tokio::time::{Instant, sleep_until};
 
 use super::board::{Board, Snapshot};
+use super::endpoints::{self, ShownEndpoint};
 use super::events::{Events, ShownEvent};
 use super::node_log::Homes;
 use super::turns::{PAUSE, Turns, pause_for};
@@ -22,9 +23,10 @@ use crate::ui::Printer;
 use chain_cluster::changes::{Change, watch_changes};
 use chain_cluster::status::{ChainStatus, Fault};
 use chain_cluster::{ClusterError, Connection};
-use chain_engine::network_graph::{NetworkGraph, Observations};
+use chain_engine::network_graph::{NetworkGraph, Observations, SeenTransaction};
 use chain_engine::operate::observed_chain::ObservedChain;
 use chain_model::state::{Head, Phase};
+use chain_process::suggestion::suggest;
 
 /// The status of few nodes is read again after this time even if no watch told of a change: other namespaces and clusters have none.
 const LONGEST_AGE: Duration = Duration::from_secs(30);
@@ -66,6 +68,8 @@ pub struct Observer<'a> {
 struct Observed {
     /// None when the nodes cannot be asked, or were not yet.
     nodes: Option<ObservedChain>,
+    /// The endpoints, or why they are unknown. None until `nodes` is read.
+    endpoints: Option<Result<Vec<ShownEndpoint>, String>>,
     turns: Turns,
     /// Why they cannot be asked, and when to try again.
     refused: Option<(Instant, String)>,
@@ -82,10 +86,14 @@ struct State<'s> {
 }
 
 #[derive(Serialize)]
+#[serde(rename_all = "camelCase")]
 struct ShownChain {
     #[serde(flatten)]
     graph: NetworkGraph,
     events: Vec<ShownEvent>,
+    endpoints: Vec<ShownEndpoint>,
+    connect_command: String,
+    transactions: Vec<SeenTransaction>,
 }
 
 impl<'a> Observer<'a> {
@@ -215,7 +223,15 @@ impl<'a> Observer<'a> {
             let observed = self.chains.get_mut(&chain.name);
             let heads = status.map(|it| it.heads.as_slice()).unwrap_or_default();
             let head = heads.iter().find(|(_, it)| it.chain == chain.name);
+            let known = observed.as_deref();
+            let endpoints = known.and_then(|known| known.endpoints.clone()?.ok());
+            let transactions =
+                known.and_then(|known| Some(known.nodes.as_ref()?.transactions().to_vec()));
+            let command = suggest!("connect", chain.name).in_namespace(&chain.namespace);
             chains.push(ShownChain {
+                endpoints: endpoints.unwrap_or_default(),
+                connect_command: command.to_string(),
+                transactions: transactions.unwrap_or_default(),
                 graph: graph(chain, head.map(|(_, head)| head), observed),
                 events: self.events.of(chain, &names),
             });
@@ -271,6 +287,12 @@ fn graph(
             message: format!("cannot query the nodes: {why}"),
             hint: None,
         }));
+    if let Some(Err(message)) = &observed.endpoints {
+        graph.faults.push(Fault {
+            message: message.clone(),
+            hint: None,
+        });
+    }
     graph
 }
 
@@ -295,7 +317,10 @@ impl Observed {
             let opening =
                 ObservedChain::open(&mut context.engine, home, head.clone(), &context.progress);
             match Box::pin(opening).await {
-                Ok(nodes) => self.nodes = Some(nodes.after(self.nodes.take())),
+                Ok(nodes) => {
+                    self.endpoints = Some(endpoints::read(&nodes).await);
+                    self.nodes = Some(nodes.after(self.nodes.take()).with_transactions());
+                }
                 Err(fault) => return self.refuse(&fault),
             }
         }

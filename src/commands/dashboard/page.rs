@@ -14,18 +14,20 @@ macro_rules! assets {
 }
 
 /// All files, by the names that they have below the page.
-const ASSETS: [Asset; 12] = assets![
+const ASSETS: [Asset; 14] = assets![
     "index.html": HTML,
     "style.css": CSS,
     "icon.svg": "image/svg+xml",
     "main.js": SCRIPT,
     "blocks.js": SCRIPT,
+    "connect.js": SCRIPT,
     "dom.js": SCRIPT,
     "events.js": SCRIPT,
     "log.js": SCRIPT,
     "network.js": SCRIPT,
     "nodes.js": SCRIPT,
     "state.js": SCRIPT,
+    "transactions.js": SCRIPT,
     "words.js": SCRIPT,
 ];
 

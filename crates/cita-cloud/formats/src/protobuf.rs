@@ -43,6 +43,17 @@ pub struct CompactBlock {
     /// The header.
     #[prost(message, optional, tag = "2")]
     pub header: Option<BlockHeader>,
+    /// The transactions.
+    #[prost(message, optional, tag = "3")]
+    pub body: Option<CompactBlockBody>,
+}
+
+/// The transactions of a [`CompactBlock`].
+#[derive(Clone, PartialEq, Eq, Message)]
+pub struct CompactBlockBody {
+    /// Their hashes, in order.
+    #[prost(bytes = "vec", repeated, tag = "1")]
+    pub tx_hashes: Vec<Vec<u8>>,
 }
 
 /// The settings of a chain, as `GetSystemConfig` returns them.

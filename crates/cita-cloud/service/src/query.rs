@@ -24,6 +24,8 @@ pub struct Header {
     pub time_ms: Option<u64>,
     /// The first 20 bytes of the proposer's validator address.
     pub proposer: Vec<u8>,
+    /// The hashes of the block's transactions.
+    pub transactions: Vec<Vec<u8>>,
 }
 
 async fn send(runner: &StepRunner, node: &str, method: &str, message: &[u8]) -> Outcome {
@@ -82,10 +84,12 @@ pub async fn block_hash(runner: &StepRunner, node: &str, height: u64) -> Option<
 /// The header of a block. Its fields are empty if the node does not answer.
 pub async fn header(runner: &StepRunner, node: &str, height: u64) -> Header {
     let block: Option<CompactBlock> = query_block(runner, node, rpc::GET_BLOCK, height).await;
-    let header = block.and_then(|block| block.header).unwrap_or_default();
+    let block = block.unwrap_or_default();
+    let header = block.header.unwrap_or_default();
     Header {
         time_ms: (header.timestamp != 0).then_some(header.timestamp),
         proposer: header.proposer,
+        transactions: block.body.unwrap_or_default().tx_hashes,
     }
 }
 

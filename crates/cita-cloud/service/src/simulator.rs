@@ -7,6 +7,7 @@
 //! - A Raft follower that lost its log crashes for as long as the same leader leads.
 //! - Stopping the Raft leader pauses the chain for an election.
 
+use crate::fixture;
 use chain_plugin_sdk::async_operation::AsyncOperation;
 use chain_plugin_sdk::repair::{DISCARD_DATA, START_NODE, STOP_NODE};
 use chain_plugin_sdk::{
@@ -192,15 +193,8 @@ impl Network {
                 .state(id, &self.nodes[index].state);
         }
         let request = Request {
-            operation: String::new(),
-            subject: subject.to_owned(),
-            role: String::new(),
-            instance: String::new(),
-            options: "{}".to_owned(),
-            args: args.to_string(),
-            files: Vec::new(),
             now_ms: self.now_ms,
-            seed: Vec::new(),
+            ..fixture::request("", subject, "", args)
         };
         let mut operation = start(topology, &request, &host)?;
         let mut outcomes = Vec::new();
@@ -299,7 +293,7 @@ impl Network {
                     proposer: address(self.leader),
                     ..BlockHeader::default()
                 });
-                CompactBlock { header }.encode_to_vec()
+                CompactBlock { header, body: None }.encode_to_vec()
             }
             rpc::GET_SYSTEM_CONFIG => {
                 let config = SystemConfig {

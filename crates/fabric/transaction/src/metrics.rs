@@ -33,6 +33,10 @@ pub struct Metrics {
     pub pool: Option<u64>,
 }
 
+/// Numbers of transactions by chaincode (`NAME:VERSION`), then by validation code. A transaction that calls no chaincode is
+/// listed under its type, such as `CONFIG`.
+pub type TransactionCounts = BTreeMap<String, BTreeMap<String, u64>>;
+
 /// The state of one channel on a node. What a node does not report is absent.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct Channel {
@@ -58,6 +62,8 @@ pub struct Channel {
     pub peers_known: Option<u64>,
     /// Requests that wait in the pool of a BFT orderer.
     pub pool: Option<u64>,
+    /// The transactions that a peer has committed since it started (`ledger_transaction_count`).
+    pub transactions: TransactionCounts,
 }
 
 impl Channel {
@@ -99,14 +105,23 @@ pub fn read(text: &str) -> Result<Metrics, MetricsError> {
 
 struct Sample<'a> {
     name: &'a str,
-    channel: Option<String>,
+    labels: Labels<'a>,
     value: f64,
+}
+
+type Labels<'a> = Vec<(&'a str, String)>;
+
+impl Sample<'_> {
+    fn label(&self, name: &str) -> Option<&str> {
+        let found = self.labels.iter().find(|(label, _)| *label == name);
+        found.map(|(_, value)| value.as_str())
+    }
 }
 
 impl Metrics {
     fn add(&mut self, sample: &Sample<'_>) {
         let number = whole_number(sample.value);
-        let Some(name) = &sample.channel else {
+        let Some(name) = sample.label("channel") else {
             if sample.name == "consensus_smartbft_pool_count_of_elements" {
                 self.pool = number;
             }
@@ -148,10 +163,18 @@ impl Metrics {
             "consensus_smartbft_pool_count_of_elements" => to.pool = number,
             "ledger_blockchain_height" => to.height = number,
             "gossip_membership_total_peers_known" => to.peers_known = number,
+            "ledger_transaction_count" => {
+                let chaincode = sample.label("chaincode").filter(|name| *name != "unknown");
+                let target = chaincode.or_else(|| sample.label("transaction_type"));
+                let codes = to.transactions.entry(target.unwrap_or_default().to_owned());
+                let code = sample.label("validation_code").unwrap_or_default();
+                let count = codes.or_default().entry(code.to_owned()).or_default();
+                *count = count.saturating_add(number.unwrap_or_default());
+            }
             _ => return,
         }
         if is_new {
-            self.channels.insert(name.clone(), channel);
+            self.channels.insert(name.to_owned(), channel);
         }
     }
 }
@@ -174,9 +197,9 @@ fn sample(line: &str) -> Option<Sample<'_>> {
     if name.is_empty() || name.starts_with(|c: char| c.is_ascii_digit()) {
         return None;
     }
-    let (channel, rest) = match rest.trim_start().strip_prefix('{') {
-        Some(labels) => channel_label(labels)?,
-        None => (None, rest),
+    let (labels, rest) = match rest.trim_start().strip_prefix('{') {
+        Some(labels) => read_labels(labels)?,
+        None => (Labels::new(), rest),
     };
     let mut words = rest.split_ascii_whitespace();
     let value = match words.next()? {
@@ -193,18 +216,18 @@ fn sample(line: &str) -> Option<Sample<'_>> {
     }
     words.next().is_none().then_some(Sample {
         name,
-        channel,
+        labels,
         value,
     })
 }
 
-/// Reads labels up to the brace that ends them; gives that of the channel and what follows.
-fn channel_label(labels: &str) -> Option<(Option<String>, &str)> {
-    let mut channel = None;
-    let mut rest = labels.trim_start();
+/// Reads labels up to the brace that ends them; returns them and the rest of the line.
+fn read_labels(text: &str) -> Option<(Labels<'_>, &str)> {
+    let mut labels = Labels::new();
+    let mut rest = text.trim_start();
     loop {
         if let Some(behind) = rest.strip_prefix('}') {
-            return Some((channel, behind));
+            return Some((labels, behind));
         }
         let (label, behind) = rest.split_once('=')?;
         let quoted = behind.trim_start().strip_prefix('"')?;
@@ -220,9 +243,7 @@ fn channel_label(labels: &str) -> Option<(Option<String>, &str)> {
                 (_, other) => value.push(other),
             }
         };
-        if label.trim() == "channel" {
-            channel = Some(value);
-        }
+        labels.push((label.trim(), value));
         rest = quoted.get(end + 1..)?.trim_start();
         rest = rest.strip_prefix(',').unwrap_or(rest).trim_start();
     }

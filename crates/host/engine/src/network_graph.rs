@@ -4,6 +4,7 @@
 
 mod layout;
 mod observations;
+mod transactions;
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -14,6 +15,7 @@ use chain_model::state::Head;
 
 pub use layout::{Place, SIZE};
 pub use observations::{Observations, SeenBlock};
+pub use transactions::{RecentTransactions, SeenTransaction};
 
 /// The statuses of a pod that is starting.
 const STARTING: [&str; 4] = ["Pending", "ContainerCreating", "PodInitializing", "Running"];

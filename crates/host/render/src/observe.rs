@@ -2,6 +2,7 @@
 //! protocol nor a consensus; it merges what the plugins found out.
 
 use chain_plugin_sdk::observe::{Answer, Arguments};
+use chain_plugin_sdk::transactions;
 use serde_json::json;
 
 use super::chain_hook::call;
@@ -25,11 +26,33 @@ pub async fn observe<A: StepExecutor>(
     runtime: &Runtime,
     executor: &A,
 ) -> Result<Answer, OperateError> {
+    let asked = transactions::Arguments {
+        observe: asked.clone(),
+        cursors: None,
+    };
+    let answer = observe_with_transactions(services, scope, &asked, runtime, executor);
+    Ok(answer.await?.observe)
+}
+
+/// Like [`observe`], but also returns the transactions after the cursors in `asked`.
+///
+/// # Errors
+/// A plugin failed, or its answer is invalid.
+pub async fn observe_with_transactions<A: StepExecutor>(
+    services: &[ResolvedService],
+    scope: &OperationScope<'_>,
+    asked: &transactions::Arguments,
+    runtime: &Runtime,
+    executor: &A,
+) -> Result<transactions::Answer, OperateError> {
     let asked = json!(asked);
-    let answers = call::<Answer, A>(OBSERVE, &asked, services, scope, runtime, executor);
-    let mut all = Answer::default();
+    let answers =
+        call::<transactions::Answer, A>(OBSERVE, &asked, services, scope, runtime, executor);
+    let mut merged = transactions::Answer::default();
+    let all = &mut merged.observe;
     for answer in answers.await? {
-        let Answer { called, nodes } = answer.table;
+        merged.transactions.extend(answer.table.transactions);
+        let Answer { called, nodes } = answer.table.observe;
         if all.called.is_empty() {
             all.called = called;
         }
@@ -44,5 +67,5 @@ pub async fn observe<A: StepExecutor>(
             }
         }
     }
-    Ok(all)
+    Ok(merged)
 }

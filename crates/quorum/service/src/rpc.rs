@@ -68,6 +68,35 @@ impl Client {
         result(Some(&self.runner.act(step).await))
     }
 
+    /// Calls a method once for each entry of `params`, in one request. The results are in the same order, and are null for
+    /// calls that the node refused. Sends nothing if `params` is empty.
+    pub async fn call_each(
+        &self,
+        node: &str,
+        method: &str,
+        params: Vec<Value>,
+    ) -> Result<Vec<Value>, RpcError> {
+        if params.is_empty() {
+            return Ok(Vec::new());
+        }
+        let ids: Vec<String> = (0..params.len()).map(|id| id.to_string()).collect();
+        let calls = ids.iter().zip(params);
+        let calls = calls.map(
+            |(id, params)| json!({"jsonrpc": "2.0", "id": id, "method": method, "params": params}),
+        );
+        let step = step(
+            node,
+            "",
+            self.timeout_ms,
+            post(&self.port, &calls.collect()),
+        );
+        let mut by_id = results(&self.runner.act(step).await)?;
+        Ok(ids
+            .iter()
+            .map(|id| by_id.remove(id).unwrap_or_default())
+            .collect())
+    }
+
     /// Calls a method on several nodes in parallel. The results are in the order of the nodes.
     pub async fn call_all(
         &self,

@@ -3,11 +3,14 @@
 //! The network names no peers: a node only counts them. One that counts all others is connected with each of them; of one
 //! that counts fewer nobody knows with whom.
 
+mod transactions;
+
 use std::collections::BTreeMap;
 
 use chain_plugin_sdk::async_operation::{AsyncOperation, StepRunner, join, join_all};
-use chain_plugin_sdk::observe::{Answer, Arguments, Ledger, Node};
+use chain_plugin_sdk::observe::{self, Ledger, Node};
 use chain_plugin_sdk::serde_json::{self, json};
+use chain_plugin_sdk::transactions::{Answer, Arguments};
 use chain_plugin_sdk::{Diagnostics, Host, Report, Request, Topology, error};
 use cita_cloud_service::{ChainInfo, query};
 
@@ -25,14 +28,14 @@ pub fn start(
     let chain = ChainInfo::new(all, host);
     let nodes = &chain.nodes;
     let query = Query {
-        peers: asked.peers,
         asked: nodes
             .own()
-            .filter(|node| asked.asks(&node.id))
+            .filter(|node| asked.observe.asks(&node.id))
             .map(|node| node.id.clone())
             .collect(),
         all: nodes.all().map(|node| node.id.clone()).collect(),
         chain,
+        args: asked,
     };
     Ok(AsyncOperation::new(what.now_ms, |runner| query.run(runner)))
 }
@@ -40,7 +43,7 @@ pub fn start(
 /// What the requests need.
 struct Query {
     chain: ChainInfo,
-    peers: bool,
+    args: Arguments,
     /// Ids of the nodes to ask.
     asked: Vec<String>,
     /// Ids of all nodes.
@@ -54,6 +57,7 @@ impl Query {
         let mut nodes: BTreeMap<String, Node> = self.asked.iter().cloned().zip(nodes).collect();
         let height = |node: &Node| node.ledgers.get("").map(|it| it.height);
         let highest = nodes.iter().filter_map(|(id, it)| Some((height(it)?, id)));
+        let mut batch = None;
         if let Some((height, id)) = highest.max().map(|(height, id)| (height, id.clone())) {
             let header = query::header(&runner, &id, height).await;
             let proposer = self.chain.node_at(&header.proposer).map(|it| it.id.clone());
@@ -62,23 +66,32 @@ impl Query {
                 ledger.time_ms = header.time_ms;
                 ledger.leader.clone_from(&proposer);
             }
+            if self.args.cursors.is_some() {
+                batch = transactions::recent(&runner, (&id, height), header, self.args.cursor(""))
+                    .await;
+            }
         }
         let answering = nodes.values().filter(|it| it.fault.is_empty()).count();
         let answer = Answer {
-            called: String::new(),
-            nodes,
+            observe: observe::Answer {
+                called: String::new(),
+                nodes,
+            },
+            transactions: batch
+                .into_iter()
+                .map(|batch| (String::new(), batch))
+                .collect(),
         };
-        Ok(Report {
-            text: format!("{answering} of {} nodes respond", self.asked.len()),
-            table: json!(answer).to_string(),
-            files: Vec::new(),
-            notes: Vec::new(),
-        })
+        Ok(plugin_pods::operation::report(
+            format!("{answering} of {} nodes respond", self.asked.len()),
+            &json!(answer),
+            Vec::new(),
+        ))
     }
 
     async fn ask(&self, runner: &StepRunner, id: &str) -> Node {
         let peers = async {
-            if !self.peers {
+            if !self.args.observe.peers {
                 return None;
             }
             let count = query::peer_count(runner, id).await?;
@@ -116,28 +129,16 @@ impl Query {
 mod tests {
     use chain_plugin_sdk::{Act, Failure, Outcome, Response, Subject, TestHost, Turn};
     use cita_cloud_formats::protobuf::{
-        BlockHeader, BlockNumber, CompactBlock, Message as _, NetworkStatusResponse,
+        BlockHeader, BlockNumber, CompactBlock, CompactBlockBody, Message as _,
+        NetworkStatusResponse,
     };
+    use cita_cloud_service::fixture;
     use cita_cloud_service::rpc::{self, GET_NETWORK_STATUS as PEERS};
 
     use super::*;
 
     fn node(name: &str) -> Subject {
-        Subject {
-            id: format!("node/{name}"),
-            kind: "node".to_owned(),
-            name: name.to_owned(),
-            parent: None,
-            ordinal: 0,
-            born_ms: 0,
-            foreign: false,
-            cluster: String::new(),
-            namespace: String::new(),
-            workload: None,
-            endpoints: Vec::new(),
-            folder: String::new(),
-            extra: "{}".to_owned(),
-        }
+        fixture::subject(&format!("node/{name}"), "node", name)
     }
 
     /// A frame around a message.
@@ -168,35 +169,31 @@ mod tests {
 
     /// Of three nodes node0 counts two peers, node1 one, and node2 is down.
     fn observed(release: &str) -> Answer {
-        let topology = Topology {
-            chain: "c".to_owned(),
-            stack: "s".to_owned(),
-            release: release.to_owned(),
-            subjects: vec![node("node0"), node("node1"), node("node2")],
-            host_features: Vec::new(),
-            extra: "{}".to_owned(),
-        };
+        let topology = fixture::topology(
+            "c",
+            "s",
+            release,
+            vec![node("node0"), node("node1"), node("node2")],
+        );
         let facts = |address: &str| json!({"address": format!("0x{address}"), "keyId": 1});
         let host = TestHost::new()
             .fact("node/node0", "kms", &facts(&"0a".repeat(20)))
             .fact("node/node1", "kms", &facts(&"0b".repeat(20)));
-        let request = Request {
-            operation: "observe".to_owned(),
-            subject: "chain".to_owned(),
-            role: "stack".to_owned(),
-            instance: "stack".to_owned(),
-            options: "{}".to_owned(),
-            args: json!({"peers": true}).to_string(),
-            files: Vec::new(),
-            now_ms: 0,
-            seed: Vec::new(),
-        };
+        let request = fixture::request(
+            "observe",
+            "chain",
+            "stack",
+            &json!({"peers": true, "cursors": {"": 7}}),
+        );
         let header = Some(BlockHeader {
             timestamp: 1_700_000_000_000,
             proposer: vec![0x0b; 20],
             ..BlockHeader::default()
         });
-        let block = CompactBlock { header }.encode_to_vec();
+        let body = Some(CompactBlockBody {
+            tx_hashes: vec![vec![0xab, 0x01]],
+        });
+        let block = CompactBlock { header, body }.encode_to_vec();
         let mut run = start(topology, &request, &host).unwrap();
         let mut turn = run.next(Vec::new());
         let report = loop {
@@ -238,14 +235,26 @@ mod tests {
 
     #[test]
     fn a_node_of_6_7_is_not_its_own_peer() {
-        let answer = observed("6.7");
+        let answer = observed("6.7").observe;
         assert_eq!(answer.nodes["node/node0"].peers, None, "with one of two");
         assert_eq!(answer.nodes["node/node1"].peers, Some(Vec::new()));
     }
 
     #[test]
+    fn transactions_come_from_the_blocks_after_the_cursor() {
+        let batch = &observed("6.7").transactions[""];
+        let items: Vec<_> = batch
+            .items
+            .iter()
+            .map(|item| (item.block, item.id.as_str()))
+            .collect();
+        assert_eq!(items, [(8, "0xab01"), (9, "0xab01")]);
+        assert_eq!(batch.cursor, 9);
+    }
+
+    #[test]
     fn the_proposer_of_the_newest_block_leads() {
-        let answer = observed("v4.0.0");
+        let answer = observed("v4.0.0").observe;
         let newest = &answer.nodes["node/node1"].ledgers[""];
         assert_eq!(newest.height, 9);
         assert_eq!(newest.leader.as_deref(), Some("node/node1"));

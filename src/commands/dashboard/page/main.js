@@ -1,12 +1,14 @@
 // Shows one chain at a time, and opens a node when it is chosen.
 
 import { showLedgers } from "./blocks.js";
+import { showEndpoints } from "./connect.js";
 import { byId, element, list, toggle, write } from "./dom.js";
 import { showEvents } from "./events.js";
 import { closeLog, offerContainers, openLog } from "./log.js";
 import { showNetwork } from "./network.js";
 import { showFacts, showNodes } from "./nodes.js";
 import { follow } from "./state.js";
+import { showTransactions } from "./transactions.js";
 import { tick } from "./words.js";
 
 /**
@@ -112,6 +114,8 @@ function show() {
   showLedgers(chain);
   showNetwork(chain, open);
   showNodes(chain, filter.value.trim(), open);
+  showEndpoints(chain);
+  showTransactions(chain);
   showEvents(chain);
   const node = chain.nodes.find((it) => it.id === openNode);
   if (dialog.open && node) {

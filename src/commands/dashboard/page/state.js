@@ -18,9 +18,14 @@
  *   timeMs: number, warning: boolean, reason: string, message: string, object: string, node: string | null, count: number,
  * }} ChainEvent
  * @typedef {{
+ *   serial: number, ledger: string, id: string, block: number, group?: {count: number, firstBlock: number}, timeMs?: number,
+ *   from: string, to: string, status: string, failed: boolean,
+ * }} Transaction
+ * @typedef {{
  *   name: string, namespace: string, stack: string, activity: string | null, faults: Fault[], ready: number,
  *   ledgerWord: string, groups: {name: string, size: number}[], nodes: ChainNode[], links: [number, number][],
- *   ledgers: Ledger[], events: ChainEvent[],
+ *   ledgers: Ledger[], events: ChainEvent[], transactions: Transaction[], connectCommand: string,
+ *   endpoints: {name: string, url: string, outside: string}[],
  * }} Chain
  * @typedef {{version: number, namespace: string, context: string, problem: string | null, chains: Chain[]}} State
  */

@@ -2,18 +2,21 @@
 
 use std::collections::BTreeSet;
 
-use chain_plugin_sdk::observe::Arguments;
+use chain_plugin_sdk::{connect, observe, transactions};
 
 use super::cluster_executor::ClusterExecutor;
 use crate::grants::{Grants, permissions, read};
-use crate::network_graph::{NetworkGraph, Observations, id_of};
+use crate::network_graph::{
+    NetworkGraph, Observations, RecentTransactions, SeenTransaction, id_of,
+};
 use crate::run_inputs::now_ms;
 use crate::stored::ChainContext;
 use crate::{Engine, Progress, Result};
 use chain_cluster::Connection;
 use chain_cluster::status::ChainStatus;
 use chain_model::state::Head;
-use chain_render::observe::{is_observed, observe};
+use chain_render::connect::{ConnectError, describe};
+use chain_render::observe::{is_observed, observe_with_transactions};
 use chain_render::operate::{OperateError, OperationScope};
 use chain_render::secrets::Consents;
 
@@ -21,7 +24,11 @@ use chain_render::secrets::Consents;
 pub struct ObservedChain {
     stored: ChainContext,
     granted: Grants,
+    /// Always empty, because observing reads no secret.
+    consents: Consents,
     seen: Observations,
+    /// `None` unless transactions are requested.
+    transactions: Option<RecentTransactions>,
 }
 
 impl ObservedChain {
@@ -36,9 +43,18 @@ impl ObservedChain {
         let grants = read(&stored.resolved, &[]).unwrap_or_default();
         Ok(Self {
             granted: permissions(&stored.resolved, &grants),
+            consents: Consents::new(),
             seen: Observations::default(),
+            transactions: None,
             stored,
         })
+    }
+
+    /// Makes [`ask`](Self::ask) also collect transactions, which can cost more requests.
+    #[must_use]
+    pub fn with_transactions(mut self) -> Self {
+        self.transactions.get_or_insert_default();
+        self
     }
 
     /// Whether this is the chain in the state that a head describes, so that it need not be read again.
@@ -50,8 +66,11 @@ impl ObservedChain {
     /// The same chain, read again, with what was seen before.
     #[must_use]
     pub fn after(mut self, before: Option<Self>) -> Self {
-        if let Some(before) = before {
+        // A chain that was deleted and created again has other blocks.
+        if let Some(before) = before.filter(|before| before.stored.head.uid == self.stored.head.uid)
+        {
             self.seen = before.seen;
+            self.transactions = before.transactions;
         }
         self
     }
@@ -70,24 +89,60 @@ impl ObservedChain {
     /// # Errors
     /// A plugin failed. A node that does not answer is no error.
     pub async fn ask(&mut self, nodes: Vec<String>, peers: bool) -> Result<(), OperateError> {
-        let scope = OperationScope {
+        let scope = self.scope();
+        // The nodes are polled every few seconds, so the steps are not reported.
+        let quiet = Progress::default();
+        let executor = ClusterExecutor::new(&self.stored.clusters, &self.stored.store, &quiet);
+        let asked = transactions::Arguments {
+            observe: observe::Arguments {
+                ready: Some(nodes),
+                peers,
+            },
+            cursors: self
+                .transactions
+                .as_ref()
+                .map(|recent| recent.cursors.clone()),
+        };
+        let (services, runtime) = (&self.stored.services, &self.stored.runtime);
+        let answer =
+            observe_with_transactions(services, &scope, &asked, runtime, &executor).await?;
+        self.seen.add(answer.observe, now_ms().unwrap_or_default());
+        if let Some(recent) = &mut self.transactions {
+            recent.add(answer.transactions);
+        }
+        Ok(())
+    }
+
+    /// Returns the newest transactions, newest first.
+    pub fn transactions(&self) -> &[SeenTransaction] {
+        self.transactions
+            .as_ref()
+            .map_or(&[], |recent| &recent.items)
+    }
+
+    /// Returns the endpoints for applications. Reads no Secret and queries no node.
+    ///
+    /// # Errors
+    /// A plugin failed, or its answer is invalid.
+    pub async fn endpoints(&self) -> Result<Vec<connect::Endpoint>, ConnectError> {
+        let (scope, arguments) = (self.scope(), connect::Arguments::default());
+        let described = describe(
+            &self.stored.services,
+            &scope,
+            &self.stored.runtime,
+            &arguments,
+        );
+        Ok(described.await?.answer.endpoints)
+    }
+
+    fn scope(&self) -> OperationScope<'_> {
+        OperationScope {
             topology: &self.stored.topology,
             public: &self.stored.public,
             head: Some(&self.stored.head),
             granted: &self.granted,
-            consents: &Consents::new(),
-        };
-        // The nodes are polled every few seconds, so the steps are not reported.
-        let quiet = Progress::default();
-        let executor = ClusterExecutor::new(&self.stored.clusters, &self.stored.store, &quiet);
-        let asked = Arguments {
-            ready: Some(nodes),
-            peers,
-        };
-        let (services, runtime) = (&self.stored.services, &self.stored.runtime);
-        let answer = observe(services, &scope, &asked, runtime, &executor).await?;
-        self.seen.add(answer, now_ms().unwrap_or_default());
-        Ok(())
+            consents: &self.consents,
+        }
     }
 
     /// Returns the graph of the chain.

@@ -6,10 +6,13 @@
 //! No metric names the orderer from which a peer pulls blocks, and the peer can switch at any time. A peer that keeps up
 //! with a channel is therefore linked to every consenter of that channel.
 
+mod transactions;
+
 use std::collections::{BTreeMap, BTreeSet};
 
 use chain_plugin_sdk::async_operation::{StepRunner, join_all};
-use chain_plugin_sdk::observe::{Answer, Arguments, Ledger, Node};
+use chain_plugin_sdk::observe::{self, Ledger, Node};
+use chain_plugin_sdk::transactions::{Answer, Arguments};
 use chain_plugin_sdk::{Diagnostics, Report, Request, Topology};
 use fabric_service::fault::at as fault_at;
 use fabric_service::{Network, kind, port};
@@ -32,7 +35,7 @@ const MAX_DELIVERY_LAG: u64 = 10;
 pub struct Observe {
     /// Ids of orderers and peers, each with the port of its metrics.
     nodes: Vec<(String, &'static str)>,
-    peers: bool,
+    args: Arguments,
     /// A channel whose metrics are left out.
     ended: Option<String>,
 }
@@ -45,14 +48,14 @@ impl Observe {
         let network = Network::new(all)?;
         let of_kind = |kind, port| {
             let own = network.of_kind(kind).filter(|it| !it.foreign);
-            let own = own.filter(|it| it.workload.is_some() && asked.asks(&it.id));
+            let own = own.filter(|it| it.workload.is_some() && asked.observe.asks(&it.id));
             own.map(|it| (it.id.clone(), port)).collect::<Vec<_>>()
         };
         let mut nodes = of_kind(kind::ORDERER, port::ORDERER_OPS);
         nodes.extend(of_kind(kind::PEER, port::PEER_OPS));
         Ok(Self {
             nodes,
-            peers: asked.peers,
+            args: asked,
             ended: ended_system_channel(&network)?,
         })
     }
@@ -73,7 +76,11 @@ impl Observe {
             let node = match metrics {
                 Ok(metrics) => Node {
                     ledgers: ledgers(id, metrics),
-                    peers: self.peers.then(|| peers(id, port, metrics, &seen)),
+                    peers: self
+                        .args
+                        .observe
+                        .peers
+                        .then(|| peers(id, port, metrics, &seen)),
                     fault: String::new(),
                 },
                 Err(fault) => Node {
@@ -85,10 +92,20 @@ impl Observe {
         }
         let answering = seen.iter().filter(|(_, _, it)| it.is_ok()).count();
         let text = format!("{answering} of {} nodes respond", seen.len());
-        let answer = Answer {
-            called: "channel".to_owned(),
-            nodes,
+        let mut answer = Answer {
+            observe: observe::Answer {
+                called: "channel".to_owned(),
+                nodes,
+            },
+            transactions: BTreeMap::new(),
         };
+        if self.args.cursors.is_some() {
+            let of_peers = seen.iter().filter(|(_, port, _)| *port == port::PEER_OPS);
+            let of_peers =
+                of_peers.filter_map(|(id, _, metrics)| Some((*id, metrics.as_ref().ok()?)));
+            let of_peers: Vec<_> = of_peers.collect();
+            answer.transactions = transactions::recent(&self.args, &of_peers, runner.now_ms());
+        }
         Ok(report(text, &json!(answer)))
     }
 }
