@@ -1,8 +1,10 @@
-//! Arguments of the hook `before-change`.
+//! Arguments and results of the hooks `before-change` and `choose-options`.
 //!
-//! The host calls this hook before it writes anything, if a service's options differ from those of the last revision.
+//! The host calls `before-change` before it writes anything, if a service's options differ from those of the last revision.
 //! The plugin can query the running chain to validate the new options. Its report is shown in the plan. If the hook
 //! fails, the host changes nothing.
+
+use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
@@ -17,4 +19,33 @@ pub struct Arguments {
     pub ready: Vec<String>,
     /// Whether the user accepts that the change may halt the chain.
     pub allow_quorum_loss: bool,
+}
+
+/// The arguments of the hook `choose-options`. The host calls it while it plans a change of a service's options, and again if the
+/// rollout of that change was interrupted. The new options are in the request's `options`.
+#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase", default)]
+pub struct ChooseArguments {
+    /// The options of the last revision, without secrets. Null when a user runs the operation.
+    pub before: Value,
+    /// The options of the last revision whose rollout finished. If they differ from `before`, some nodes may still use them.
+    pub applied: Value,
+    /// Whether the user accepts that the change may halt the chain.
+    pub allow_quorum_loss: bool,
+}
+
+/// The result of the hook `choose-options`, as the report's `table`.
+///
+/// ```
+/// use chain_plugin_sdk::change::Chosen;
+///
+/// let chosen = Chosen { options: [("upgradeHeight".to_owned(), 5000.into())].into() };
+/// assert_eq!(serde_json::json!(chosen).to_string(), r#"{"options":{"upgradeHeight":5000}}"#);
+/// ```
+#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct Chosen {
+    /// Values by option name. The host stores them in the spec, and keeps them if a later chain file omits them. Null removes an
+    /// option.
+    pub options: BTreeMap<String, Value>,
 }

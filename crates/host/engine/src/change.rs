@@ -4,6 +4,7 @@
 //! [`Engine::apply`]. See `examples/create_chain.rs`.
 
 mod checks;
+mod chosen_options;
 mod diff;
 mod disruption;
 mod error;
@@ -169,7 +170,9 @@ pub async fn amend(
     match amendment {
         Amendment::Spec(patch) | Amendment::Stop(patch) => {
             let mut spec = serde_json::to_value(&file.spec)?;
+            let before = spec.clone();
             json_patch::merge(&mut spec, patch);
+            crate::stored::local_folders::complete(&mut spec, &before);
             file.spec = serde_json::from_value(spec)
                 .context("this change makes the chain's spec invalid")?;
         }

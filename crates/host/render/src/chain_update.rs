@@ -25,7 +25,7 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use chain_plugin_sdk::quorum::Quorum;
 use serde_json::Value;
 
-use self::changed_options::changed_options;
+use self::changed_options::{applied_options, changed_options};
 use self::checks::{check_fixed, check_verb, new_secrets};
 use self::head::{creation_time, new_head, update_subjects};
 use self::known::{ancestor_secrets, find_vaults, load_last_revision, unpruned_objects};
@@ -39,6 +39,7 @@ use super::resolve::outside::check_record;
 use super::run::{Known, Outcome, RunInputs, run};
 use super::shape::{Identity, shape};
 use super::{cluster_addresses, stopped};
+use crate::connect::secret as connect_secret;
 use crate::manifest::{self, Finished};
 use chain_model::spec::Stopped;
 use chain_model::state::store::public_digest;
@@ -46,6 +47,7 @@ use chain_model::state::{ClusterRecord, Head, Inventory, Phase, Revision, Store,
 use chain_runtime::Runtime;
 
 pub use commit::finish;
+pub use defaults::keep_previous;
 pub use differs::differs;
 pub use error::ChainUpdateError;
 pub use head::record_clusters;
@@ -111,6 +113,8 @@ pub struct Prepared {
     pub changes: NodeChanges,
     /// The options until now of each service that gets others, by the service's key; none for a new chain.
     pub changed_options: BTreeMap<String, Value>,
+    /// Like `changed_options`, but compared with the last revision whose rollout finished.
+    pub applied_options: BTreeMap<String, Value>,
     /// The hosts in the spec that the last revision does not have.
     pub added_hosts: BTreeSet<String>,
     /// The voters of each consensus, as the records have them.
@@ -151,6 +155,8 @@ pub async fn prepare_from<S: Store>(
         .as_ref()
         .and_then(|last| entries::keep_fixed_keys(resolved, &head, last, &public));
     let resolved = fixed.as_ref().map_or(resolved, |(resolved, _)| resolved);
+    let with_secrets = connect_secret::with_effective_entries(resolved, last.as_ref());
+    let resolved = with_secrets.as_ref().unwrap_or(resolved);
     check_verb(verb, resolved, before.as_ref(), last.as_ref())?;
     if let Some(last) = &last {
         check_record(resolved, last)?;
@@ -204,6 +210,7 @@ pub async fn prepare_from<S: Store>(
     update_subjects(&mut head, &subjects, resolved);
     draining::record_extras(&mut head, &subjects, resolved);
     head.chosen.clone_from(&resolved.chosen);
+    head.chosen.retain(|_, value| !value.is_null());
     record_clusters(&mut head, settings.clusters);
     let vaults = find_vaults(store, resolved, &head, before.as_ref()).await?;
     let facts_of_removed: Vec<_> = head
@@ -247,7 +254,12 @@ pub async fn prepare_from<S: Store>(
     if settings.keep_files {
         outcome.files = rendered_files(&outcome);
     }
-    let (shape, parts) = shape(resolved, &mut outcome, &identity);
+    let stored_state = (&head, last.as_ref());
+    let rendering = connect_secret::render(store, resolved, &mut outcome, stored_state, settings);
+    let connect_secrets = Box::pin(rendering).await?;
+    let (mut shape, parts) = shape(resolved, &mut outcome, &identity);
+    shape.connect_secrets = connect_secrets.objects;
+    super::local_folder::load_stored(store, resolved, &head, &outcome.public, &mut shape).await?;
     let assembled =
         manifest::assemble(&shape, parts, &new_secrets(&outcome)).map_err(|problems| {
             ChainUpdateError::Objects {
@@ -257,7 +269,8 @@ pub async fn prepare_from<S: Store>(
         })?;
     let mut claims = assembled.claims;
     claims.extend(node_port_claims(&assembled.objects));
-    let inventory: Inventory = assembled.objects.iter().map(Finished::id).collect();
+    let mut inventory: Inventory = assembled.objects.iter().map(Finished::id).collect();
+    inventory.extend(connect_secrets.unchanged);
     let mut revision = Revision {
         number: head.revision,
         created_ms: now_ms,
@@ -285,6 +298,7 @@ pub async fn prepare_from<S: Store>(
         .as_ref()
         .map(|last| changed_options(resolved, last))
         .unwrap_or_default();
+    let applied_options = applied_options(store, &head, resolved).await?;
     let previous = unpruned_objects(store, &head, last.as_ref()).await?;
     Ok(Prepared {
         stored,
@@ -297,6 +311,7 @@ pub async fn prepare_from<S: Store>(
         phase,
         previous,
         changes,
+        applied_options: applied_options.unwrap_or_else(|| changed_options.clone()),
         changed_options,
         added_hosts,
         quorums: identity.quorums,

@@ -88,7 +88,8 @@ fn option_for_claim<'a>(
         .map(|(name, schema)| (name.as_str(), schema))
 }
 
-pub(super) fn place_of(service: &ResolvedService, option: &str) -> String {
+/// The JSON pointer of an option below `spec`.
+pub fn place_of(service: &ResolvedService, option: &str) -> String {
     if service.role == STACK_ROLE {
         format!("/options/{option}")
     } else {
@@ -175,7 +176,7 @@ impl Resolved {
         })
     }
 
-    /// Sets a value, as if the user had set it.
+    /// Sets a value, as if the user had set it. Null removes an option.
     pub fn choose(&mut self, place: &str, value: &Value) {
         if place == FIRST_PORT {
             self.spec.expose.port = value.as_u64().and_then(|it| u16::try_from(it).ok());
@@ -188,14 +189,15 @@ impl Resolved {
                 let of_nodes = self.overrides.iter_mut();
                 services.extend(of_nodes.filter(|((_, of), _)| of == key).map(|(_, it)| it));
             }
-            for service in services {
-                service
-                    .options
-                    .public
-                    .insert(option.to_owned(), value.clone());
-            }
-            if let Some(options) = options_in(&mut self.spec, key) {
-                options.insert(option.to_owned(), value.clone());
+            let resolved = services
+                .into_iter()
+                .map(|service| &mut service.options.public);
+            for options in resolved.chain(options_in(&mut self.spec, key)) {
+                if value.is_null() {
+                    options.remove(option);
+                } else {
+                    options.insert(option.to_owned(), value.clone());
+                }
             }
         }
         self.chosen.insert(place.to_owned(), value.clone());

@@ -41,6 +41,8 @@ pub const MOST_TURNS: usize = 100_000;
 pub const GATE: &str = "gate";
 /// The hook that tells whether changed options can hold for a chain that runs.
 pub const BEFORE_CHANGE: &str = "before-change";
+/// The hook that sets options whose values depend on the running chain.
+pub const CHOOSE_OPTIONS: &str = "choose-options";
 /// The hook that tells whether a node should be restarted after the others of its group.
 pub const BEFORE_RESTART: &str = "before-restart";
 /// The hook that is called before a chain is reported as ready.
@@ -59,14 +61,18 @@ pub const HEALTH: &str = "health";
 pub const BACKUP: &str = "backup";
 /// The hook that `repair` calls.
 pub const REPAIR: &str = "repair";
+/// The hook that describes how applications connect to a chain.
+pub const CONNECT: &str = "connect";
 /// The hooks: when the host calls an operation by itself.
-pub const HOOKS: [&str; 14] = [
+pub const HOOKS: [&str; 16] = [
     "before-add",
     "after-ready",
     BACKUP,
     BEFORE_CHANGE,
     "before-remove",
     BEFORE_RESTART,
+    CHOOSE_OPTIONS,
+    CONNECT,
     GATE,
     HEALTH,
     METRICS,

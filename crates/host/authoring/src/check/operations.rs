@@ -6,16 +6,18 @@ use super::contract::interface;
 use super::options::check_schema;
 use super::{Check, CheckedPlugin, first_duplicate, is_word};
 use chain_render::operate::{
-    BACKUP, BEFORE_CHANGE, BEFORE_RESTART, GATE, HOOKS, METRICS, OBSERVE, QUORUM, READY, STATUS,
+    BACKUP, BEFORE_CHANGE, BEFORE_RESTART, CHOOSE_OPTIONS, CONNECT, GATE, HOOKS, METRICS, OBSERVE,
+    QUORUM, READY, STATUS,
 };
 use chain_render::run_state::covers;
 use chain_runtime::Runtime;
 
 /// Hooks that get no secrets: they are called during `apply` and `status`, and while somebody looks.
-const HOOKS_WITHOUT_SECRETS: [&str; 9] = [
+const HOOKS_WITHOUT_SECRETS: [&str; 10] = [
     BACKUP,
     BEFORE_CHANGE,
     BEFORE_RESTART,
+    CHOOSE_OPTIONS,
     GATE,
     METRICS,
     OBSERVE,
@@ -151,6 +153,10 @@ fn check_operation(
             "the hook `observe` must list the subject kinds that it queries",
             Some("add a kind such as `node`"),
         );
+    }
+    if operation.hook == CONNECT && about != "chain" {
+        let message = "the hook `connect` only applies to the whole chain";
+        check.fault(format!("{path}/kind"), message, None);
     }
     if !operation.columns.is_empty() && operation.hook != STATUS {
         check.fault(

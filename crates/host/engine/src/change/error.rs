@@ -85,6 +85,16 @@ pub enum ChangeError {
         Suggestion::kubectl(["describe", "service"])
     )]
     AddressTimeout { seconds: u64, ports: Vec<String> },
+    /// The hook `choose-options` returned a value that the plugin's own schema does not allow.
+    #[error(
+        "plugin {plugin} chose an invalid value for option `{option}`; report this to the plugin's author"
+    )]
+    InvalidChosenOption {
+        /// The plugin.
+        plugin: String,
+        /// The option.
+        option: String,
+    },
     /// The rollout failed, and a rollback can undo it.
     #[error("{revision}")]
     RevisionFailed {

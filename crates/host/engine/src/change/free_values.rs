@@ -47,6 +47,7 @@ pub(super) struct Replacement {
 #[derive(Default)]
 pub(super) struct Attempts {
     pub has_reported_notes: bool,
+    pub has_chosen_options: bool,
     /// How often an API server refused node ports that had been free.
     refusals: u32,
     replaced_claims: BTreeSet<String>,

@@ -5,8 +5,8 @@ use std::collections::BTreeSet;
 
 use chain_cluster::ClusterError;
 use chain_cluster::lost_record::{FoundVault, find};
-use chain_model::state::{Head, HeadCreation, Phase, Store as _};
-use chain_render::chain_update::ChainUpdateError;
+use chain_model::state::{Head, HeadCreation, HeadVersion, Phase, Store as _, StoredHead};
+use chain_render::chain_update::{ChainUpdateError, Verb};
 
 use super::{ChangeError, ChangeEvent, Plan};
 use crate::{Progress, Result};
@@ -36,10 +36,13 @@ impl Plan {
         }
         let uids: BTreeSet<&str> = keys.iter().map(|key| key.chain_uid.as_str()).collect();
         let needed = self.prepared.outcome.vaults.iter();
-        let subjects: Vec<String> = needed
+        let mut subjects: Vec<String> = needed
             .map(|vault| vault.subject.clone())
             .filter(|id| !keys.iter().any(|key| key.subject == *id))
             .collect();
+        if uids.len() == 1 && subjects == ["chain"] && !Box::pin(self.needs_new_keys(keys)).await? {
+            subjects.clear();
+        }
         let refusal = match uids.len() {
             count @ 2.. => ChangeError::KeysOfSeveralChains { chain, count },
             _ if !subjects.is_empty() => ChangeError::KeysIncomplete { chain, subjects },
@@ -47,6 +50,19 @@ impl Plan {
             _ => return Ok(()),
         };
         Err(refusal.into())
+    }
+
+    /// Whether plugins still generate keys when they see these. A later release of a plugin may give only new chains a chain key.
+    async fn needs_new_keys(&self, keys: &[FoundVault]) -> Result<bool> {
+        let head = recreated_head(&self.prepared.head, keys);
+        let store = self.chain.store.clone().with_uid(&head.uid);
+        let version = HeadVersion::of("", &head);
+        let options = self.request.prepare_options(&self.chain.records);
+        let stored = Some(StoredHead { head, version });
+        let prepared = self
+            .request
+            .prepare_from(stored, &store, Verb::Apply, &options);
+        Ok(!prepared.await?.outcome.vaults.is_empty())
     }
 
     /// Writes the head of the chain that these key Secrets belong to.

@@ -50,6 +50,10 @@ impl ResolvedRequest {
     pub async fn plan(mut self, engine: &Engine, progress: &Progress) -> Result<Plan> {
         loop {
             let (mut plan, namespace) = Box::pin(Plan::read(self, engine, progress)).await?;
+            if Box::pin(plan.choose_options(progress)).await? {
+                self = plan.request;
+                continue;
+            }
             match Box::pin(plan.run_preflight(namespace, engine, progress)).await {
                 Ok(None) => return Ok(plan),
                 Ok(Some(replacement)) => plan.request.use_replacement(replacement)?,

@@ -20,9 +20,9 @@ use chain_model::state::{Head, ObjectId, Store, StoreError};
 use chain_render::chain_update::Prepared;
 use chain_render::expand::topology;
 use chain_render::operate::{
-    BACKUP, BEFORE_CHANGE, BEFORE_RESTART, GATE, HEALTH, HOOKS, METRICS, OBSERVE, OperateError,
-    OperationCall, OperationScope, QUORUM, READY, REPAIR, STATUS, about, hooks, run_operation,
-    serves,
+    BACKUP, BEFORE_CHANGE, BEFORE_RESTART, CHOOSE_OPTIONS, GATE, HEALTH, HOOKS, METRICS, OBSERVE,
+    OperateError, OperationCall, OperationScope, QUORUM, READY, REPAIR, STATUS, about, hooks,
+    run_operation, serves,
 };
 use chain_render::secrets::{Consents, Secrets, SecretsUser};
 use chain_render::{Resolved, ResolvedService};
@@ -369,6 +369,7 @@ pub fn pod_rights(services: &[ResolvedService]) -> BTreeSet<Right> {
     let optional = [
         BACKUP,
         BEFORE_CHANGE,
+        CHOOSE_OPTIONS,
         HEALTH,
         METRICS,
         OBSERVE,

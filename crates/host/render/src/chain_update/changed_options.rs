@@ -1,4 +1,4 @@
-//! Which services get other options than they had in the last revision, for the hook `before-change`.
+//! Which services get other options than they had in the last revision, for the hooks `before-change` and `choose-options`.
 
 use std::collections::BTreeMap;
 
@@ -6,7 +6,7 @@ use serde_json::{Value, json};
 
 use super::checks::recorded_service;
 use crate::resolve::Resolved;
-use chain_model::state::Revision;
+use chain_model::state::{Head, Revision, Store, StoreError};
 
 /// The options until now of each service whose options change, by the service's key. A service that comes later had none.
 pub(super) fn changed_options(resolved: &Resolved, last: &Revision) -> BTreeMap<String, Value> {
@@ -18,4 +18,18 @@ pub(super) fn changed_options(resolved: &Resolved, last: &Revision) -> BTreeMap<
         (!same).then(|| (service.key(), before))
     });
     changed.collect()
+}
+
+/// If the last revision is not fully applied, compares the options with the revision that is.
+pub(super) async fn applied_options<S: Store>(
+    store: &S,
+    head: &Head,
+    resolved: &Resolved,
+) -> Result<Option<BTreeMap<String, Value>>, StoreError> {
+    let is_interrupted = head.applied > 0 && head.applied < head.revision;
+    if !is_interrupted || !store.list_revisions().await?.contains(&head.applied) {
+        return Ok(None);
+    }
+    let applied = store.read_revision(head.applied).await?;
+    Ok(Some(changed_options(resolved, &applied)))
 }

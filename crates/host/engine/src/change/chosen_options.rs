@@ -1,0 +1,86 @@
+//! Lets plugins set options whose values depend on the running chain, such as the time of an upgrade.
+
+use chain_plugin_sdk::change::{ChooseArguments, Chosen};
+use chain_render::exclusive::place_of;
+use chain_render::expand::topology;
+use chain_render::operate::{CHOOSE_OPTIONS, OperationCall, about, hooks, run_operation};
+use chain_render::options::{is_secret, properties, validator};
+use chain_render::secrets::Secrets;
+use serde_json::{Value, json};
+
+use super::{ChangeError, ChangeEvent, Plan};
+use crate::{Event, Progress, Result};
+
+impl Plan {
+    /// Calls the hook `choose-options` once per request. Returns whether the request has changed and must be planned again.
+    pub(super) async fn choose_options(&mut self, progress: &Progress) -> Result<bool> {
+        if std::mem::replace(&mut self.request.attempts.has_chosen_options, true) {
+            return Ok(false);
+        }
+        let values = self.ask_for_options(progress).await?;
+        for (place, value) in &values {
+            self.request.resolved.choose(place, value);
+        }
+        Ok(!values.is_empty())
+    }
+
+    /// Returns the values that plugins choose, by their JSON pointers in the spec.
+    async fn ask_for_options(&self, progress: &Progress) -> Result<Vec<(String, Value)>> {
+        let (request, prepared) = (&self.request, &self.prepared);
+        let outcome = &prepared.outcome;
+        let mut values = Vec::new();
+        for (service, operation) in hooks(&outcome.services, CHOOSE_OPTIONS) {
+            let before = prepared.changed_options.get(&service.key());
+            let applied = prepared.applied_options.get(&service.key());
+            let subject = outcome
+                .subjects
+                .iter()
+                .find(|subject| subject.kind == about(operation));
+            let Some(subject) = subject.filter(|_| before.is_some() || applied.is_some()) else {
+                continue;
+            };
+            let current = json!(service.options.public);
+            let arguments = ChooseArguments {
+                before: before.unwrap_or(&current).clone(),
+                applied: applied.unwrap_or(&current).clone(),
+                allow_quorum_loss: request.options.allow_quorum_loss,
+            };
+            let call = OperationCall {
+                service,
+                services: &outcome.services,
+                operation,
+                subject: &subject.id,
+                args: json!(arguments),
+                files: Vec::new(),
+                seed: request.entropy.seed,
+                secrets: Secrets::default(),
+            };
+            let topology = topology(&request.resolved, outcome.subjects.clone());
+            let scope = self.operation_scope(&topology, &outcome.public);
+            let executor = self.executor(progress);
+            let report = run_operation(call, &scope, &request.runtime, &executor).await?;
+            progress.emit(ChangeEvent::OptionsChanging(&report.text));
+            let plugin = service.plugin.name();
+            for note in &report.notes {
+                progress.emit(Event::PluginNote { plugin, note });
+            }
+            let chosen: Chosen = serde_json::from_str(&report.table)?;
+            for (option, value) in chosen.options {
+                if !is_allowed(&service.plugin.descriptor.options, &option, &value) {
+                    let plugin = plugin.to_owned();
+                    return Err(ChangeError::InvalidChosenOption { plugin, option }.into());
+                }
+                values.push((place_of(service, &option), value));
+            }
+        }
+        Ok(values)
+    }
+}
+
+/// Whether the value fits a public option of the schema.
+fn is_allowed(schema: &Value, option: &str, value: &Value) -> bool {
+    let fits =
+        |property| value.is_null() || validator(property).is_ok_and(|check| check.is_valid(value));
+    properties(schema)
+        .any(|(name, property)| name == option && !is_secret(property) && fits(property))
+}
