@@ -5,6 +5,7 @@ spec.services: {consensus: {plugin: qbft}}
 spec.services.ROLE.options: {blockPeriod: 2}
 spec.nodes[].placement: {nodeSelector: {topology.kubernetes.io/zone: us-east-1a}}
 spec.nodes[].services: {client: {resources: {requests: {cpu: "1"}}}}
+spec.connectSecrets.NAME.user: User1@org1
 spec.options.ingressClass: nginx
 spec.options.ingressHost: chain.example.com
 spec.options.ingressTlsSecret: chain-tls
@@ -12,9 +13,15 @@ spec.services.ca.options.name: ca.org1
 spec.services.chaincode.options.mtu: 1450
 spec.services.chaincode.options.nodeRole: chaincode
 spec.services.chaincode.options.pullSecret: regcred
+spec.services.client.options.alloc: {"0xfe3b557e8fb62b89f4916b721be55ceb828dbd73": {balance: "1000"}}
 spec.services.client.options.berlinBlock: 5000
+spec.services.client.options.cancunTime: 1800000000
 spec.services.client.options.chainId: 1337
+spec.services.client.options.contractSizeLimit: 49152
 spec.services.client.options.networkId: 1337
+spec.services.client.options.osakaTime: 1800000000
+spec.services.client.options.pragueTime: 1800000000
+spec.services.client.options.shanghaiTime: 1800000000
 spec.services.client.options.transitions: [{block: 5000, blockPeriod: 2}]
 spec.services.client.options.txnSizeLimit: 128
 spec.services.client.options.version: 24.4.1

@@ -7,6 +7,7 @@ mod combinations;
 mod console;
 mod convert;
 mod enough;
+mod forks;
 mod lost_volume;
 mod parties;
 mod take_over;

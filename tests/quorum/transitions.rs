@@ -99,7 +99,7 @@ async fn besu_gets_them_by_a_flag_too_and_refuses_what_it_does_not_know() {
         return;
     };
     let one = Operator::new(plane(), "besu-later").await;
-    one.run("create b --stack evm --nodes 4 --wait");
+    one.run("create b --stack evm --client-fork berlin --nodes 4 --wait");
     let port = serve(|| json!("0x3e8"));
     lead(&pods, &one.admin.namespace, "b-node0-0", port);
     let flag = r#"apply b --client-transitions [{"block":5000,"emptyBlockPeriod":60}]"#;

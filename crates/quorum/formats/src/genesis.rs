@@ -151,7 +151,9 @@ struct File<'a> {
     timestamp: String,
 }
 
-struct Alloc<'a>(&'a [(Address, Allocation)]);
+/// Serializes accounts as the `alloc` of a genesis file.
+#[derive(Debug)]
+pub struct Alloc<'a>(pub &'a [(Address, Allocation)]);
 
 impl Serialize for Alloc<'_> {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {

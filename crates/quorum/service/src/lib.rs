@@ -8,6 +8,7 @@
 //! `transition_check` asks whether that block lies ahead. `probe` reads the state of running nodes for health checks and repairs.
 
 pub mod accept;
+pub mod alloc;
 pub mod auxiliary_pod;
 pub mod bft;
 pub mod block_timing;
@@ -15,6 +16,7 @@ pub mod container;
 pub mod contract;
 pub mod facts;
 pub mod fork;
+pub mod funded_account;
 pub mod member;
 pub mod members_call;
 pub mod metrics;
@@ -28,6 +30,7 @@ pub mod raft_cluster;
 pub mod restart_validators;
 pub mod resync;
 pub mod rpc;
+pub mod rpc_proxy;
 pub mod timeout;
 pub mod topology_extra;
 pub mod transition_check;

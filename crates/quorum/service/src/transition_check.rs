@@ -18,7 +18,7 @@ use crate::facts::{ConsensusFacts, Identity, known};
 use crate::fault::{at as fault_at, refuse_with};
 use crate::member::MILLIS_PER_SECOND;
 use crate::operation::step;
-use crate::transitions::{self, PATH, Transition};
+use crate::transitions::{self, PATH, Start, Transition};
 use crate::voting::voting_address;
 use crate::{CHAIN, CONSENSUS, Nodes, rpc};
 
@@ -32,7 +32,7 @@ const REQUEST_TIMEOUT_MS: u32 = 5_000;
 const MAX_ASKED_NODES: usize = 3;
 
 /// Milliseconds that the restart of a node may take. Nodes restart one after the other.
-const RESTART_MS: u64 = 60_000;
+pub const RESTART_MS: u64 = 60_000;
 
 /// The shortest time between two blocks that is assumed, where the consensus makes them when there are transactions.
 const LEAST_PERIOD_MS: u64 = 50;
@@ -65,11 +65,11 @@ pub fn start(
         _ => transitions::read(&options)?,
     };
     let is_dropped = after.is_none() && before.as_ref().is_some_and(|it| !it.is_empty());
-    let (before, after) = (by_block(before), by_block(after));
-    let blocks: BTreeSet<u64> = before.keys().chain(after.keys()).copied().collect();
-    let changed = blocks
+    let (before, after) = (by_start(before), by_start(after));
+    let starts: BTreeSet<Start> = before.keys().chain(after.keys()).copied().collect();
+    let changed = starts
         .into_iter()
-        .filter(|block| before.get(block) != after.get(block));
+        .filter(|start| before.get(start) != after.get(start));
     let consensus: Option<ConsensusFacts> = known(host, CHAIN, CONSENSUS);
     let period = consensus.map_or(MILLIS_PER_SECOND, |it| it.block_period_ms);
     let periods = before.values().filter_map(|it| it.block_period);
@@ -81,6 +81,7 @@ pub fn start(
     let own: Vec<String> = nodes.own().map(|node| node.id.clone()).collect();
     let query = Query {
         port,
+        now: what.now_ms / MILLIS_PER_SECOND,
         changed: changed.collect(),
         after,
         is_dropped,
@@ -102,18 +103,20 @@ pub fn start(
     Ok(AsyncOperation::new(what.now_ms, |runner| query.run(runner)))
 }
 
-fn by_block(all: Option<Vec<Transition>>) -> BTreeMap<u64, Transition> {
+fn by_start(all: Option<Vec<Transition>>) -> BTreeMap<Start, Transition> {
     let all = all.unwrap_or_default();
-    all.into_iter().map(|it| (it.block, it)).collect()
+    all.into_iter().map(|it| (it.start(), it)).collect()
 }
 
 /// What the check needs to know.
 struct Query {
     port: String,
-    /// Blocks whose transition is new, another, or gone.
-    changed: Vec<u64>,
+    /// The current time in seconds.
+    now: u64,
+    /// The starts of the transitions that are new, changed or removed.
+    changed: Vec<Start>,
     /// The transitions that are asked for.
-    after: BTreeMap<u64, Transition>,
+    after: BTreeMap<Start, Transition>,
     /// Whether the option itself is not set any more.
     is_dropped: bool,
     /// The shortest time between two blocks until now.
@@ -158,14 +161,14 @@ impl Query {
                 ));
             }
         };
-        let mut notes = self.check_blocks(height)?;
+        let mut notes = self.check_starts(height)?;
         for transition in self.changed.iter().filter_map(|it| self.after.get(it)) {
             if let Some(contract) = &transition.validator_contract {
                 self.check_contract(&runner, contract).await?;
             }
         }
         if self.has_others {
-            let message = "other parties must apply the same transitions before the first of these blocks, or their nodes will fork";
+            let message = "other parties must apply the same transitions before the first of them activates, or their nodes will fork";
             notes.push(warning("transitions", PATH, message));
         }
         let lines: Vec<String> = self
@@ -176,33 +179,47 @@ impl Query {
         Ok(report(lines.join("\n"), notes))
     }
 
-    /// Refuses blocks that are past, and those that come too early, unless the user accepts that.
-    fn check_blocks(&self, height: u64) -> Result<Diagnostics, Diagnostics> {
+    /// Refuses transitions that are active, and those that come too early, unless the user accepts that.
+    fn check_starts(&self, height: u64) -> Result<Diagnostics, Diagnostics> {
         let restarts = self.restarting.saturating_mul(RESTART_MS);
-        let first = height
-            .saturating_add(restarts.div_ceil(self.period_ms))
-            .saturating_add(1);
-        let Some(block) = self.changed.iter().copied().find(|it| *it < first) else {
-            return Ok(Vec::new());
-        };
-        let hint = format!(
-            "use block {first} or later, so that all nodes have time to restart; do not change transitions that are already active"
-        );
-        if block <= height {
-            let message = format!(
-                "cannot change the transition at block {block}: the chain is already at block {height}"
+        let mut notes = Vec::new();
+        for &start in &self.changed {
+            let (current, first) = match start {
+                Start::Block(_) => {
+                    let blocks = restarts.div_ceil(self.period_ms).saturating_add(1);
+                    (
+                        Start::Block(height),
+                        Start::Block(height.saturating_add(blocks)),
+                    )
+                }
+                Start::Time(_) => {
+                    let first = self.now.saturating_add(restarts / MILLIS_PER_SECOND);
+                    (Start::Time(self.now), Start::Time(first))
+                }
+            };
+            if start >= first {
+                continue;
+            }
+            let hint = format!(
+                "use {first} or later, so that all nodes have time to restart; do not change transitions that are already active"
             );
-            return Err(refuse_with("transitions", PATH, message, hint));
+            if start <= current {
+                let message = format!(
+                    "cannot change the transition at {start}: the chain is already at {current}"
+                );
+                return Err(refuse_with("transitions", PATH, message, hint));
+            }
+            let message = format!(
+                "the transition at {start} activates in {}, before all {} nodes can restart; nodes that have not restarted would fork",
+                self.time_until(start, height),
+                self.restarting,
+            );
+            if !self.allow_quorum_loss {
+                return Err(refuse_with("transitions", PATH, message, hint));
+            }
+            notes.push(warning("transitions", PATH, message).hint(hint));
         }
-        let message = format!(
-            "the transition at block {block} activates in {}, before all {} nodes can restart; nodes that have not restarted would fork",
-            self.time_until(block, height),
-            self.restarting,
-        );
-        if self.allow_quorum_loss {
-            return Ok(vec![warning("transitions", PATH, message).hint(hint)]);
-        }
-        Err(refuse_with("transitions", PATH, message, hint))
+        Ok(notes)
     }
 
     /// Refuses a contract by which too few validators would have a node for the chain to go on.
@@ -272,8 +289,8 @@ impl Query {
     }
 
     /// What changes at a block, for the plan.
-    fn line(&self, block: u64, height: u64) -> String {
-        let rules = match self.after.get(&block) {
+    fn line(&self, start: Start, height: u64) -> String {
+        let rules = match self.after.get(&start) {
             Some(transition) => {
                 let rules: Vec<String> = transition.rules().into_iter().map(|it| it.1).collect();
                 rules.join(", ")
@@ -281,19 +298,27 @@ impl Query {
             None => "transition canceled".to_owned(),
         };
         format!(
-            "from block {block}: {rules} (current block {height}, in about {})",
-            self.time_until(block, height)
+            "from {start}: {rules} (current block {height}, in about {})",
+            self.time_until(start, height)
         )
     }
 
-    fn time_until(&self, block: u64, height: u64) -> String {
-        let blocks = block.saturating_sub(height);
-        let seconds = blocks.saturating_mul(self.period_ms) / MILLIS_PER_SECOND;
-        match seconds {
-            0..=119 => format!("{seconds} s"),
-            120..=7199 => format!("{} min", seconds / 60),
-            _ => format!("{} h", seconds / 3600),
-        }
+    fn time_until(&self, start: Start, height: u64) -> String {
+        duration(match start {
+            Start::Block(block) => {
+                block.saturating_sub(height).saturating_mul(self.period_ms) / MILLIS_PER_SECOND
+            }
+            Start::Time(time) => time.saturating_sub(self.now),
+        })
+    }
+}
+
+/// A number of seconds for a message, such as `5 min`.
+pub fn duration(seconds: u64) -> String {
+    match seconds {
+        0..=119 => format!("{seconds} s"),
+        120..=7199 => format!("{} min", seconds / 60),
+        _ => format!("{} h", seconds / 3600),
     }
 }
 

@@ -4,6 +4,7 @@
 //! its nodes read that copy. The hash of block 0 covers no configuration, so the chain stays the same one.
 
 use std::collections::BTreeSet;
+use std::fmt;
 
 use chain_plugin_sdk::{CallContext, Diagnostics};
 use quorum_formats::genesis::block::Block;
@@ -18,12 +19,36 @@ pub const PATH: &str = "/transitions";
 /// The file that nodes read in place of the genesis file.
 pub const FILE: &str = "genesis-with-transitions.json";
 
+/// The earliest time that options accept, in seconds since 1970. Besu would read a small number as a block number.
+pub const FIRST_TIME: u64 = 1_500_000_000;
+
+/// When a transition activates.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Start {
+    /// At a block number.
+    Block(u64),
+    /// At a time, in seconds since 1970.
+    Time(u64),
+}
+
+impl fmt::Display for Start {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Block(block) => write!(f, "block {block}"),
+            Self::Time(time) => write!(f, "time {time}"),
+        }
+    }
+}
+
 /// Rules that change at a block. What is absent stays as it was.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
 pub struct Transition {
-    /// The first block under the new rules.
+    /// The first block under the new rules; 0 if the transition has a time.
     pub block: u64,
+    /// The timestamp from which blocks use the new rules.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub time: Option<u64>,
     /// Seconds between two blocks.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub block_period: Option<u64>,
@@ -52,6 +77,11 @@ struct Given {
 }
 
 impl Transition {
+    /// When the transition activates.
+    pub fn start(&self) -> Start {
+        self.time.map_or(Start::Block(self.block), Start::Time)
+    }
+
     /// The keys that are set, each with what it changes in words.
     pub fn rules(&self) -> Vec<(&'static str, String)> {
         let all = [
@@ -100,9 +130,10 @@ pub fn schema() -> Value {
     json!({
         "type": "array",
         "items": {
-            "type": "object", "additionalProperties": false, "required": ["block"], "minProperties": 2,
+            "type": "object", "additionalProperties": false, "minProperties": 2,
             "properties": {
                 "block": number(1, most, "first block that uses the new rules"),
+                "time": number(FIRST_TIME, most, "Unix time from which the new rules apply; replaces `block` on Besu from Shanghai on"),
                 "blockPeriod": number(1, 86400, "seconds between blocks"),
                 "emptyBlockPeriod": number(0, 86400, "seconds before an empty block is produced; 0 uses the block period"),
                 "gasLimit": number(5000, most, "minimum block gas limit"),
@@ -114,11 +145,11 @@ pub fn schema() -> Value {
                 },
             },
         },
-        "description": "rule changes at future blocks, such as [{\"block\": 5000, \"blockPeriod\": 2}]; keep active transitions in the list",
+        "description": "rule changes at future blocks or times, such as [{\"block\": 5000, \"blockPeriod\": 2}]; keep active transitions in the list",
     })
 }
 
-/// The transitions among a client's options, in the order of their blocks. Nothing when the option is not set: a chain that never
+/// The transitions among a client's options, in the order of their starts. Nothing when the option is not set: a chain that never
 /// had one is rendered as if there were no such option.
 pub fn read(options: &Value) -> Result<Option<Vec<Transition>>, Diagnostics> {
     if options.is_null() {
@@ -128,14 +159,18 @@ pub fn read(options: &Value) -> Result<Option<Vec<Transition>>, Diagnostics> {
     let Some(mut all) = given.transitions else {
         return Ok(None);
     };
-    all.sort_by_key(|it| it.block);
-    let mut blocks = BTreeSet::new();
-    match all.iter().find(|it| !blocks.insert(it.block)) {
+    if all.iter().any(|it| (it.block > 0) == it.time.is_some()) {
+        let message = "a transition must have either `block` or `time`";
+        return Err(refuse("transitions", PATH, message));
+    }
+    all.sort_by_key(Transition::start);
+    let mut starts = BTreeSet::new();
+    match all.iter().find(|it| !starts.insert(it.start())) {
         None => Ok(Some(all)),
         Some(twice) => Err(refuse_with(
             "transitions",
             PATH,
-            format!("duplicate transition at block {}", twice.block),
+            format!("duplicate transition at {}", twice.start()),
             "merge the entries: one transition can change several rules",
         )),
     }
@@ -154,7 +189,7 @@ pub fn with_config(
 ) -> Result<String, Diagnostics> {
     let mut file: Value = serde_json::from_str(text).map_err(fault_at("genesis", PATH))?;
     if has_inexact_number(&file) {
-        let message = "cannot add a transition: the genesis file has a number that would lose precision when rewritten";
+        let message = "cannot add a transition or fork: the genesis file has a number that would lose precision when rewritten";
         return Err(refuse("genesis", PATH, message));
     }
     let mut entries = file.as_object_mut().into_iter().flatten();
@@ -228,6 +263,12 @@ mod tests {
         let twice = json!({"transitions": [{"block": 5, "gasLimit": 5000}, {"block": 5, "blockPeriod": 2}]});
         let fault = read(&twice).unwrap_err();
         assert_eq!(fault[0].message, "duplicate transition at block 5");
+        for entry in [
+            json!({"blockPeriod": 2}),
+            json!({"block": 5, "time": FIRST_TIME}),
+        ] {
+            assert!(read(&json!({"transitions": [entry]})).is_err());
+        }
     }
 
     #[test]

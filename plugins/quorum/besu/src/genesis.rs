@@ -1,22 +1,24 @@
 //! The genesis block: the consensus plugin gives some of its fields, and the file has Besu's own names for the rest.
-//!
-//! Block 0 has the header of the time before London whatever the fork, so that its hash is that of other clients, too. Later rules
-//! begin with block 1.
+
+use std::collections::BTreeMap;
 
 use chain_plugin_sdk::{Blob, CallContext, Configured, Diagnostics};
 use quorum_formats::address::Address;
 use quorum_formats::genesis::block::Block;
+use quorum_formats::genesis::{Alloc, Allocation};
 use quorum_formats::version::Version;
 use quorum_service::facts::{
     self, ClientChain, ClientVotes, ConsensusFacts, ProposerPolicy, VoteMethods,
 };
 use quorum_service::fault::{at as fault_at, refuse, refuse_with};
-use quorum_service::{CHAIN, CONSENSUS, Nodes};
+use quorum_service::{CHAIN, CONSENSUS, Nodes, alloc, funded_account};
 use serde::Serialize;
 use serde_json::{Map, Value, json};
 
-use crate::options::{CONTAINER, Fork, Options};
-use crate::{existing_genesis, goquorum_genesis};
+use crate::fork::{Fork, GAS_CAP};
+use crate::options::{CONTAINER, Options};
+use crate::schedule::{GenesisFork, Schedule, config_of};
+use crate::{contract_notes, existing_genesis, goquorum_genesis, header, transitions};
 
 /// The file.
 pub const FILE: &str = "genesis.json";
@@ -34,13 +36,25 @@ struct ChainFacts {
     client: ClientChain,
     #[serde(flatten)]
     votes: ClientVotes,
+    #[serde(flatten)]
+    fork: GenesisFork,
 }
 
 /// The configuration of the chain: the genesis file and the facts.
 pub fn configured(nodes: &Nodes, at: &CallContext<'_>) -> Result<Configured, Diagnostics> {
     let options = Options::of(at)?;
     let consensus: ConsensusFacts = at.fact(CHAIN, CONSENSUS)?;
+    let allocations = alloc::of(at)?;
+    let mut generated = GenesisFork::default();
     let (text, chain_id, hash) = match &options.genesis {
+        Some(_) if options.contract_size_limit.is_some() => {
+            return Err(refuse_with(
+                "genesis",
+                "/contractSizeLimit",
+                "`contractSizeLimit` cannot change an imported genesis file",
+                "remove the option, and set `config.contractSizeLimit` in the genesis file",
+            ));
+        }
         Some(text) => {
             let text = if options.from_goquorum {
                 goquorum_genesis::translate(text, &consensus)?
@@ -58,8 +72,13 @@ pub fn configured(nodes: &Nodes, at: &CallContext<'_>) -> Result<Configured, Dia
                 "add `--client-genesis FILE`; see docs/guides/migrate-qubernetes.md",
             ));
         }
-        None => generate(nodes, at, &options, &consensus)?,
+        None => {
+            let fork = *generated.fork.insert(first_fork(nodes, at)?);
+            generate(nodes, at, &options, &consensus, fork, allocations)?
+        }
     };
+    let times = at.options::<Schedule>()?.times();
+    let config = config_of(&text);
     let methods = methods(&consensus.kind);
     let facts = ChainFacts {
         client: ClientChain {
@@ -73,6 +92,7 @@ pub fn configured(nodes: &Nodes, at: &CallContext<'_>) -> Result<Configured, Dia
         votes: ClientVotes {
             votes: Some(methods),
         },
+        fork: generated,
     };
     Ok(Configured {
         files: vec![Blob {
@@ -81,7 +101,7 @@ pub fn configured(nodes: &Nodes, at: &CallContext<'_>) -> Result<Configured, Dia
         }],
         facts: facts::text(&facts),
         fingerprint: Some(hash),
-        notes: Vec::new(),
+        notes: contract_notes::of(&config, &times),
     })
 }
 
@@ -101,12 +121,52 @@ fn methods(kind: &str) -> VoteMethods {
     }
 }
 
+/// The fork that a new chain starts with.
+fn first_fork(nodes: &Nodes, at: &CallContext<'_>) -> Result<Fork, Diagnostics> {
+    let schedule: Schedule = at.options()?;
+    if let Some(scheduled) = schedule.times().into_keys().next() {
+        return Ok(schedule
+            .fork
+            .filter(|fork| *fork < scheduled)
+            .unwrap_or(Fork::Berlin));
+    }
+    let transitions = transitions::of(at)?.unwrap_or_default();
+    let counts_blocks = transitions.iter().any(|rules| rules.time.is_none());
+    let default = if counts_blocks || funded_account::has_earlier_keys(nodes, at) {
+        Fork::Berlin
+    } else {
+        Fork::newest(Version::of_image(&at.image(CONTAINER)).ok().as_ref())
+    };
+    Ok(schedule.fork.unwrap_or(default))
+}
+
+/// The settings that activate a fork and all earlier forks.
+fn fork_settings(fork: Fork, options: &Options) -> Vec<(&'static str, Value)> {
+    if fork == Fork::Shanghai {
+        // Earlier releases started Shanghai at block 1. The same keys and options must give the same genesis block.
+        let mut settings = vec![
+            (Fork::London.key(), json!(1)),
+            (fork.key(), json!(TIMESTAMP + 1)),
+        ];
+        settings.extend((options.min_gas_price == 0).then_some(("zeroBaseFee", json!(true))));
+        return settings;
+    }
+    // Shanghai includes Paris, and a private network has no merge to mark.
+    let is_named = |other: &Fork| *other == fork || (*other < fork && *other != Fork::Paris);
+    let forks = Fork::ALL.into_iter().filter(is_named);
+    let mut settings: Vec<_> = forks.map(|fork| (fork.key(), json!(0))).collect();
+    settings.extend((fork >= Fork::London).then_some(("zeroBaseFee", json!(true))));
+    settings
+}
+
 /// Makes a new genesis file: its text, the chain id, and the hash of its block.
 fn generate(
     nodes: &Nodes,
     at: &CallContext<'_>,
     options: &Options,
     consensus: &ConsensusFacts,
+    fork: Fork,
+    mut allocations: BTreeMap<Address, Allocation>,
 ) -> Result<(String, u64, String), Diagnostics> {
     if nodes.all().any(|node| node.foreign) {
         return Err(refuse_with(
@@ -118,28 +178,34 @@ fn generate(
     }
     let chain_id = options.chain_id(&nodes.topology.chain);
     let version = Version::of_image(&at.image(CONTAINER)).ok();
-    let mut config = json!({"chainId": chain_id, "berlinBlock": 0});
-    if let Some(config) = config.as_object_mut() {
-        config.insert(
-            consensus.kind.clone(),
-            Value::Object(bft(consensus, version.as_ref())?),
-        );
-        if options.fork == Fork::Shanghai {
-            config.insert("londonBlock".to_owned(), json!(1));
-            config.insert("shanghaiTime".to_owned(), json!(TIMESTAMP + 1));
-            if options.min_gas_price == 0 {
-                config.insert("zeroBaseFee".to_owned(), json!(true));
-            }
-        }
+    let mut settings = bft(consensus, version.as_ref())?;
+    if fork >= Fork::Osaka {
+        settings.insert(GAS_CAP.to_owned(), json!(0));
     }
+    let mut config = BTreeMap::from([
+        ("chainId", json!(chain_id)),
+        (Fork::Berlin.key(), json!(0)),
+        (consensus.kind.as_str(), Value::Object(settings)),
+    ]);
+    config.extend(fork_settings(fork, options));
+    config.extend(
+        options
+            .contract_size_limit
+            .map(|bytes| ("contractSizeLimit", json!(bytes))),
+    );
     let balance = options.balance()?;
-    let mut alloc = Map::new();
+    let mut funded = Vec::from_iter(funded_account::address(at)?);
     for account in &options.accounts {
-        let address = Address::checked(account).map_err(fault_at("account", "/accounts"))?;
-        alloc.insert(address.to_string(), json!({"balance": balance.to_string()}));
+        funded.push(Address::checked(account).map_err(fault_at("account", "/accounts"))?);
     }
+    for address in funded {
+        allocations
+            .entry(address)
+            .or_insert_with(|| Allocation::of(balance));
+    }
+    let allocations = Vec::from_iter(allocations);
     let fields = &consensus.genesis;
-    let genesis = json!({
+    let mut genesis = json!({
         "config": config,
         "nonce": "0x0",
         "timestamp": format!("{TIMESTAMP:#x}"),
@@ -147,12 +213,19 @@ fn generate(
         "difficulty": fields.difficulty,
         "mixHash": fields.mix_hash,
         "coinbase": format!("0x{}", "0".repeat(40)),
-        "alloc": alloc,
+        "alloc": Alloc(&allocations),
         "extraData": fields.extra_data,
     });
+    if let Some(file) = genesis.as_object_mut()
+        && config.get(Fork::London.key()) == Some(&json!(0))
+    {
+        // Block 0 would report 1 gwei, and wallets would offer that price.
+        file.insert("baseFeePerGas".to_owned(), json!("0x0"));
+    }
     let text = format!("{genesis:#}\n");
     let block = Block::parse(&text).map_err(fault_at("genesis", ""))?;
-    Ok((text, chain_id, block.hash().to_string()))
+    let hash = block.hash_with(header::later_fields(&genesis, &block)?);
+    Ok((text, chain_id, hash.to_string()))
 }
 
 /// The name under which a release reads the period of empty blocks; the newest when the release is not known.

@@ -38,6 +38,7 @@ pub fn identity(at: &CallContext<'_>) -> Result<(Vec<Item>, NodeId), Diagnostics
     let keep = vec![
         item(NODE_KEY, &key.key_file(), true),
         item(NODE_ID, &key.id().to_string(), false),
+        quorum_service::funded_account::keys_version(),
     ];
     Ok((keep, key.id()))
 }

@@ -3,7 +3,9 @@
 //! It works with the consensus `qbft` and `ibft2`, whose facts become Besu's own configuration here. Besu keeps no accounts: who
 //! sends transactions signs them outside. Private transactions ended with Besu 25.6, so a privacy manager is refused.
 
+mod contract_notes;
 mod existing_genesis;
+mod fork;
 mod genesis;
 mod goquorum_genesis;
 mod header;
@@ -11,7 +13,9 @@ mod keys;
 mod node;
 mod operations;
 mod options;
+mod schedule;
 mod transitions;
+mod upgrade;
 
 use chain_plugin_sdk::descriptor::{Descriptor, Image, Phase};
 use chain_plugin_sdk::{
@@ -21,12 +25,14 @@ use quorum_service::block_timing::ClientPace;
 use quorum_service::container::{kept, need};
 use quorum_service::facts::{self, ClientFacts, ClientSupport};
 use quorum_service::fault::refuse_with;
+use quorum_service::funded_account;
 use quorum_service::nodes::plain_enode;
 use quorum_service::{CHAIN, CLIENT, CONSENSUS, EXPLORER, MONITOR, Nodes, PRIVACY, RELEASE, STACK};
 use serde::Serialize;
 
 pub use crate::operations::RunningOperation;
 use crate::options::CONTAINER;
+use crate::schedule::{NodeSchedule, Schedule};
 
 /// The kinds of consensus that the client knows.
 const SUPPORTED: [&str; 2] = ["qbft", "ibft2"];
@@ -46,6 +52,8 @@ struct NodeFacts {
     support: ClientSupport,
     #[serde(flatten)]
     pace: ClientPace,
+    #[serde(flatten)]
+    schedule: NodeSchedule,
 }
 
 impl Plugin for Besu {
@@ -76,19 +84,25 @@ impl Plugin for Besu {
             series: vec![RELEASE.to_owned()],
             options: options::schema(),
             on: [
-                (Phase::Provision, vec![node()]),
+                (Phase::Provision, vec![CHAIN.to_owned(), node()]),
                 (Phase::Configure, vec![CHAIN.to_owned()]),
                 (Phase::Render, vec![CHAIN.to_owned(), node()]),
             ]
             .into(),
             needs,
-            kept: vec![kept(keys::NODE_KEY, true), kept(keys::NODE_ID, false)],
+            kept: [kept(keys::NODE_KEY, true), kept(keys::NODE_ID, false)]
+                .into_iter()
+                .chain(funded_account::kept())
+                .collect(),
             container: CONTAINER.to_owned(),
-            images: vec![Image {
-                name: CONTAINER.to_owned(),
-                default: "hyperledger/besu:26.8.0".to_owned(),
-            }],
-            ports: node::ports(),
+            images: vec![
+                Image {
+                    name: CONTAINER.to_owned(),
+                    default: "hyperledger/besu:26.8.0".to_owned(),
+                },
+                quorum_service::rpc_proxy::image(),
+            ],
+            ports: [node::ports(), vec![quorum_service::rpc_proxy::port()]].concat(),
             resources: node::resources(),
             operations: operations::operations(),
             ..Descriptor::default()
@@ -103,8 +117,15 @@ impl Plugin for Besu {
 
     fn provision(&self, at: &CallContext<'_>) -> Result<Provisioned, Diagnostics> {
         self.check_privacy()?;
+        if at.call.subject == CHAIN {
+            return funded_account::provision(&self.nodes, at);
+        }
         let node = self.nodes.subject(&at.call.subject)?;
         let (keep, id) = keys::identity(at)?;
+        let fork_times = at.options::<Schedule>()?.times();
+        if !keep.is_empty() {
+            schedule::check_new_node(&self.nodes, at, &fork_times)?;
+        }
         let facts = NodeFacts {
             client: ClientFacts {
                 node_id: id.to_string(),
@@ -117,6 +138,7 @@ impl Plugin for Besu {
                 roles: Some([EXPLORER, MONITOR].map(str::to_owned).into()),
             },
             pace: ClientPace::of(at)?,
+            schedule: NodeSchedule { fork_times },
         };
         Ok(Provisioned {
             keep,

@@ -10,6 +10,7 @@ use quorum_service::{
 };
 
 use crate::options::CONTAINER;
+use crate::upgrade;
 
 /// The names of the client's metrics.
 const METRICS: MetricNames = MetricNames {
@@ -44,6 +45,8 @@ impl Operate for RunningOperation {
             }
             "accept" => accept::start(topology, &request, host)?,
             transition_check::NAME => transition_check::start(topology, &request, host)?,
+            upgrade::SCHEDULE => upgrade::schedule(topology, &request, host)?,
+            upgrade::CHECK => upgrade::check(topology, request, host)?,
             resync::NAME => resync::start(topology, request, host, CHAIN_DATA)?,
             restart_validators::NAME => {
                 restart_validators::start(topology, &request, host, CONTAINER)?
@@ -64,6 +67,7 @@ impl Operate for RunningOperation {
 pub fn operations() -> Vec<Operation> {
     let mut all = voting::operations();
     all.push(transition_check::operation());
+    all.extend(upgrade::operations());
     all.push(metrics::operation());
     all.push(resync::operation());
     all.push(restart_validators::operation(CONTAINER));

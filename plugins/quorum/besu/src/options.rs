@@ -4,10 +4,12 @@ use chain_plugin_sdk::schema::{self, JsonSchema, MAX_SAFE_INTEGER, SmartDefault,
 use chain_plugin_sdk::{CallContext, Diagnostics};
 use quorum_formats::quantity::Quantity;
 use quorum_service::fault::at as fault_at;
-use serde::{Deserialize, Serialize};
+use quorum_service::{alloc, funded_account};
+use serde::Deserialize;
 use serde_json::{Value, json};
 
 use crate::keys::ImportedKey;
+use crate::schedule::Schedule;
 
 /// The name of the container and of its image.
 pub const CONTAINER: &str = "besu";
@@ -25,17 +27,6 @@ const ADDRESS: &str = "^0x[0-9a-fA-F]{40}$";
 /// Gas limit of the genesis block.
 const GAS_LIMIT: u64 = 0xE000_0000;
 
-/// The rules of the virtual machine.
-#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
-#[serde(rename_all = "lowercase")]
-pub enum Fork {
-    /// Those that GoQuorum has, too.
-    #[default]
-    Berlin,
-    /// Those that compilers of contracts expect today, from block 1 on.
-    Shanghai,
-}
-
 /// The options.
 #[derive(Debug, Clone, SmartDefault, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", default)]
@@ -49,7 +40,7 @@ pub struct Options {
     /// addresses to fund in the genesis block; not needed while gas is free
     #[schemars(inner(pattern(ADDRESS)), extend("x-chain-fixed" = true))]
     pub accounts: Vec<String>,
-    /// genesis balance of each address in `accounts`, in wei
+    /// genesis balance of the generated account and of each address in `accounts`, in wei
     #[default(BALANCE.to_owned())]
     #[schemars(pattern("^(0x[0-9a-fA-F]+|[0-9]+)$"), extend("x-chain-fixed" = true))]
     pub balance: String,
@@ -57,9 +48,9 @@ pub struct Options {
     #[default(GAS_LIMIT)]
     #[schemars(range(min = 5000, max = MAX_SAFE_INTEGER), extend("x-chain-fixed" = true))]
     pub gas_limit: u64,
-    /// EVM version; compile contracts for this fork
-    #[schemars(extend("x-chain-fixed" = true))]
-    pub fork: Fork,
+    /// maximum size of a deployed contract, in bytes (default: 24576)
+    #[schemars(range(min = 1, max = i32::MAX), extend("x-chain-fixed" = true))]
+    pub contract_size_limit: Option<u64>,
     /// genesis file of an existing chain, used unchanged (default: generated)
     #[schemars(extend("format" = "file", "x-chain-fixed" = true))]
     pub genesis: Option<String>,
@@ -105,6 +96,9 @@ pub fn schema() -> Value {
     let transitions = json!({"properties": {"transitions": quorum_service::transitions::schema()}});
     schema::merge([
         schema::of::<Options>(),
+        schema::of::<Schedule>(),
+        schema::of::<alloc::Options>(),
+        schema::of::<funded_account::Options>(),
         schema::of::<ImportedKey>(),
         transitions,
     ])

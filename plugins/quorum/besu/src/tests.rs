@@ -11,6 +11,7 @@ use super::*;
 use crate::options::Options;
 
 mod existing;
+mod forks;
 mod from_goquorum;
 
 const IMAGE: (&str, &str) = (CONTAINER, "hyperledger/besu:26.8.0");
@@ -84,7 +85,7 @@ fn configured(facts: &ConsensusFacts, options: &Value) -> Result<(Value, Value),
 
 #[test]
 fn vector_the_network_that_besu_wrote_has_the_same_extra_data_and_hash() {
-    let options = json!({"chainId": 1337, "gasLimit": 0x0047_b760});
+    let options = json!({"chainId": 1337, "gasLimit": 0x0047_b760, "fork": "berlin"});
     let (genesis, facts) = configured(&consensus("qbft"), &options).unwrap();
     assert_eq!(genesis["extraData"], EXTRA_DATA);
     assert_eq!(facts["genesisHash"], HASH);
@@ -124,7 +125,7 @@ fn later_rules_begin_with_block_1_and_leave_the_hash_as_it_is() {
 
 #[test]
 fn a_genesis_file_that_is_there_is_taken_as_it_is_or_refused_with_the_reason() {
-    let options = json!({"chainId": 1337, "gasLimit": 0x0047_b760});
+    let options = json!({"chainId": 1337, "gasLimit": 0x0047_b760, "fork": "berlin"});
     let (genesis, _) = configured(&consensus("qbft"), &options).unwrap();
     let taken = |file: &Value, kind: &str| {
         configured(&consensus(kind), &json!({"genesis": file.to_string()}))

@@ -1,15 +1,13 @@
 //! Rules that change at a later block, as Besu reads them: from its genesis file, at each start.
 //!
-//! Besu looks for them under the name of the consensus, takes one entry for each block, and counts by block as long as no fork of
-//! the chain begins at a time.
+//! Besu looks for them under the name of the consensus. It has one field for block numbers and times, and reads a value as a time
+//! if it is not less than the time of the first time-based fork.
 
 use chain_plugin_sdk::{CallContext, Diagnostics};
 use quorum_formats::address::Address;
 use quorum_formats::version::Version;
-use quorum_service::facts::ConsensusFacts;
-use quorum_service::fault::{at as fault_at, refuse, refuse_with};
+use quorum_service::fault::{at as fault_at, refuse_with};
 use quorum_service::transitions::{self, PATH, Transition, block_of, take, take_list};
-use quorum_service::{CHAIN, CONSENSUS};
 use serde_json::{Map, Value, json};
 
 use crate::genesis;
@@ -17,6 +15,9 @@ use crate::options::CONTAINER;
 
 /// The first release that reads a period of empty blocks.
 const FIRST_WITH_EMPTY_PERIOD: Version = Version::new(24, 10, 0);
+
+/// The first release that applies a transition at a time.
+const FIRST_WITH_TIME: Version = Version::new(26, 4, 0);
 
 /// What Besu does not change at a block, and what there is instead.
 const UNKNOWN: [(&str, &str); 3] = [
@@ -26,7 +27,7 @@ const UNKNOWN: [(&str, &str); 3] = [
     ),
     (
         "contractSize",
-        "Besu has one limit for all blocks: `contractSizeLimit` in the genesis file",
+        "Besu has one limit for all blocks: set the option `contractSizeLimit` when you create the chain",
     ),
     (
         "consensus",
@@ -39,28 +40,69 @@ pub fn of(at: &CallContext<'_>) -> Result<Option<Vec<Transition>>, Diagnostics> 
     Ok(transitions::of(at)?.filter(|all| !all.is_empty()))
 }
 
-/// The genesis file with the transitions of the chain; nothing when there is none.
-pub fn genesis_file(at: &CallContext<'_>) -> Result<Option<String>, Diagnostics> {
+/// Adds the transitions of the chain to `config`, which has the scheduled forks. `original` is the `config` of the genesis file.
+pub fn add(
+    config: &mut Map<String, Value>,
+    original: &Value,
+    kind: &str,
+    at: &CallContext<'_>,
+) -> Result<(), Diagnostics> {
     let Some(all) = of(at)? else {
-        return Ok(None);
+        return Ok(());
     };
-    let consensus: ConsensusFacts = at.fact(CHAIN, CONSENSUS)?;
     let version = Version::of_image(&at.image(CONTAINER)).ok();
-    check(&all, &consensus.kind, version.as_ref())?;
-    let text = at
-        .kept_text(genesis::FILE)
-        .ok_or_else(|| refuse("genesis", PATH, "the chain has no genesis file"))?;
-    transitions::with_config(&text, |config| {
-        extend(config, &all, &consensus.kind, version.as_ref())
-    })
-    .map(Some)
+    check(&all, kind, version.as_ref())?;
+    let is_time_based = original.as_object().and_then(first_fork_time).is_some();
+    for transition in &all {
+        check_start(transition, first_fork_time(config), is_time_based)?;
+    }
+    extend(config, &all, kind, version.as_ref())
+}
+
+/// The time of the first time-based fork.
+fn first_fork_time(config: &Map<String, Value>) -> Option<u64> {
+    let forks = config
+        .iter()
+        .filter(|(key, _)| key.to_ascii_lowercase().ends_with("time"));
+    forks.filter_map(|(_, time)| time.as_u64()).min()
+}
+
+/// Refuses a block number that Besu would read as a time, and the reverse. `is_time_based` tells whether the chain has had a
+/// time-based fork since it was created.
+fn check_start(
+    transition: &Transition,
+    first_fork: Option<u64>,
+    is_time_based: bool,
+) -> Result<(), Diagnostics> {
+    let (why, hint) = match (transition.time, first_fork) {
+        (None, _) if is_time_based => (
+            "from Shanghai on, Besu schedules transitions by time",
+            "replace `block` with `time`, a Unix time; for ten minutes from now, use the output of `echo $(($(date +%s) + 600))`".to_owned(),
+        ),
+        (Some(_), None) => (
+            "before Shanghai, Besu schedules transitions by block number",
+            "replace `time` with `block`, or first move the chain to a later `fork`".to_owned(),
+        ),
+        (Some(time), Some(fork)) if time < fork => (
+            "it precedes the chain's first time-based fork",
+            format!("use time {fork} or later"),
+        ),
+        // Besu builds the first such block by the time of its parent, validates it by its own time, and halts.
+        (Some(_), _) if transition.validator_contract.is_some() => (
+            "Besu cannot switch to `validatorContract` at a time",
+            "switch at a block on a chain with `fork: berlin`, and then move the chain to a later fork".to_owned(),
+        ),
+        _ => return Ok(()),
+    };
+    let message = format!("transition at {}: {why}", transition.start());
+    Err(refuse_with("transitions", PATH, message, hint))
 }
 
 /// Refuses what Besu would ignore.
 fn check(all: &[Transition], kind: &str, version: Option<&Version>) -> Result<(), Diagnostics> {
     for transition in all {
         let refused = |why: String, hint: &str| {
-            let message = format!("transition at block {}: {why}", transition.block);
+            let message = format!("transition at {}: {why}", transition.start());
             Err(refuse_with("transitions", PATH, message, hint))
         };
         for (name, _) in transition.rules() {
@@ -77,15 +119,20 @@ fn check(all: &[Transition], kind: &str, version: Option<&Version>) -> Result<()
                 );
             }
         }
-        if let Some(version) = version.filter(|it| **it < FIRST_WITH_EMPTY_PERIOD)
-            && transition.empty_block_period.is_some()
-        {
-            return refused(
-                format!(
-                    "`emptyBlockPeriod` requires Besu {FIRST_WITH_EMPTY_PERIOD} or later, found {version}"
-                ),
-                "set a newer image with `--client-image`",
-            );
+        for (name, value, first) in [
+            (
+                "emptyBlockPeriod",
+                transition.empty_block_period,
+                FIRST_WITH_EMPTY_PERIOD,
+            ),
+            ("time", transition.time, FIRST_WITH_TIME),
+        ] {
+            if let Some(version) = version.filter(|it| value.is_some() && **it < first) {
+                return refused(
+                    format!("`{name}` requires Besu {first} or later, found {version}"),
+                    "set a newer image with `--client-image`",
+                );
+            }
         }
     }
     Ok(())
@@ -98,18 +145,6 @@ fn extend(
     kind: &str,
     version: Option<&Version>,
 ) -> Result<(), Diagnostics> {
-    // Its rules for blocks after such a fork are those of the last transition by number, from the fork on.
-    let by_time = |key: &&String| key.to_ascii_lowercase().ends_with("time");
-    if let Some(fork) = config.keys().find(by_time) {
-        return Err(refuse_with(
-            "transitions",
-            PATH,
-            format!(
-                "the chain has a timestamp-based fork (`{fork}`), so Besu does not accept block-based transitions"
-            ),
-            "transitions require a chain with `fork: berlin`, the default",
-        ));
-    }
     let mut lists = match take(config, "transitions") {
         Some(Value::Object(lists)) => lists,
         _ => Map::new(),
@@ -119,7 +154,7 @@ fn extend(
         let rules = rules(transition, version)?;
         let same = entries
             .iter_mut()
-            .find(|it| block_of(it) == transition.block);
+            .find(|it| block_of(it) == transition.time.unwrap_or(transition.block));
         match same.and_then(Value::as_object_mut) {
             Some(there) => there.extend(rules),
             None => entries.push(Value::Object(rules)),
@@ -137,7 +172,7 @@ fn rules(
 ) -> Result<Map<String, Value>, Diagnostics> {
     let mut rules = Map::new();
     let mut set = |name: &str, value: Value| rules.insert(name.to_owned(), value);
-    set("block", json!(transition.block));
+    set("block", json!(transition.time.unwrap_or(transition.block)));
     if let Some(seconds) = transition.block_period {
         set("blockperiodseconds", json!(seconds));
     }
@@ -153,4 +188,4 @@ fn rules(
 }
 
 #[cfg(test)]
-mod tests;
+pub(crate) mod tests;

@@ -1,6 +1,6 @@
 //! The genesis block: the consensus plugin gives some of its fields, and every founder's account has a balance.
 
-use chain_plugin_sdk::{Blob, CallContext, Configured, Diagnostics, Subject};
+use chain_plugin_sdk::{Blob, CallContext, Configured, Diagnostic, Diagnostics, Severity, Subject};
 use quorum_formats::address::Address;
 use quorum_formats::genesis::config::ChainConfig;
 use quorum_formats::genesis::{Allocation, Genesis};
@@ -10,7 +10,7 @@ use quorum_service::facts::{
     self, ClientChain, ClientFacts, ConsensusFacts, ConsensusNode, PrivacyChain,
 };
 use quorum_service::fault::{at as fault_at, refuse, refuse_with};
-use quorum_service::{CHAIN, CLIENT, CONSENSUS, Nodes, PRIVACY};
+use quorum_service::{CHAIN, CLIENT, CONSENSUS, Nodes, PRIVACY, funded_account};
 use serde::Deserialize;
 
 use crate::chain_facts::ChainFacts;
@@ -24,6 +24,9 @@ pub const FILE: &str = "genesis.json";
 /// The first version of the privacy manager with privacy enhancements.
 const FIRST_WITH_ENHANCEMENTS: Version = Version::new(1, 0, 0);
 
+/// The first version with the EVM of Istanbul.
+const FIRST_WITH_ISTANBUL: Version = Version::new(2, 6, 0);
+
 /// The configuration of the chain: the genesis file, Raft's list of founders, and the facts.
 pub fn configured(nodes: &Nodes, at: &CallContext<'_>) -> Result<Configured, Diagnostics> {
     let options = Options::of(at)?;
@@ -35,6 +38,8 @@ pub fn configured(nodes: &Nodes, at: &CallContext<'_>) -> Result<Configured, Dia
     let enhanced = privacy.is_some_and(|privacy| privacy.privacy_enhancements);
     let (text, genesis_info) = match &options.genesis {
         Some(text) => {
+            // This refuses `alloc`.
+            quorum_service::alloc::of(at)?;
             let genesis_info =
                 existing_genesis::read(text, nodes, &options, &version, &consensus, enhanced)?;
             (text.clone(), genesis_info)
@@ -85,6 +90,24 @@ pub fn configured(nodes: &Nodes, at: &CallContext<'_>) -> Result<Configured, Dia
         fingerprint: Some(hash),
         notes,
     })
+}
+
+/// Names the compiler setting for the fork that a new chain starts with.
+fn compiler_note(options: &Options, version: &Version) -> Diagnostic {
+    let fork = match options.berlin_block {
+        Some(0) => "berlin",
+        _ if *version < FIRST_WITH_ISTANBUL => "byzantium",
+        _ => "istanbul",
+    };
+    Diagnostic {
+        severity: Severity::Info,
+        code: "evm-version".to_owned(),
+        path: String::new(),
+        message: format!(
+            "compile contracts with `solc --evm-version {fork}` (Hardhat: `evmVersion`, Foundry: `evm_version`); GoQuorum cannot run code for Shanghai or later"
+        ),
+        hint: None,
+    }
 }
 
 /// Makes a new genesis file: its text, and what it says.
@@ -146,7 +169,7 @@ fn generate(
         hash: genesis.block().hash().to_string(),
         period_in_genesis: consensus_config::has_period_in_genesis(version),
         enhanced,
-        notes: Vec::new(),
+        notes: vec![compiler_note(options, version)],
     };
     let text = genesis.render().map_err(fault_at("genesis", ""))?;
     Ok((text, genesis_info))
@@ -202,7 +225,7 @@ pub fn check_consensus(
     Err(refuse_with("mixed-consensus", "", message, hint))
 }
 
-/// The balances of the founders' accounts, in the order of the nodes.
+/// The founders' accounts in the order of the nodes, the generated account, and the accounts of the option `alloc`.
 fn alloc(
     nodes: &Nodes,
     at: &CallContext<'_>,
@@ -218,5 +241,9 @@ fn alloc(
         let account = Address::checked(&account).map_err(fault_at("account", ""))?;
         all.push((account, Allocation::of(balance)));
     }
+    all.extend(funded_account::address(at)?.map(|account| (account, Allocation::of(balance))));
+    let given = quorum_service::alloc::of(at)?;
+    all.retain(|(account, _)| !given.contains_key(account));
+    all.extend(given);
     Ok(all)
 }

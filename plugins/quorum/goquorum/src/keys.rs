@@ -69,6 +69,7 @@ fn create(at: &CallContext<'_>) -> Result<(Vec<Item>, Identity), Diagnostics> {
         item(KEYSTORE, &file, true),
         item(ACCOUNT, &identity.account, false),
         item(PASSWORD, &password.file(), true),
+        quorum_service::funded_account::keys_version(),
     ];
     Ok((keep, identity))
 }

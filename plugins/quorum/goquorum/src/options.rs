@@ -47,7 +47,7 @@ pub struct Options {
     /// network ID that peers must share (default: the chain ID)
     #[schemars(range(min = 1, max = MAX_SAFE_INTEGER), extend("x-chain-fixed" = true))]
     pub network_id: Option<u64>,
-    /// genesis balance of each initial node's account, in wei
+    /// genesis balance of the generated account and of each initial node's account, in wei
     #[default(BALANCE.to_owned())]
     #[schemars(pattern("^(0x[0-9a-fA-F]+|[0-9]+)$"), extend("x-chain-fixed" = true))]
     pub balance: String,
@@ -140,6 +140,8 @@ pub fn schema() -> Value {
     let transitions = json!({"properties": {"transitions": quorum_service::transitions::schema()}});
     schema::merge([
         schema::of::<Options>(),
+        schema::of::<quorum_service::alloc::Options>(),
+        schema::of::<quorum_service::funded_account::Options>(),
         schema::of::<ImportedKeys>(),
         transitions,
     ])

@@ -98,6 +98,17 @@ fn check(
         _ => consensus.qbft_from_block,
     };
     for transition in all {
+        if let Some(time) = transition.time {
+            let message = format!(
+                "transition at time {time}: GoQuorum schedules transitions by block number"
+            );
+            return Err(refuse_with(
+                "transitions",
+                PATH,
+                message,
+                "replace `time` with `block`",
+            ));
+        }
         let block = transition.block;
         for (name, _) in transition.rules() {
             let since = SINCE.into_iter().find(|(it, _)| *it == name);

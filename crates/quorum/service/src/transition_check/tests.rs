@@ -34,6 +34,7 @@ fn checked(
     }
     let mut what = fixture::request(CLIENT, NAME, CHAIN, &args);
     what.options = after.to_string();
+    what.now_ms = 1_800_000_000_000;
     let facts = json!({
         "kind": "qbft", "blockPeriodMs": 5000, "identity": "node", "members": [],
         "genesis": {"difficulty": "0x1", "mixHash": "0x", "extraData": "0x"},
@@ -171,4 +172,22 @@ fn a_contract_must_name_enough_nodes_of_the_chain() {
         "{}",
         fault[0].message
     );
+}
+
+#[test]
+fn a_time_must_leave_a_minute_for_each_node() {
+    let at = |time: u64| list(json!([{"time": time, "blockPeriod": 2}]));
+    let report = checked(&json!({}), &at(1_800_000_240), &json!({}), 4).unwrap();
+    assert_eq!(
+        report.text,
+        "from time 1800000240: a block every 2 s (current block 1000, in about 4 min)"
+    );
+    let (message, hint) = refused(&json!({}), &at(1_800_000_239));
+    assert!(
+        message.contains("before all 4 nodes can restart"),
+        "{message}"
+    );
+    assert!(hint.starts_with("use time 1800000240 or later"), "{hint}");
+    let (message, _) = refused(&at(1_799_999_999), &list(json!([])));
+    assert!(message.ends_with("already at time 1800000000"), "{message}");
 }

@@ -4,7 +4,7 @@ use super::*;
 
 /// The facts about the golden network after a change of its file.
 fn taken(change: impl FnOnce(&mut Value)) -> Result<Value, Diagnostics> {
-    let options = json!({"chainId": 1337, "gasLimit": 0x0047_b760});
+    let options = json!({"chainId": 1337, "gasLimit": 0x0047_b760, "fork": "berlin"});
     let (mut file, _) = configured(&consensus("qbft"), &options).unwrap();
     change(&mut file);
     configured(&consensus("qbft"), &json!({"genesis": file.to_string()})).map(|made| made.1)

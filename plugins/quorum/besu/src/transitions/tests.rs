@@ -1,7 +1,7 @@
 //! Transitions stand in a copy of the genesis file, and what Besu would ignore is refused by name.
 
 use chain_plugin_sdk::{Content, Item, Plugin as _, Rendered, Source, TestHost};
-use quorum_service::{CLIENT, fixture};
+use quorum_service::{CHAIN, CLIENT, CONSENSUS, fixture};
 use serde_json::from_str;
 
 use super::*;
@@ -9,7 +9,7 @@ use crate::Besu;
 
 const CONTRACT: &str = "0x0000000000000000000000000000000000007777";
 
-fn rendered(
+pub(crate) fn rendered(
     config: &Value,
     kind: &str,
     options: &Value,
@@ -132,7 +132,13 @@ fn what_besu_does_not_know_is_refused_by_name() {
             "hyperledger/besu:24.9.1",
             "requires Besu 24.10.0 or later",
         ),
-        (&timed, "qbft", period, IMAGE, "`shanghaiTime`"),
+        (
+            &timed,
+            "qbft",
+            period,
+            IMAGE,
+            "schedules transitions by time",
+        ),
     ] {
         let mut entry = rule;
         entry["block"] = json!(500);

@@ -1,0 +1,140 @@
+//! The account that a new chain funds in its genesis block, so that applications can send transactions.
+//!
+//! Its key is generated once, belongs to the chain, and is not mounted into any pod.
+
+use chain_plugin_sdk::descriptor::KeptSpec;
+use chain_plugin_sdk::schema::{JsonSchema, schemars};
+use chain_plugin_sdk::{CallContext, Diagnostics, Item, Provisioned};
+use quorum_formats::address::Address;
+use quorum_formats::node_key::NodeKey;
+use serde::Deserialize;
+
+use crate::container::{item, kept as node_item};
+use crate::fault::at as fault_at;
+use crate::{CHAIN, Nodes, STACK_ROLE};
+
+/// The secret item with the private key: `0x` and 64 hex digits.
+pub const KEY: &str = "funded-key";
+
+/// The public item with the checksummed address.
+pub const ADDRESS: &str = "funded-address";
+
+/// A public item of each node whose keys were generated since chains have a funded account. See [`has_earlier_keys`].
+const KEYS_VERSION: &str = "keys-version";
+
+/// The public item that every client keeps for a node.
+const NODE_ID: &str = "node-id";
+
+/// The file that every client configures for the chain.
+const GENESIS_FILE: &str = "genesis.json";
+
+/// The option that turns the account off.
+#[derive(Debug, Default, Deserialize, JsonSchema)]
+#[serde(rename_all = "camelCase", default)]
+pub struct Options {
+    /// generate an account and fund it in the genesis block (default: true)
+    #[schemars(extend("x-chain-fixed" = true))]
+    funded_account: Option<bool>,
+    #[schemars(skip)]
+    genesis: Option<String>,
+}
+
+/// The entries for the descriptor of a client.
+pub fn kept() -> [KeptSpec; 3] {
+    let of_chain = |spec| KeptSpec {
+        kinds: vec![CHAIN.to_owned()],
+        ..spec
+    };
+    let key = KeptSpec {
+        share: vec![STACK_ROLE.to_owned()],
+        ..node_item(KEY, true)
+    };
+    [
+        of_chain(key),
+        of_chain(node_item(ADDRESS, false)),
+        node_item(KEYS_VERSION, false),
+    ]
+}
+
+/// The item that a client keeps together with the new keys of a node.
+pub fn keys_version() -> Item {
+    item(KEYS_VERSION, "2", false)
+}
+
+/// Whether a node has keys from a release without funded accounts. If the state of such a chain is lost, its genesis file is
+/// generated again from the keys, and must be the same as before.
+pub fn has_earlier_keys(nodes: &Nodes, at: &CallContext<'_>) -> bool {
+    let has = |node: &str, name| at.host.kept(&at.own_of(node, name)).is_some();
+    nodes
+        .own()
+        .any(|node| has(&node.id, NODE_ID) && !has(&node.id, KEYS_VERSION))
+}
+
+/// Provisions the chain: generates the key, unless the genesis block exists already.
+pub fn provision(nodes: &Nodes, at: &CallContext<'_>) -> Result<Provisioned, Diagnostics> {
+    let options: Options = at.options()?;
+    let has_genesis =
+        options.genesis.is_some() || at.kept(GENESIS_FILE).is_some() || has_earlier_keys(nodes, at);
+    let mut keep = Vec::new();
+    if !has_genesis && options.funded_account != Some(false) && at.kept(ADDRESS).is_none() {
+        let key = NodeKey::generate(&mut |length| at.host.entropy(length))
+            .map_err(fault_at("entropy", ""))?;
+        keep.push(item(KEY, &format!("0x{}", *key.key_file()), true));
+        keep.push(item(ADDRESS, &key.address().to_string(), false));
+    }
+    Ok(Provisioned {
+        keep,
+        facts: "{}".to_owned(),
+        notes: Vec::new(),
+    })
+}
+
+/// The address of the account, if the chain has one. The subject of the call must be the chain.
+pub fn address(at: &CallContext<'_>) -> Result<Option<Address>, Diagnostics> {
+    let address = at.kept_text(ADDRESS).map(|text| Address::checked(&text));
+    address.transpose().map_err(fault_at(ADDRESS, ""))
+}
+
+#[cfg(test)]
+mod tests {
+    use chain_plugin_sdk::TestHost;
+    use serde_json::{Value, json};
+
+    use super::*;
+    use crate::{CLIENT, fixture};
+
+    fn new_items(host: &TestHost, options: &Value) -> Vec<Item> {
+        let call = TestHost::call(CHAIN, CLIENT, options, &[]);
+        let nodes = Nodes::new(fixture::topology(2, 0));
+        provision(&nodes, &host.at(&call)).unwrap().keep
+    }
+
+    #[test]
+    fn a_new_chain_gets_one_secret_key_and_its_address() {
+        let items = new_items(&TestHost::new(), &json!({}));
+        let text = |index: usize| std::str::from_utf8(&items[index].bytes).unwrap();
+        let key = NodeKey::parse(text(0).strip_prefix("0x").unwrap()).unwrap();
+        assert_eq!(key.address().to_string(), text(1));
+        assert_eq!((items[0].secret, items[1].secret), (true, false));
+        let later = TestHost::new().kept(CHAIN, CLIENT, &items[1..]);
+        assert!(new_items(&later, &json!({})).is_empty());
+    }
+
+    #[test]
+    fn a_chain_that_has_its_genesis_block_gets_no_key() {
+        let stored = TestHost::new().kept(CHAIN, CLIENT, &[item(GENESIS_FILE, "{}", false)]);
+        assert!(new_items(&stored, &json!({})).is_empty());
+        for options in [json!({"genesis": "{}"}), json!({"fundedAccount": false})] {
+            assert!(new_items(&TestHost::new(), &options).is_empty());
+        }
+    }
+
+    #[test]
+    fn keys_of_an_earlier_release_differ_from_keys_of_an_interrupted_create() {
+        let items = [item(NODE_ID, "00", false), keys_version()];
+        let earlier = TestHost::new().kept("node/node1", CLIENT, &items[..1]);
+        assert!(new_items(&earlier, &json!({})).is_empty());
+        let interrupted = TestHost::new().kept("node/node1", CLIENT, &items);
+        assert_eq!(new_items(&interrupted, &json!({})).len(), 2);
+    }
+}

@@ -1,0 +1,250 @@
+//! Forks that activate after the genesis block: the options with their times, and the genesis file that nodes read.
+//!
+//! Only the times decide what nodes run. The option `fork` asks the hook in [`crate::upgrade`] to choose a time.
+
+use std::collections::BTreeMap;
+
+use chain_plugin_sdk::schema::{JsonSchema, MAX_SAFE_INTEGER, schemars};
+use chain_plugin_sdk::{CallContext, Diagnostics, warning};
+use quorum_formats::version::Version;
+use quorum_service::facts::{ConsensusFacts, known};
+use quorum_service::fault::{refuse, refuse_with};
+use quorum_service::transitions::{FIRST_TIME, take, with_config};
+use quorum_service::{CHAIN, CLIENT, CONSENSUS, Nodes};
+use serde::{Deserialize, Serialize};
+use serde_json::{Map, Value, json};
+
+use crate::existing_genesis::setting;
+use crate::fork::{Fork, GAS_CAP, PATH};
+use crate::options::CONTAINER;
+use crate::{genesis, transitions};
+
+/// Activation times in seconds since 1970. A fork without a time activates together with the next fork that has one.
+pub type Times = BTreeMap<Fork, u64>;
+
+/// The options that select forks.
+#[derive(Debug, Clone, Default, Deserialize, JsonSchema)]
+#[serde(rename_all = "camelCase", default)]
+pub struct Schedule {
+    /// EVM version; set a later fork to upgrade a running chain (default: the newest fork that the image supports)
+    #[schemars(extend("x-chain-previous-default" = "berlin"))]
+    pub fork: Option<Fork>,
+    /// Unix time at which a running chain moves to Shanghai (default: chosen by `apply`)
+    #[schemars(range(min = FIRST_TIME, max = MAX_SAFE_INTEGER))]
+    shanghai_time: Option<u64>,
+    /// Unix time at which a running chain moves to Cancun (default: chosen by `apply`)
+    #[schemars(range(min = FIRST_TIME, max = MAX_SAFE_INTEGER))]
+    cancun_time: Option<u64>,
+    /// Unix time at which a running chain moves to Prague (default: chosen by `apply`)
+    #[schemars(range(min = FIRST_TIME, max = MAX_SAFE_INTEGER))]
+    prague_time: Option<u64>,
+    /// Unix time at which a running chain moves to Osaka (default: chosen by `apply`)
+    #[schemars(range(min = FIRST_TIME, max = MAX_SAFE_INTEGER))]
+    osaka_time: Option<u64>,
+}
+
+/// The facts about a node by which other parties learn the times from a bundle.
+#[derive(Debug, Default, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase", default)]
+pub struct NodeSchedule {
+    #[serde(skip_serializing_if = "Times::is_empty")]
+    pub fork_times: Times,
+}
+
+/// The fact about a chain with the fork of its generated genesis file. Chains of earlier releases do not have it.
+#[derive(Debug, Default, Serialize, Deserialize)]
+#[serde(default)]
+pub struct GenesisFork {
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub fork: Option<Fork>,
+}
+
+impl Schedule {
+    /// The forks that have a time.
+    pub fn times(&self) -> Times {
+        let all = [
+            (Fork::Shanghai, self.shanghai_time),
+            (Fork::Cancun, self.cancun_time),
+            (Fork::Prague, self.prague_time),
+            (Fork::Osaka, self.osaka_time),
+        ];
+        let set = all
+            .into_iter()
+            .filter_map(|(fork, time)| Some((fork, time?)));
+        set.collect()
+    }
+}
+
+/// The flag that sets the time of a fork.
+pub fn flag(fork: Fork, time: u64) -> String {
+    format!("--client-{fork}-time {time}")
+}
+
+/// The `config` of a genesis file, or null.
+pub fn config_of(genesis: &str) -> Value {
+    let file: Value = serde_json::from_str(genesis).unwrap_or_default();
+    setting(&file, "config").cloned().unwrap_or_default()
+}
+
+/// Whether nodes read a copy of the genesis file with scheduled forks or transitions.
+pub fn extends_genesis(at: &CallContext<'_>) -> Result<bool, Diagnostics> {
+    Ok(!at.options::<Schedule>()?.times().is_empty() || transitions::of(at)?.is_some())
+}
+
+/// That copy, if nodes read it.
+pub fn genesis_file(at: &CallContext<'_>) -> Result<Option<String>, Diagnostics> {
+    if !extends_genesis(at)? {
+        return Ok(None);
+    }
+    let times = at.options::<Schedule>()?.times();
+    let consensus: ConsensusFacts = at.fact(CHAIN, CONSENSUS)?;
+    let text = at
+        .kept_text(genesis::FILE)
+        .ok_or_else(|| refuse("genesis", "", "the chain has no genesis file"))?;
+    let original = config_of(&text);
+    with_config(&text, |config| {
+        add_forks(config, &original, &times, &consensus.kind)?;
+        transitions::add(config, &original, &consensus.kind, at)
+    })
+    .map(Some)
+}
+
+/// Adds the times to `config`, which is a copy of `original`.
+fn add_forks(
+    config: &mut Map<String, Value>,
+    original: &Value,
+    times: &Times,
+    kind: &str,
+) -> Result<(), Diagnostics> {
+    let first = Fork::of_config(original);
+    let (mut previous, mut earliest) = (first, 0);
+    if first.is_time_based() {
+        earliest = setting(original, first.key())
+            .and_then(Value::as_u64)
+            .unwrap_or_default();
+    }
+    for (&fork, &time) in times {
+        let key = fork.key();
+        let path = format!("/{key}");
+        if fork <= first {
+            let message = format!("cannot set `{key}`: the genesis file already activates {fork}");
+            return Err(refuse_with(
+                "fork",
+                &path,
+                message,
+                format!("remove `{key}`"),
+            ));
+        }
+        if time < earliest {
+            let message = format!("{fork} cannot activate before {previous}");
+            let hint = format!("set `{key}` to {earliest} or later");
+            return Err(refuse_with("fork", &path, message, hint));
+        }
+        let skipped = Fork::ALL
+            .into_iter()
+            .filter(|other| (previous..=fork).contains(other));
+        for other in skipped.filter(|other| *other != previous && other.is_time_based()) {
+            config.insert(other.key().to_owned(), json!(time));
+        }
+        (previous, earliest) = (fork, time);
+    }
+    // Without `londonBlock`, London activates with the first time-based fork. Without a base fee, gas costs the same as before.
+    if first < Fork::London && !times.is_empty() {
+        take(config, "zeroBaseFee");
+        config.insert("zeroBaseFee".to_owned(), json!(true));
+    }
+    if times.contains_key(&Fork::Osaka)
+        && let Some(Value::Object(mut settings)) = take(config, kind)
+    {
+        let cap = take(&mut settings, GAS_CAP).unwrap_or_else(|| json!(0));
+        settings.insert(GAS_CAP.to_owned(), cap);
+        config.insert(kind.to_owned(), Value::Object(settings));
+    }
+    Ok(())
+}
+
+/// Fails if the image of a node cannot run a fork of the chain.
+pub fn check_image(at: &CallContext<'_>) -> Result<(), Diagnostics> {
+    let schedule: Schedule = at.options()?;
+    let generated: GenesisFork = at.fact(CHAIN, CLIENT)?;
+    // Earlier releases accepted Shanghai with any image.
+    let requested = schedule.fork.filter(|fork| *fork > Fork::Shanghai);
+    let forks = schedule
+        .times()
+        .into_keys()
+        .chain(generated.fork)
+        .chain(requested);
+    let version = Version::of_image(&at.image(CONTAINER)).ok();
+    forks
+        .max()
+        .map_or(Ok(()), |fork| fork.check_release(version.as_ref()))
+}
+
+/// The forks that another party has scheduled at a time that `own` does not have.
+fn of_other_parties(nodes: &Nodes, at: &CallContext<'_>, own: &Times) -> Times {
+    let foreign = nodes.all().filter(|node| node.foreign);
+    let schedules = foreign.filter_map(|node| known::<NodeSchedule>(at.host, &node.id, CLIENT));
+    let times = schedules.flat_map(|schedule| schedule.fork_times);
+    times
+        .filter(|(fork, time)| own.get(fork) != Some(time))
+        .collect()
+}
+
+/// Refuses a new node that lacks a fork of another party. The node would stop at that fork.
+pub fn check_new_node(nodes: &Nodes, at: &CallContext<'_>, own: &Times) -> Result<(), Diagnostics> {
+    let mut missing = of_other_parties(nodes, at, own);
+    missing.retain(|fork, _| !own.contains_key(fork));
+    let Some((latest, _)) = missing.last_key_value() else {
+        return Ok(());
+    };
+    let flags: Vec<String> = missing
+        .iter()
+        .map(|(fork, time)| flag(*fork, *time))
+        .collect();
+    Err(refuse_with(
+        "fork",
+        "",
+        format!("another party has moved the chain to {latest}, and new nodes need the same time"),
+        format!("add `{}`", flags.join(" ")),
+    ))
+}
+
+/// Warnings about a `fork` that has no effect, and about times that differ between parties.
+pub fn warnings(nodes: &Nodes, at: &CallContext<'_>) -> Result<Diagnostics, Diagnostics> {
+    let schedule: Schedule = at.options()?;
+    let times = schedule.times();
+    let mut warnings = Vec::new();
+    for (fork, time) in of_other_parties(nodes, at, &times) {
+        let message = format!(
+            "another party activates {fork} at time {time}; nodes with a different time cannot follow its blocks"
+        );
+        let hint = format!(
+            "add `{}`, or ask that party for a newer bundle",
+            flag(fork, time)
+        );
+        warnings.push(warning("fork", "", message).hint(hint));
+    }
+    let Some(fork) = schedule.fork else {
+        return Ok(warnings);
+    };
+    let generated: GenesisFork = at.fact(CHAIN, CLIENT)?;
+    if let Some(first) = generated.fork.filter(|first| fork < *first) {
+        let message = format!("`fork: {fork}` has no effect: the chain started with {first}");
+        warnings.push(warning("fork", PATH, message).hint("remove `fork`"));
+    }
+    let is_scheduled = fork == Fork::Berlin || times.keys().any(|timed| *timed >= fork);
+    if !is_scheduled && let Some(text) = at.kept_text(genesis::FILE) {
+        let first = Fork::of_config(&config_of(&text));
+        if first < fork {
+            let key = fork.max(Fork::Shanghai).key();
+            let message =
+                format!("`fork: {fork}` has no effect until the fork has an activation time");
+            let hint = format!("set `{key}` to a Unix time by which all nodes will have restarted");
+            warnings.push(warning("fork", PATH, message).hint(hint));
+        }
+    }
+    Ok(warnings)
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,181 @@
+//! Finds out which running nodes know the time of a fork, and whether the chain has passed that time.
+//!
+//! A block needs a quorum, so nodes with different rules cannot both advance. The danger is a wrong history: all nodes must end
+//! up with a time if the chain used the new rules from then on, and with a later time if it did not.
+
+use std::collections::BTreeSet;
+
+use chain_plugin_sdk::async_operation::{StepRunner, join, join_all};
+use quorum_service::member::MILLIS_PER_SECOND;
+use quorum_service::probe::ChainProbe;
+use quorum_service::transition_check::RESTART_MS;
+use serde_json::{Value, json};
+
+use crate::fork::Fork;
+use crate::schedule::Times;
+
+/// By how many blocks the answers of two nodes may differ although both follow the chain.
+const MAX_LAG: u64 = 2;
+
+/// What a running node reports.
+#[derive(Debug, Clone)]
+pub struct NodeView {
+    pub is_validator: bool,
+    pub height: u64,
+    /// The timestamp of its newest block, in seconds.
+    pub time: u64,
+    /// The latest fork that the header of that block allows.
+    pub header: Fork,
+    /// The times in the genesis file that the node started with. `None` if the node does not report them.
+    pub times: Option<Times>,
+}
+
+/// The state of the chain.
+#[derive(Debug, Clone, Default)]
+pub struct Survey {
+    /// The current time in seconds.
+    pub now: u64,
+    /// The number of this party's nodes.
+    pub own: usize,
+    /// This party's nodes that respond.
+    pub nodes: Vec<NodeView>,
+    /// The number of validators of all parties.
+    pub validators: usize,
+    /// The number of validators that a block needs.
+    pub quorum: usize,
+    pub has_other_parties: bool,
+}
+
+/// The times in the genesis file that a node started with.
+pub async fn loaded_times(runner: &StepRunner, probe: &ChainProbe, id: &str) -> Option<Times> {
+    let info = probe
+        .call(runner, id, "admin_nodeInfo", &json!([]))
+        .await
+        .ok()?;
+    let config = info.pointer("/protocols/eth/config")?;
+    let forks = Fork::ALL.into_iter().filter(|fork| fork.is_time_based());
+    Some(
+        forks
+            .filter_map(|fork| Some((fork, config.get(fork.key())?.as_u64()?)))
+            .collect(),
+    )
+}
+
+/// The latest fork that a block header allows. Osaka adds no field.
+fn header_fork(block: &Value) -> Fork {
+    let fields = [
+        ("requestsHash", Fork::Osaka),
+        ("blobGasUsed", Fork::Cancun),
+        ("withdrawalsRoot", Fork::Shanghai),
+    ];
+    let found = fields
+        .into_iter()
+        .find(|(name, _)| block.get(name).is_some_and(Value::is_string));
+    found.map_or(Fork::Paris, |(_, fork)| fork)
+}
+
+impl Survey {
+    /// Asks all nodes of this party, including those that are not ready.
+    pub async fn take(runner: &StepRunner, probe: &ChainProbe) -> Self {
+        let states = probe.states(runner, probe.own_ids()).await;
+        let attendance = probe.attendance(&states);
+        let validators = states.first().map(|top| top.validators.as_slice());
+        let nodes = join_all(states.iter().map(|state| async move {
+            let params = json!([format!("{:#x}", state.height), false]);
+            let block = probe.call(runner, &state.id, "eth_getBlockByNumber", &params);
+            let (block, times) = join(block, loaded_times(runner, probe, &state.id)).await;
+            let mut addresses = validators.unwrap_or_default().iter();
+            Some(NodeView {
+                is_validator: addresses.any(|address| probe.is_identity_of(address, &state.id)),
+                height: state.height,
+                time: state.time_ms / MILLIS_PER_SECOND,
+                header: header_fork(&block.ok()?),
+                times,
+            })
+        }));
+        let nodes: Vec<NodeView> = nodes.await.into_iter().flatten().collect();
+        // The clocks of the nodes may be ahead of the local clock.
+        let local = runner.now_ms() / MILLIS_PER_SECOND;
+        Self {
+            now: nodes.iter().map(|node| node.time).fold(local, u64::max),
+            own: probe.own_ids().count(),
+            nodes,
+            validators: attendance.voters,
+            quorum: attendance.needed,
+            has_other_parties: probe.nodes.all().any(|node| node.foreign),
+        }
+    }
+
+    /// The height of the chain, if a node responds.
+    pub fn height(&self) -> Option<u64> {
+        self.nodes.iter().map(|node| node.height).max()
+    }
+
+    /// The times that running nodes have for a fork.
+    pub fn loaded(&self, fork: Fork) -> BTreeSet<u64> {
+        let times = self
+            .nodes
+            .iter()
+            .filter_map(|node| node.times.as_ref()?.get(&fork));
+        times.copied().collect()
+    }
+
+    /// The earliest time by which this many nodes can have restarted.
+    pub fn after_restarts(&self, nodes: usize) -> u64 {
+        self.now + nodes as u64 * RESTART_MS / MILLIS_PER_SECOND
+    }
+
+    /// The nodes that are known to have this time (`true`), or known not to have it (`false`).
+    fn with(&self, fork: Fork, time: u64, has: bool) -> impl Iterator<Item = &NodeView> {
+        self.nodes.iter().filter(move |node| {
+            let times = node.times.as_ref();
+            times.is_some_and(|times| (times.get(&fork) == Some(&time)) == has)
+        })
+    }
+
+    fn validators_with(&self, fork: Fork, time: u64, has: bool) -> usize {
+        self.with(fork, time, has)
+            .filter(|node| node.is_validator)
+            .count()
+    }
+
+    /// Whether the other validators are too few for a block without this many.
+    fn blocks_quorum(&self, validators: usize) -> bool {
+        self.validators.saturating_sub(validators) < self.quorum
+    }
+
+    /// Whether the chain uses the fork since this time.
+    pub fn is_active(&self, fork: Fork, time: u64) -> bool {
+        let height = self.height().unwrap_or_default();
+        self.with(fork, time, true)
+            .any(|node| node.time >= time && node.header >= fork && node.height + MAX_LAG >= height)
+    }
+
+    /// Whether the chain has passed this time with the earlier rules. A node that hides its times may have used either rules.
+    pub fn is_missed(&self, fork: Fork, time: u64) -> bool {
+        let mut passed = self.nodes.iter().filter(|node| node.time >= time);
+        !self.is_active(fork, time) && passed.any(|node| node.times.is_some() || node.header < fork)
+    }
+
+    /// Whether it is safe to restart the remaining nodes with this time.
+    pub fn can_finish(&self, fork: Fork, time: u64) -> bool {
+        if self.is_missed(fork, time) {
+            return false;
+        }
+        let remaining = self.own.saturating_sub(self.with(fork, time, true).count());
+        let follows_others =
+            self.has_other_parties && self.validators_with(fork, time, false) < self.quorum;
+        self.is_active(fork, time)
+            || time >= self.after_restarts(remaining)
+            || self.blocks_quorum(self.validators_with(fork, time, true))
+            || follows_others
+    }
+
+    /// Whether it is safe to restart the nodes without this time.
+    pub fn can_drop(&self, fork: Fork, time: u64) -> bool {
+        !self.is_active(fork, time)
+            && (self.is_missed(fork, time)
+                || time >= self.after_restarts(self.own)
+                || self.blocks_quorum(self.validators_with(fork, time, false)))
+    }
+}
