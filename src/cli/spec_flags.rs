@@ -25,7 +25,7 @@ use self::plugin_flag::{CountedKind, FlagEffect, PluginFlag, plugin_flags};
 use super::number;
 use chain_engine::change::SpecOverlay;
 use chain_model::spec::{ChainSpec, LoadedSpec};
-use chain_render::options::{from_text, is_file, is_secret, properties};
+use chain_render::options::{from_text, is_file, is_folder, is_secret, properties};
 use chain_runtime::flags::{RESERVED, kebab};
 use chain_runtime::{Catalog, is_file_name};
 
@@ -261,8 +261,9 @@ impl TypedFlags<'_> {
             };
             if let (Some(CountedKind { key, value: under }), false) = (kind, rest.is_empty()) {
                 let text = rest.join(",");
-                let wanted = count_or_names(name, &text, under)?;
+                let mut wanted = count_or_names(name, &text, under)?;
                 if let Some(kind) = stack.kinds.iter().find(|it| it.key == *key) {
+                    working_directory::separate_paths(&mut wanted, kind, &self.folder);
                     let removed = counted::merge_into_spec(&mut spec.kinds, stack, kind, &wanted)?;
                     warnings.extend(removal_warning(name, text, &removed));
                 }
@@ -387,7 +388,7 @@ fn set_option(
 
 /// The text of a flag as the value of an option. `folder` is that of the chain file.
 fn option_value(schema: &Value, text: &str, folder: &Path) -> Value {
-    if is_file(schema) && !is_secret(schema) {
+    if is_folder(schema) || (is_file(schema) && !is_secret(schema)) {
         working_directory::locate(text, folder)
     } else {
         from_text(schema, text)

@@ -232,6 +232,13 @@ async fn revisions_in_parts_come_back_and_ten_are_kept() {
             .or_default()
             .insert("client".into(), json!({ "text": text }));
     }
+    let [old, kept] = [b"old", b"new"].map(|bytes| chain_model::state::store::digest_of(bytes));
+    for archive in [b"old", b"new", b"new"] {
+        store.write_folder(archive).await.unwrap();
+    }
+    public.folders = [old.clone(), kept.clone()].into();
+    let mut later = PublicData::default();
+    later.folders.insert(kept.clone());
     let large = store.write_public(&public).await.unwrap();
     assert_eq!(
         store.write_public(&public).await.unwrap(),
@@ -239,7 +246,7 @@ async fn revisions_in_parts_come_back_and_ten_are_kept() {
         "twice is no fault"
     );
     assert_eq!(store.read_public(&large).await.unwrap(), public);
-    let small = store.write_public(&PublicData::default()).await.unwrap();
+    let small = store.write_public(&later).await.unwrap();
 
     let revision = |number: u32, by: &str| Revision {
         number,
@@ -277,6 +284,8 @@ async fn revisions_in_parts_come_back_and_ten_are_kept() {
         Err(StoreError::Missing { .. })
     ));
     store.read_public(&small).await.unwrap();
+    assert!(store.read_folder(&old).await.is_err());
+    assert_eq!(store.read_folder(&kept).await.unwrap(), b"new");
     assert!(matches!(
         store.read_revision(2).await,
         Err(StoreError::Missing { .. })

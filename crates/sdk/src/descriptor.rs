@@ -8,6 +8,8 @@ use std::collections::BTreeMap;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
+use crate::folder::PathKey;
+
 /// A plugin's identity, dependencies and outputs. `kubectl chain plugin build` copies it into the component's custom
 /// section `chain:descriptor`.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
@@ -32,7 +34,7 @@ pub struct Descriptor {
     /// The stack releases that the plugin supports. Every plugin of a chain must list the chain's release.
     pub series: Vec<String>,
     /// The JSON Schema of the options: an object with `properties`. A property may also use `x-chain-secret`,
-    /// `x-chain-fixed`, `x-chain-scope` and `format: file`.
+    /// `x-chain-fixed`, `x-chain-scope`, `format: file` and `format: folder`.
     #[serde(skip_serializing_if = "Value::is_null")]
     pub options: Value,
     /// The subject kinds for which the host calls `provision`, `configure` and `render`.
@@ -254,8 +256,8 @@ pub struct Operation {
     /// Whether the operation runs without a cluster.
     pub offline: bool,
     /// The event on which the host runs the operation: `before-add`, `after-ready`, `before-change`, `before-remove`,
-    /// `before-restart`, `gate`, `ready`, `quorum`, `metrics`, `observe`, `status`, `health`, `backup` or `repair`. See
-    /// `docs/guides/plugin-operations.md`.
+    /// `before-restart`, `gate`, `ready`, `quorum`, `metrics`, `observe`, `status`, `health`, `backup`, `repair` or
+    /// `connect`. See `docs/guides/plugin-operations.md`.
     #[serde(skip_serializing_if = "String::is_empty")]
     pub hook: String,
     /// The containers in which the operation may run commands.
@@ -360,6 +362,13 @@ pub struct Kind {
     /// If set, the flag also accepts `NAME=VALUE`, and stores the value under this key of the subject's entry.
     #[serde(skip_serializing_if = "String::is_empty")]
     pub value: String,
+    /// If set, a `VALUE` that is `.` or `..`, or starts with `./`, `../`, `/` or `~/`, is stored under this key instead. List
+    /// the key in `paths`. The flag removes the other of the two keys from the entry.
+    #[serde(skip_serializing_if = "String::is_empty")]
+    pub path_value: String,
+    /// The keys of an entry that name a local folder or file.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub paths: Vec<PathKey>,
     /// One line of help for the flag.
     #[serde(skip_serializing_if = "String::is_empty")]
     pub summary: String,

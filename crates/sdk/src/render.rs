@@ -99,6 +99,13 @@ impl RenderedBuilder {
         self
     }
 
+    /// Mounts the [`Folder`](crate::folder::Folder) with this digest in a container of this plugin, read-only.
+    #[must_use]
+    pub fn folder(self, container: &str, path: &str, digest: &str) -> Self {
+        let from = reference(crate::folder::ROLE, "chain", digest);
+        self.bind(container, path, from, Delivery::Mounted, Change::Roll)
+    }
+
     /// Binds a file or kept item to an environment variable.
     #[must_use]
     pub fn env(mut self, container: &str, name: &str, from: Ref) -> Self {

@@ -64,7 +64,7 @@ fn merge(entries: &mut Vec<Value>, kind: &Kind, value: &Value) -> anyhow::Result
         let apart = before.iter().filter(|it| !is_counted(it) && !stays(it));
         entries.extend(apart.cloned());
         let value = wanted.iter().map(|it| match find(it) {
-            Some(there) => merged(there, it),
+            Some(there) => merged(there, it, kind),
             None => it.clone(),
         });
         entries.extend(value);
@@ -148,11 +148,15 @@ fn name(entry: &Value) -> &str {
 }
 
 /// An entry of the spec, with the fields of the flag's entry set in it.
-fn merged(there: &Value, value: &Value) -> Value {
+fn merged(there: &Value, value: &Value, kind: &Kind) -> Value {
     let (Some(there), Some(value)) = (there.as_object(), value.as_object()) else {
         return there.clone();
     };
     let mut all: Map<String, Value> = there.clone();
+    // These two keys exclude each other.
+    if value.contains_key(&kind.value) || value.contains_key(&kind.path_value) {
+        all.retain(|key, _| *key != kind.value && *key != kind.path_value);
+    }
     all.extend(value.clone());
     Value::Object(all)
 }

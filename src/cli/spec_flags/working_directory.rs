@@ -2,6 +2,7 @@
 
 use std::path::Path;
 
+use chain_plugin_sdk::descriptor::Kind;
 use serde_json::Value;
 
 /// Makes the path from a flag absolute, if it exists in the working directory. Otherwise it stays relative to `folder`, the folder
@@ -11,4 +12,26 @@ pub(super) fn locate(path: &str, folder: &Path) -> Value {
     let absolute = std::path::absolute(path).ok().filter(|_| is_local);
     let absolute = absolute.as_deref().and_then(Path::to_str);
     absolute.unwrap_or(path).into()
+}
+
+/// Moves each `VALUE` of a kind's flag that is a path from the key [`Kind::value`] to the key [`Kind::path_value`].
+pub(super) fn separate_paths(entries: &mut Value, kind: &Kind, folder: &Path) {
+    let is_path = |text: &str| {
+        let first = text
+            .split(std::path::is_separator)
+            .next()
+            .unwrap_or_default();
+        matches!(first, "." | "..") || text.starts_with("~/") || Path::new(text).has_root()
+    };
+    let entries = entries.as_array_mut().into_iter().flatten();
+    for entry in entries.filter_map(Value::as_object_mut) {
+        if let Some(Value::String(text)) = entry.get(&kind.value)
+            && !kind.path_value.is_empty()
+            && is_path(text)
+        {
+            let path = locate(text, folder);
+            entry.remove(&kind.value);
+            entry.insert(kind.path_value.clone(), path);
+        }
+    }
 }

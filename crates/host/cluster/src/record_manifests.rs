@@ -10,7 +10,7 @@ use chain_model::state::{
     ClusterNamespace, Head, HomeLocation, HomeReference, PublicData, Revision, StoreError,
 };
 
-/// The head of a chain whose home is `namespace`, its current revision with the public part, and the references to the
+/// The head of a chain whose home is `namespace`, its current revision with the public part and the folders, and the references to the
 /// home, each with the name of its cluster. None is immutable: a revision that was taken back in Git gives its number to
 /// another one.
 ///
@@ -21,6 +21,7 @@ pub fn record_manifests(
     namespace: &str,
     revision: &Revision,
     public: &PublicData,
+    folders: &[Vec<u8>],
 ) -> Result<Vec<(String, Value)>, StoreError> {
     let owner = RecordOwner {
         chain: &head.chain,
@@ -33,9 +34,12 @@ pub fn record_manifests(
     {
         annotations.insert(GITOPS.to_owned(), json!("true"));
     }
-    let (_, public) = owner.public_objects(public)?;
+    let (_, mut parts) = owner.public_objects(public)?;
+    for archive in folders {
+        parts.extend(owner.folder_objects(archive)?);
+    }
     let mut all = vec![(String::new(), object)];
-    for mut part in public.into_iter().chain(owner.revision_objects(revision)?) {
+    for mut part in parts.into_iter().chain(owner.revision_objects(revision)?) {
         if let Value::Object(map) = &mut part {
             map.remove("immutable");
         }

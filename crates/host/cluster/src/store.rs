@@ -26,7 +26,7 @@ use super::preflight::claims::{ChainIdentity, find_claim_holder};
 use super::request::Preconditions;
 use super::{head_object, home_reference_object, vault_object};
 use chain_model::state::revision::{Summary, obsolete};
-use chain_model::state::store::{KEPT_REVISIONS, check_vault, digest_of, from_json};
+use chain_model::state::store::{KEPT_REVISIONS, check_vault, digest_of, from_json, verified};
 use chain_model::state::{
     ClusterNamespace, CurrentHolder, Head, HeadCreation, HeadPut, HeadVersion, PublicData,
     Revision, Store, StoreError, StoredHead, Vault, VaultCreation, VaultRef,
@@ -349,26 +349,25 @@ impl Store for ClusterStore {
     async fn read_public(&self, digest: &str) -> Result<PublicData, StoreError> {
         let chunked = self.public_parts(digest);
         let json = self.read_parts(&chunked).await?;
-        if digest_of(&json) != digest {
-            return Err(StoreError::Damaged {
-                what: chunked.what,
-                why: "digest mismatch".to_owned(),
-            });
-        }
-        from_json(&chunked.what, &json)
+        from_json(&chunked.what, &verified(&chunked.what, digest, json)?)
     }
 
     async fn write_public(&self, public: &PublicData) -> Result<String, StoreError> {
         let (digest, objects) = self.owner().public_objects(public)?;
         let chunked = self.public_parts(&digest);
-        let differing = self.create_parts(&chunked.what, &objects).await?;
-        if differing.iter().any(Option::is_some) {
-            return Err(StoreError::Damaged {
-                what: chunked.what,
-                why: "a different ConfigMap with the same name already exists".to_owned(),
-            });
-        }
+        self.create_addressed(chunked.what, &objects).await?;
         Ok(digest)
+    }
+
+    async fn read_folder(&self, digest: &str) -> Result<Vec<u8>, StoreError> {
+        let chunked = self.owner().folder_parts(digest);
+        verified(&chunked.what, digest, self.read_parts(&chunked).await?)
+    }
+
+    async fn write_folder(&self, archive: &[u8]) -> Result<(), StoreError> {
+        let chunked = self.owner().folder_parts(&digest_of(archive));
+        let objects = self.owner().folder_objects(archive)?;
+        self.create_addressed(chunked.what, &objects).await
     }
 
     async fn read_revision(&self, number: u32) -> Result<Revision, StoreError> {
@@ -409,7 +408,7 @@ impl Store for ClusterStore {
     }
 
     async fn list_revisions(&self) -> Result<BTreeSet<u32>, StoreError> {
-        let records = self.records("revision").await?;
+        let records = self.records(&["revision"]).await?;
         Ok(records
             .iter()
             .filter_map(|object| label(object, REVISION).parse().ok())
@@ -418,9 +417,12 @@ impl Store for ClusterStore {
 
     async fn collect_revisions(&self, current: u32) -> Result<(), StoreError> {
         let mut old = Vec::new();
-        let mut named: BTreeMap<String, ()> = BTreeMap::new();
-        let (revisions, mut public) =
-            try_join(self.records("revision"), self.records("public")).await?;
+        let mut named = BTreeSet::new();
+        let (revisions, mut public) = try_join(
+            self.records(&["revision"]),
+            self.records(&["public", "folder"]),
+        )
+        .await?;
         let summaries = revisions.iter().filter_map(|object| {
             let number = label(object, REVISION).parse::<u32>().ok()?;
             let summary = Summary {
@@ -435,18 +437,26 @@ impl Store for ClusterStore {
                 Ok(number) if gone.contains(&number) => old.push(object),
                 Ok(_) => {
                     let chunked = self.public_parts(annotation(&object, PUBLIC));
-                    named.insert(chunked.prefix, ());
+                    named.insert(chunked.prefix);
                 }
                 Err(_) => {}
             }
         }
         // The revisions first: a public part that a revision names is never missing.
         self.delete_records(old).await?;
-        public.retain(|object| {
+        let prefix = |object: &serde_json::Value| {
             let name = meta(object, "name");
-            let prefix = name.rsplit_once('.').map_or(name, |(prefix, _)| prefix);
-            !named.contains_key(prefix)
-        });
+            name.rsplit_once('.')
+                .map_or(name, |(prefix, _)| prefix)
+                .to_owned()
+        };
+        for object in &public {
+            if named.contains(&prefix(object)) {
+                let folders = annotation(object, chunked::FOLDERS).split_terminator(',');
+                named.extend(folders.map(|digest| self.owner().folder_parts(digest).prefix));
+            }
+        }
+        public.retain(|object| !named.contains(&prefix(object)));
         self.delete_records(public).await
     }
 }

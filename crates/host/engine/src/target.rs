@@ -30,6 +30,8 @@ pub struct Target {
     pub file: ChainFile,
     /// The primary namespace.
     pub namespace: Option<String>,
+    /// The chain's UID, if a cluster stores it.
+    pub uid: Option<String>,
     /// Whether a cluster stores the chain. `None` if no cluster was asked.
     pub is_stored: Option<bool>,
     /// The chains that exist in the same place, if this chain does not.
@@ -103,6 +105,7 @@ pub async fn in_cluster(
     let store = ClusterStore::new(&connection, name, "", &connection.namespace);
     let revision = store.read_revision(head.revision).await?;
     target.file = file_of(&connection, &head, &revision).await?;
+    target.uid = Some(head.uid);
     target.file.spec.stopped = None;
     Ok(target)
 }

@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
+use chain_plugin_sdk::folder;
 use chain_plugin_sdk::repair::{DISCARD_DATA, START_NODE, STOP_NODE};
 use chain_plugin_sdk::spec::{ExpandSpec, ForeignSpec, NodeSpec, ServiceSpec};
 use serde_json::{Value, json};
@@ -150,7 +151,7 @@ pub fn topology(resolved: &Resolved, subjects: Vec<Subject>) -> Topology {
         stack: resolved.stack.plugin.descriptor.stack.clone(),
         release: resolved.release.clone(),
         subjects,
-        host_features: [STOP_NODE, START_NODE, DISCARD_DATA]
+        host_features: [STOP_NODE, START_NODE, DISCARD_DATA, folder::HOST_FEATURE]
             .map(ToOwned::to_owned)
             .to_vec(),
         extra: json!({

@@ -268,6 +268,16 @@ fn step_name(namespace: &str, workload: &str) -> String {
 fn annotate(object: &mut Object) {
     // Scripts have variables of their own.
     set_annotation(object, FOLDER_ANNOTATION, "disabled");
+    // Client-side apply copies the object into an annotation, which is limited to 256 KiB.
+    let binary = object.value.get("binaryData").and_then(Value::as_object);
+    let mut values = binary.into_iter().flat_map(|data| data.values());
+    if values.any(|value| value.as_str().is_some_and(|text| text.len() > 250_000)) {
+        set_annotation(
+            object,
+            "argocd.argoproj.io/sync-options",
+            "ServerSideApply=true",
+        );
+    }
     let is_head = text(&object.value, &["metadata", "labels", RECORD]) == HEAD;
     if is_head {
         // What commands write beside `head.json` stays.

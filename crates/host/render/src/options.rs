@@ -190,6 +190,34 @@ pub fn is_file(property: &Value) -> bool {
     property.get("format").and_then(Value::as_str) == Some("file")
 }
 
+/// Whether a property's schema says that its value is the path of a folder.
+pub fn is_folder(property: &Value) -> bool {
+    property.get("format").and_then(Value::as_str) == Some("folder")
+}
+
+/// Reads a text file that replaces its path in the spec. The result contains a line break, unlike any path.
+pub(crate) fn read_text(path: &Path) -> std::io::Result<String> {
+    let bytes = read_limited(std::fs::File::open(path)?)?;
+    let Ok(Ok(mut text)) = decode_unicode(bytes) else {
+        return Err(std::io::Error::other(
+            "the file is not valid UTF-8; save it as UTF-8",
+        ));
+    };
+    if !text.contains('\n') {
+        text.push('\n');
+    }
+    Ok(text)
+}
+
+fn read_limited(source: impl std::io::Read) -> std::io::Result<Vec<u8>> {
+    let mut bytes = Vec::new();
+    source.take(MAX_FILE_BYTES + 1).read_to_end(&mut bytes)?;
+    if bytes.len() as u64 > MAX_FILE_BYTES {
+        return Err(std::io::Error::other("the file is larger than 1 MiB"));
+    }
+    Ok(bytes)
+}
+
 /// An option as it was given, after files and variables were read.
 enum ParsedOption {
     Public(Value),
@@ -299,25 +327,12 @@ fn read_bytes(
     name: &str,
     pointer: &str,
 ) -> Result<Vec<u8>, OptionFault> {
-    let mut bytes = Vec::new();
     let result = if path == "-" {
-        std::io::stdin()
-            .take(MAX_FILE_BYTES + 1)
-            .read_to_end(&mut bytes)
+        read_limited(std::io::stdin())
     } else {
-        std::fs::File::open(folder.join(path))
-            .and_then(|file| file.take(MAX_FILE_BYTES + 1).read_to_end(&mut bytes))
+        std::fs::File::open(folder.join(path)).and_then(read_limited)
     };
-    result.map_err(|cause| cannot_read(path, name, pointer, &cause))?;
-    if bytes.len() as u64 > MAX_FILE_BYTES {
-        return Err(cannot_read(
-            path,
-            name,
-            pointer,
-            &"the file is larger than 1 MiB",
-        ));
-    }
-    Ok(bytes)
+    result.map_err(|cause| cannot_read(path, name, pointer, &cause))
 }
 
 /// Compiles a schema. Its patterns run in linear time, and remote references are not fetched.

@@ -4,6 +4,7 @@ mod clusters;
 mod fill_in;
 mod kinds;
 pub mod outside;
+mod paths;
 mod roles;
 mod service;
 mod values;
@@ -21,10 +22,11 @@ use chain_model::spec::{ChainSpec, ClusterEntry, LoadedSpec, Service, Source, Sp
 use chain_model::state::{ClusterRecord, PluginPin};
 use chain_runtime::{Catalog, PluginError, is_file_name, nearest};
 
+pub use paths::SpecFolders;
 pub use service::{ResolvedService, service_key, split_key};
 
 /// Keys under `spec` that the host defines. All others are those of the stack's kinds.
-pub const HOST_KEYS: [&str; 13] = [
+pub const HOST_KEYS: [&str; 14] = [
     "stack",
     "release",
     "nodes",
@@ -37,6 +39,7 @@ pub const HOST_KEYS: [&str; 13] = [
     "placement",
     "clusters",
     "stopped",
+    "connectSecrets",
     "patches",
 ];
 
@@ -72,6 +75,8 @@ pub struct Resolved {
     pub overrides: BTreeMap<(usize, String), ResolvedService>,
     /// The user's spec with stack, release and plugins filled in, and without secrets.
     pub spec: ChainSpec,
+    /// The folders that `spec` refers to.
+    pub folders: SpecFolders,
     /// Names that the user wrote in other scripts than Latin, and the ASCII names that `spec` has for them.
     pub written: BTreeMap<String, String>,
     /// Labels for every object.
@@ -180,6 +185,9 @@ pub fn resolve(inputs: Inputs, catalog: &mut Catalog) -> Result<Resolved, Resolv
     })?;
     check_kinds(&loaded, &descriptor.kinds, &spec, catalog)?;
     check_clusters(&loaded, &spec)?;
+    let mut folders = SpecFolders::default();
+    folders.replace_in_kinds(&loaded, &descriptor.kinds, &mut spec.kinds)?;
+    folders.replace_in_options(&loaded, &descriptor.options, &mut spec.options, "/spec")?;
     let of_stack = Service {
         options: spec.options.clone(),
         ..stack_overrides(&loaded, &spec)?
@@ -191,7 +199,9 @@ pub fn resolve(inputs: Inputs, catalog: &mut Catalog) -> Result<Resolved, Resolv
     let mut chain_wide = BTreeMap::from([(STACK_ROLE.to_owned(), of_stack)]);
     check_roles(&loaded, &descriptor, &release_name, &spec.services)?;
     for role in &release.roles {
-        for (instance, given, pointer) in instances(&loaded, role, spec.services.get(&role.name))? {
+        for (instance, mut given, pointer) in
+            instances(&loaded, role, spec.services.get(&role.name))?
+        {
             let plugin = plugin_for(
                 &loaded,
                 catalog,
@@ -201,6 +211,8 @@ pub fn resolve(inputs: Inputs, catalog: &mut Catalog) -> Result<Resolved, Resolv
                 &release_name,
                 &pointer,
             )?;
+            let schema = &plugin.descriptor.options;
+            folders.replace_in_options(&loaded, schema, &mut given.options, &pointer)?;
             services.push(service(
                 &loaded, &pointer, &role.name, &instance, &plugin, &given, &spec,
             )?);
@@ -241,11 +253,13 @@ pub fn resolve(inputs: Inputs, catalog: &mut Catalog) -> Result<Resolved, Resolv
                 )?,
                 None => base.plugin.clone(),
             };
-            let merged = merged(
+            let mut merged = merged(
                 chain_wide.get(key),
                 given,
                 plugin.name() == base.plugin.name(),
             );
+            let schema = &plugin.descriptor.options;
+            folders.replace_in_options(&loaded, schema, &mut merged.options, &pointer)?;
             let one = service(
                 &loaded,
                 &pointer,
@@ -299,6 +313,7 @@ pub fn resolve(inputs: Inputs, catalog: &mut Catalog) -> Result<Resolved, Resolv
         services,
         overrides,
         spec,
+        folders,
         written,
         labels: loaded.file.metadata.labels.clone(),
         annotations: loaded.file.metadata.annotations.clone(),

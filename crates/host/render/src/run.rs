@@ -201,6 +201,7 @@ pub fn run(
         sealed: known.public.sealed.clone(),
         parties: known.public.parties.clone(),
         init_limits: known.public.init_limits,
+        folders: super::local_folder::in_use(resolved, &parts),
         ..PublicData::default()
     };
     for vault in known.vaults.iter().chain(&vaults) {

@@ -152,6 +152,10 @@ pub fn shape(
     for (address, bytes) in &outcome.configured {
         shape.configured.insert(address.clone(), bytes.clone());
     }
+    for (digest, folder) in &resolved.folders.packed {
+        let address = super::local_folder::address(digest);
+        shape.configured.insert(address, folder.archive.to_vec());
+    }
     (shape, parts)
 }
 

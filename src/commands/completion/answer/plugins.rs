@@ -258,7 +258,7 @@ fn about(plugin: &Descriptor) -> String {
 /// path.
 pub(super) fn schema_values(schema: &Value) -> Candidates {
     let is = |key: &str, text: &str| schema.get(key).and_then(Value::as_str) == Some(text);
-    let mut values = if is("format", "file") {
+    let mut values = if is("format", "file") || is("format", "folder") {
         Candidates::files(Files::Any)
     } else {
         Candidates::default()

@@ -10,7 +10,7 @@ use chain_render::options::{NAME_TAKEN, PREVIOUS_DEFAULT, is_secret, properties,
 use chain_runtime::flags;
 
 /// The keys that begin with `x-chain-` and have a meaning for this host.
-const KEYS: [&str; 8] = [
+const KEYS: [&str; 10] = [
     "x-chain-secret",
     "x-chain-fixed",
     "x-chain-scope",
@@ -19,6 +19,8 @@ const KEYS: [&str; 8] = [
     exclusive::CLAIM_KEY,
     NAME_TAKEN,
     PREVIOUS_DEFAULT,
+    "x-chain-read",
+    "x-chain-ignore",
 ];
 
 /// The schema of the options.

@@ -19,6 +19,14 @@ const MAX_PARTS: usize = 100;
 /// Parts read or written at once.
 const MAX_CONCURRENT: usize = 8;
 
+/// Annotation of the parts of public data: the digests of its folders, abbreviated as in the names of their parts.
+pub(super) const FOLDERS: &str = "chain.dev/folders";
+
+/// The part of a digest that the names of objects contain.
+fn abbreviated(digest: &str) -> &str {
+    digest.get(..16).unwrap_or(digest)
+}
+
 /// A record that is stored in several `ConfigMaps`.
 pub(super) struct ChunkedObject<'a> {
     /// `chain.<name>.v3` and the like; a part's name is this, a dot and its number.
@@ -51,14 +59,23 @@ impl RecordOwner<'_> {
 
     fn public_parts(&self, digest: &str) -> ChunkedObject<'static> {
         ChunkedObject {
-            prefix: format!(
-                "chain.{}.p{}",
-                self.chain,
-                digest.get(..16).unwrap_or(digest)
-            ),
+            prefix: format!("chain.{}.p{}", self.chain, abbreviated(digest)),
             record: "public",
             what: format!("public data {digest} of chain {:?}", self.chain),
         }
+    }
+
+    pub(super) fn folder_parts(&self, digest: &str) -> ChunkedObject<'static> {
+        ChunkedObject {
+            prefix: format!("chain.{}.f{}", self.chain, abbreviated(digest)),
+            record: "folder",
+            what: format!("folder {digest} of chain {:?}", self.chain),
+        }
+    }
+
+    /// The `ConfigMaps` of a packed folder.
+    pub(crate) fn folder_objects(&self, archive: &[u8]) -> Result<Vec<Value>, StoreError> {
+        self.part_objects(&self.folder_parts(&digest_of(archive)), archive, &[])
     }
 
     /// The `ConfigMaps` of a revision.
@@ -82,7 +99,10 @@ impl RecordOwner<'_> {
     ) -> Result<(String, Vec<Value>), StoreError> {
         let json = to_json("the public data", public)?;
         let digest = digest_of(&json);
-        let objects = self.part_objects(&self.public_parts(&digest), &json, &[])?;
+        let folders = public.folders.iter().map(|digest| abbreviated(digest));
+        let folders = folders.collect::<Vec<_>>().join(",");
+        let extra = (!folders.is_empty()).then_some((FOLDERS, folders.as_str()));
+        let objects = self.part_objects(&self.public_parts(&digest), &json, extra.as_slice())?;
         Ok((digest, objects))
     }
 
@@ -255,9 +275,24 @@ impl ClusterStore {
             .await
     }
 
-    /// The metadata of all `ConfigMaps` with one value of [`RECORD`].
-    pub(super) async fn records(&self, record: &str) -> Result<Vec<Value>, StoreError> {
-        let labels = format!("{CHAIN}={},{RECORD}={record}", self.chain);
+    /// Creates the parts of a record that is named by its digest.
+    pub(super) async fn create_addressed(
+        &self,
+        what: String,
+        objects: &[Value],
+    ) -> Result<(), StoreError> {
+        let differing = self.create_parts(&what, objects).await?;
+        if differing.iter().any(Option::is_some) {
+            let why = "a different ConfigMap with the same name already exists".to_owned();
+            return Err(StoreError::Damaged { what, why });
+        }
+        Ok(())
+    }
+
+    /// The metadata of all `ConfigMaps` with one of these values of [`RECORD`].
+    pub(super) async fn records(&self, values: &[&str]) -> Result<Vec<Value>, StoreError> {
+        let record = values.join(" and ");
+        let labels = format!("{CHAIN}={},{RECORD} in ({})", self.chain, values.join(","));
         self.connection
             .list(
                 &self.config_map,

@@ -1,4 +1,4 @@
-//! The records of a chain as a backup has them: head, revisions, public parts and vaults.
+//! The records of a chain as a backup has them: head, revisions, public parts, folders and vaults.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io::{self, Write};
@@ -10,6 +10,7 @@ use serde_json::Value;
 
 use super::ArchiveWriter;
 use chain_cluster::{vault_from_manifest, vault_manifest};
+use chain_model::state::store::digest_of;
 use chain_model::state::{
     Head, PublicData, Revision, Store, StoreError, SubjectRecord, Vault, VaultCreation,
 };
@@ -43,6 +44,8 @@ pub struct Records {
     pub revisions: Vec<Revision>,
     /// Their public parts, by digest.
     pub public: BTreeMap<String, PublicData>,
+    /// The archives of their folders, by digest.
+    pub folders: BTreeMap<String, Vec<u8>>,
     /// The vaults, by the names of their Secrets.
     pub vaults: BTreeMap<String, Vault>,
 }
@@ -68,6 +71,12 @@ impl Records {
         for digest in digests {
             let public = store.read_public(&digest).await?;
             records.public.insert(digest, public);
+        }
+        let digests = records.public.values().flat_map(|public| &public.folders);
+        for digest in digests.collect::<BTreeSet<_>>() {
+            records
+                .folders
+                .insert(digest.clone(), store.read_folder(digest).await?);
         }
         let mut work = Vec::new();
         for (subject, record) in &head.subjects {
@@ -110,6 +119,9 @@ impl Records {
         for (digest, public) in &self.public {
             archive.add(&format!("public/{digest}.json"), &json(public)?)?;
         }
+        for (digest, packed) in &self.folders {
+            archive.add(&format!("folders/{digest}.tar.gz"), packed)?;
+        }
         Ok(())
     }
 
@@ -126,6 +138,9 @@ impl Records {
             "revisions" => self.revisions.push(parse(path, content)?),
             "public" => {
                 self.public.insert(name.to_owned(), parse(path, content)?);
+            }
+            "folders" => {
+                self.folders.insert(digest_of(content), content.to_vec());
             }
             "vaults" => {
                 let object: Value = parse(path, content)?;
@@ -150,8 +165,12 @@ impl Records {
         let Some(current) = current else {
             return Err(missing(format!("revision {}", head.revision)));
         };
-        if !self.public.contains_key(&current.public) {
+        let Some(public) = self.public.get(&current.public) else {
             return Err(missing(format!("public data {}", current.public)));
+        };
+        let is_missing = |digest: &&String| !self.folders.contains_key(*digest);
+        if let Some(digest) = public.folders.iter().find(is_missing) {
+            return Err(missing(format!("folder {digest}")));
         }
         let wanted = |it: &&SubjectRecord| !it.retired;
         for listed in head
@@ -175,6 +194,9 @@ impl Records {
     pub async fn write<S: Store>(&self, store: &S, head: &Head) -> Result<(), RecordsError> {
         for public in self.public.values() {
             store.write_public(public).await?;
+        }
+        for archive in self.folders.values() {
+            store.write_folder(archive).await?;
         }
         for revision in &self.revisions {
             store.write_revision(revision).await?;

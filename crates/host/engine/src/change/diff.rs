@@ -7,6 +7,7 @@ use chain_cluster::prune::{self, PrunePlan};
 use chain_cluster::{ClusterError, Connection};
 use chain_model::reasons::Reason;
 use chain_model::spec::changes;
+use chain_model::state::store::digest_of;
 use chain_model::state::{ObjectId, Store as _};
 use futures::stream::{self, StreamExt as _, TryStreamExt as _};
 use serde_json::Value;
@@ -18,6 +19,9 @@ use crate::Result;
 
 /// How many differences of a pod template the reason for a restart names.
 const MAX_NAMED: usize = 2;
+
+/// The length of the longest binary value that a diff shows.
+const MAX_SHOWN_BASE64: usize = 4096;
 
 /// How many objects to prune are read concurrently.
 const MAX_CONCURRENT: usize = 64;
@@ -56,6 +60,13 @@ impl Plan {
         for (part, plan) in self.prune_plans() {
             let added = Box::pin(diff.add_unused(&part.connection, &plan)).await;
             added.map_err(|error| error.of_cluster(&part.cluster))?;
+        }
+        for change in &mut diff.changes {
+            change
+                .live
+                .iter_mut()
+                .chain(&mut change.merged)
+                .for_each(abbreviate_binary_data);
         }
         let subjects = &self.prepared.outcome.subjects;
         let mut restarted = Vec::new();
@@ -134,6 +145,17 @@ impl Plan {
             changes.extend(ObjectChange::new(&preview.id, live, Some(&merged)));
         }
         Ok(changes)
+    }
+}
+
+/// Replaces long binary values of a `ConfigMap`, such as the parts of a large file, with their length and digest.
+fn abbreviate_binary_data(object: &mut Value) {
+    let data = object.get_mut("binaryData").and_then(Value::as_object_mut);
+    for value in data.into_iter().flat_map(|data| data.values_mut()) {
+        if let Some(text) = value.as_str().filter(|text| text.len() > MAX_SHOWN_BASE64) {
+            let digest = digest_of(text.as_bytes());
+            *value = format!("({} characters of base64, sha256 {digest:.16})", text.len()).into();
+        }
     }
 }
 

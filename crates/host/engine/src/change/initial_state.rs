@@ -179,16 +179,17 @@ impl ResolvedRequest {
         let revision = store.read_revision(head.revision).await?;
         let mut file = file_of(primary, head, &revision).await?;
         file.spec.stopped = None;
-        let resolve_file = |file| {
+        let resolve_file = |file, flags| {
             let accepted_plugins = self.options.accept_plugins.iter().cloned().collect();
             let loaded = LoadedSpec {
                 file,
+                flags,
                 accepted_plugins,
                 ..LoadedSpec::default()
             };
             resolve(engine, loaded, engine.catalog.clone())
         };
-        let stored = resolve_file(file.clone())?;
+        let stored = resolve_file(file.clone(), BTreeMap::new())?;
         // The settings of one stack do not fit the spec of another.
         let is_same_stack = stored.spec.stack == self.resolved.spec.stack;
         let overlay = self.options.overlay.as_ref();
@@ -207,7 +208,7 @@ impl ResolvedRequest {
         overlay
             .apply(&mut loaded, &mut engine.catalog.clone())
             .context(&exists)?;
-        let mut asked = resolve_file(loaded.file).context(exists)?;
+        let mut asked = resolve_file(loaded.file, loaded.flags).context(exists)?;
         differs(head, &stored, &asked)?;
         for (place, value) in &self.resolved.chosen {
             asked.choose(place, value);

@@ -33,7 +33,11 @@ pub(super) async fn write<S: Store>(
     head.lock = None;
     let revision = store.read_revision(head.revision).await?;
     let public = store.read_public(&revision.public).await?;
-    let records = record_manifests(&head, &resolved.namespace, &revision, &public)?;
+    let mut folders = Vec::new();
+    for digest in &public.folders {
+        folders.push(store.read_folder(digest).await?);
+    }
+    let records = record_manifests(&head, &resolved.namespace, &revision, &public, &folders)?;
     let records: Vec<Object> = records
         .into_iter()
         .map(|(cluster, value)| Object { cluster, value })

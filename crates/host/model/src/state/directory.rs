@@ -1,4 +1,4 @@
-//! A store in a folder, for `--output-dir`: `head.json`, `vaults/`, `revisions/`, `public/`.
+//! A store in a folder, for `--output-dir`: `head.json`, `vaults/`, `revisions/`, `public/`, `folders/`.
 //!
 //! It keeps the promises of [`Store`] by those of `folder`: files appear whole or not at all, links are not followed,
 //! and a folder that others can write to is refused, since they could put their keys where ours are read. Vaults are
@@ -15,7 +15,7 @@ use super::head::{ClusterNamespace, Head, VaultRef};
 use super::revision::{PublicData, Revision, obsolete};
 use super::store::{
     HeadCreation, HeadPut, HeadVersion, KEPT_REVISIONS, Store, StoreError, StoredHead,
-    VaultCreation, check_vault, digest_of, from_json, public_digest, to_json,
+    VaultCreation, check_vault, digest_of, from_json, public_digest, to_json, verified,
 };
 use super::vault::{KeptItem, Vault};
 use folder::{DEFAULT_MODE, Existing, Folder, SECRET_MODE};
@@ -28,6 +28,8 @@ const HEAD: &str = "head.json";
 const VAULTS: &str = "vaults";
 const REVISIONS: &str = "revisions";
 const PUBLIC: &str = "public";
+const FOLDERS: &str = "folders";
+
 /// A store in a folder.
 #[derive(Debug)]
 pub struct DirectoryStore {
@@ -297,13 +299,7 @@ impl Store for DirectoryStore {
             .folder
             .read(PUBLIC, &public_file(digest)?)?
             .ok_or_else(|| self.missing(what.clone()))?;
-        if digest_of(&bytes) != digest {
-            return Err(StoreError::Damaged {
-                what,
-                why: "digest mismatch".to_owned(),
-            });
-        }
-        from_json(&what, &bytes)
+        from_json(&what, &verified(&what, digest, bytes)?)
     }
 
     async fn write_public(&self, public: &PublicData) -> Result<String, StoreError> {
@@ -317,6 +313,23 @@ impl Store for DirectoryStore {
             Existing::Keep,
         )?;
         Ok(digest)
+    }
+
+    async fn read_folder(&self, digest: &str) -> Result<Vec<u8>, StoreError> {
+        let what = format!("folder {digest}");
+        let bytes = self.folder.read(FOLDERS, &folder_file(digest)?)?;
+        verified(
+            &what,
+            digest,
+            bytes.ok_or_else(|| self.missing(what.clone()))?,
+        )
+    }
+
+    async fn write_folder(&self, archive: &[u8]) -> Result<(), StoreError> {
+        let name = folder_file(&digest_of(archive))?;
+        self.folder
+            .write(FOLDERS, &name, DEFAULT_MODE, archive, Existing::Keep)?;
+        Ok(())
     }
 
     async fn read_revision(&self, number: u32) -> Result<Revision, StoreError> {
@@ -366,16 +379,26 @@ impl Store for DirectoryStore {
         for number in self.list_revisions().await? {
             let revision = self.read_revision(number).await?;
             summaries.insert(number, revision.summary());
-            public.insert(number, public_file(&revision.public)?);
+            public.insert(number, revision.public);
         }
         for number in obsolete(&summaries, current, KEPT_REVISIONS) {
             self.folder.remove(REVISIONS, &format!("{number}.json"))?;
             public.remove(&number);
         }
-        let named: BTreeSet<String> = public.into_values().collect();
-        for name in self.folder.names(PUBLIC)? {
-            if !named.contains(&name) {
-                self.folder.remove(PUBLIC, &name)?;
+        let has_folders = !self.folder.names(FOLDERS)?.is_empty();
+        let mut named = BTreeSet::new();
+        for digest in public.into_values() {
+            if named.insert(public_file(&digest)?) && has_folders {
+                for folder in self.read_public(&digest).await?.folders {
+                    named.insert(folder_file(&folder)?);
+                }
+            }
+        }
+        for directory in [PUBLIC, FOLDERS] {
+            for name in self.folder.names(directory)? {
+                if !named.contains(&name) {
+                    self.folder.remove(directory, &name)?;
+                }
             }
         }
         Ok(())
@@ -383,11 +406,19 @@ impl Store for DirectoryStore {
 }
 
 fn public_file(digest: &str) -> Result<String, StoreError> {
+    file_name("public data", digest, "json")
+}
+
+fn folder_file(digest: &str) -> Result<String, StoreError> {
+    file_name("folder", digest, "tar.gz")
+}
+
+fn file_name(record: &str, digest: &str, extension: &str) -> Result<String, StoreError> {
     if digest.len() == 64 && digest.chars().all(|c| c.is_ascii_hexdigit()) {
-        Ok(format!("{digest}.json"))
+        Ok(format!("{digest}.{extension}"))
     } else {
         Err(StoreError::CannotStore {
-            what: format!("public data {digest:?}"),
+            what: format!("{record} {digest:?}"),
             why: "invalid digest: expected 64 hex digits".to_owned(),
         })
     }

@@ -9,7 +9,7 @@ use super::head::{ClusterNamespace, Head, VaultRef};
 use super::revision::{PublicData, Revision, obsolete};
 use super::store::{
     HeadCreation, HeadPut, HeadVersion, KEPT_REVISIONS, Store, StoreError, StoredHead,
-    VaultCreation, check_vault, public_digest,
+    VaultCreation, check_vault, digest_of, public_digest,
 };
 use super::vault::Vault;
 
@@ -20,6 +20,7 @@ struct Inner {
     writes: u64,
     vaults: BTreeMap<(String, String, String), Vault>,
     publics: BTreeMap<String, PublicData>,
+    folders: BTreeMap<String, Vec<u8>>,
     revisions: BTreeMap<u32, Revision>,
 }
 
@@ -180,6 +181,18 @@ impl Store for MemoryStore {
         Ok(digest)
     }
 
+    async fn read_folder(&self, digest: &str) -> Result<Vec<u8>, StoreError> {
+        let archive = self.inner().folders.get(digest).cloned();
+        archive.ok_or_else(|| self.missing(format!("folder {digest}")))
+    }
+
+    async fn write_folder(&self, archive: &[u8]) -> Result<(), StoreError> {
+        self.inner()
+            .folders
+            .insert(digest_of(archive), archive.to_vec());
+        Ok(())
+    }
+
     async fn read_revision(&self, number: u32) -> Result<Revision, StoreError> {
         self.inner()
             .revisions
@@ -217,6 +230,9 @@ impl Store for MemoryStore {
         inner.revisions.retain(|number, _| !gone.contains(number));
         let named: BTreeSet<String> = inner.revisions.values().map(|r| r.public.clone()).collect();
         inner.publics.retain(|digest, _| named.contains(digest));
+        let publics = inner.publics.values();
+        let named: BTreeSet<String> = publics.flat_map(|kept| kept.folders.clone()).collect();
+        inner.folders.retain(|digest, _| named.contains(digest));
         Ok(())
     }
 }

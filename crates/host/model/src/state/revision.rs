@@ -81,6 +81,9 @@ pub struct PublicData {
     /// Whether init containers get the limits of their pod. It is off in chains from earlier releases, whose pods would restart.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub init_limits: bool,
+    /// The digests of the packed folders that the spec names or a pod mounts.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub folders: BTreeSet<String>,
 }
 
 /// The result of `configure` for one subject. It never changes.

@@ -213,6 +213,13 @@ pub trait Store: Send + Sync {
         public: &PublicData,
     ) -> impl Future<Output = Result<String, StoreError>> + Send;
 
+    /// Reads the archive of a packed folder by its SHA-256 digest, and verifies it.
+    fn read_folder(&self, digest: &str)
+    -> impl Future<Output = Result<Vec<u8>, StoreError>> + Send;
+
+    /// Writes the archive of a packed folder under its digest. This is idempotent.
+    fn write_folder(&self, archive: &[u8]) -> impl Future<Output = Result<(), StoreError>> + Send;
+
     /// Reads one revision.
     fn read_revision(
         &self,
@@ -229,8 +236,8 @@ pub trait Store: Send + Sync {
     /// The numbers of the revisions that are there, in order.
     fn list_revisions(&self) -> impl Future<Output = Result<BTreeSet<u32>, StoreError>> + Send;
 
-    /// Deletes the [obsolete](super::revision::obsolete) revisions up to `current`, and public parts that none of the rest
-    /// names.
+    /// Deletes the [obsolete](super::revision::obsolete) revisions up to `current`, and the public parts and folders
+    /// that none of the rest names.
     fn collect_revisions(
         &self,
         current: u32,
@@ -346,6 +353,18 @@ pub fn from_json<T: serde::de::DeserializeOwned>(
 /// The SHA-256 digest of a record.
 pub fn digest_of(bytes: &[u8]) -> String {
     hex::encode(Sha256::digest(bytes))
+}
+
+/// Returns `bytes` if they have this digest. `what` names the record in the error.
+pub fn verified(what: &str, digest: &str, bytes: Vec<u8>) -> Result<Vec<u8>, StoreError> {
+    if digest_of(&bytes) == digest {
+        Ok(bytes)
+    } else {
+        Err(StoreError::Damaged {
+            what: what.to_owned(),
+            why: "digest mismatch".to_owned(),
+        })
+    }
 }
 
 /// Checks that a vault which was read is the one that the head lists.

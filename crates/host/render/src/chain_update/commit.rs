@@ -181,6 +181,9 @@ impl Prepared {
             if !self.changed {
                 return Ok(());
             }
+            for folder in resolved.folders.packed.values() {
+                store.write_folder(&folder.archive).await?;
+            }
             let public = store.write_public(&self.outcome.public);
             futures::future::try_join(public, store.write_revision(&self.revision)).await?;
             Ok::<(), ChainUpdateError>(())

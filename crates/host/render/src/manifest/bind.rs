@@ -5,8 +5,10 @@
 
 use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 
-use super::file_objects::{Group, SharedFiles, Slot};
+use super::archive::{Archive, ArchiveKind};
+use super::file_objects::{Group, SharedFiles, Slot, fits};
 use super::input::{Subject, VolumeDecl};
 use super::names::{
     check_container_path, check_relative_path, check_variable_name, is_beneath, parent,
@@ -14,6 +16,8 @@ use super::names::{
 use super::parsed::ParsedPart;
 use super::problem::Problem;
 use super::sources::{Item, ItemContent, Sources};
+use crate::local_folder::MAX_BYTES;
+use chain_plugin_sdk::folder;
 use chain_runtime::contract::{Binding, Change, Delivery, Ref, Source, Target};
 
 /// Where the content of a file is stored.
@@ -23,6 +27,13 @@ pub enum ContentLocation<'a> {
     Slot(Slot),
     /// In a vault: Secret and key.
     Vault(&'a str, &'a str),
+    /// In the volume that [`super::unpack`] fills.
+    Unpacked {
+        /// The ID of the archive.
+        id: String,
+        /// Whether it is secret.
+        secret: bool,
+    },
 }
 
 /// A volume in a container.
@@ -100,6 +111,8 @@ pub struct PodPlan<'a> {
     pub folders: BTreeSet<(&'a str, &'a str)>,
     /// Copies and folders that the init container makes, in the order of its manifest.
     pub init_steps: Vec<InitStep<'a>>,
+    /// The archives to unpack, by ID, each with its permission bits.
+    pub archives: BTreeMap<String, (Arc<Archive<'a>>, u32)>,
     /// The script and its manifest.
     pub script: Option<(ContentLocation<'a>, ContentLocation<'a>)>,
 }
@@ -130,6 +143,7 @@ pub fn plan_bindings<'a>(
         variables: Vec::new(),
         folders: BTreeSet::new(),
         init_steps: Vec::new(),
+        archives: BTreeMap::new(),
         script: None,
     };
     // Volumes first: whether a file can be seeded depends on them.
@@ -338,7 +352,10 @@ impl<'a> PodPlan<'a> {
                 Delivery::SeedStart => false,
                 Delivery::Mounted | Delivery::Live => {
                     let live = matches!(binding.delivery, Delivery::Live);
-                    let folder = if tree {
+                    // An unpacked file is mounted by itself, and so is the rest of its tree.
+                    let folder = if matches!(content, ContentLocation::Unpacked { .. }) {
+                        None
+                    } else if tree {
                         Some(path.to_owned())
                     } else if live {
                         Some(parent(path).to_owned())
@@ -382,7 +399,7 @@ impl<'a> PodPlan<'a> {
     }
 
     fn content(
-        &self,
+        &mut self,
         item: &Item<'a>,
         workload: &'a str,
         binding: &Binding,
@@ -395,6 +412,14 @@ impl<'a> PodPlan<'a> {
         };
         let live = matches!(binding.delivery, Delivery::Live);
         let (subject, role, instance, _) = item.key;
+        if role == folder::ROLE || !fits(item.key, secret, bytes) {
+            let kind = archive_kind(role, secret, bytes.len(), binding)?;
+            let place = (&*self.subject.cluster, &*self.subject.namespace);
+            let archive = store.put_archive(place, item.key, kind, bytes);
+            let id = archive.id.clone();
+            self.archives.entry(id.clone()).or_insert((archive, 0)).1 |= item.mode;
+            return Ok(ContentLocation::Unpacked { id, secret });
+        }
         let own = subject == self.subject.id;
         let group = Group {
             cluster: &self.subject.cluster,
@@ -423,6 +448,33 @@ impl<'a> PodPlan<'a> {
         used.chain(self.init_steps.iter().map(|s| s.volume))
             .collect()
     }
+}
+
+/// Checks that a binding can deliver its content as an archive, which is unpacked once when the pod starts.
+fn archive_kind(
+    role: &str,
+    secret: bool,
+    size: usize,
+    binding: &Binding,
+) -> Result<ArchiveKind, String> {
+    if role == folder::ROLE {
+        return match (&binding.target, binding.delivery) {
+            (Target::Path(_), Delivery::Mounted) => Ok(ArchiveKind::Folder),
+            _ => Err("a folder can only be mounted at a path".to_owned()),
+        };
+    }
+    let limit = match (&binding.target, binding.delivery) {
+        (Target::Env(_), _) => {
+            "an environment variable must fit into one ConfigMap or Secret (1 MiB)".to_owned()
+        }
+        (_, Delivery::Live) => {
+            "a live file must fit into one ConfigMap or Secret (1 MiB)".to_owned()
+        }
+        _ if size > MAX_BYTES => format!("the limit is {} MiB", MAX_BYTES >> 20),
+        _ if secret => return Ok(ArchiveKind::SecretFile),
+        _ => return Ok(ArchiveKind::File),
+    };
+    Err(format!("the file has {size} bytes, but {limit}"))
 }
 
 /// Path components joined, empty ones left out.

@@ -7,13 +7,15 @@
 
 use std::borrow::Cow;
 use std::collections::{BTreeMap, HashMap};
-use std::sync::{Mutex, PoisonError};
+use std::sync::{Arc, Mutex, PoisonError};
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use serde_json::{Map, Value, json};
 use sha2::{Digest, Sha256};
 
+use super::archive::{Archive, ArchiveKind, Archives};
+use super::leak::Scanner;
 use super::names::{data_key, hashed_key, hex_prefix, short_hash};
 use super::problem::{Problem, in_parallel};
 use super::sources::AddressKey;
@@ -77,6 +79,7 @@ pub struct FileObjects<'a> {
     chain: &'a str,
     groups: Vec<GroupFiles<'a>>,
     index: HashMap<Group<'a>, usize>,
+    archives: Archives<'a>,
 }
 
 impl<'a> FileObjects<'a> {
@@ -86,6 +89,7 @@ impl<'a> FileObjects<'a> {
             chain,
             groups: Vec::new(),
             index: HashMap::new(),
+            archives: Archives::default(),
         }
     }
 
@@ -103,14 +107,10 @@ impl<'a> FileObjects<'a> {
             self.groups.len() - 1
         };
         let (_, role, instance, name) = of;
-        let mut key = data_key(role, instance, name);
+        let mut key = key_of(of);
         if let Some(files) = self.groups.get_mut(at) {
             // Whichever of two alike comes first in name order must not matter: any doubt means a hash.
-            let plain = key.strip_suffix(name).is_some()
-                && key.len() < 240
-                && !role.contains('.')
-                && !instance.contains('.');
-            if !plain || files.keys.get(&key).is_some_and(|there| there.of != of) {
+            if files.keys.get(&key).is_some_and(|there| there.of != of) {
                 key = hashed_key(role, instance, name);
             }
             files.keys.entry(key.clone()).or_insert(StoredFile {
@@ -128,7 +128,15 @@ impl<'a> FileObjects<'a> {
         let made = in_parallel(&mut self.groups, 32, problems, |files, problems| {
             finish_group(chain, files, problems)
         });
-        made.into_iter().flatten().collect()
+        made.into_iter()
+            .flatten()
+            .chain(self.archives.objects())
+            .collect()
+    }
+
+    /// Finds `secrets` in compressed content.
+    pub fn leaks(&self, secrets: &Scanner<'_>) -> Vec<Problem> {
+        self.archives.leaks(secrets)
     }
 
     /// In which object a slot is; none before [`Self::finish`].
@@ -163,6 +171,36 @@ impl<'a> SharedFiles<'a> {
         let mut objects = self.0.lock().unwrap_or_else(PoisonError::into_inner);
         objects.put(group, of, bytes)
     }
+
+    /// See [`Archives::put`].
+    pub fn put_archive(
+        &self,
+        place: (&'a str, &'a str),
+        of: AddressKey<'a>,
+        kind: ArchiveKind,
+        bytes: &'a [u8],
+    ) -> Arc<Archive<'a>> {
+        let mut objects = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let chain = objects.chain;
+        objects.archives.put(chain, place, of, kind, bytes)
+    }
+}
+
+/// The key of a file in an object, unless another file has taken it.
+fn key_of((_, role, instance, name): AddressKey<'_>) -> String {
+    let key = data_key(role, instance, name);
+    if key.ends_with(name) && key.len() < 240 && !role.contains('.') && !instance.contains('.') {
+        key
+    } else {
+        hashed_key(role, instance, name)
+    }
+}
+
+/// Whether a file fits into one object.
+pub fn fits(of: AddressKey<'_>, secret: bool, bytes: &[u8]) -> bool {
+    bytes.len() <= MAX_OBJECT_SIZE / 2
+        || (bytes.len() <= MAX_OBJECT_SIZE
+            && key_of(of).len() + EncodedData::new(secret, bytes).size() <= MAX_OBJECT_SIZE)
 }
 
 fn finish_group(

@@ -42,18 +42,22 @@ pub fn container(
     for name in plan.volumes() {
         mounts.push(json!({"name": name, "mountPath": seed::volume_path(name)}));
     }
-    let image = settings
-        .seed_image
-        .clone()
-        .or_else(|| first_image(plan, template));
     Some(json!({
         "name": seed::CONTAINER,
-        "image": image.unwrap_or_default(),
+        "image": image(plan, template, settings),
         "command": ["sh", seed::SCRIPT_PATH, seed::MANIFEST_PATH],
         "env": [{"name": "POD_NAME", "valueFrom": {"fieldRef": {"fieldPath": "metadata.name"}}}],
         "resources": {"requests": {"cpu": "10m", "memory": "16Mi"}},
         "volumeMounts": mounts,
     }))
+}
+
+/// Returns the image of the host's init containers.
+pub fn image(plan: &PodPlan<'_>, template: &Value, settings: &SubjectSettings) -> String {
+    let chosen = settings.seed_image.clone();
+    chosen
+        .or_else(|| first_image(plan, template))
+        .unwrap_or_default()
 }
 
 /// The image of the first container that something is bound into, else of the first.

@@ -7,6 +7,7 @@
 #![cfg_attr(test, allow(clippy::similar_names))]
 
 mod allow_list;
+mod archive;
 mod assemble;
 mod bind;
 mod file_objects;
@@ -31,6 +32,7 @@ pub mod schema;
 pub mod seed;
 mod sources;
 mod unbound;
+mod unpack;
 mod volume_source;
 mod volumes;
 pub mod yaml;

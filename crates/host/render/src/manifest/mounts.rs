@@ -15,7 +15,7 @@ use super::names::{parent, short_hash};
 use super::problem::Problem;
 use super::volume_source::{Items, VolumeSource, locate, source_json, volume_field};
 use super::volumes::pod_volume;
-use super::{folders, init, seed};
+use super::{folders, init, seed, unpack};
 use chain_model::object::{list, map_mut, push, set, text};
 
 /// What writing the volumes and mounts of a pod needs besides its plan.
@@ -155,6 +155,7 @@ pub fn write_plan<'a>(
         }
         push(template, &["spec"], "volumes", volume);
     }
+    unpack::add_to_pod(plan, context.settings, template);
     let mut variables: BTreeMap<&str, Vec<Value>> = BTreeMap::new();
     for variable in &plan.variables {
         let Some((at, key)) = locate(&variable.content, context.store) else {
@@ -165,6 +166,8 @@ pub fn write_plan<'a>(
             VolumeSource::Object(_, _, object) | VolumeSource::Vault(object) => {
                 ("secretKeyRef", object)
             }
+            // The first pass refuses such a binding.
+            VolumeSource::Unpacked(_) => continue,
         };
         variables.entry(variable.container).or_default().push(
             json!({"name": variable.name, "valueFrom": {field: {"name": object, "key": key}}}),
@@ -226,6 +229,7 @@ impl<'s> PodVolumes<'s> {
                     vaults += 1;
                     format!("chain-vault-{}", vaults - 1)
                 }
+                VolumeSource::Unpacked(secret) => unpack::volume_name(*secret).to_owned(),
             };
             names.insert(*at, name);
         }

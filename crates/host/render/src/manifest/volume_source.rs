@@ -14,6 +14,8 @@ pub enum VolumeSource<'s> {
     Object(&'s Group<'s>, usize, &'s str),
     /// A vault, by name.
     Vault(&'s str),
+    /// The `emptyDir` with unpacked archives, and whether it is the one for secret files.
+    Unpacked(bool),
 }
 
 /// What a volume shows of an object: key -> (path, mode).
@@ -24,6 +26,7 @@ impl std::hash::Hash for VolumeSource<'_> {
         match self {
             VolumeSource::Object(group, chunk, object) => (group, chunk, object).hash(state),
             VolumeSource::Vault(name) => name.hash(state),
+            VolumeSource::Unpacked(secret) => secret.hash(state),
         }
     }
 }
@@ -42,6 +45,7 @@ pub fn locate<'s>(
             ))
         }
         ContentLocation::Vault(secret, key) => Some((VolumeSource::Vault(secret), key)),
+        ContentLocation::Unpacked { id, secret } => Some((VolumeSource::Unpacked(*secret), id)),
     }
 }
 
@@ -49,13 +53,18 @@ pub fn locate<'s>(
 pub fn volume_field(from: &VolumeSource<'_>) -> &'static str {
     match from {
         VolumeSource::Object(group, ..) if !group.secret => "configMap",
+        VolumeSource::Unpacked(_) => "emptyDir",
         _ => "secret",
     }
 }
 
-/// The `configMap` or `secret` of a volume; a projected source spells the Secret's name otherwise.
+/// The `configMap`, `secret` or `emptyDir` of a volume; a projected source spells the Secret's name otherwise.
 pub fn source_json(from: &VolumeSource<'_>, items: &Items, volume: bool) -> Value {
-    let (VolumeSource::Object(_, _, object) | VolumeSource::Vault(object)) = from;
+    let object = match from {
+        VolumeSource::Object(_, _, object) | VolumeSource::Vault(object) => object,
+        VolumeSource::Unpacked(true) => return json!({"medium": "Memory"}),
+        VolumeSource::Unpacked(false) => return json!({}),
+    };
     let field = if volume && volume_field(from) == "secret" {
         "secretName"
     } else {

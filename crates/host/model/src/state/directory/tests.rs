@@ -131,9 +131,16 @@ async fn keeps_its_promises<S: Store>(store: &S) {
         Err(StoreError::VaultMissing { .. })
     ));
 
-    let empty = store.write_public(&PublicData::default()).await.unwrap();
     let mut public = PublicData::default();
     public.facts.entry("node-0".into()).or_default();
+    let [old, kept] = [b"old", b"new"].map(|bytes| digest_of(bytes));
+    for archive in [b"old", b"new", b"new"] {
+        store.write_folder(archive).await.unwrap();
+    }
+    public.folders = [old.clone(), kept.clone()].into();
+    let mut later = PublicData::default();
+    later.folders.insert(kept.clone());
+    let empty = store.write_public(&later).await.unwrap();
     let full = store.write_public(&public).await.unwrap();
     assert_eq!(store.read_public(&full).await.unwrap(), public);
     for number in 1..=12 {
@@ -160,6 +167,8 @@ async fn keeps_its_promises<S: Store>(store: &S) {
     assert_eq!(store.list_revisions().await.unwrap(), (3..=12).collect());
     assert!(store.read_public(&full).await.is_err());
     assert!(store.read_public(&empty).await.is_ok());
+    assert!(store.read_folder(&old).await.is_err());
+    assert_eq!(store.read_folder(&kept).await.unwrap(), b"new");
 
     let claim = |holder: &str| LockRequest {
         holder: holder.into(),

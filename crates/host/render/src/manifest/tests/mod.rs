@@ -1,6 +1,8 @@
 //! What the whole layer promises, on small chains of a stack that no host knows.
 
 mod files;
+#[cfg(target_os = "linux")]
+mod large_files;
 mod pods;
 mod trust;
 

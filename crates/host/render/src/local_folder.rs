@@ -1,0 +1,256 @@
+//! Packs a local folder into a gzip-compressed tar archive that depends only on the names, content and execute bits of its files.
+
+mod ignore;
+#[cfg(test)]
+mod tests;
+mod walk;
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::io::{self, Read as _, Write};
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+
+use cap_std::ambient_authority;
+use cap_std::fs::Dir;
+use chain_model::spec::text::decode_unicode;
+use chain_model::state::store::digest_of;
+use chain_model::state::{Head, ItemAddress, PublicData, Store, StoreError};
+use chain_plugin_sdk::folder::{Folder, PathKey, ROLE};
+use flate2::Compression;
+use flate2::write::GzEncoder;
+use tar::{EntryType, Header};
+
+use self::ignore::{IGNORE_FILE, IgnoreRules, matches, pattern};
+use self::walk::{Entry, EntryKind, MAX_DEPTH, MAX_ENTRIES, MAX_UNPACKED_BYTES, walk};
+use crate::chain_update::ChainUpdateError;
+use crate::manifest::input::ChainLayout;
+use crate::resolve::Resolved;
+use crate::run::RenderedPart;
+
+/// The maximum size of a packed folder, and of a rendered file.
+pub const MAX_BYTES: usize = 40 << 20;
+/// The maximum total size of the files that a plugin reads. They are stored in the spec.
+const MAX_READ_BYTES: usize = 1 << 20;
+const MAX_READ_FILES: usize = 1000;
+/// The modification time of all entries: 2000-01-01. GNU tar warns about 0.
+const MODIFIED: u64 = 946_684_800;
+
+/// A folder that this command read.
+#[derive(Clone)]
+pub struct PackedFolder {
+    /// The absolute path of the folder.
+    pub path: PathBuf,
+    /// The compressed archive.
+    pub archive: Arc<[u8]>,
+}
+
+impl std::fmt::Debug for PackedFolder {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        write!(f, "PackedFolder({})", self.path.display())
+    }
+}
+
+/// Why a folder cannot be packed. Names are relative to the folder.
+#[derive(Debug, thiserror::Error)]
+pub(crate) enum PackError {
+    #[error(transparent)]
+    Io(#[from] io::Error),
+    #[error("cannot read `{name}`: {source}")]
+    Read { name: String, source: io::Error },
+    #[error("the name `{0}` is not valid UTF-8")]
+    Name(String),
+    #[error("invalid pattern `{text}`: {}", source.msg)]
+    Pattern {
+        text: String,
+        source: glob::PatternError,
+    },
+    #[error("`{0}` is a symbolic link whose target is missing, ignored or outside the folder")]
+    Link(String),
+    #[error("`{0}` contains private keys, and folders are stored in ConfigMaps")]
+    PrivateKey(String),
+    #[error("the folder has no files, or all of them are ignored")]
+    Empty,
+    #[error("the folder exceeds the limit of {MAX_ENTRIES} entries or {MAX_DEPTH} levels")]
+    TooManyEntries,
+    #[error("the folder exceeds the limit of {} MiB", MAX_UNPACKED_BYTES >> 20)]
+    TooLarge,
+    #[error("the folder exceeds the limit of {} MiB after compression", MAX_BYTES >> 20)]
+    ArchiveTooLarge,
+    #[error(
+        "the files that the plugin reads exceed the limit of 1 MiB or {MAX_READ_FILES} files at `{0}`"
+    )]
+    TooMuchText(String),
+    #[error("the plugin reads `{0}`, but the file is not valid UTF-8")]
+    NotText(String),
+}
+
+impl PackError {
+    /// Returns how to proceed, if ignoring files helps.
+    pub(crate) fn hint(&self) -> Option<String> {
+        let helps = !matches!(self, Self::Io(_) | Self::Pattern { .. } | Self::Empty);
+        helps.then(|| format!("to leave files out, list them in the folder's {IGNORE_FILE}"))
+    }
+
+    fn reading(name: &str) -> impl Fn(io::Error) -> Self + '_ {
+        move |source| Self::Read {
+            name: name.to_owned(),
+            source,
+        }
+    }
+}
+
+/// Returns the address under which bindings find the folder with this digest.
+pub(crate) fn address(digest: &str) -> ItemAddress {
+    ItemAddress::new("chain", ROLE, ROLE, digest)
+}
+
+/// Returns the digests of all folders that the spec names or a pod mounts. A pod that is being drained may mount a folder that only
+/// an earlier spec named.
+pub(crate) fn in_use(resolved: &Resolved, parts: &[RenderedPart]) -> BTreeSet<String> {
+    let references = parts.iter().flat_map(|part| part.rendered.references());
+    let bound = references
+        .filter(|from| from.role == ROLE)
+        .map(|from| &from.name);
+    bound.chain(&resolved.folders.digests).cloned().collect()
+}
+
+/// Adds the archives of the folders in `public` that this command did not read to `layout`.
+pub async fn load_stored<S: Store>(
+    store: &S,
+    resolved: &Resolved,
+    head: &Head,
+    public: &PublicData,
+    layout: &mut ChainLayout,
+) -> Result<(), ChainUpdateError> {
+    for digest in &public.folders {
+        if resolved.folders.packed.contains_key(digest) {
+            continue;
+        }
+        let missing = || ChainUpdateError::FolderMissing {
+            chain: resolved.chain.clone(),
+            digest: digest.clone(),
+        };
+        // A new chain has stored nothing, and its cluster may not be reachable.
+        if head.revision == 0 {
+            return Err(missing());
+        }
+        let archive = store
+            .read_folder(digest)
+            .await
+            .map_err(|error| match error {
+                StoreError::Missing { .. } => missing(),
+                error => error.into(),
+            })?;
+        layout.configured.insert(address(digest), archive);
+    }
+    Ok(())
+}
+
+/// Packs the folder at `path`, and returns the value that replaces the path in the spec.
+pub(crate) fn pack(path: &Path, declared: &PathKey) -> Result<(Folder, PackedFolder), PackError> {
+    // A `Dir` cannot open anything outside the folder, even if a file is replaced with a link during the walk.
+    let root = Dir::open_ambient_dir(path, ambient_authority())?;
+    let entries = walk(&root, &IgnoreRules::load(&root, &declared.ignore)?)?;
+    let files = read_text(&root, &entries, &declared.read)?;
+    let archive = archive(&root, &entries).map_err(|error| match error {
+        PackError::Io(error) if error.kind() == io::ErrorKind::FileTooLarge => {
+            PackError::ArchiveTooLarge
+        }
+        error => error,
+    })?;
+    let digest = digest_of(&archive);
+    let packed = PackedFolder {
+        path: std::path::absolute(path)?,
+        archive: archive.into(),
+    };
+    Ok((Folder { digest, files }, packed))
+}
+
+fn read(root: &Dir, name: &str, limit: u64) -> Result<Vec<u8>, PackError> {
+    let mut bytes = Vec::new();
+    let file = root.open(name);
+    file.and_then(|file| file.take(limit).read_to_end(&mut bytes))
+        .map_err(PackError::reading(name))?;
+    Ok(bytes)
+}
+
+/// Returns the text of the files that match one of `patterns`.
+fn read_text(
+    root: &Dir,
+    entries: &[Entry],
+    patterns: &[String],
+) -> Result<BTreeMap<String, String>, PackError> {
+    let patterns = patterns.iter().map(|text| pattern(text));
+    let patterns: Vec<_> = patterns.collect::<Result<_, _>>()?;
+    let (mut files, mut total) = (BTreeMap::new(), 0);
+    for Entry { name, .. } in entries {
+        if !patterns.iter().any(|wanted| matches(wanted, name)) || !root.is_file(name) {
+            continue;
+        }
+        let bytes = read(root, name, MAX_READ_BYTES as u64 + 1)?;
+        total += bytes.len();
+        if total > MAX_READ_BYTES || files.len() == MAX_READ_FILES {
+            return Err(PackError::TooMuchText(name.clone()));
+        }
+        let Ok(Ok(text)) = decode_unicode(bytes) else {
+            return Err(PackError::NotText(name.clone()));
+        };
+        files.insert(name.clone(), text);
+    }
+    Ok(files)
+}
+
+fn archive(root: &Dir, entries: &[Entry]) -> Result<Vec<u8>, PackError> {
+    let encoder = GzEncoder::new(LimitedBuffer(Vec::new()), Compression::default());
+    let mut builder = tar::Builder::new(encoder);
+    for Entry { name, kind } in entries {
+        let mut header = Header::new_gnu();
+        header.set_mtime(MODIFIED);
+        header.set_uid(0);
+        header.set_gid(0);
+        match kind {
+            EntryKind::File { size, executable } => {
+                let bytes = read(root, name, *size)?;
+                if is_private_key(&bytes) {
+                    return Err(PackError::PrivateKey(name.clone()));
+                }
+                header.set_entry_type(EntryType::Regular);
+                header.set_mode(if *executable { 0o755 } else { 0o644 });
+                header.set_size(bytes.len() as u64);
+                builder.append_data(&mut header, name, bytes.as_slice())?;
+            }
+            EntryKind::Link { target } => {
+                header.set_entry_type(EntryType::Symlink);
+                header.set_mode(0o777);
+                header.set_size(0);
+                let up = "../".repeat(name.matches('/').count());
+                builder.append_link(&mut header, name, format!("{up}{target}"))?;
+            }
+        }
+    }
+    Ok(builder.into_inner()?.finish()?.0)
+}
+
+/// Whether a file is PEM and has a private key. Source code that only mentions the PEM header does not count.
+fn is_private_key(bytes: &[u8]) -> bool {
+    let is_key_header =
+        |line: &[u8]| line.starts_with(b"-----BEGIN ") && line.ends_with(b" PRIVATE KEY-----");
+    let mut lines = bytes.split(|byte| *byte == b'\n').map(<[u8]>::trim_ascii);
+    bytes.trim_ascii_start().starts_with(b"-----BEGIN ") && lines.any(is_key_header)
+}
+
+/// Fails beyond [`MAX_BYTES`], so that the rest of an oversized folder is not compressed.
+struct LimitedBuffer(Vec<u8>);
+
+impl Write for LimitedBuffer {
+    fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
+        if self.0.len() + bytes.len() > MAX_BYTES {
+            return Err(io::ErrorKind::FileTooLarge.into());
+        }
+        self.0.write(bytes)
+    }
+
+    fn flush(&mut self) -> io::Result<()> {
+        Ok(())
+    }
+}

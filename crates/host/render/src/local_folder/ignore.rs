@@ -1,0 +1,87 @@
+//! Decides which entries of a folder are left out, with patterns in the syntax of `.gitignore`.
+//!
+//! `.gitignore` itself is not read, because it often lists what a build needs, such as vendored dependencies.
+
+use cap_std::fs::Dir;
+use glob::{MatchOptions, Pattern};
+
+use super::{PackError, read};
+
+/// The file at the root of a folder with the user's patterns.
+pub(super) const IGNORE_FILE: &str = ".chainignore";
+const MAX_IGNORE_FILE_BYTES: u64 = 64 << 10;
+/// Hidden files hold version control data and credentials: `.git`, `.env`, `.npmrc`.
+const DEFAULTS: [&str; 2] = [".*", "node_modules"];
+
+/// Compiles a glob pattern.
+pub(super) fn pattern(text: &str) -> Result<Pattern, PackError> {
+    Pattern::new(text).map_err(|source| PackError::Pattern {
+        text: text.to_owned(),
+        source,
+    })
+}
+
+/// Whether `pattern` matches all of `name`. Only `**` matches a `/`.
+pub(super) fn matches(pattern: &Pattern, name: &str) -> bool {
+    let options = MatchOptions {
+        require_literal_separator: true,
+        ..MatchOptions::new()
+    };
+    pattern.matches_with(name, options)
+}
+
+struct Rule {
+    pattern: Pattern,
+    /// The line starts with `!`.
+    includes: bool,
+    /// The line ends with `/`.
+    only_directories: bool,
+    /// The pattern applies to the path from the root, not to the last name in it.
+    anchored: bool,
+}
+
+/// The defaults, the plugin's patterns and the user's patterns. The last matching one decides.
+pub(super) struct IgnoreRules(Vec<Rule>);
+
+impl IgnoreRules {
+    pub(super) fn load(root: &Dir, of_plugin: &[String]) -> Result<Self, PackError> {
+        let mut bytes = Vec::new();
+        if root.symlink_metadata(IGNORE_FILE).is_ok() {
+            let error = PackError::reading(IGNORE_FILE);
+            let metadata = root.metadata(IGNORE_FILE).map_err(&error)?;
+            if !metadata.is_file() || metadata.len() > MAX_IGNORE_FILE_BYTES {
+                return Err(error(std::io::Error::other(
+                    "expected a file of up to 64 KiB",
+                )));
+            }
+            bytes = read(root, IGNORE_FILE, MAX_IGNORE_FILE_BYTES)?;
+        }
+        let Ok(Ok(text)) = chain_model::spec::text::decode_unicode(bytes) else {
+            let error = std::io::Error::other("the file is not valid UTF-8");
+            return Err(PackError::reading(IGNORE_FILE)(error));
+        };
+        let lines = DEFAULTS.into_iter();
+        let lines = lines.chain(of_plugin.iter().map(String::as_str));
+        let lines = lines.chain(text.lines()).map(str::trim);
+        let lines = lines.filter(|line| !line.is_empty() && !line.starts_with('#'));
+        let rules = lines.map(|line| {
+            let body = line.strip_prefix('!').unwrap_or(line).trim_end_matches('/');
+            Ok(Rule {
+                pattern: pattern(body.trim_start_matches('/'))?,
+                includes: line.starts_with('!'),
+                only_directories: line.ends_with('/'),
+                anchored: body.contains('/'),
+            })
+        });
+        rules.collect::<Result<_, _>>().map(Self)
+    }
+
+    pub(super) fn ignores(&self, path: &str, is_directory: bool) -> bool {
+        let name = path.rsplit('/').next().unwrap_or(path);
+        let decisive = self.0.iter().rfind(|rule| {
+            (is_directory || !rule.only_directories)
+                && matches(&rule.pattern, if rule.anchored { path } else { name })
+        });
+        decisive.is_some_and(|rule| !rule.includes)
+    }
+}

@@ -1,0 +1,225 @@
+//! Replaces the local paths that plugins declare: a folder with its digest and the files that the plugin reads, and a file with
+//! its text. The stored spec then needs no local files.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::path::{Path, PathBuf};
+
+use chain_model::spec::{LoadedSpec, SpecError};
+use chain_plugin_sdk::descriptor::Kind;
+use chain_plugin_sdk::folder::{Folder, PathKey};
+use serde_json::{Map, Value, json};
+
+use crate::local_folder::{PackedFolder, pack};
+use crate::options::{is_folder, properties, read_text};
+
+/// The folders that a spec refers to.
+#[derive(Debug, Clone, Default)]
+pub struct SpecFolders {
+    /// The digests of all of them.
+    pub digests: BTreeSet<String>,
+    /// The folders that this command read, by digest. The chain's state must have all others.
+    pub packed: BTreeMap<String, PackedFolder>,
+}
+
+impl SpecFolders {
+    /// Replaces the paths in the entries of the stack's kinds.
+    pub(super) fn replace_in_kinds(
+        &mut self,
+        loaded: &LoadedSpec,
+        kinds: &[Kind],
+        values: &mut BTreeMap<String, Value>,
+    ) -> Result<(), SpecError> {
+        for kind in kinds {
+            if let Some(entries) = values.get_mut(&kind.key) {
+                self.replace_in_entries(
+                    loaded,
+                    kinds,
+                    kind,
+                    entries,
+                    &format!("/spec/{}", kind.key),
+                )?;
+            }
+        }
+        Ok(())
+    }
+
+    fn replace_in_entries(
+        &mut self,
+        loaded: &LoadedSpec,
+        kinds: &[Kind],
+        kind: &Kind,
+        entries: &mut Value,
+        pointer: &str,
+    ) -> Result<(), SpecError> {
+        // A single value and a list with one item are interchangeable.
+        let entries = match entries {
+            Value::Array(list) => list.as_mut_slice(),
+            single => std::slice::from_mut(single),
+        };
+        for (index, entry) in entries.iter_mut().enumerate() {
+            for declared in &kind.paths {
+                if let Some(value) = entry.get_mut(&declared.key) {
+                    let pointer = format!("{pointer}/{index}/{}", declared.key);
+                    self.replace(loaded, declared, value, &pointer)?;
+                }
+            }
+            for inner in kinds.iter().filter(|inner| inner.within == kind.name) {
+                if let Some(nested) = entry.get_mut(&inner.key) {
+                    let pointer = format!("{pointer}/{index}/{}", inner.key);
+                    self.replace_in_entries(loaded, kinds, inner, nested, &pointer)?;
+                }
+            }
+        }
+        Ok(())
+    }
+
+    /// Replaces the options with `format: folder` of the service at `pointer`.
+    pub(super) fn replace_in_options(
+        &mut self,
+        loaded: &LoadedSpec,
+        schema: &Value,
+        options: &mut Map<String, Value>,
+        pointer: &str,
+    ) -> Result<(), SpecError> {
+        for (name, property) in properties(schema).filter(|(_, property)| is_folder(property)) {
+            let patterns = |keyword: &str| {
+                let list = property.get(keyword).cloned().unwrap_or_default();
+                serde_json::from_value(list).unwrap_or_default()
+            };
+            let declared = PathKey {
+                read: patterns("x-chain-read"),
+                ignore: patterns("x-chain-ignore"),
+                ..PathKey::folder(name)
+            };
+            if let Some(value) = options.get_mut(name) {
+                self.replace(
+                    loaded,
+                    &declared,
+                    value,
+                    &format!("{pointer}/options/{name}"),
+                )?;
+            }
+        }
+        Ok(())
+    }
+
+    fn replace(
+        &mut self,
+        loaded: &LoadedSpec,
+        declared: &PathKey,
+        value: &mut Value,
+        pointer: &str,
+    ) -> Result<(), SpecError> {
+        let key = &declared.key;
+        let refuse =
+            |message: String, hint| loaded.refuse(pointer, format!("`{key}`: {message}"), hint);
+        if let Some([single]) = value.as_array().map(Vec::as_slice) {
+            *value = single.clone();
+        }
+        let path = match &*value {
+            Value::Null => return Ok(()),
+            // No path contains a line break, and the text of a file always does.
+            Value::String(text) if !declared.folder && text.contains('\n') => return Ok(()),
+            Value::String(path) if !path.is_empty() => path,
+            stored => {
+                let folder = serde_json::from_value::<Folder>(stored.clone()).ok();
+                let folder = folder.filter(|folder| declared.folder && is_digest(&folder.digest));
+                let folder = folder.ok_or_else(|| refuse("expected a path".to_owned(), None))?;
+                self.digests.insert(folder.digest);
+                return Ok(());
+            }
+        };
+        // Otherwise a plugin, or anyone who can edit the stored spec, could make this command upload the user's files.
+        if !loaded.is_given(pointer) {
+            let message = "a path is allowed only in a chain file or a flag".to_owned();
+            return Err(refuse(message, None));
+        }
+        let local = locate(path, &loaded.folder());
+        if declared.folder {
+            let (folder, packed) = pack(&local, declared)
+                .map_err(|error| refuse(format!("cannot pack `{path}`: {error}"), error.hint()))?;
+            *value = json!(folder);
+            self.packed.insert(folder.digest.clone(), packed);
+            self.digests.insert(folder.digest);
+        } else {
+            let text = read_text(&local)
+                .map_err(|cause| refuse(format!("cannot read `{path}`: {cause}"), None))?;
+            *value = text.into();
+        }
+        Ok(())
+    }
+}
+
+/// Resolves `~/`, which a shell does not expand in `--flag name=~/path`, and paths that are relative to `folder`.
+fn locate(path: &str, folder: &Path) -> PathBuf {
+    match (path.strip_prefix("~/"), std::env::home_dir()) {
+        (Some(rest), Some(home)) => home.join(rest),
+        _ => folder.join(path),
+    }
+}
+
+fn is_digest(text: &str) -> bool {
+    text.len() == 64
+        && text
+            .bytes()
+            .all(|byte| matches!(byte, b'0'..=b'9' | b'a'..=b'f'))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn kinds() -> Vec<Kind> {
+        let kind = |name: &str, within: &str, paths| Kind {
+            name: name.to_owned(),
+            key: format!("{name}s"),
+            within: within.to_owned(),
+            paths,
+            ..Kind::default()
+        };
+        let paths = vec![
+            PathKey::folder("source").read(&["a"]),
+            PathKey::file("notes"),
+        ];
+        vec![kind("team", "", Vec::new()), kind("app", "team", paths)]
+    }
+
+    fn replaced(loaded: &LoadedSpec, teams: Value) -> Result<(Value, SpecFolders), String> {
+        let mut values = BTreeMap::from([("teams".to_owned(), teams)]);
+        let mut folders = SpecFolders::default();
+        let result = folders.replace_in_kinds(loaded, &kinds(), &mut values);
+        result.map_err(|error| error.to_string())?;
+        Ok((values["teams"].clone(), folders))
+    }
+
+    #[test]
+    fn paths_are_read_once_and_never_from_a_stored_spec() {
+        let root = tempfile::tempdir().unwrap();
+        std::fs::create_dir(root.path().join("app")).unwrap();
+        std::fs::write(root.path().join("app/a"), "text").unwrap();
+        let file = LoadedSpec {
+            path: Some(root.path().join("chain.yaml")),
+            ..LoadedSpec::default()
+        };
+        let given = json!(["plain", {"apps": [{"source": "app", "notes": "app/a"}]}]);
+        let (stored, folders) = replaced(&file, given.clone()).unwrap();
+        let digest = folders.digests.first().unwrap();
+        assert_eq!(
+            stored[1]["apps"][0],
+            json!({"source": {"digest": digest, "files": {"a": "text"}}, "notes": "text\n"})
+        );
+        assert_eq!(folders.packed[digest].path, root.path().join("app"));
+
+        let (again, reopened) = replaced(&LoadedSpec::default(), stored.clone()).unwrap();
+        assert_eq!((again, &reopened.digests), (stored, &folders.digests));
+        assert!(reopened.packed.is_empty());
+        assert_eq!(
+            replaced(&LoadedSpec::default(), given).unwrap_err(),
+            "`source`: a path is allowed only in a chain file or a flag"
+        );
+        for wrong in [json!(3), json!(""), json!({"digest": "../x"})] {
+            let message = replaced(&file, json!([{"apps": [{"source": wrong}]}])).unwrap_err();
+            assert!(message.ends_with("`source`: expected a path"), "{message}");
+        }
+    }
+}
