@@ -121,7 +121,7 @@ lint: setup-quietly
 		[[ -z $$unformatted ]] || { echo "gofmt would change: $$unformatted"; exit 1; }; fi
 	@for script in $(SCRIPTS); do bash -n "$$script"; done
 	@if command -v ruff >/dev/null; then set -x; ruff check --no-cache packaging; else echo 'ruff is not installed: skipped'; fi
-	@if command -v shellcheck >/dev/null; then set -x; shellcheck --severity=warning $(SCRIPTS) $(wildcard crates/host/render/src/manifest/*.sh crates/*/*/src/*.sh plugins/*/*/src/*.sh); \
+	@if command -v shellcheck >/dev/null; then set -x; shellcheck --severity=warning $(SCRIPTS) $$(find crates plugins tests/real/contracts -name "*.sh" -not -path "*/node_modules/*"); \
 		else echo 'shellcheck is not installed: skipped'; fi
 	@echo 'make lint: clean'
 
