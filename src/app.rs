@@ -17,10 +17,10 @@ pub use self::groups::grouped;
 use crate::cli::connect::ConnectArgs;
 use crate::cli::{positionals, spec_flags};
 use crate::commands::{
-    apply, backup, completion, convert, cp, create, dashboard, delete, describe, diff, doctor,
-    events, exec, explain, export, get, graph, history, join, logs, manual, metrics, options,
-    plugin, port_forward, repair, report, restart, restore, rollback, run, scale, schema, set,
-    status, stop, take_over, version, wait,
+    apply, backup, completion, connect, convert, cp, create, dashboard, delete, describe, diff,
+    doctor, events, exec, explain, export, get, graph, history, join, logs, manual, metrics,
+    options, plugin, port_forward, repair, report, restart, restore, rollback, run, scale, schema,
+    set, status, stop, take_over, version, wait,
 };
 use crate::ui::{ColorChoice, program};
 use chain_runtime::flags::RESERVED;
@@ -90,6 +90,7 @@ pub enum Command {
     Events(events::Events),
     History(history::History),
     Rollback(rollback::Rollback),
+    Connect(connect::Connect),
     Run(run::Run),
     Stop(stop::Stop),
     Start(stop::Start),

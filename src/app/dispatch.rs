@@ -73,7 +73,11 @@ pub fn main(args: Vec<OsString>) -> ExitCode {
         matches.subcommand_name().unwrap_or_default(),
         env!("CARGO_PKG_VERSION")
     );
-    let connect = ConnectFlags::from(cli.connect);
+    let mut connect = ConnectFlags::from(cli.connect);
+    // For this command, --user names an identity in the chain.
+    if let Command::Connect(command) = &cli.command {
+        connect.user.clone_from(&command.kube_user);
+    }
     connect.scope().install();
     let warnings = printer.clone();
     chain_cluster::silence::report_to(move |text| warnings.warning(text));
@@ -125,6 +129,7 @@ async fn dispatch(command: Command, mut context: Context, failure: ExitCode) -> 
         Command::Rollback(command) => Box::pin(command.run(&mut context)).await,
         Command::Restart(command) => Box::pin(command.run(&mut context)).await,
         Command::Repair(command) => Box::pin(command.run(&mut context)).await,
+        Command::Connect(command) => Box::pin(command.run(&mut context)).await,
         Command::Exec(command) => command.run(&context).await,
         Command::PortForward(command) => command.run(&context).await,
         Command::Cp(command) => command.run(&context).await,

@@ -3,7 +3,10 @@
 use clap::Command;
 
 const GROUPS: [(&str, &[&str]); 7] = [
-    ("Basic commands", &["create", "get", "delete", "explain"]),
+    (
+        "Basic commands",
+        &["create", "connect", "get", "delete", "explain"],
+    ),
     (
         "Change commands",
         &[

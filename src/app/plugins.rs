@@ -17,7 +17,8 @@ pub(super) fn catalog(args: &[OsString]) -> Result<(Catalog, Option<InstalledErr
     // A user without a home has none.
     let installed = InstalledPlugins::of_user().ok();
     let unread = installed.and_then(|plugins| catalog.add_installed(&plugins).err());
-    for arg in args.iter().skip(1) {
+    // The words after `--` belong to another program.
+    for arg in args.iter().skip(1).take_while(|arg| *arg != "--") {
         let Some(text) = arg.to_str() else { continue };
         let value = text
             .strip_prefix("--")
@@ -89,6 +90,7 @@ fn needs_plugins(command: &Command) -> bool {
         | Command::Rollback(_)
         | Command::Restart(_)
         | Command::Repair(_)
+        | Command::Connect(_)
         | Command::Run(_)
         | Command::Stop(_)
         | Command::Start(_)

@@ -9,6 +9,7 @@ use anyhow::bail;
 use chain_cluster::namespace_of;
 use chain_engine::change::{Comparison, Request, ResolvedRequest, SpecOverlay as _};
 use chain_engine::plugin_builds::{self, Source};
+use chain_engine::stored::local_folders;
 use chain_engine::target::{Target, is_stored};
 use chain_engine::{Progress, local};
 use chain_model::spec::names::invalid_namespace;
@@ -16,7 +17,7 @@ use chain_model::spec::{ChainFile, LoadedSpec, Metadata};
 use chain_process::suggestion::{Scope, suggest};
 use chain_render::chain_update::{Prepared, Verb};
 use chain_render::manifest::{Finished, yaml};
-use chain_render::{Inputs, Resolved, resolve_pinned};
+use chain_render::{Inputs, Resolved, connect, resolve_pinned};
 
 use super::{Context, leave_to_exit};
 use crate::cli::change::{DryRun, Output, Settings};
@@ -112,6 +113,11 @@ pub async fn resolve(
     for warning in flags.set(&mut loaded, &mut engine.catalog)? {
         printer.warning(&warning);
     }
+    if let Some(uid) = target.uid.filter(|_| loaded.flags.is_empty()) {
+        for path in local_folders::restore_paths(&uid, &mut loaded)? {
+            printer.note(&format!("reading {path} again"));
+        }
+    }
     let flag = engine.connect.namespace.clone();
     let namespace = match (
         target.namespace,
@@ -180,13 +186,23 @@ async fn execute(
     let verb = request.options.verb;
     let (plan, comparison) = match dry_run {
         DryRun::None => {
+            let can_connect = connect::is_provided(request.resolved.all());
             let plan = request.plan(engine, progress).await?;
+            if let Err(error) = local_folders::remember(&plan.prepared().head.uid, plan.resolved())
+            {
+                printer.warning(&format!(
+                    "cannot save the paths of local folders, so pass them again after an edit: {error}"
+                ));
+            }
             let outcome = engine.apply(plan, progress).await?;
             if let Some(format) = output {
                 print_objects(format, &outcome.objects, printer)?;
             } else if verb == Verb::Create && !settings.options.wait {
                 let status = suggest!("status", outcome.chain);
                 printer.note(&format!("to check its status, run: {status}"));
+            } else if verb == Verb::Create && can_connect {
+                let command = suggest!("connect", outcome.chain);
+                printer.note(&format!("to connect an application, run: {command}"));
             }
             return Ok(());
         }
@@ -263,11 +279,6 @@ fn print_with_keys(
     printer: &Printer,
 ) -> anyhow::Result<()> {
     let secrets = local::new_key_secrets(prepared, resolved)?;
-    if printer.out_is_terminal() && format != Output::Name && !secrets.is_empty() {
-        printer.warning(
-            "the output contains private keys; use -o name to omit them, or --output-dir to write them to files",
-        );
-    }
     print_objects(format, secrets.iter().chain(&prepared.objects), printer)
 }
 
@@ -276,6 +287,13 @@ fn print_objects<'a>(
     objects: impl IntoIterator<Item = &'a Finished>,
     printer: &Printer,
 ) -> anyhow::Result<()> {
+    let objects: Vec<&Finished> = objects.into_iter().collect();
+    let has_secrets = objects.iter().any(|it| it.of_kind("Secret").is_some());
+    if printer.out_is_terminal() && format != Output::Name && has_secrets {
+        printer.warning(
+            "the output contains private keys; use -o name to omit them, or --output-dir to write them to files",
+        );
+    }
     Ok(printer.pieces(|out| match format {
         Output::Json => yaml::write_json_list(objects, out),
         Output::Name => yaml::write_names(objects, out),

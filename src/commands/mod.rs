@@ -4,6 +4,7 @@ pub mod apply;
 pub mod backup;
 mod change;
 pub mod completion;
+pub mod connect;
 pub mod convert;
 pub mod cp;
 pub mod create;

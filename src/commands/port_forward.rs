@@ -264,22 +264,10 @@ async fn accept(listener: TcpListener, client: kube::Client, to: PodPort, printe
     }
 }
 
-async fn forward(mut local: TcpStream, client: &kube::Client, to: &PodPort) -> anyhow::Result<()> {
-    let mut pod = ForwardStream::open(client, to).await?;
-    let told = pod.take_kubelet_error();
-    let copied = tokio::io::copy_bidirectional(&mut local, &mut pod).await;
-    let received = copied.as_ref().map_or(0, |(_, received)| *received);
-    if received == 0
-        && let Some(told) = told
-    {
-        // A port on which nobody listens ends the stream, and then the kubelet says so.
-        let waited = tokio::time::timeout(std::time::Duration::from_millis(200), told).await;
-        if let Ok(Some(message)) = waited {
-            bail!("port {} of pod {}: {}", to.port, to.pod, message.trim());
-        }
-    }
-    // Either side may close as it likes.
-    Ok(())
+async fn forward(local: TcpStream, client: &kube::Client, to: &PodPort) -> anyhow::Result<()> {
+    let stream = ForwardStream::open(client, to).await?;
+    let relayed = stream.relay(local, to).await;
+    relayed.with_context(|| format!("pod {}", to.pod))
 }
 
 #[cfg(test)]

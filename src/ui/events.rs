@@ -5,6 +5,7 @@ mod plugin_builds;
 
 pub mod backup;
 pub mod change;
+mod connect;
 mod delete;
 mod operate;
 pub mod stored;
@@ -31,10 +32,18 @@ pub fn styled(printer: &Printer, style: Style) -> Progress {
             let mut display = changes.lock().unwrap_or_else(PoisonError::into_inner);
             display.show(event, &printer);
         }
-        Event::OtherPluginBuild { chain, used, other, is_accepted } => plugin_builds::show(chain, used, other, is_accepted, &printer),
-        Event::FolderBreaksQuorum { chain, problem } => local::warn_of_quorum_loss(chain, problem, &printer),
+        Event::OtherPluginBuild {
+            chain,
+            used,
+            other,
+            is_accepted,
+        } => plugin_builds::show(chain, used, other, is_accepted, &printer),
+        Event::FolderBreaksQuorum { chain, problem } => {
+            local::warn_of_quorum_loss(chain, problem, &printer)
+        }
         Event::Stored(event) => stored::show(&event, &printer),
         Event::Operation(event) => operate::show(event, &printer),
+        Event::Connect(event) => connect::show(&event, &printer),
         Event::Delete(event) => delete::show(&event, &printer),
         Event::Backup(event) => backup::show(event, &printer),
         Event::TakeOver(event) => take_over::show(event, &printer),

@@ -1,6 +1,7 @@
 //! A chain from `create` to `delete --purge`, through the command, on a real control plane: what is promised to a user.
 
 mod completion;
+mod connect;
 mod connections;
 mod crash;
 mod gitops;

@@ -38,6 +38,7 @@ pub mod prune;
 mod quota;
 pub mod readiness;
 mod record_manifests;
+mod relay;
 pub mod request;
 mod request_log;
 pub mod rights;

@@ -50,6 +50,8 @@ pub enum Error {
     #[error("{0}")]
     Operation(#[from] crate::operate::OperationError),
     #[error("{0}")]
+    Connect(#[from] crate::connect::ConnectError),
+    #[error("{0}")]
     Delete(#[from] crate::delete::DeleteError),
     #[error("{0}")]
     Backup(#[from] crate::backup::BackupError),

@@ -5,6 +5,7 @@
 
 pub mod backup;
 pub mod change;
+pub mod connect;
 pub mod delete;
 mod engine;
 mod error;

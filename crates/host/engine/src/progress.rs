@@ -14,6 +14,8 @@ pub enum Event<'a> {
     Stored(crate::stored::StoredEvent<'a>),
     /// An operation or a hook runs.
     Operation(crate::operate::OperationEvent<'a>),
+    /// Ports are being forwarded for an application.
+    Connect(crate::connect::ConnectEvent<'a>),
     /// A chain is being deleted.
     Delete(crate::delete::DeleteEvent<'a>),
     /// A chain is being backed up or restored.
@@ -66,6 +68,12 @@ impl<'a> From<crate::stored::StoredEvent<'a>> for Event<'a> {
 impl<'a> From<crate::operate::OperationEvent<'a>> for Event<'a> {
     fn from(event: crate::operate::OperationEvent<'a>) -> Self {
         Self::Operation(event)
+    }
+}
+
+impl<'a> From<crate::connect::ConnectEvent<'a>> for Event<'a> {
+    fn from(event: crate::connect::ConnectEvent<'a>) -> Self {
+        Self::Connect(event)
     }
 }
 

@@ -106,6 +106,8 @@ pub async fn earlier(
     }
     let mut file = stored_spec::file_of(&home, &head, &then).await?;
     file.spec.stopped = None;
+    // Without the key, the current Secrets would be kept.
+    file.spec.connect_secrets.get_or_insert_default();
     Ok(EarlierRevision {
         number,
         file,

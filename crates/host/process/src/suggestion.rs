@@ -90,8 +90,16 @@ impl Scope {
             words.extend(self.identity.iter().map(String::as_str));
         }
         if !has(&["--context"]) {
-            if lacks(&self.server) {
-                words.extend(self.server.iter().map(String::as_str));
+            // For `connect`, --user names an identity in the chain.
+            let server = self
+                .server
+                .iter()
+                .map(|word| match (word.as_str(), arguments) {
+                    ("--user", ["connect", ..]) => "--kube-user",
+                    (word, _) => word,
+                });
+            if server.clone().next().is_some_and(|flag| !has(&[flag])) {
+                words.extend(server);
             }
             words.extend(self.context.iter().flat_map(|name| ["--context", name]));
         }

@@ -5,6 +5,7 @@
 //! descendants, unless the operation says that it works for the whole chain. An operation that names none reads no vault.
 
 use std::collections::{BTreeMap, BTreeSet, HashMap};
+use std::sync::{Arc, Mutex, PoisonError};
 
 use chain_plugin_sdk::descriptor::{Operation, Phase};
 
@@ -32,17 +33,50 @@ pub struct SecretsUser<'a> {
     pub consents: &'a Consents,
 }
 
-/// Secret items by place.
-#[derive(Default)]
-pub struct Secrets(HashMap<ItemAddress, Vec<u8>>);
+impl SecretsUser<'_> {
+    /// Whether the operation declares an item, and has consent for it if it belongs to another role.
+    pub fn may_read(&self, role: &str, instance: &str, name: &str) -> bool {
+        let (service, declared) = (self.service, &self.operation.secrets);
+        if role == service.role && instance == service.instance {
+            return declared.iter().any(|it| covers(it, name));
+        }
+        let mut takes = service.plugin.descriptor.takes.iter();
+        let consent = (role.to_owned(), service.role.clone(), name.to_owned());
+        declared.iter().any(|it| it == name)
+            && takes
+                .any(|it| it.role == role && it.item == name && it.phases.contains(&Phase::Operate))
+            && self.consents.contains(&consent)
+    }
+}
+
+/// Secret items by address.
+#[derive(Clone, Default)]
+pub struct Secrets {
+    items: HashMap<ItemAddress, Vec<u8>>,
+    /// The items that a plugin tried to read, but that were not loaded. Clones share this set.
+    missed: Arc<Mutex<BTreeSet<ItemAddress>>>,
+}
 
 impl std::fmt::Debug for Secrets {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        write!(f, "Secrets({})", self.0.len())
+        write!(f, "Secrets({})", self.items.len())
     }
 }
 
 impl Secrets {
+    pub(crate) fn insert(&mut self, address: ItemAddress, bytes: Vec<u8>) {
+        self.items.insert(address, bytes);
+    }
+
+    pub(crate) fn values(&self) -> impl Iterator<Item = &[u8]> {
+        self.items.values().map(Vec::as_slice)
+    }
+
+    /// Returns the items that a plugin tried to read since the last call, but that were not loaded.
+    pub(crate) fn take_missed(&self) -> BTreeSet<ItemAddress> {
+        std::mem::take(&mut self.missed.lock().unwrap_or_else(PoisonError::into_inner))
+    }
+
     /// Adds all secret items of a vault.
     pub fn add(&mut self, vault: &Vault) {
         self.add_some(vault, |_, _, _| true);
@@ -53,7 +87,7 @@ impl Secrets {
             if !wanted(role, instance, name) {
                 continue;
             }
-            self.0.insert(
+            self.insert(
                 ItemAddress::new(&vault.subject, role, instance, name),
                 item.bytes.clone(),
             );
@@ -71,24 +105,8 @@ impl Secrets {
         subjects: &[Subject],
         user: &SecretsUser<'_>,
     ) -> Result<Self, StoreError> {
-        let SecretsUser {
-            service,
-            operation,
-            subject,
-            consents,
-        } = *user;
-        let wanted = |role: &str, instance: &str, name: &str| {
-            let own = role == service.role && instance == service.instance;
-            if own {
-                return operation.secrets.iter().any(|it| covers(it, name));
-            }
-            let take = |take: &&chain_plugin_sdk::descriptor::SecretRequest| {
-                take.role == role && take.item == name && take.phases.contains(&Phase::Operate)
-            };
-            operation.secrets.iter().any(|it| it == name)
-                && service.plugin.descriptor.takes.iter().any(|it| take(&it))
-                && consents.contains(&(role.to_owned(), service.role.clone(), name.to_owned()))
-        };
+        let (operation, subject) = (user.operation, user.subject);
+        let wanted = |role: &str, instance: &str, name: &str| user.may_read(role, instance, name);
         let mut secrets = Self::default();
         if operation.secrets.is_empty() {
             return Ok(secrets);
@@ -128,7 +146,12 @@ impl Secrets {
 
 impl SecretReader for Secrets {
     fn read(&self, place: &ItemAddress) -> Result<Option<Vec<u8>>, String> {
-        Ok(self.0.get(place).cloned())
+        let bytes = self.items.get(place).cloned();
+        if bytes.is_none() {
+            let mut missed = self.missed.lock().unwrap_or_else(PoisonError::into_inner);
+            missed.insert(place.clone());
+        }
+        Ok(bytes)
     }
 }
 

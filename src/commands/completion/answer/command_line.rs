@@ -104,8 +104,15 @@ impl<'c> CommandLine<'c> {
 
     /// All flags that the command takes.
     pub(super) fn flags(&self) -> impl Iterator<Item = &'c Arg> {
-        let own = self.command.get_arguments();
-        let all = self.global.iter().copied().chain(own);
+        let command = self.command;
+        // A command may give a global flag its own meaning.
+        let is_replaced = move |flag: &Arg| {
+            let mut own = command.get_arguments();
+            own.any(|arg| arg.get_id() == flag.get_id() && !arg.is_global_set())
+        };
+        let global = self.global.iter().copied();
+        let global = global.filter(move |flag| !is_replaced(flag));
+        let all = global.chain(command.get_arguments());
         all.filter(|arg| !arg.is_positional())
     }
 

@@ -34,7 +34,11 @@ pub(super) fn connect_flags(line: &CommandLine<'_>) -> Option<ConnectFlags> {
     let known = ConnectArgs::augment_args(Command::new("connect").no_binary_name(true));
     let given = line.flags_of(&known);
     let matches = known.try_get_matches_from(given).ok()?;
-    ConnectArgs::from_arg_matches(&matches).ok().map(Into::into)
+    let mut args = ConnectArgs::from_arg_matches(&matches).ok()?;
+    if line.command.get_name() == "connect" {
+        args.user = line.value("kube_user").map(ToOwned::to_owned);
+    }
+    Some(args.into())
 }
 
 /// The names of the chains in the namespace.

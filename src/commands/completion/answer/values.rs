@@ -118,7 +118,8 @@ fn named(
         ("run", "operation" | "args") => operations::candidates(line, plugins, &chains()),
         (_, "context") => kubeconfig::contexts(&config()),
         (_, "cluster") => kubeconfig::clusters(&config()),
-        (_, "user") => kubeconfig::users(&config()),
+        ("connect", "user") => return None,
+        (_, "user" | "kube_user") => kubeconfig::users(&config()),
         (_, "namespace") => {
             let mut names = objects("", "Namespace").unwrap_or_default();
             if let Some(flags) = flags() {

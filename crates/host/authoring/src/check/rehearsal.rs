@@ -4,6 +4,7 @@
 //! What was rendered is held against the fields of Kubernetes, secrets are looked for where others read, and permissions that
 //! nothing used are named.
 
+mod connect;
 mod leaks;
 mod objects;
 mod outputs;

@@ -80,14 +80,15 @@ impl Folder {
             .iter()
             .map(|(record, name, vault)| key_secret(resolved, record.location(), name, vault))
             .collect::<Result<Vec<_>>>()?;
-        secrets.sort_by(|a, b| a.cluster.cmp(&b.cluster));
         let objects = std::mem::take(&mut prepared.objects);
         let objects = parallel::map(objects, 64, Finished::into_object);
+        let is_secret = |object: &Object| object.kind() == "Secret";
+        let (rendered_secrets, objects): (Vec<_>, Vec<_>) =
+            objects.into_iter().partition(is_secret);
+        secrets.extend(rendered_secrets);
+        secrets.sort_by(|a, b| a.cluster.cmp(&b.cluster));
         files.extend(manifests(resolved, "", &objects, false)?);
         files.extend(manifests(resolved, "-secrets", &secrets, true)?);
-        let is_secret = |object: &&Object| object.kind() == "Secret";
-        secrets.extend(objects.iter().filter(is_secret).cloned());
-        secrets.sort_by(|a, b| a.cluster.cmp(&b.cluster));
         files.extend(vault_files(&secrets)?);
         let namespaces = namespaces(resolved, objects.iter().chain(&secrets));
         files.extend(namespace_files(resolved, &namespaces)?);

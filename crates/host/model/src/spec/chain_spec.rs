@@ -105,6 +105,9 @@ pub struct ChainSpec {
     /// Subjects whose pods are stopped on purpose; unchanged when absent.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub stopped: Option<Stopped>,
+    /// Secrets with connection settings for applications, by name; unchanged when absent.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub connect_secrets: Option<BTreeMap<String, ConnectSecret>>,
     /// Patches of the rendered objects, which win over everything else.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub patches: Vec<Patch>,
@@ -132,6 +135,15 @@ impl Default for Stopped {
     fn default() -> Self {
         Self::All(false)
     }
+}
+
+/// A Secret with the connection settings of one identity.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default, deny_unknown_fields)]
+pub struct ConnectSecret {
+    /// The identity; the stack's default when absent.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub user: Option<String>,
 }
 
 /// A number of nodes, or a list of them.

@@ -3,7 +3,7 @@
 use plugin_yaml::DeserializeError;
 
 /// Fields of `spec` with an example of each.
-const EXAMPLES: [(&str, &str); 15] = [
+const EXAMPLES: [(&str, &str); 16] = [
     ("stack", "stack: NAME"),
     ("release", "release: NAME"),
     (
@@ -25,6 +25,7 @@ const EXAMPLES: [(&str, &str); 15] = [
     ("placement", "placement: {nodeSelector: {disk: fast}}"),
     ("clusters", "clusters: {west: {context: west}}"),
     ("stopped", "stopped: [node0]"),
+    ("connectSecrets", "connectSecrets: {app: {}}"),
     (
         "patches",
         "patches: [{target: {kind: StatefulSet}, patch: {spec: {}}}]",

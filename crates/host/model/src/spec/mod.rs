@@ -23,8 +23,8 @@ mod spellings;
 pub mod text;
 
 pub use chain_spec::{
-    ChainFile, ChainSpec, ClusterEntry, Expose, Images, Metadata, NodeEntry, Nodes, OutsidePlugin,
-    Patch, PatchTarget, Placement, Service, Services, Stopped, Storage,
+    ChainFile, ChainSpec, ClusterEntry, ConnectSecret, Expose, Images, Metadata, NodeEntry, Nodes,
+    OutsidePlugin, Patch, PatchTarget, Placement, Service, Services, Stopped, Storage,
 };
 pub use load::{LoadedSpec, SpecError};
 pub use locate::Source;

@@ -44,6 +44,15 @@ pub fn invalid_subdomain(name: &str) -> Option<String> {
         .then(|| "only lowercase letters, digits, `-` and `.` are allowed".to_owned())
 }
 
+/// What is wrong with `name` as a key of `connectSecrets`. The Secret's name is the chain's name followed by this name.
+pub fn invalid_connect_secret(name: &str) -> Option<String> {
+    let is_reserved = name.starts_with("vault-");
+    invalid_label(name, 63).or_else(|| {
+        is_reserved
+            .then(|| "names that start with `vault-` are reserved for key Secrets".to_owned())
+    })
+}
+
 /// What is wrong with `name`, if it is no name of a namespace.
 pub fn invalid_namespace(name: &str) -> Option<String> {
     if name.len() > 63 || name.contains('.') {

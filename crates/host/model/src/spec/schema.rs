@@ -79,6 +79,10 @@ fn spec() -> Value {
             json!({"type": "object", "additionalProperties": cluster()})),
         "stopped": key("nodes to stop: a list of names, `true` for all or `false` for none; if omitted, nodes keep their current state", json!(["node0"]),
             json!({"anyOf": [{"type": "boolean"}, list(text())]})),
+        "connectSecrets": key("Secrets with connection settings for pods, each named CHAIN-KEY; if omitted, existing Secrets are kept; `{}` deletes them",
+            json!({"app": {}}), json!({"type": "object", "additionalProperties": map(json!({
+                "user": key("identity whose credentials the Secret holds; defaults to an ordinary user or account", json!("NAME"), text()),
+            }))})),
         "patches": key("patches for object fields that have no chain.yaml key; patches are applied last, and `null` deletes a field",
             json!([{"target": {"kind": "StatefulSet"}, "patch": {"metadata": {"annotations": {"example.com/tier": "gold"}}}}]),
             list(patch())),

@@ -24,6 +24,9 @@ pub enum ChainUpdateError {
     /// What another party gave does not fit.
     #[error(transparent)]
     Party(#[from] PartyError),
+    /// A Secret with connection settings cannot be rendered.
+    #[error(transparent)]
+    ConnectSecret(#[from] crate::connect::secret::SecretError),
     /// Somebody else is changing the chain.
     #[error(transparent)]
     Lock(#[from] LockError),
@@ -53,6 +56,16 @@ pub enum ChainUpdateError {
     HalfRestored {
         /// The chain.
         chain: String,
+    },
+    /// The spec or a plugin refers to a folder that is not stored with the chain.
+    #[error(
+        "chain `{chain}` has no stored folder with digest {digest}\nhint: in the chain file, replace `digest` and `files` with the path of the folder"
+    )]
+    FolderMissing {
+        /// The chain.
+        chain: String,
+        /// The digest of the folder.
+        digest: String,
     },
     /// The chain exists, and differs from the given spec.
     #[error("chain `{chain}` {how}\nhint: {hint}")]

@@ -4,6 +4,7 @@
 
 use serde_json::{Value, json};
 
+use crate::connect::secret::LABEL;
 use crate::manifest::Object;
 use chain_model::object::{get, text};
 
@@ -15,13 +16,14 @@ pub(super) fn external_secret(chain: &str, secret: &Object) -> Value {
         found.cloned().unwrap_or_else(|| json!({}))
     };
     let is_immutable = get(&secret.value, &["immutable"]).and_then(Value::as_bool);
+    let is_renewed = get(&secret.value, &["metadata", "labels", LABEL]).is_some();
     json!({
         "apiVersion": "external-secrets.io/v1",
         "kind": "ExternalSecret",
         "metadata": {"name": secret.name(), "namespace": secret.namespace()},
         "spec": {
-            // Keys never change.
-            "refreshInterval": "0s",
+            // Keys never change, but connection settings do.
+            "refreshInterval": if is_renewed { "1h" } else { "0s" },
             "secretStoreRef": {"kind": "SecretStore", "name": chain},
             "target": {
                 "name": secret.name(),

@@ -94,9 +94,11 @@ pub fn assemble(
         problems,
     };
     assembler.check_layout();
-    let objects = assembler.objects(&parts, &subjects, &sources);
+    let mut objects = assembler.objects(&parts, &subjects, &sources);
+    objects.extend(layout.connect_secrets.iter().cloned());
     let objects = assembler.finish(objects, secrets);
     let mut problems = assembler.problems;
+    problems.extend(assembler.store.leaks(secrets));
     if !problems.is_empty() {
         problems.sort();
         problems.dedup();

@@ -233,6 +233,8 @@ pub struct ChainLayout {
     pub consents: BTreeSet<Consent>,
     /// Secrets that the user made and names in the spec (certificates of an Ingress), by namespace and name.
     pub secrets: BTreeSet<(String, String)>,
+    /// The Secrets for applications. No object of the chain may refer to them.
+    pub connect_secrets: Vec<chain_model::object::Object>,
     /// Whether init containers get the resource limits of their pod.
     pub init_limits: bool,
 }

@@ -14,7 +14,7 @@ use plugin_yaml::json_pointer;
 use chain_model::spec::host::invalid_host;
 use chain_model::spec::image::{invalid_image_prefix, invalid_image_reference};
 use chain_model::spec::labels::{invalid_label_key, invalid_label_value};
-use chain_model::spec::names::quantity;
+use chain_model::spec::names::{invalid_connect_secret, quantity};
 use chain_model::spec::{LoadedSpec, NodeEntry, Nodes, Service, Services, SpecError, Storage};
 use chain_model::state::labels::KEEP;
 
@@ -47,6 +47,10 @@ pub(super) fn check(loaded: &LoadedSpec) -> Result<(), SpecError> {
             &format!("/spec/clusters/{name}/host"),
             cluster.host.as_ref(),
         )?;
+    }
+    for (name, _) in spec.connect_secrets.iter().flatten() {
+        let pointer = format!("/spec/connectSecrets/{}", json_pointer::escape(name));
+        explicit.refuse_value(&pointer, name, || invalid_connect_secret(name))?;
     }
     for (role, services) in &spec.services {
         let pointer = format!("/spec/services/{role}");

@@ -75,6 +75,8 @@ pub async fn check(
     let an_hour_later = CREATED_MS + 3_600_000;
     let later = run_inputs(resolved, later_seed, an_hour_later, 1, CallOrder::BySubject);
     let after = prepare(&store, resolved, Verb::Apply, &setting(&later)).await?;
+    let stored = (&store, &after);
+    super::connect::check(subject, runtime, resolved, stored, &later.consents, check).await;
     for vault in &after.outcome.vaults {
         for (role, instance, name) in vault.items.keys() {
             let plugin = plugin_of(resolved, &service_key(role, instance));

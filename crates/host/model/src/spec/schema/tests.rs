@@ -88,7 +88,9 @@ fn full() -> ChainFile {
         kind: "word".to_owned(),
         name: word(),
     };
+    let user = Some("a".to_owned());
     let spec = ChainSpec {
+        connect_secrets: Some([("app".to_owned(), crate::spec::ConnectSecret { user })].into()),
         stack: word(),
         release: word(),
         nodes: Some(Nodes::List(vec![node])),

@@ -170,10 +170,13 @@ impl<'a> AllowedReferences<'a> {
     /// The chain's own objects, and what the user named.
     pub fn new(layout: &'a ChainLayout, objects: &'a [ObjectId]) -> Self {
         let settings = || layout.settings.values();
+        // These hold secrets of other plugins, so a plugin must not mount them.
+        let private: Vec<ObjectId> = layout.connect_secrets.iter().map(Object::id).collect();
         Self {
             layout,
             objects: objects
                 .iter()
+                .filter(|o| !private.contains(o))
                 .map(|o| (&*o.cluster, &*o.namespace, &*o.kind, &*o.name))
                 .collect(),
             pull_secrets: settings()

@@ -1,0 +1,69 @@
+//! Calls the hook `connect` for both locations, and checks its answers as `kubectl chain connect` does.
+
+use chain_plugin_sdk::connect::{Arguments, Location};
+
+use super::{all_permissions, message_and_hint, report_with_hint};
+use crate::check::{Check, CheckedPlugin};
+use chain_model::state::memory::MemoryStore;
+use chain_render::Resolved;
+use chain_render::chain_update::Prepared;
+use chain_render::connect::{KeySource, describe_with, is_provided};
+use chain_render::expand::topology;
+use chain_render::operate::OperationScope;
+use chain_render::secrets::Consents;
+use chain_runtime::Runtime;
+
+const HINT: &str = "see the hook `connect` in docs/guides/plugin-operations.md";
+
+/// Checks the hook of the plugin under test, if it has one. `prepared` is the chain in `store`.
+pub async fn check(
+    subject: &CheckedPlugin<'_>,
+    runtime: &Runtime,
+    resolved: &Resolved,
+    (store, prepared): (&MemoryStore, &Prepared),
+    consents: &Consents,
+    check: &mut Check,
+) {
+    let plugin = &subject.descriptor().name;
+    let own = resolved.all().filter(|it| it.plugin.name() == plugin);
+    let services: Vec<_> = own.cloned().collect();
+    if !is_provided(&services) {
+        return;
+    }
+    let scope = OperationScope {
+        topology: &topology(resolved, prepared.outcome.subjects.clone()),
+        public: &prepared.outcome.public,
+        head: Some(&prepared.head),
+        granted: &all_permissions(resolved),
+        consents,
+    };
+    let keys = KeySource {
+        store,
+        head: &prepared.head,
+        unlisted: Vec::new(),
+    };
+    let mut first = None;
+    for (location, credentials) in [(Location::Cluster, false), (Location::Local, true)] {
+        let arguments = Arguments {
+            location,
+            credentials,
+            ..Arguments::default()
+        };
+        let described = describe_with(&services, &scope, runtime, &arguments, Some(&keys));
+        let problem = match described.await.map(|it| it.answer.endpoints) {
+            Ok(endpoints) if endpoints == *first.get_or_insert_with(|| endpoints.clone()) => {
+                continue;
+            }
+            Ok(_) => "the endpoints changed between calls".to_owned(),
+            Err(error) => message_and_hint(&error).0,
+        };
+        report_with_hint(
+            subject,
+            check,
+            plugin,
+            &format!("hook `connect`: {problem}"),
+            HINT,
+        );
+        return;
+    }
+}

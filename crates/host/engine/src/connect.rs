@@ -1,0 +1,236 @@
+//! Connects applications to a chain: reads its connection settings, forwards its ports, and manages Secrets for pods.
+//!
+//! For an application on this computer, call [`Engine::endpoints`], open a [`Forwarder`], and pass its
+//! [`local_ports`](Forwarder::local_ports) to [`Engine::connection_settings`].
+
+mod files;
+mod forwarder;
+mod ready_pod;
+
+use std::borrow::Cow;
+use std::path::PathBuf;
+use std::time::Duration;
+
+use chain_plugin_sdk::connect::{Answer, Arguments, Endpoint};
+
+pub use self::files::{Folder, env_script};
+pub use self::forwarder::Forwarder;
+use crate::change::{Options, Request};
+use crate::operate::network_hooks::NetworkHooks;
+use crate::stored::ChainContext;
+use crate::stored::address_finder::AddressFinder;
+use crate::{Engine, Event, Progress, Result};
+use chain_model::spec::names::invalid_connect_secret;
+use chain_model::spec::{ChainFile, ConnectSecret};
+use chain_process::suggestion::suggest;
+use chain_render::connect::{self as hook, KeySource, secret};
+use chain_render::operate::{CONNECT, OperationScope, hooks};
+
+/// Something that happened while ports were forwarded.
+#[derive(Debug)]
+#[allow(missing_docs, reason = "each variant is documented")]
+pub enum ConnectEvent<'a> {
+    /// The preferred local port of an endpoint is in use, so the endpoint has this port.
+    OtherPort { endpoint: &'a Endpoint, port: u16 },
+    /// Connections wait, because no node of this endpoint is ready.
+    Waiting(&'a str),
+    /// New connections to an endpoint now go to this node.
+    Switched { endpoint: &'a str, node: &'a str },
+    /// A connection was closed because of an error.
+    Failed {
+        endpoint: &'a str,
+        error: &'a crate::Error,
+    },
+}
+
+/// Why an application cannot be connected.
+#[derive(Debug, thiserror::Error)]
+#[allow(missing_docs, reason = "each variant has a message")]
+pub enum ConnectError {
+    #[error(
+        "{}\nhint: to forward a port of one node, run: {}",
+        hook::ConnectError::NoHook(stack.clone()),
+        suggest!("port-forward", chain, "NODE", "PORT")
+    )]
+    NoHook { chain: String, stack: String },
+    #[error(transparent)]
+    Settings(#[from] hook::ConnectError),
+    #[error("invalid Secret name `{name}`: {reason}")]
+    SecretName { name: String, reason: String },
+    #[error("chain `{chain}` has no connection Secret `{name}`; {}", match known.as_slice() {
+        [] => "it has none".to_owned(),
+        names => format!("it has: {}", names.join(", ")),
+    })]
+    UnknownSecret {
+        chain: String,
+        name: String,
+        known: Vec<String>,
+    },
+    #[error(
+        "chain `{0}` has other pending changes that restart nodes\nhint: to apply them first, run: {apply}",
+        apply = suggest!("apply", .0)
+    )]
+    WouldRestart(String),
+    #[error(
+        "all nodes that serve applications are stopped\nhint: to start them, run: {}",
+        suggest!("start", .0, "--all")
+    )]
+    Stopped(String),
+    #[error(
+        "no node became ready within {} s\nhint: to see why, run: {}",
+        timeout.as_secs(),
+        suggest!("status", chain)
+    )]
+    NotReady { chain: String, timeout: Duration },
+    #[error("{} exists and was not written by this command\nhint: choose another folder with --dir", .0.display())]
+    ForeignFile(PathBuf),
+}
+
+/// A Secret for pods, as it was applied.
+#[derive(Debug)]
+pub struct AppliedSecret {
+    /// The name of the Secret.
+    pub name: String,
+    /// The folder at which a pod must mount the files.
+    pub mount_path: String,
+    /// The key and the relative path of each file.
+    pub files: Vec<(String, String)>,
+}
+
+impl Engine {
+    /// Returns the endpoints that `user` connects to. Reads no key Secret.
+    pub async fn endpoints(
+        &self,
+        chain: &ChainContext,
+        user: Option<&str>,
+    ) -> Result<Vec<Endpoint>> {
+        check_hook(chain)?;
+        let arguments = Arguments {
+            user: user.map(ToOwned::to_owned),
+            ..Arguments::default()
+        };
+        let network = NetworkHooks::new(chain)?;
+        let scope = network.scope();
+        let described = hook::describe(&chain.services, &scope, &chain.runtime, &arguments).await;
+        Ok(described.map_err(ConnectError::from)?.answer.endpoints)
+    }
+
+    /// Returns the connection settings of a chain. Reads only the key Secrets of the credentials that it returns.
+    pub async fn connection_settings(
+        &self,
+        chain: &ChainContext,
+        arguments: &Arguments,
+        progress: &Progress,
+    ) -> Result<Answer> {
+        check_hook(chain)?;
+        let mut topology = Cow::Borrowed(&chain.topology);
+        let wants_addresses = hooks(&chain.services, CONNECT)
+            .any(|(_, operation)| operation.args.get("x-chain-addresses") == Some(&true.into()));
+        if wants_addresses {
+            match AddressFinder::of(chain).await {
+                Ok(finder) => topology.to_mut().subjects = finder.subjects_for_clients(),
+                // Published addresses are optional, so a developer needs no permission to list Services.
+                Err(error) if error.is_forbidden() => {}
+                Err(error) => return Err(error.into()),
+            }
+        }
+        let network = NetworkHooks::new(chain)?;
+        let scope = OperationScope {
+            topology: &topology,
+            ..network.scope()
+        };
+        let keys = KeySource {
+            store: &chain.store,
+            head: &chain.head,
+            unlisted: Vec::new(),
+        };
+        let (services, runtime) = (&chain.services, &chain.runtime);
+        let described = hook::describe_with(services, &scope, runtime, arguments, Some(&keys));
+        let described = described.await.map_err(ConnectError::from)?;
+        for (plugin, note) in &described.notes {
+            progress.emit(Event::PluginNote { plugin, note });
+        }
+        Ok(described.answer)
+    }
+
+    /// Adds or replaces an entry of `spec.connectSecrets`, and applies the chain. No node restarts.
+    pub async fn add_connect_secret(
+        &self,
+        chain: &ChainContext,
+        name: &str,
+        entry: ConnectSecret,
+        progress: &Progress,
+    ) -> Result<AppliedSecret> {
+        if let Some(reason) = invalid_connect_secret(name) {
+            let name = name.to_owned();
+            return Err(ConnectError::SecretName { name, reason }.into());
+        }
+        let arguments = secret::arguments(&chain.head.chain, name, &entry);
+        let answer = self
+            .connection_settings(chain, &arguments, progress)
+            .await?;
+        let mut file = chain.file().await?;
+        let entries = file.spec.connect_secrets.get_or_insert_default();
+        entries.insert(name.to_owned(), entry);
+        let command = format!("connect --secret {name}");
+        self.apply_without_restart(file, command, progress).await?;
+        let paths = answer.files.into_iter().map(|file| file.path);
+        Ok(AppliedSecret {
+            name: secret::secret_name(&chain.head.chain, name),
+            mount_path: arguments.dir,
+            files: paths.map(|path| (secret::file_key(&path), path)).collect(),
+        })
+    }
+
+    /// Removes an entry of `spec.connectSecrets`, and prunes its Secret. `name` is the name of the entry or of the Secret.
+    pub async fn remove_connect_secret(
+        &self,
+        chain: &ChainContext,
+        name: &str,
+        progress: &Progress,
+    ) -> Result<()> {
+        let mut file = chain.file().await?;
+        let entries = file.spec.connect_secrets.get_or_insert_default();
+        let short = name.strip_prefix(&secret::secret_name(&chain.head.chain, ""));
+        let removed = entries.remove(name).or_else(|| entries.remove(short?));
+        if removed.is_none() {
+            return Err(ConnectError::UnknownSecret {
+                chain: chain.head.chain.clone(),
+                name: name.to_owned(),
+                known: entries.keys().cloned().collect(),
+            }
+            .into());
+        }
+        let command = format!("connect --remove-secret {name}");
+        self.apply_without_restart(file, command, progress).await
+    }
+
+    /// Applies a chain, unless its pods differ from the spec, for example after an interrupted change.
+    async fn apply_without_restart(
+        &self,
+        file: ChainFile,
+        command: String,
+        progress: &Progress,
+    ) -> Result<()> {
+        let options = Options {
+            command: Some(command),
+            ..Options::default()
+        };
+        let plan = Box::pin(self.plan(Request::new(file, options), progress)).await?;
+        let updates = plan.summary().and_then(|summary| summary.updates);
+        if updates.is_some_and(|updates| updates.restarts > 0) {
+            return Err(ConnectError::WouldRestart(plan.resolved().chain.clone()).into());
+        }
+        Box::pin(self.apply(plan, progress)).await.map(drop)
+    }
+}
+
+fn check_hook(chain: &ChainContext) -> Result<(), ConnectError> {
+    if hook::is_provided(&chain.services) {
+        return Ok(());
+    }
+    Err(ConnectError::NoHook {
+        chain: chain.head.chain.clone(),
+        stack: chain.resolved.stack.plugin.name().to_owned(),
+    })
+}

@@ -1,0 +1,149 @@
+//! Writes the files of the connection settings into a folder.
+
+use std::path::{Path, PathBuf};
+
+use chain_plugin_sdk::connect::Answer;
+use tempfile::TempDir;
+
+use super::ConnectError;
+use crate::{ErrorContext as _, Result};
+use chain_process::suggestion::quote;
+use chain_render::connect::ENV_FILE;
+use chain_render::output_dir::{OutputDir, OutputFile};
+
+/// The first line of [`ENV_FILE`]. It marks a folder whose files may be replaced.
+const MARKER: &str = "# Written by kubectl chain connect.\n";
+
+/// Returns the variables as commands for a POSIX shell.
+pub fn env_script(answer: &Answer) -> String {
+    let variables = answer.variables.iter();
+    variables
+        .map(|variable| format!("export {}={}\n", variable.name, quote(&variable.value)))
+        .collect()
+}
+
+/// The folder for an application's files.
+#[derive(Debug)]
+pub struct Folder {
+    path: PathBuf,
+    temporary: Option<TempDir>,
+}
+
+impl Folder {
+    /// Creates a folder that only the user can read. Dropping the value deletes the folder.
+    pub fn temporary() -> Result<Self> {
+        let mut builder = tempfile::Builder::new();
+        builder.prefix("kubectl-chain-connect-");
+        #[cfg(unix)]
+        builder.permissions(std::os::unix::fs::PermissionsExt::from_mode(0o700));
+        let folder = builder.tempdir();
+        let folder = folder.context("cannot create a temporary folder")?;
+        Ok(Self {
+            path: folder.path().to_owned(),
+            temporary: Some(folder),
+        })
+    }
+
+    /// Selects a folder that outlives the value. [`Folder::write`] creates it if necessary.
+    pub fn at(path: &Path) -> Result<Self> {
+        Ok(Self {
+            path: std::path::absolute(path).context("invalid folder")?,
+            temporary: None,
+        })
+    }
+
+    /// The absolute path.
+    pub fn path(&self) -> &Path {
+        &self.path
+    }
+
+    /// The path of the shell script that sets the variables.
+    pub fn env_file(&self) -> PathBuf {
+        self.path.join(ENV_FILE)
+    }
+
+    /// Writes the files and the shell script. Private files get mode 0600, and a new folder is hidden from Git.
+    ///
+    /// # Errors
+    /// Also if a file exists with other content, unless an earlier call wrote to this folder.
+    pub fn write(&self, answer: &Answer) -> Result<()> {
+        let file = |path: &str, text: &str, secret: bool| OutputFile {
+            path: path.to_owned(),
+            bytes: Some(text.as_bytes().to_vec()),
+            secret,
+            link: None,
+        };
+        let script = format!("{MARKER}{}", env_script(answer));
+        let mut files = vec![file(ENV_FILE, &script, true)];
+        if self.temporary.is_none() && !self.path.exists() {
+            files.push(file(".gitignore", "*\n", false));
+        }
+        let given = answer.files.iter();
+        files.extend(given.map(|given| file(&given.path, &given.text, given.private)));
+        let previous = std::fs::read_to_string(self.env_file());
+        if !previous.is_ok_and(|text| text.starts_with(MARKER)) {
+            for file in &files {
+                let path = self.path.join(&file.path);
+                if path.symlink_metadata().is_ok() && std::fs::read(&path).ok() != file.bytes {
+                    return Err(ConnectError::ForeignFile(path).into());
+                }
+            }
+        }
+        OutputDir::new(&self.path, false).write(&files)?;
+        Ok(())
+    }
+}
+
+#[cfg(test)]
+#[cfg(unix)]
+mod tests {
+    use std::os::unix::fs::PermissionsExt as _;
+
+    use chain_plugin_sdk::connect::{File, Variable};
+
+    use super::*;
+
+    fn answer(key: &str) -> Answer {
+        Answer {
+            variables: vec![Variable::new("TEXT", "it's $(false) `a`\n\\ \"b\" ~")],
+            files: vec![File::private("msp/key", key)],
+            ..Answer::default()
+        }
+    }
+
+    fn mode(path: &Path) -> u32 {
+        path.metadata().unwrap().permissions().mode() & 0o777
+    }
+
+    #[test]
+    fn a_temporary_folder_is_private_and_is_deleted() {
+        let folder = Folder::temporary().unwrap();
+        let answer = answer("secret");
+        folder.write(&answer).unwrap();
+        let path = folder.path().to_owned();
+        assert_eq!(mode(&path), 0o700);
+        assert_eq!(mode(&path.join("msp/key")), 0o600);
+        assert_eq!(mode(&folder.env_file()), 0o600);
+        let output = std::process::Command::new("sh")
+            .args(["-c", r#". "$0" && printf %s "$TEXT""#])
+            .arg(folder.env_file())
+            .output();
+        assert_eq!(output.unwrap().stdout, answer.variables[0].value.as_bytes());
+        drop(folder);
+        assert!(!path.exists());
+    }
+
+    #[test]
+    fn only_a_folder_of_an_earlier_call_is_overwritten() {
+        let parent = tempfile::tempdir().unwrap();
+        let folder = Folder::at(&parent.path().join("wallet")).unwrap();
+        let key = || std::fs::read_to_string(folder.path().join("msp/key")).unwrap();
+        folder.write(&answer("old")).unwrap();
+        folder.write(&answer("renewed")).unwrap();
+        assert_eq!(key(), "renewed");
+        std::fs::remove_file(folder.env_file()).unwrap();
+        let error = folder.write(&answer("other")).unwrap_err();
+        assert!(error.to_string().contains("msp/key exists"), "{error}");
+        assert_eq!(key(), "renewed");
+    }
+}

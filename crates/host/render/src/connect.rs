@@ -1,0 +1,149 @@
+//! How applications connect to a chain: the hook `connect` of plugins. No node is queried.
+
+mod keys;
+pub mod secret;
+mod validate;
+
+use std::path::Path;
+
+use chain_plugin_sdk::connect::{Answer, Arguments};
+use serde_json::json;
+
+pub use self::keys::KeySource;
+use self::keys::LoadedKeys;
+pub use self::validate::{ENV_FILE, InvalidAnswer};
+use super::metrics::Notes;
+use super::operate::{CONNECT, OperateError, OperationCall, OperationScope, hooks, run_operation};
+use super::refusing::NOT_ASKED;
+use super::resolve::ResolvedService;
+use super::secrets::SecretsUser;
+use chain_model::state::memory::MemoryStore;
+use chain_model::state::{Store, StoreError};
+use chain_runtime::Runtime;
+
+/// The ID of the subject that stands for the whole chain.
+const CHAIN: &str = "chain";
+
+/// The merged answers of all plugins.
+#[derive(Debug, Default)]
+pub struct Described {
+    /// The settings. Path variables are absolute, and are omitted if the arguments name no folder.
+    pub answer: Answer,
+    /// The notes of the plugins.
+    pub notes: Notes,
+}
+
+/// Why a chain's connection settings are not available.
+#[derive(Debug, thiserror::Error)]
+#[allow(missing_docs, reason = "each variant has a message")]
+pub enum ConnectError {
+    #[error(
+        "stack `{0}` does not provide connection settings: none of its plugins has the hook `connect`"
+    )]
+    NoHook(String),
+    #[error(transparent)]
+    Hook(#[from] OperateError),
+    #[error(transparent)]
+    Keys(#[from] StoreError),
+    #[error("plugin {plugin} returned invalid connection settings: {reason}")]
+    Invalid {
+        plugin: String,
+        reason: InvalidAnswer,
+    },
+    #[error("plugin {plugin} requested the secret `{item}` of node {node}, which requires --user")]
+    NodeKey {
+        plugin: String,
+        item: String,
+        node: String,
+    },
+}
+
+/// Returns whether any of these plugins has the hook.
+pub fn is_provided<'a>(services: impl IntoIterator<Item = &'a ResolvedService>) -> bool {
+    let services = services.into_iter();
+    let mut operations = services.flat_map(|service| &service.plugin.descriptor.operations);
+    operations.any(|operation| operation.hook == CONNECT)
+}
+
+/// Calls all `connect` hooks without reading a key Secret. The answer is empty if no plugin has the hook.
+pub async fn describe(
+    services: &[ResolvedService],
+    scope: &OperationScope<'_>,
+    runtime: &Runtime,
+    arguments: &Arguments,
+) -> Result<Described, ConnectError> {
+    let no_keys: Option<&KeySource<'_, MemoryStore>> = None;
+    describe_with(services, scope, runtime, arguments, no_keys).await
+}
+
+/// Calls all `connect` hooks. If the arguments ask for credentials, the hooks can read their secrets from `keys`.
+pub async fn describe_with<S: Store>(
+    services: &[ResolvedService],
+    scope: &OperationScope<'_>,
+    runtime: &Runtime,
+    arguments: &Arguments,
+    keys: Option<&KeySource<'_, S>>,
+) -> Result<Described, ConnectError> {
+    let keys = keys.filter(|_| arguments.credentials);
+    let mut all = Described::default();
+    for (service, operation) in hooks(services, CONNECT) {
+        let reader = SecretsUser {
+            service,
+            operation,
+            subject: CHAIN,
+            consents: scope.consents,
+        };
+        let mut loaded = LoadedKeys::default();
+        // The hook is pure, so it can run again after the secrets that it missed are loaded. This reads only the key Secrets
+        // of one identity, instead of those of every subject.
+        let report = loop {
+            let call = OperationCall {
+                service,
+                services,
+                operation,
+                subject: CHAIN,
+                args: json!(arguments),
+                files: Vec::new(),
+                seed: [0; 32],
+                secrets: loaded.secrets.clone(),
+            };
+            let result = run_operation(call, scope, runtime, &NOT_ASKED).await;
+            let Some(keys) = keys else { break result? };
+            if !loaded.load_missed(keys, scope, &reader, arguments).await? {
+                break result?;
+            }
+        };
+        let plugin = service.plugin.name();
+        let invalid = |reason| ConnectError::Invalid {
+            plugin: plugin.to_owned(),
+            reason,
+        };
+        let mut answer = validate::parse(&report.table).map_err(invalid)?;
+        validate::protect(&mut answer, loaded.secrets.values()).map_err(invalid)?;
+        all.answer.endpoints.extend(answer.endpoints);
+        all.answer.variables.extend(answer.variables);
+        all.answer.files.extend(answer.files);
+        all.answer.snippets.extend(answer.snippets);
+        all.answer.users.extend(answer.users);
+        validate::check(&all.answer, &scope.topology.subjects).map_err(invalid)?;
+        let notes = report.notes.into_iter();
+        all.notes
+            .extend(notes.map(|note| (plugin.to_owned(), note)));
+    }
+    resolve_paths(&mut all.answer, &arguments.dir);
+    Ok(all)
+}
+
+/// Makes path variables absolute, or removes them if there is no folder.
+fn resolve_paths(answer: &mut Answer, dir: &str) {
+    let variables = &mut answer.variables;
+    variables.retain(|variable| !variable.path || !dir.is_empty());
+    for variable in variables.iter_mut().filter(|variable| variable.path) {
+        variable.value = if dir.starts_with('/') {
+            // The folder may be in a pod, whatever system the host runs on.
+            format!("{}/{}", dir.trim_end_matches('/'), variable.value)
+        } else {
+            Path::new(dir).join(&variable.value).display().to_string()
+        };
+    }
+}

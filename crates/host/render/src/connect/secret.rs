@@ -1,0 +1,176 @@
+//! The Secrets of `spec.connectSecrets`, which give pods the settings of the hook `connect`.
+
+use std::collections::BTreeMap;
+
+use base64::Engine as _;
+use base64::engine::general_purpose::STANDARD as BASE64;
+use chain_plugin_sdk::connect::{Answer, Arguments, Location};
+use serde_json::json;
+
+use super::{ConnectError, KeySource, describe_with, is_provided};
+use crate::chain_update::RunSettings;
+use crate::expand::topology;
+use crate::operate::OperationScope;
+use crate::resolve::Resolved;
+use crate::run::Outcome;
+use chain_model::object::Object;
+use chain_model::spec::ConnectSecret;
+use chain_model::state::{Head, Inventory, Revision, Store};
+use chain_process::suggestion::{Suggestion, suggest};
+use chain_runtime::contract::{Diagnostic, Severity};
+
+/// The label of such a Secret. Its value is the name of the entry.
+pub const LABEL: &str = "chain.dev/connect";
+
+/// Returns the name of the Secret for the entry `name`.
+pub fn secret_name(chain: &str, name: &str) -> String {
+    format!("{chain}-{name}")
+}
+
+/// Returns the key of a file in the Secret. A key cannot contain `/`, `@` or `+`.
+pub fn file_key(path: &str) -> String {
+    path.replace('/', "_").replace(['@', '+'], "-")
+}
+
+/// Returns the arguments with which the hook is called for a Secret. `dir` is where a pod must mount the Secret.
+pub fn arguments(chain: &str, name: &str, entry: &ConnectSecret) -> Arguments {
+    Arguments {
+        location: Location::Cluster,
+        user: entry.user.clone(),
+        credentials: true,
+        dir: format!("/var/run/secrets/chain/{}", secret_name(chain, name)),
+        ..Arguments::default()
+    }
+}
+
+/// A Secret could not be rendered.
+#[derive(Debug, thiserror::Error)]
+#[error("spec.connectSecrets.{name}: {reason}{}", remove.as_ref().map(|it| format!("\nhint: to remove the Secret, run: {it}")).unwrap_or_default())]
+pub struct SecretError {
+    name: String,
+    reason: Box<ConnectError>,
+    /// Only for an entry that the chain already has.
+    remove: Option<Box<Suggestion>>,
+}
+
+fn recorded(revision: Option<&Revision>) -> BTreeMap<String, ConnectSecret> {
+    let entries = revision.and_then(|revision| revision.spec.get("connectSecrets"));
+    let entries = entries.and_then(|entries| serde_json::from_value(entries.clone()).ok());
+    entries.unwrap_or_default()
+}
+
+/// Returns the spec with the entries that are in effect, if they differ from those in `resolved`. A spec without the key keeps
+/// the entries of the last revision, so that applying an older file does not delete the credentials of running applications.
+pub(crate) fn with_effective_entries(
+    resolved: &Resolved,
+    last: Option<&Revision>,
+) -> Option<Resolved> {
+    let given = &resolved.spec.connect_secrets;
+    let entries = given.clone().unwrap_or_else(|| recorded(last));
+    let effective = (!entries.is_empty()).then_some(entries);
+    (effective != *given).then(|| {
+        let mut resolved = resolved.clone();
+        resolved.spec.connect_secrets = effective;
+        resolved
+    })
+}
+
+/// The Secrets of one revision.
+#[derive(Default)]
+pub(crate) struct Rendered {
+    pub objects: Vec<Object>,
+    /// Existing Secrets that are neither updated nor pruned, because their keys cannot be read.
+    pub unchanged: Inventory,
+}
+
+/// Renders the Secrets of a revision. Adds a warning to `outcome` for each Secret that cannot be updated.
+pub(crate) async fn render<S: Store>(
+    store: &S,
+    resolved: &Resolved,
+    outcome: &mut Outcome,
+    (head, last): (&Head, Option<&Revision>),
+    settings: &RunSettings<'_>,
+) -> Result<Rendered, SecretError> {
+    let mut rendered = Rendered::default();
+    let Some(entries) = &resolved.spec.connect_secrets else {
+        return Ok(rendered);
+    };
+    let scope = OperationScope {
+        topology: &topology(resolved, outcome.subjects.clone()),
+        public: &outcome.public,
+        head: Some(head),
+        granted: settings.granted,
+        consents: &settings.run_inputs.consents,
+    };
+    let keys = KeySource {
+        store,
+        head,
+        unlisted: outcome.found.iter().chain(&outcome.vaults).collect(),
+    };
+    let (services, stack) = (&outcome.services, resolved.stack.plugin.name());
+    let existing = recorded(last);
+    for (name, entry) in entries {
+        let arguments = arguments(&resolved.chain, name, entry);
+        let described = if is_provided(services) {
+            describe_with(services, &scope, settings.runtime, &arguments, Some(&keys)).await
+        } else {
+            Err(ConnectError::NoHook(stack.to_owned()))
+        };
+        let is_recorded = existing.get(name) == Some(entry);
+        match described {
+            Ok(described) => rendered
+                .objects
+                .push(object(resolved, name, &described.answer)),
+            // A chain must remain operable, for example by `stop` and `doctor`, if its keys are lost or may not be read.
+            Err(ConnectError::Keys(error)) if is_recorded => {
+                let id = object(resolved, name, &Answer::default()).id();
+                let cause = error.to_string();
+                let warning = Diagnostic {
+                    severity: Severity::Warning,
+                    code: "connect-secret".to_owned(),
+                    path: String::new(),
+                    message: format!(
+                        "Secret {} is not updated: {}",
+                        id.name,
+                        cause.lines().next().unwrap_or_default()
+                    ),
+                    hint: None,
+                };
+                outcome.notes.push((stack.to_owned(), warning));
+                rendered.unchanged.insert(id);
+            }
+            Err(reason) => {
+                let remove = suggest!("connect", resolved.chain, "--remove-secret", name);
+                return Err(SecretError {
+                    name: name.clone(),
+                    reason: Box::new(reason),
+                    remove: is_recorded.then(|| Box::new(remove)),
+                });
+            }
+        }
+    }
+    Ok(rendered)
+}
+
+fn object(resolved: &Resolved, name: &str, answer: &Answer) -> Object {
+    let variables = answer.variables.iter();
+    let variables = variables.map(|variable| (variable.name.clone(), &variable.value));
+    let files = answer.files.iter();
+    let files = files.map(|file| (file_key(&file.path), &file.text));
+    let data = variables.chain(files);
+    let data: BTreeMap<String, String> = data.map(|(key, it)| (key, BASE64.encode(it))).collect();
+    Object {
+        cluster: String::new(),
+        value: json!({
+            "apiVersion": "v1",
+            "kind": "Secret",
+            "type": "Opaque",
+            "metadata": {
+                "name": secret_name(&resolved.chain, name),
+                "namespace": resolved.namespace,
+                "labels": {LABEL: name},
+            },
+            "data": data,
+        }),
+    }
+}

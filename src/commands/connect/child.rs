@@ -1,0 +1,131 @@
+//! Runs the user's command, and passes signals on to it.
+
+use std::ffi::{OsStr, OsString};
+use std::io;
+use std::process::{Command, ExitStatus};
+use std::time::Duration;
+
+use chain_plugin_sdk::connect::Variable;
+
+pub(super) use self::platform::Signals;
+use crate::commands::Exit;
+
+/// How often the command is checked. Only this task reaps it, so a signal never reaches a reused process ID.
+const POLL_INTERVAL: Duration = Duration::from_millis(20);
+
+/// Runs a command with these additional variables until it ends.
+///
+/// # Errors
+/// Returns [`Exit`] with the code that a shell would report, unless the code is 0.
+pub(super) async fn run(
+    program: &OsStr,
+    args: &[OsString],
+    variables: &[Variable],
+    signals: &mut Signals,
+) -> anyhow::Result<()> {
+    let variables = variables.iter().map(|it| (&it.name, &it.value));
+    let spawned = Command::new(program).args(args).envs(variables).spawn();
+    let mut child = spawned.map_err(|error| Exit {
+        code: match error.kind() {
+            io::ErrorKind::NotFound => 127,
+            _ => 126,
+        },
+        message: format!("error: cannot run {}: {error}", program.display()),
+    })?;
+    loop {
+        match child.try_wait()? {
+            Some(status) if status.success() => return Ok(()),
+            Some(status) => return Err(exit(status).into()),
+            None => {}
+        }
+        if let Ok(signal) = tokio::time::timeout(POLL_INTERVAL, signals.next()).await {
+            platform::pass_on(signal, &child);
+        }
+    }
+}
+
+fn exit(status: ExitStatus) -> Exit {
+    #[cfg(unix)]
+    let signaled = std::os::unix::process::ExitStatusExt::signal(&status).map(|it| 128 + it);
+    #[cfg(not(unix))]
+    let signaled = None;
+    let code = status.code().or(signaled).unwrap_or(1);
+    Exit {
+        code: u8::try_from(code).unwrap_or(1),
+        message: format!("command terminated with exit code {code}"),
+    }
+}
+
+#[cfg(unix)]
+mod platform {
+    use std::io;
+    use std::process::Child;
+    use std::task::Poll;
+
+    use rustix::process::{Pid, Signal, getpgrp, kill_process};
+    use tokio::signal::unix::{self, SignalKind};
+
+    /// The signals that ask a process to end.
+    pub struct Signals(Vec<(Signal, unix::Signal)>);
+
+    impl Signals {
+        /// Catches the signals from now on.
+        pub fn listen() -> io::Result<Self> {
+            let catch = |it: Signal| Ok((it, unix::signal(SignalKind::from_raw(it.as_raw()))?));
+            let signals = [Signal::INT, Signal::QUIT, Signal::TERM, Signal::HUP];
+            let caught: io::Result<_> = signals.into_iter().map(catch).collect();
+            caught.map(Self)
+        }
+
+        /// Waits for the next signal.
+        pub async fn next(&mut self) -> Signal {
+            std::future::poll_fn(|context| {
+                for (signal, stream) in &mut self.0 {
+                    if stream.poll_recv(context).is_ready() {
+                        return Poll::Ready(*signal);
+                    }
+                }
+                Poll::Pending
+            })
+            .await
+        }
+    }
+
+    pub fn pass_on(signal: Signal, child: &Child) {
+        // A terminal sends Ctrl-C to the whole foreground process group. Many programs take a second one as "quit now".
+        let is_from_keyboard = [Signal::INT, Signal::QUIT].contains(&signal) && is_in_foreground();
+        if !is_from_keyboard {
+            // The command may have ended already.
+            let _ = kill_process(Pid::from_child(child), signal);
+        }
+    }
+
+    fn is_in_foreground() -> bool {
+        let terminal = std::fs::File::open("/dev/tty");
+        terminal.is_ok_and(|terminal| rustix::termios::tcgetpgrp(terminal) == Ok(getpgrp()))
+    }
+}
+
+#[cfg(not(unix))]
+mod platform {
+    use std::io;
+    use std::process::Child;
+
+    /// Ctrl-C.
+    pub struct Signals(tokio::signal::windows::CtrlC);
+
+    impl Signals {
+        /// Catches Ctrl-C from now on.
+        pub fn listen() -> io::Result<Self> {
+            tokio::signal::windows::ctrl_c().map(Self)
+        }
+
+        /// Waits for the next Ctrl-C.
+        pub async fn next(&mut self) {
+            self.0.recv().await;
+        }
+    }
+
+    /// Does nothing: the console sends Ctrl-C to all of its processes.
+    pub fn pass_on((): (), _: &Child) {}
+}
