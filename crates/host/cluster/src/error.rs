@@ -290,6 +290,9 @@ pub enum ClusterError {
         total: usize,
         after: Duration,
     },
+    /// A container failed, and its plugin does not expect a retry to help.
+    #[error("{0}")]
+    ContainerFailed(Box<crate::watch::FailedContainer>),
     /// A workload was deleted while it was waited for.
     #[error("{what} was deleted before it became ready")]
     DeletedWhileWaiting {

@@ -197,7 +197,8 @@ fn pod_reason(pod: &Value) -> Option<String> {
             one_line(field(status, "message"))
         ));
     }
-    condition("ContainersReady")
+    condition("Initialized")
+        .or_else(|| condition("ContainersReady"))
         .filter(|c| !field(c, "message").is_empty())
         .map(|c| one_line(field(c, "message")))
 }

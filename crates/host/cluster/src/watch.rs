@@ -3,6 +3,8 @@
 //! One label-selected watch for `StatefulSets`, Deployments and pods per namespace, however many nodes the chain has;
 //! events are listed now and then, and only while something is not ready.
 
+mod failed_container;
+
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
@@ -14,6 +16,7 @@ use kube::runtime::watcher::{self, Event};
 use serde_json::Value;
 use tokio::time::Instant;
 
+pub use self::failed_container::FailedContainer;
 use super::connect::Connection;
 use super::error::{ClusterError, Denial};
 use super::labels::{CHAIN, meta};
@@ -64,7 +67,7 @@ struct WatchedObjects {
 ///
 /// # Errors
 /// [`ClusterError::ManyNotReady`] after `timeout`, with the reason for each; [`ClusterError::DeletedWhileWaiting`] if one is deleted
-/// while it is waited for.
+/// while it is waited for; [`ClusterError::ContainerFailed`] as soon as a container fails that is marked for that.
 pub async fn wait_ready(
     connection: &Connection,
     chain: &str,
@@ -145,6 +148,7 @@ pub async fn wait_ready(
             }
             let now = seen.progress(id);
             if !now.ready {
+                seen.check_containers(connection, chain, id).await?;
                 let why = now.why.clone();
                 let why = why.unwrap_or_else(|| Reason::from("no reason reported"));
                 unready.push((show_object(id), why));
@@ -369,6 +373,43 @@ impl WatchedObjects {
         }
     }
 
+    /// The pods whose names begin with the workload's. A chain may have thousands of others.
+    fn pods_named_after(&self, id: &ObjectId) -> Vec<&Value> {
+        let from = (id.namespace.clone(), id.name.clone());
+        self.pods
+            .range(from..)
+            .take_while(|((namespace, name), _)| {
+                *namespace == id.namespace && name.starts_with(&id.name)
+            })
+            .map(|(_, pod)| pod)
+            .collect()
+    }
+
+    /// Fails if a container of the workload has failed that is marked to end the wait.
+    async fn check_containers(
+        &self,
+        connection: &Connection,
+        chain: &str,
+        id: &ObjectId,
+    ) -> Result<(), ClusterError> {
+        let (Some(workload), Some(kind)) = (self.workloads.get(id), ApiKind::known("", "Pod"))
+        else {
+            return Ok(());
+        };
+        if failed_container::find(workload, self.pods_named_after(id)).is_none() {
+            return Ok(());
+        }
+        // The watch of pods may lag behind that of workloads, and miss the pod that replaces the failed one.
+        let query = ListQuery {
+            labels: &format!("{CHAIN}={chain}"),
+            ..ListQuery::default()
+        };
+        let pods = connection.list(&kind, &id.namespace, query).await?;
+        failed_container::find(workload, &pods).map_or(Ok(()), |failed| {
+            Err(ClusterError::ContainerFailed(Box::new(failed)))
+        })
+    }
+
     fn progress(&self, id: &ObjectId) -> Progress {
         let Some(workload) = self.workloads.get(id) else {
             return Progress {
@@ -388,16 +429,7 @@ impl WatchedObjects {
         let why = if ready {
             None
         } else {
-            // A chain may have thousands of pods, so only those whose names begin with the workload's are searched.
-            let from = (id.namespace.clone(), id.name.clone());
-            let pods: Vec<&Value> = self
-                .pods
-                .range(from..)
-                .take_while(|((namespace, name), _)| {
-                    *namespace == id.namespace && name.starts_with(&id.name)
-                })
-                .map(|(_, pod)| pod)
-                .collect();
+            let pods = self.pods_named_after(id);
             let events = self
                 .events
                 .get(&id.namespace)

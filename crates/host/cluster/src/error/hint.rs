@@ -56,6 +56,10 @@ impl ClusterError {
             Self::NotReady { .. } | Self::ManyNotReady { .. } | Self::GroupStopped { .. } | Self::HealthGate { .. } => {
                 Some("fix the cause, then run the same command again to resume".into())
             }
+            Self::ContainerFailed(failed) => Some(format!(
+                "fix the cause, then run the same command again; for the full output, run: {}",
+                Suggestion::kubectl(["logs", &failed.pod, "-c", &failed.container]).in_namespace(&failed.namespace)
+            )),
             Self::DeletedWhileWaiting { chain, .. } => Some(format!("to recreate the workload, run: {}", suggest!("apply", chain))),
             Self::Conflict { .. } | Self::ServerFailure { .. } => Some("run the same command again".into()),
             Self::Refused { .. } if self.is_about_node_ports() => {

@@ -55,6 +55,7 @@ fn is_about_nodes(error: &ClusterError) -> bool {
     match error {
         ClusterError::NotReady { .. }
         | ClusterError::ManyNotReady { .. }
+        | ClusterError::ContainerFailed(_)
         | ClusterError::GroupStopped { .. }
         | ClusterError::HealthGate { .. } => true,
         ClusterError::InCluster { source, .. } => is_about_nodes(source),
