@@ -10,6 +10,7 @@ use tokio::time::Instant;
 
 use super::connect::Connection;
 use super::error::ClusterError;
+use super::labels::{WORKLOAD, meta};
 use super::object_api::ApiKind;
 use super::readiness;
 use super::request::ListQuery;
@@ -209,6 +210,29 @@ fn pod_is_ready(pod: &Value) -> WaitState {
         Some(ready) => WaitState::NotMet(Some(text(ready, "message")).filter(|m| !m.is_empty())),
         None => WaitState::NotMet(None),
     }
+}
+
+/// The name of a ready pod of a workload, if it has one.
+///
+/// # Errors
+/// Permissions are missing, or the server does not answer.
+pub async fn ready_pod(
+    connection: &Connection,
+    namespace: &str,
+    workload: &str,
+) -> Result<Option<String>, ClusterError> {
+    let Some(kind) = ApiKind::known("", "Pod") else {
+        return Ok(None);
+    };
+    let query = ListQuery {
+        labels: &format!("{WORKLOAD}={workload}"),
+        ..ListQuery::default()
+    };
+    let pods = connection.list(&kind, namespace, query).await?;
+    let ready = pods
+        .iter()
+        .find(|pod| matches!(pod_is_ready(pod), WaitState::Met));
+    Ok(ready.map(|pod| meta(pod, "name").to_owned()))
 }
 
 #[cfg(test)]

@@ -12,7 +12,7 @@ use chain_cluster::attach::{Terminal, attach};
 use chain_cluster::exec::{ExecRequest, exec};
 use chain_cluster::forward::{HttpRequest, PodPort, TlsSettings};
 use chain_cluster::logs::{LogTarget, collect};
-use chain_cluster::wait::{parse_wait, wait};
+use chain_cluster::wait::{parse_wait, ready_pod, wait};
 use chain_cluster::{Clusters, Connection};
 use chain_model::state::store::update_head;
 use chain_model::state::{Head, Store, StoreError};
@@ -70,18 +70,6 @@ pub struct ClusterExecutor<'a, S> {
     pub terminal: Option<&'a dyn Terminal>,
 }
 
-/// The pod of a subject's workload.
-fn pod(on: &Subject) -> Result<(String, String), Failure> {
-    let workload = on
-        .workload
-        .as_deref()
-        .and_then(|workload| workload.split_once('/'));
-    match workload {
-        Some(("statefulset", name)) => Ok((on.namespace.clone(), format!("{name}-0"))),
-        _ => Err(failure("not-found", format!("`{}` has no pod", on.id))),
-    }
-}
-
 impl<'a, S> ClusterExecutor<'a, S> {
     /// Creates an executor for hooks.
     pub fn new(clusters: &'a Clusters, store: &'a S, progress: &'a Progress) -> Self {
@@ -98,6 +86,21 @@ impl<'a, S> ClusterExecutor<'a, S> {
     fn connection(&self, on: &Subject) -> Result<&Connection, Failure> {
         let found = self.clusters.of(&on.cluster);
         found.map_err(|error| failure("not-found", error.to_string()))
+    }
+
+    /// The namespace and name of a subject's pod. For a Deployment, that is one of its ready pods.
+    async fn pod(&self, on: &Subject) -> Result<(String, String), Failure> {
+        let missing = |what: &str| failure("not-found", format!("`{}` has no {what}", on.id));
+        let workload = on.workload.as_deref().unwrap_or_default();
+        let name = match workload.split_once('/') {
+            Some(("statefulset", name)) => format!("{name}-0"),
+            Some(("deployment", name)) => ready_pod(self.connection(on)?, &on.namespace, name)
+                .await
+                .map_err(|error| failure("refused", with_causes(&error)))?
+                .ok_or_else(|| missing("ready pod"))?,
+            _ => return Err(missing("pod")),
+        };
+        Ok((on.namespace.clone(), name))
     }
 
     async fn change(&self, amendment: Amendment) -> Result<Response, Failure> {
@@ -121,7 +124,7 @@ impl<S: Store> StepExecutor for ClusterExecutor<'_, S> {
         tty: bool,
         timeout: Duration,
     ) -> Result<Response, Failure> {
-        let (namespace, pod) = pod(on)?;
+        let (namespace, pod) = self.pod(on).await?;
         let request = ExecRequest {
             namespace,
             pod,
@@ -154,7 +157,7 @@ impl<S: Store> StepExecutor for ClusterExecutor<'_, S> {
         tls: Option<TlsSettings>,
         timeout: Duration,
     ) -> Result<Response, Failure> {
-        let (namespace, pod) = pod(on)?;
+        let (namespace, pod) = self.pod(on).await?;
         let wanted = HttpRequest {
             h2: http.h2,
             tls,
@@ -190,7 +193,7 @@ impl<S: Store> StepExecutor for ClusterExecutor<'_, S> {
         limit: u32,
         timeout: Duration,
     ) -> Result<Response, Failure> {
-        let (namespace, pod) = pod(on)?;
+        let (namespace, pod) = self.pod(on).await?;
         let target = LogTarget {
             namespace,
             pod,
