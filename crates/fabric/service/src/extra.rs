@@ -74,8 +74,14 @@ pub struct Chaincode {
     pub channel: String,
     /// Version of its definition.
     pub version: String,
-    /// Image of its pods.
+    /// Image of its pods. Empty if it has a source.
     pub image: String,
+    /// The folder from which its servers build it.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub source: Option<Source>,
+    /// If it refers to local files: those keys of its entry in the spec, and the keys that the files add to.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub file_keys: Option<Value>,
     /// Who must endorse: `OR('Org1MSP.peer','Org2MSP.peer')`; the channel's policy when empty.
     pub policy: String,
     /// Whether its first transaction must be its initialisation.
@@ -117,6 +123,25 @@ impl Chaincode {
         }
         all
     }
+}
+
+/// The source code of a chaincode.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Source {
+    /// Its language.
+    pub language: Language,
+    /// The digest under which the host stores the folder.
+    pub digest: String,
+}
+
+/// A language in which chaincode can be built from source.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "lowercase")]
+pub enum Language {
+    /// Go.
+    Go,
+    /// JavaScript or TypeScript.
+    Node,
 }
 
 /// A collection of private data, by the names of the file that `--collections-config` of `peer` reads.
@@ -198,11 +223,18 @@ impl From<&Index> for package::Index {
 /// About the pod of a chaincode.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
+#[expect(
+    clippy::struct_excessive_bools,
+    reason = "the flags are independent, and stored"
+)]
 pub struct Server {
     /// Id of the chaincode.
     pub chaincode: String,
-    /// Image.
+    /// Image. Empty if it has a source.
     pub image: String,
+    /// The folder from which its pod builds the chaincode.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub source: Option<Source>,
     /// Label of its package: `basic_1.0`.
     pub label: String,
     /// What peers dial: `basic:9999`.
@@ -227,6 +259,9 @@ pub struct Server {
     /// until they must be replaced for another reason.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub delayed_stop: bool,
+    /// Whether its pod has `CORE_PEER_LOCALMSPID`. Like `delayed_stop`, it is off in older pods until they are replaced.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub has_msp_id: bool,
 }
 
 /// The `extra` of a subject.

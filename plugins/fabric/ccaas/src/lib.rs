@@ -3,7 +3,9 @@
 //! The package names an address and no image, so its id is known before anything runs: pods start with it beside the
 //! peers. A peer connects at the first call, and again at the first call after its connection broke.
 
-use chain_plugin_sdk::descriptor::{Descriptor, Phase};
+mod source;
+
+use chain_plugin_sdk::descriptor::{Descriptor, Phase, Port};
 use chain_plugin_sdk::schema::{self, JsonSchema, SmartDefault, schemars};
 use chain_plugin_sdk::{
     CallContext, Change, Delivery, Diagnostics, Plugin, Provisioned, Rendered, RenderedBuilder,
@@ -15,7 +17,7 @@ use fabric_service::fault::{at as fault_at, refuse_with};
 use fabric_service::{CHAIN, Network, Release, container, descriptor, item, kind, port, role};
 use fabric_transaction::package::{Code, Connection, Index, PackageError, build};
 use serde::Deserialize;
-use serde_json::json;
+use serde_json::{Value, json};
 
 /// The name of the container.
 const CONTAINER: &str = "chaincode";
@@ -63,12 +65,12 @@ impl Plugin for Ccaas {
                 .to_vec(),
             takes: vec![descriptor::take(item::TLS_KEY)],
             container: CONTAINER.to_owned(),
-            ports: vec![descriptor::port(
-                port::CHAINCODE,
-                PORT,
-                "cluster",
-                "chaincode",
-            )],
+            images: source::images(),
+            ports: vec![Port {
+                // The stack checks that a server runs before it approves its package.
+                operators: vec![role::STACK.to_owned()],
+                ..descriptor::port(port::CHAINCODE, PORT, "cluster", "chaincode")
+            }],
             resources: container::requests("50m", "64Mi"),
             ..descriptor::plugin(
                 "ccaas",
@@ -113,37 +115,22 @@ impl Plugin for Ccaas {
     fn render(&self, at: &CallContext<'_>) -> Result<Rendered, Diagnostics> {
         let options: Options = at.options()?;
         let server = self.server(at)?;
-        if server.image.is_empty() {
+        let built = server.source.as_ref();
+        let image = built.map_or_else(|| server.image.clone(), |code| source::image(at, code));
+        if image.is_empty() {
             let message = format!("{} has no image to run", server.chaincode);
             let hint = "set an image that contains the chaincode server, such as registry.example/basic:1.0";
             return Err(refuse_with("image", "", message, hint));
         }
         let root = self.tls_root(at, &server)?;
         let id = package_id(at, &server, root.as_deref())?;
-        let mut environment = vec![
-            ("CHAINCODE_ID", id.clone()),
-            // What shims for Java and Node.js read.
-            ("CORE_CHAINCODE_ID_NAME", id),
-            ("CHAINCODE_SERVER_ADDRESS", format!("0.0.0.0:{PORT}")),
-        ];
-        if server.tls {
-            // The names of Fabric's samples, and those that the shim for Node.js reads itself.
-            environment.extend([
-                ("CHAINCODE_TLS_DISABLED", "false".to_owned()),
-                ("CHAINCODE_TLS_CERT", TLS_CERTIFICATE.to_owned()),
-                ("CHAINCODE_TLS_KEY", TLS_KEY.to_owned()),
-                ("CORE_CHAINCODE_TLS_CERT_FILE", TLS_CERTIFICATE.to_owned()),
-                ("CORE_CHAINCODE_TLS_KEY_FILE", TLS_KEY.to_owned()),
-            ]);
-        }
-        let said = server.env.iter();
-        environment.extend(said.map(|(name, value)| (name.as_str(), value.clone())));
+        let environment = self.environment(at, &server, id)?;
         let listens = json!({"port": port::CHAINCODE});
         let mut builder = RenderedBuilder::new();
-        if let Some(why) = unpinned(&server.image) {
+        if let Some(why) = unpinned(&image) {
             let message = format!(
-                "image {} of {} {why}, so a later pull may run different code under the same package ID",
-                server.image, server.chaincode
+                "image {image} of {} {why}, so a later pull may run different code under the same package ID",
+                server.chaincode
             );
             builder = builder
                 .note(warning("image", "", message).hint("use a fixed version tag or a digest"));
@@ -153,6 +140,9 @@ impl Plugin for Ccaas {
                 let from = reference(role::MSP, &at.call.subject, name);
                 builder = builder.bind(CONTAINER, path, from, Delivery::Mounted, Change::Roll);
             }
+        }
+        if let Some(code) = built {
+            builder = source::render(builder, at, &server, code);
         }
         if server.delayed_stop {
             // A peer dials again as soon as its connection breaks. By then the Service must lead only to the new pod.
@@ -178,8 +168,8 @@ impl Plugin for Ccaas {
                 "volumes": [{"name": SCRATCH, "emptyDir": {"sizeLimit": "256Mi"}}],
                 "containers": [{
                     "name": CONTAINER,
-                    "image": server.image,
-                    "env": container::environment(&environment),
+                    "image": image,
+                    "env": environment,
                     "ports": container::ports(&Self::descriptor().ports),
                     "startupProbe": {"tcpSocket": listens, "periodSeconds": 1, "failureThreshold": 300},
                     "readinessProbe": {"tcpSocket": listens, "periodSeconds": 5, "timeoutSeconds": 5},
@@ -192,6 +182,43 @@ impl Plugin for Ccaas {
 }
 
 impl Ccaas {
+    /// The variables of the server whose package has the ID `id`.
+    fn environment(
+        &self,
+        at: &CallContext<'_>,
+        server: &Server,
+        id: String,
+    ) -> Result<Vec<Value>, Diagnostics> {
+        let mut environment = vec![
+            ("CHAINCODE_ID", id.clone()),
+            // What shims for Java and Node.js read.
+            ("CORE_CHAINCODE_ID_NAME", id),
+            ("CHAINCODE_SERVER_ADDRESS", format!("0.0.0.0:{PORT}")),
+        ];
+        if server.tls {
+            // The names of Fabric's samples, and those that the shim for Node.js reads itself.
+            environment.extend([
+                ("CHAINCODE_TLS_DISABLED", "false".to_owned()),
+                ("CHAINCODE_TLS_CERT", TLS_CERTIFICATE.to_owned()),
+                ("CHAINCODE_TLS_KEY", TLS_KEY.to_owned()),
+                ("CORE_CHAINCODE_TLS_CERT_FILE", TLS_CERTIFICATE.to_owned()),
+                ("CORE_CHAINCODE_TLS_KEY_FILE", TLS_KEY.to_owned()),
+            ]);
+            if let Some(code) = &server.source {
+                environment.extend(source::tls_variables(code));
+            }
+        }
+        if server.has_msp_id {
+            let subject = self.network.subject(&at.call.subject)?;
+            let org: extra::Org = extra::of(self.network.org(subject)?)?;
+            environment.push(("CORE_PEER_LOCALMSPID", org.msp_id));
+        }
+        environment.retain(|(name, _)| !server.env.contains_key(*name));
+        let custom = server.env.iter();
+        environment.extend(custom.map(|(name, value)| (name.as_str(), value.clone())));
+        Ok(container::environment(&environment))
+    }
+
     /// The certificate of the authority that certifies a server, when it speaks TLS.
     fn tls_root(
         &self,

@@ -289,3 +289,56 @@ fn a_new_pod_starts_before_the_old_one_stops() {
         Some(json!({"maxSurge": 1, "maxUnavailable": 0}))
     );
 }
+
+fn variables(server: impl Fn(&mut Server), name: &str) -> Vec<Value> {
+    let pod = pod(&render(network(server), &json!({})).unwrap());
+    let environment = pod["spec"]["containers"][0]["env"].as_array().unwrap();
+    let named = environment.iter().filter(|entry| entry["name"] == name);
+    named.map(|entry| entry["value"].clone()).collect()
+}
+
+#[test]
+fn a_server_knows_the_msp_id_of_its_organization() {
+    let name = "CORE_PEER_LOCALMSPID";
+    let new = |server: &mut Server| server.has_msp_id = true;
+    assert_eq!(variables(new, name), ["Org1MSP"]);
+    let custom = |server: &mut Server| {
+        new(server);
+        server.env = [(name.to_owned(), "Custom".to_owned())].into();
+    };
+    assert_eq!(variables(custom, name), ["Custom"]);
+}
+
+#[test]
+fn source_is_built_and_run_with_the_image_of_its_language() {
+    use fabric_service::extra::{Language, Source};
+
+    let images = [("go", "mirror/go:1"), ("node", "mirror/node:1")];
+    let call = TestHost::call(SERVER, role::CHAINCODE, &json!({}), &images);
+    for (language, image, program) in [
+        (Language::Go, "mirror/go:1", "/build/chaincode"),
+        (Language::Node, "mirror/node:1", "npm"),
+    ] {
+        let topology = network(|server| {
+            let digest = "ab".repeat(32);
+            server.image.clear();
+            server.source = Some(Source { language, digest });
+            server.env = [("GOPROXY".to_owned(), "off".to_owned())].into();
+        });
+        let plugin = Ccaas::open(topology).unwrap();
+        let rendered = plugin.render(&TestHost::new().at(&call)).unwrap();
+        assert_eq!(pod(&rendered)["spec"]["containers"][0]["image"], image);
+        let bodies = rendered.fragments.iter().map(|fragment| &fragment.body);
+        let bodies: Vec<Value> = bodies.map(|body| from_str(body).unwrap()).collect();
+        let find = |pointer: &str| {
+            let found = bodies.iter().find_map(|body| body.pointer(pointer));
+            found.unwrap().clone()
+        };
+        assert_eq!(find("/spec/containers/0/command/0"), program);
+        assert_eq!(find("/spec/initContainers/0/image"), image);
+        assert_eq!(
+            find("/spec/initContainers/0/env"),
+            json!([{"name": "GOPROXY", "value": "off"}])
+        );
+    }
+}

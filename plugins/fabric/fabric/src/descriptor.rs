@@ -12,6 +12,7 @@ use serde_json::{Value, json};
 
 use crate::client::dial;
 use crate::convert;
+use crate::expand::chaincode_files;
 use crate::first_block::NONCE;
 use crate::input::key;
 use crate::options;
@@ -218,12 +219,14 @@ fn all_kinds() -> Vec<Kind> {
         ),
         Kind {
             value: "image".to_owned(),
+            path_value: chaincode_files::SOURCE.to_owned(),
+            paths: chaincode_files::path_keys(),
             ..counted(
                 kind::CHAINCODE,
                 key::CHAINCODES,
                 "chaincode",
                 "chaincode{1}",
-                "chaincodes to deploy, as comma-separated NAME=IMAGE pairs",
+                "chaincodes to deploy, as comma-separated NAME=./FOLDER or NAME=IMAGE pairs",
             )
         },
         counted(

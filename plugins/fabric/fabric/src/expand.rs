@@ -3,6 +3,7 @@
 //! Stable when something is added: an id is made of names, and existing subjects keep their ordinal and time of
 //! creation. A lower count removes the last ones.
 
+pub mod chaincode_files;
 mod check;
 mod new_subjects;
 mod orgs;

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use chain_plugin_sdk::Diagnostics;
+use chain_plugin_sdk::folder::Folder;
 use chain_plugin_sdk::spec::ExpandSpec;
 use fabric_service::extra::Collection;
 use fabric_service::fault::{refuse, refuse_with};
@@ -164,6 +165,9 @@ pub struct Chaincode {
     /// Image of its pods.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub image: Option<String>,
+    /// The folder with its source code, instead of an image.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub source: Option<Folder>,
     /// Its channel; the only one when there is one.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub channel: Option<String>,
@@ -184,8 +188,14 @@ pub struct Chaincode {
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub init_args: Vec<String>,
     /// Its collections of private data.
-    #[serde(skip_serializing_if = "Vec::is_empty")]
-    pub collections: Vec<Collection>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub collections: Option<Vec<Collection>>,
+    /// The text of a `collections_config.json`, instead of `collections`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub collections_file: Option<String>,
+    /// A `META-INF` folder with further indexes.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub meta_inf: Option<Folder>,
     /// Indexes for `CouchDB` over its public state, by name.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub indexes: BTreeMap<String, Value>,

@@ -18,6 +18,7 @@ pub mod invoke;
 pub mod legacy;
 pub mod members;
 pub mod migrate;
+pub mod new_servers;
 pub mod old_servers;
 pub mod orderer_join;
 pub mod orderers;

@@ -1,3 +1,4 @@
 //! What the stack makes of a spec.
 
+mod chaincode_source;
 pub(crate) mod expand;

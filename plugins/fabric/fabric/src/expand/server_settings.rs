@@ -1,4 +1,4 @@
-//! Checks what a chaincode's entry says about its servers: TLS and environment variables.
+//! Checks what a chaincode's entry says about its servers: source, TLS and environment variables.
 
 use chain_plugin_sdk::Diagnostics;
 use fabric_service::extra::Chaincode;
@@ -19,8 +19,12 @@ const OWN: [&str; 8] = [
 /// Refuses settings that no server would read, and names that no variable has.
 pub fn check(about: &Chaincode, is_served: bool, path: &str) -> Result<(), Diagnostics> {
     let name = &about.name;
-    if !is_served && (about.tls || !about.env.is_empty()) {
-        let key = if about.tls { "tls" } else { "env" };
+    let settings = [
+        ("source", about.source.is_some()),
+        ("tls", about.tls),
+        ("env", !about.env.is_empty()),
+    ];
+    if !is_served && let Some((key, _)) = settings.into_iter().find(|(_, is_set)| *is_set) {
         let message =
             format!("chaincode {name}: `{key}` applies only to chaincode that runs as a server");
         let hint = "set `services: {chaincode: ccaas}`, or remove the setting";

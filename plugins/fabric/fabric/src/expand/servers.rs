@@ -36,6 +36,15 @@ pub fn digest(settings: &Value) -> String {
     digits.collect::<Vec<_>>().concat()
 }
 
+/// The label of a chaincode's package. It contains a hash of the source, so each edit makes a new package.
+fn package_label(chaincode: &extra::Chaincode) -> String {
+    let (name, version) = (&chaincode.name, &chaincode.version);
+    match &chaincode.source {
+        Some(source) => format!("{name}_{version}_{}", digest(&json!(source))),
+        None => format!("{name}_{version}"),
+    }
+}
+
 fn subject_name(label: &str, org: &Org) -> String {
     format!("{label}.{}", org.entry.name)
 }
@@ -48,7 +57,7 @@ impl Servers<'_> {
         org: &Org,
     ) -> Result<Vec<Subject>, Diagnostics> {
         let chaincode = self.chaincode;
-        let label = format!("{}_{}", chaincode.name, chaincode.version);
+        let label = package_label(chaincode);
         let indexes = chaincode.packaged_indexes();
         let digest = digest(&json!([label, indexes, chaincode.tls]));
         let id_of = |slot: &str| format!("{}/{}", kind::SERVER, subject_name(slot, org));
@@ -68,21 +77,19 @@ impl Servers<'_> {
                 chaincode.name,
                 earlier.len()
             );
-            let hint = "deploy one of these versions first, or set `committedVersion`";
+            let hint = "deploy one of these versions first, such as the last working one with `kubectl chain rollback`";
             return Err(refuse_with("chaincode", self.path, message, hint));
         };
-        let delayed_stop = match recorded {
-            Some(before) => {
-                before.delayed_stop
-                    || before.image != chaincode.image
-                    || before.env != chaincode.env
-            }
+        let gets_new_pod = match &recorded {
+            Some(before) => before.image != chaincode.image || before.env != chaincode.env,
             None => !earlier.is_empty() || new_subjects.is_new(&id_of(&slot)),
         };
+        let before = recorded.unwrap_or_default();
         let service = org.service(&new_subjects.spec.chain, &slot);
         let server = extra::Server {
             chaincode: self.chaincode_id.to_owned(),
             image: chaincode.image.clone(),
+            source: chaincode.source.clone(),
             label,
             // The address has no namespace, so each peer finds the server of its own organization.
             address: format!("{service}:{}", self.port),
@@ -91,7 +98,8 @@ impl Servers<'_> {
             env: chaincode.env.clone(),
             digest,
             draining: false,
-            delayed_stop,
+            delayed_stop: gets_new_pod || before.delayed_stop,
+            has_msp_id: gets_new_pod || before.has_msp_id,
         };
         let mut subjects = vec![self.subject(new_subjects, org, &slot, &server)?];
         for (slot, mut server) in earlier.into_iter().filter(|_| self.keeps_earlier) {

@@ -10,8 +10,8 @@ use serde_json::json;
 
 use super::new_subjects::{NewSubjects, with_extra};
 use super::orgs::{Org, ordering_elsewhere};
-use super::server_settings;
 use super::servers::{Servers, digest};
+use super::{chaincode_files, server_settings};
 use crate::input::{self, key};
 use crate::{data, docker, names};
 
@@ -118,6 +118,7 @@ pub fn chaincodes(
     for (index, entry) in entries.into_iter().enumerate() {
         let path = format!("/{}/{index}", key::CHAINCODES);
         let mut about = about(&entry, channels, &path)?;
+        chaincode_files::read(&entry, &mut about, &path)?;
         // In 1.4 an upgrade needs the code as a file, so no hook can do it.
         if !release.is_some_and(Release::system_channel) {
             about.digest = approval_digest(&about, serves.is_some());
@@ -141,14 +142,8 @@ pub fn chaincodes(
             let message = format!("two chaincodes are named {}", entry.name);
             return Err(refuse("chaincode", &format!("{path}/name"), message));
         }
-        if about.image.is_empty() && serves.is_some() {
-            let message = format!("chaincode {} has no image", entry.name);
-            let hint = format!(
-                "pass `--chaincode {}=IMAGE` with an image that runs as a chaincode server",
-                entry.name
-            );
-            return Err(refuse_with("chaincode", &path, message, hint));
-        }
+        let recorded = new_subjects.recorded(&id);
+        check_code(&about, serves.is_some(), recorded.as_ref(), &path)?;
         let members: Vec<String> = channels
             .iter()
             .find(|it| it.id == about.channel)
@@ -178,8 +173,42 @@ pub fn chaincodes(
     Ok(all)
 }
 
+/// Refuses a chaincode whose servers would have nothing to run.
+fn check_code(
+    chaincode: &extra::Chaincode,
+    has_servers: bool,
+    recorded: Option<&extra::Chaincode>,
+    path: &str,
+) -> Result<(), Diagnostics> {
+    let (name, image) = (&chaincode.name, &chaincode.image);
+    // Earlier releases accepted a path, and such a chain must stay readable.
+    let is_stored = recorded.is_some_and(|old| old.digest.is_empty() || old.image == *image);
+    if !is_stored && image.starts_with(['.', '/']) {
+        let message = format!("chaincode {name}: image {image:?} is a path");
+        let hint = format!("to build the chaincode from this folder, set `source: {image}`");
+        return Err(refuse_with(
+            "image",
+            &format!("{path}/image"),
+            message,
+            hint,
+        ));
+    }
+    if has_servers && image.is_empty() && chaincode.source.is_none() {
+        let message = format!("chaincode {name} has no image or source");
+        let hint = format!(
+            "pass `--chaincode {name}=./FOLDER`, or `--chaincode {name}=IMAGE` with an image that runs as a chaincode server"
+        );
+        return Err(refuse_with("chaincode", path, message, hint));
+    }
+    Ok(())
+}
+
 /// A hash of what organizations approve: the definition and the package. The package of a server does not name its image.
 fn approval_digest(chaincode: &extra::Chaincode, has_servers: bool) -> String {
+    let code = match &chaincode.source {
+        Some(source) => Some(&source.digest),
+        None => (!has_servers).then_some(&chaincode.image),
+    };
     digest(&json!([
         chaincode.channel,
         chaincode.version,
@@ -188,7 +217,7 @@ fn approval_digest(chaincode: &extra::Chaincode, has_servers: bool) -> String {
         chaincode.collections,
         chaincode.indexes,
         chaincode.tls,
-        (!has_servers).then_some(&chaincode.image),
+        code,
     ]))
 }
 
@@ -259,11 +288,11 @@ fn about(
         policy: entry.policy.clone().unwrap_or_default(),
         init_required: entry.init_required,
         init_args: entry.init_args.clone(),
-        collections: entry.collections.clone(),
+        collections: entry.collections.clone().unwrap_or_default(),
         indexes: entry.indexes.clone(),
         tls: entry.tls,
         env: entry.env.clone(),
-        digest: String::new(),
+        ..extra::Chaincode::default()
     })
 }
 

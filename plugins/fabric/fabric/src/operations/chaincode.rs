@@ -31,7 +31,7 @@ use crate::files::missing_endorsements::{self, Rule};
 use crate::files::pending::{self, Pending, Wanted};
 use crate::names::comma_separated;
 use crate::operations::current_peers::CurrentPeers;
-use crate::operations::old_servers;
+use crate::operations::{new_servers, old_servers};
 use crate::report::report;
 use crate::{data, docker};
 
@@ -176,6 +176,7 @@ pub async fn deploy(
                 definition,
                 organisations,
             } => {
+                new_servers::check(context, chaincode).await?;
                 let open = approve(context, channel, &peers, &definition, &organisations).await?;
                 if let Some(pending) = open {
                     return Ok(Deployed::Pending(pending));

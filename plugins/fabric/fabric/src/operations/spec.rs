@@ -4,7 +4,7 @@
 //! the same subjects; defaults are left out. Counts become entries: `orgs: 2` is a list of two.
 
 use chain_plugin_sdk::{Diagnostics, Subject};
-use fabric_service::fault::refuse_with;
+use fabric_service::fault::{at as fault_at, refuse_with};
 use fabric_service::{Network, extra, kind};
 use serde_json::{Value, json};
 
@@ -154,6 +154,14 @@ pub fn chaincodes(network: &Network) -> Result<Vec<Chaincode>, Diagnostics> {
     for chaincode in network.of_kind(kind::CHAINCODE).filter(|it| !it.foreign) {
         let about: extra::Chaincode = extra::of(chaincode)?;
         let some = |text: &str| (!text.is_empty()).then(|| text.to_owned());
+        let data = match about.file_keys {
+            Some(keys) => serde_json::from_value(keys).map_err(fault_at("extra", ""))?,
+            None => Chaincode {
+                collections: Some(about.collections).filter(|all| !all.is_empty()),
+                indexes: about.indexes,
+                ..Chaincode::default()
+            },
+        };
         all.push(Chaincode {
             channel: Some(network.subject(&about.channel)?.name.clone()),
             image: some(&about.image),
@@ -162,11 +170,10 @@ pub fn chaincodes(network: &Network) -> Result<Vec<Chaincode>, Diagnostics> {
             policy: some(&about.policy),
             init_required: about.init_required,
             init_args: about.init_args,
-            collections: about.collections,
-            indexes: about.indexes,
             tls: about.tls,
             env: about.env,
             name: about.name,
+            ..data
         });
     }
     Ok(all)
@@ -278,6 +285,8 @@ mod tests {
                               "indexes": {"price": {"index": {"fields": ["price"]}}}}],
              "indexes": {"owner": {"index": {"fields": ["owner"]}}}},
             {"name": "next", "channel": "all", "image": "registry.example/next:1"},
+            {"name": "filed", "channel": "all", "image": "registry.example/filed:1",
+             "collectionsFile": "[{\"name\": \"bids\", \"policy\": \"OR('TheBank.member')\"}]"},
         ]});
         for (kinds, options) in [
             (json!({}), json!({})),

@@ -16,8 +16,7 @@ use crate::operations::chaincode::{self, StateError, missing_approvals, spec_def
 use crate::operations::current_peers::CurrentPeers;
 use crate::operations::endorse::peer_query;
 use crate::operations::invoke::committed_definition;
-use crate::operations::spec;
-use crate::operations::{legacy, old_servers};
+use crate::operations::{legacy, new_servers, old_servers, spec};
 use crate::report::report;
 
 /// The package of each organisation, as files, and its id. Organisations with the same package share a file.
@@ -136,6 +135,7 @@ pub async fn approve(context: &OperationContext, id: &str) -> Result<Report, Dia
             definition,
             organisations,
         } => {
+            new_servers::check(context, chaincode).await?;
             let open =
                 chaincode::approve(context, channel, &peers, &definition, &organisations).await?;
             if let Some(pending) = open {
@@ -281,6 +281,7 @@ pub async fn upgrade(
         let chosen = |key: &str, old: Option<String>| said(key).map(ToOwned::to_owned).or(old);
         entry.version = chosen("version", entry.version.take());
         entry.image = chosen("image", entry.image.take());
+        entry.source = entry.source.take().filter(|_| entry.image.is_none());
         entry.policy = chosen("policy", entry.policy.take()).filter(|it| !it.is_empty());
     }
     let says = format!("updating chaincode {name} in the spec");

@@ -21,21 +21,15 @@ fn blocks(prefix: &str) -> Vec<&'static str> {
 
 #[test]
 fn documented_organizations_expand() {
-    let examples = [
-        ("# chain.yaml\n", "kv"),
-        ("# chain.yaml, under spec\norgs:", "basic"),
-    ];
-    for (prefix, chaincode) in examples {
-        let tree = Node::parse(blocks(prefix)[0]).unwrap().json();
-        let read = Read {
-            spec: tree.get("spec").unwrap_or(&tree).clone(),
-            notes: Vec::new(),
-        };
-        let all = read.expanded();
-        assert_eq!(ids(&all, "orderer").len(), 3, "{prefix}");
-        assert_eq!(ids(&all, "peer").len(), 4, "{prefix}");
-        assert_eq!(ids(&all, "chaincode"), [chaincode], "{prefix}");
-    }
+    let example = blocks("# chain.yaml, under spec\norgs:")[0];
+    let read = Read {
+        spec: Node::parse(example).unwrap().json(),
+        notes: Vec::new(),
+    };
+    let all = read.expanded();
+    assert_eq!(ids(&all, "orderer").len(), 3);
+    assert_eq!(ids(&all, "peer").len(), 4);
+    assert_eq!(ids(&all, "chaincode"), ["basic"]);
 }
 
 #[test]

@@ -1,0 +1,184 @@
+//! Builds chaincode from source in an init container of its server, with the official image of its language.
+//!
+//! Ordinary chaincode calls `Start` of Fabric's shim, which dials a peer. The build replaces that function in its own copy of
+//! the shim with one that starts a server, so the user's code needs no change.
+
+use chain_plugin_sdk::descriptor::Image;
+use chain_plugin_sdk::{CallContext, Change, Delivery, RenderedBuilder};
+use fabric_service::container;
+use fabric_service::extra::{Language, Server, Source};
+use serde_json::json;
+
+use crate::{CONTAINER, TLS_CERTIFICATE, TLS_KEY};
+
+/// The name of the init container, and of the volume on which it leaves the result.
+const BUILD: &str = "build";
+const BUILD_DIR: &str = "/build";
+const SOURCE_DIR: &str = "/source";
+const SCRIPT_DIR: &str = "/scripts";
+/// The name and content of the script that runs a language's script and reports its errors.
+const BUILD_SCRIPT: (&str, &str) = ("build.sh", include_str!("source/build.sh"));
+
+/// How the chaincode of one language is built and started.
+struct Toolchain {
+    /// The name of the image in the descriptor.
+    image: &'static str,
+    default_image: &'static str,
+    /// The name and content of the script that builds the chaincode.
+    script: (&'static str, &'static str),
+    /// The name and content of the replacement for the shim's `Start`.
+    start: (&'static str, &'static str),
+    command: &'static [&'static str],
+}
+
+const GO: Toolchain = Toolchain {
+    image: "go",
+    default_image: "golang:1.26.6-alpine3.23",
+    script: ("go.sh", include_str!("source/go.sh")),
+    start: ("start.go", include_str!("source/start.go")),
+    command: &["/build/chaincode"],
+};
+
+const NODE: Toolchain = Toolchain {
+    image: "node",
+    default_image: "node:22.22.1-alpine3.23",
+    script: ("node.sh", include_str!("source/node.sh")),
+    start: ("start.js", include_str!("source/start.js")),
+    // Fabric starts chaincode in the same way. The shim's command line requires the address, which is never dialed.
+    command: &[
+        "npm",
+        "start",
+        "--cache=/tmp/npm",
+        "--no-update-notifier",
+        "--",
+        "--peer.address=localhost:7052",
+    ],
+};
+
+const fn toolchain(language: Language) -> &'static Toolchain {
+    match language {
+        Language::Go => &GO,
+        Language::Node => &NODE,
+    }
+}
+
+/// The images for the descriptor.
+pub fn images() -> Vec<Image> {
+    let declare = |toolchain: &Toolchain| Image {
+        name: toolchain.image.to_owned(),
+        default: toolchain.default_image.to_owned(),
+    };
+    vec![declare(&GO), declare(&NODE)]
+}
+
+/// The image that builds and runs `source`.
+pub fn image(at: &CallContext<'_>, source: &Source) -> String {
+    at.image(toolchain(source.language).image)
+}
+
+/// The variables from which Go's contract API, which starts its own server, reads the TLS settings.
+pub fn tls_variables(source: &Source) -> Vec<(&str, String)> {
+    match source.language {
+        Language::Go => vec![
+            ("CORE_PEER_TLS_ENABLED", "true".to_owned()),
+            ("CORE_TLS_CLIENT_CERT_FILE", TLS_CERTIFICATE.to_owned()),
+            ("CORE_TLS_CLIENT_KEY_FILE", TLS_KEY.to_owned()),
+        ],
+        Language::Node => Vec::new(),
+    }
+}
+
+/// Adds the build to the pod of `server`, and makes its container run the result.
+pub fn render(
+    mut builder: RenderedBuilder,
+    at: &CallContext<'_>,
+    server: &Server,
+    source: &Source,
+) -> RenderedBuilder {
+    let toolchain = toolchain(source.language);
+    let path = |(name, _): (&str, &str)| format!("{SCRIPT_DIR}/{name}");
+    for file in [BUILD_SCRIPT, toolchain.script, toolchain.start] {
+        let (name, content) = file;
+        builder = builder.file(name, content).bind(
+            BUILD,
+            &path(file),
+            at.own(name),
+            Delivery::Mounted,
+            Change::Roll,
+        );
+    }
+    // The API server drops an empty list, so every later comparison would find a change.
+    if !server.env.is_empty() {
+        let variables: Vec<_> = server.env.iter().collect();
+        let build = json!({"name": BUILD, "env": container::environment(&variables)});
+        builder = builder.pod(&json!({"spec": {"initContainers": [build]}}));
+    }
+    let mounts = json!([{"name": BUILD, "mountPath": BUILD_DIR}]);
+    builder.folder(BUILD, SOURCE_DIR, &source.digest).pod(&json!({
+        // The host shows the termination message of these containers as soon as one fails.
+        "metadata": {"annotations": {"chain.dev/fail-fast": format!("{BUILD},{CONTAINER}")}},
+        "spec": {
+            "volumes": [{"name": BUILD, "emptyDir": {}}],
+            "initContainers": [{
+                "name": BUILD,
+                "image": image(at, source),
+                "command": ["sh", path(BUILD_SCRIPT), SOURCE_DIR, path(toolchain.script), "/dev/termination-log"],
+                "workingDir": BUILD_DIR,
+                "resources": container::requests("100m", "256Mi"),
+                "terminationMessagePolicy": "FallbackToLogsOnError",
+                "volumeMounts": mounts,
+            }],
+            "containers": [{
+                "name": CONTAINER,
+                "command": toolchain.command,
+                "workingDir": format!("{BUILD_DIR}/app"),
+                "terminationMessagePolicy": "FallbackToLogsOnError",
+                "volumeMounts": mounts,
+            }],
+        },
+    }))
+}
+
+#[cfg(test)]
+#[cfg(unix)]
+mod tests {
+    use std::fs;
+    use std::path::Path;
+    use std::process::Command;
+
+    use super::BUILD_SCRIPT;
+
+    /// Runs the build script in `root` with `steps` as the language's script, and returns whether it succeeded.
+    fn build(root: &Path, steps: &str) -> bool {
+        fs::create_dir_all(root.join("source")).unwrap();
+        fs::write(root.join("source/main.txt"), "code").unwrap();
+        fs::write(root.join("steps.sh"), steps).unwrap();
+        let output = Command::new("sh")
+            .args(["-c", BUILD_SCRIPT.1, BUILD_SCRIPT.0])
+            .args(["source", "steps.sh", "message"].map(|name| root.join(name)))
+            .current_dir(root)
+            .output();
+        output.unwrap().status.success()
+    }
+
+    #[test]
+    fn a_failed_build_reports_its_first_errors() {
+        let root = tempfile::tempdir().unwrap();
+        let steps =
+            "echo 'go: downloading x'; echo 'main.go:3: undefined: x' >&2; seq 5000; false; true";
+        assert!(!build(root.path(), steps));
+        let message = fs::read_to_string(root.path().join("message")).unwrap();
+        assert!(message.starts_with("main.go:3: undefined: x\n1\n"));
+        assert_eq!(message.len(), 4000);
+    }
+
+    #[test]
+    fn a_retry_starts_from_the_source_and_a_finished_build_is_kept() {
+        let root = tempfile::tempdir().unwrap();
+        assert!(!build(root.path(), "echo patch >>main.txt; false"));
+        assert!(build(root.path(), "cp main.txt ../result"));
+        assert!(build(root.path(), "rm ../result; false"));
+        let result = fs::read_to_string(root.path().join("result"));
+        assert_eq!(result.unwrap(), "code");
+    }
+}

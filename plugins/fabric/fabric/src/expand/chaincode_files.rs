@@ -1,0 +1,170 @@
+//! Reads the local files that a chaincode's entry refers to: its source, `collections_config.json` and `META-INF`.
+
+use chain_plugin_sdk::Diagnostics;
+use chain_plugin_sdk::folder::{Folder, PathKey};
+use fabric_service::extra::{Chaincode, Collection, Language, Source};
+use fabric_service::fault::{refuse, refuse_with};
+use fabric_transaction::package::check_index;
+use serde_json::json;
+
+use crate::input;
+
+/// The key of the source folder.
+pub const SOURCE: &str = "source";
+const META_INF: &str = "metaInf";
+const COLLECTIONS_FILE: &str = "collectionsFile";
+
+const GO_MANIFEST: &str = "go.mod";
+const NODE_MANIFEST: &str = "package.json";
+const COLLECTIONS_CONFIG: &str = "collections_config.json";
+
+/// The keys of an entry whose values are local paths.
+pub fn path_keys() -> Vec<PathKey> {
+    vec![
+        PathKey::folder(SOURCE)
+            .read(&[
+                GO_MANIFEST,
+                NODE_MANIFEST,
+                COLLECTIONS_CONFIG,
+                "META-INF/statedb/**",
+            ])
+            .ignore(&["npm-cache/_logs", "npm-cache/_update-notifier-last-checked"]),
+        PathKey::folder(META_INF).read(&["statedb/**"]),
+        PathKey::file(COLLECTIONS_FILE),
+    ]
+}
+
+/// Adds the content of the entry's files to `chaincode`. Keys of the entry take precedence over files in the source folder.
+/// `path` is the entry's place in the user's file.
+pub fn read(
+    entry: &input::Chaincode,
+    chaincode: &mut Chaincode,
+    path: &str,
+) -> Result<(), Diagnostics> {
+    if entry.source.is_none() && entry.meta_inf.is_none() && entry.collections_file.is_none() {
+        return Ok(());
+    }
+    chaincode.file_keys = Some(json!(file_keys(entry)));
+    if let Some(folder) = &entry.source {
+        chaincode.source = Some(source(entry, folder, path)?);
+    }
+    read_collections(entry, chaincode, path)?;
+    match (&entry.meta_inf, &entry.source) {
+        (Some(folder), _) => read_indexes(folder, "", chaincode, &format!("{path}/{META_INF}")),
+        (None, Some(folder)) => {
+            read_indexes(folder, "META-INF/", chaincode, &format!("{path}/{SOURCE}"))
+        }
+        (None, None) => Ok(()),
+    }
+}
+
+/// The part of the entry that cannot be derived from the chaincode, for amendments. The host knows folders by their digests.
+fn file_keys(entry: &input::Chaincode) -> input::Chaincode {
+    let reference = |folder: &Folder| Folder {
+        digest: folder.digest.clone(),
+        ..Folder::default()
+    };
+    input::Chaincode {
+        source: entry.source.as_ref().map(reference),
+        meta_inf: entry.meta_inf.as_ref().map(reference),
+        collections_file: entry.collections_file.clone(),
+        collections: entry.collections.clone(),
+        indexes: entry.indexes.clone(),
+        ..input::Chaincode::default()
+    }
+}
+
+fn source(entry: &input::Chaincode, folder: &Folder, path: &str) -> Result<Source, Diagnostics> {
+    let (name, path) = (&entry.name, format!("{path}/{SOURCE}"));
+    if entry.image.is_some() {
+        let message = format!("chaincode {name} has both `source` and `image`");
+        let hint = "remove one of them; to build with another image, set `go` or `node` in `services.chaincode.images`";
+        return Err(refuse_with(SOURCE, &path, message, hint));
+    }
+    // Go chaincode may have a package.json for its tools.
+    let language = if folder.files.contains_key(GO_MANIFEST) {
+        Language::Go
+    } else if folder.files.contains_key(NODE_MANIFEST) {
+        Language::Node
+    } else {
+        let message = format!(
+            "chaincode {name}: the source folder has neither {GO_MANIFEST} nor {NODE_MANIFEST}"
+        );
+        let hint = "name the root folder of a Go module or an npm package; for other languages, build an image";
+        return Err(refuse_with(SOURCE, &path, message, hint));
+    };
+    Ok(Source {
+        language,
+        digest: folder.digest.clone(),
+    })
+}
+
+fn read_collections(
+    entry: &input::Chaincode,
+    chaincode: &mut Chaincode,
+    path: &str,
+) -> Result<(), Diagnostics> {
+    let name = &entry.name;
+    let source = entry.source.as_ref();
+    let in_source = source.and_then(|folder| folder.files.get(COLLECTIONS_CONFIG));
+    let (key, file, text) = match (&entry.collections, &entry.collections_file, in_source) {
+        (Some(_), Some(_), _) => {
+            let message =
+                format!("chaincode {name} has both `collections` and `{COLLECTIONS_FILE}`");
+            let path = format!("{path}/{COLLECTIONS_FILE}");
+            return Err(refuse_with(
+                "collections",
+                &path,
+                message,
+                "remove one of them",
+            ));
+        }
+        (None, Some(text), _) => (COLLECTIONS_FILE, COLLECTIONS_FILE, text),
+        (None, None, Some(text)) => (SOURCE, COLLECTIONS_CONFIG, text),
+        _ => return Ok(()),
+    };
+    chaincode.collections = serde_json::from_str::<Vec<Collection>>(text).map_err(|error| {
+        let message = format!("chaincode {name}: invalid {file}: {error}");
+        refuse("collections", &format!("{path}/{key}"), message)
+    })?;
+    Ok(())
+}
+
+/// Adds the indexes of the `META-INF` folder that is at `prefix` in `folder`. Like a peer, skips the indexes of collections
+/// that are not defined.
+fn read_indexes(
+    folder: &Folder,
+    prefix: &str,
+    chaincode: &mut Chaincode,
+    path: &str,
+) -> Result<(), Diagnostics> {
+    for (file, text) in &folder.files {
+        let location = file.strip_prefix(prefix);
+        let Some(location) = location.and_then(|file| file.strip_suffix(".json")) else {
+            continue;
+        };
+        let invalid = |cause: String| {
+            let message = format!("chaincode {}: {file}: {cause}", chaincode.name);
+            refuse("indexes", path, message)
+        };
+        let (indexes, name) = match location.split('/').collect::<Vec<_>>().as_slice() {
+            ["statedb", "couchdb", "indexes", name] => (&mut chaincode.indexes, *name),
+            ["statedb", "couchdb", "collections", owner, "indexes", name] => {
+                let mut collections = chaincode.collections.iter_mut();
+                match collections.find(|collection| collection.name == *owner) {
+                    Some(collection) => (&mut collection.indexes, *name),
+                    None => continue,
+                }
+            }
+            ["statedb", ..] => {
+                let cause = "an index must be in statedb/couchdb/indexes or statedb/couchdb/collections/NAME/indexes";
+                return Err(invalid(cause.to_owned()));
+            }
+            _ => continue,
+        };
+        check_index(text.as_bytes()).map_err(|error| invalid(error.to_string()))?;
+        let definition = serde_json::from_str(text).map_err(|error| invalid(error.to_string()))?;
+        indexes.entry(name.to_owned()).or_insert(definition);
+    }
+    Ok(())
+}
