@@ -140,7 +140,12 @@ pub fn render_node(nodes: &Nodes, at: &CallContext<'_>) -> Result<Rendered, Diag
         "containerName": CONTAINER, "resource": "requests.memory", "divisor": "1Mi",
     }});
     let version = Version::of_image(&at.image(CONTAINER)).ok();
-    let ready = format!("/readiness?minPeers={}", min_peers(nodes, node));
+    // The proxy checks the sync state. Unlike Besu's check, it keeps a node in the Service when the node's last peer stops.
+    let ready = if rpc_proxy::is_enabled(&nodes.extra) {
+        "/liveness".to_owned()
+    } else {
+        format!("/readiness?minPeers={}", min_peers(nodes, node))
+    };
     // A node that comes later has the blocks from its peers.
     let imports = options.from_goquorum && nodes.is_founder(node);
     let (script, probes) = if imports {
