@@ -6,7 +6,7 @@ import { number, since } from "./words.js";
 /** @typedef {import("./state.js").Transaction} Transaction */
 
 /**
- * Shortens a hash or an address. The tooltip has the whole text, and so has a copy.
+ * Shortens a hash or an address. A tooltip shows the whole text, and a click selects all of it.
  * @param {string} text
  */
 function identifier(text) {
@@ -44,7 +44,7 @@ function columns(ledgerWord) {
     { title: "Block", style: "number", has: () => true, cell: blocks },
     { title: "ID", style: "", has: (item) => item.id, cell: (item) => identifier(item.id) },
     { title: "Count", style: "number", has: (item) => item.group, cell: (item) => number(item.group?.count ?? 1) },
-    { title: "From", style: "wide", has: (item) => item.from, cell: (item) => identifier(item.from) },
+    { title: "From", style: "middle", has: (item) => item.from, cell: (item) => identifier(item.from) },
     { title: "To", style: "", has: (item) => item.to, cell: (item) => identifier(item.to) },
     { title: "Status", style: "state", has: (item) => item.status, cell: (item) => item.status },
   ];
