@@ -41,6 +41,15 @@ fn chains_of_format_1_keep_every_key_and_their_genesis() {
             after.keys()
         );
     }
+    // The option `rpcProxy` is newer than the stored chain, so it is off until it is set.
+    let has_proxy = || {
+        let contents = files(&place.path().join("qr")).into_values();
+        let mut texts = contents.filter_map(|bytes| String::from_utf8(bytes).ok());
+        texts.any(|text| text.contains("name: qr-rpc\n"))
+    };
+    assert!(!has_proxy());
+    place.run("apply qr --output-dir qr --rpc-proxy");
+    assert!(has_proxy());
     // The default of this option has changed. The stored chain keeps the old value until it is set.
     let tick_interval = || {
         let revisions = files(&place.path().join("fb/state/fb/revisions"));
