@@ -263,7 +263,7 @@ impl TypedFlags<'_> {
                 let text = rest.join(",");
                 let mut wanted = count_or_names(name, &text, under)?;
                 if let Some(kind) = stack.kinds.iter().find(|it| it.key == *key) {
-                    working_directory::separate_paths(&mut wanted, kind, &self.folder);
+                    working_directory::separate_paths(&mut wanted, stack, kind, &self.folder);
                     let removed = counted::merge_into_spec(&mut spec.kinds, stack, kind, &wanted)?;
                     warnings.extend(removal_warning(name, text, &removed));
                 }

@@ -8,8 +8,6 @@ use std::collections::BTreeMap;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
-use crate::folder::PathKey;
-
 /// A plugin's identity, dependencies and outputs. `kubectl chain plugin build` copies it into the component's custom
 /// section `chain:descriptor`.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
@@ -362,13 +360,6 @@ pub struct Kind {
     /// If set, the flag also accepts `NAME=VALUE`, and stores the value under this key of the subject's entry.
     #[serde(skip_serializing_if = "String::is_empty")]
     pub value: String,
-    /// If set, a `VALUE` that is `.` or `..`, or starts with `./`, `../`, `/` or `~/`, is stored under this key instead. List
-    /// the key in `paths`. The flag removes the other of the two keys from the entry.
-    #[serde(skip_serializing_if = "String::is_empty")]
-    pub path_value: String,
-    /// The keys of an entry that name a local folder or file.
-    #[serde(skip_serializing_if = "Vec::is_empty")]
-    pub paths: Vec<PathKey>,
     /// One line of help for the flag.
     #[serde(skip_serializing_if = "String::is_empty")]
     pub summary: String,

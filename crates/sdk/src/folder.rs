@@ -4,20 +4,26 @@
 //! reads the small files that it asked for from that value, and mounts the whole folder in a container by its digest.
 //!
 //! ```
-//! use chain_plugin_sdk::descriptor::Kind;
-//! use chain_plugin_sdk::folder::PathKey;
+//! use chain_plugin_sdk::descriptor::Descriptor;
+//! use chain_plugin_sdk::folder::{KindPaths, PathKey};
 //!
-//! let apps = Kind {
-//!     key: "apps".to_owned(),
-//!     paths: vec![PathKey::folder("source").read(&["app.toml"]).ignore(&["target/"])],
-//!     ..Kind::default()
+//! let paths = KindPaths {
+//!     keys: vec![PathKey::folder("source").read(&["app.toml"]).ignore(&["target/"])],
+//!     ..KindPaths::default()
 //! };
-//! assert!(apps.paths[0].folder);
+//! let stack = Descriptor {
+//!     options: paths.declare("apps", serde_json::json!({"type": "object"})),
+//!     ..Descriptor::default()
+//! };
+//! assert_eq!(KindPaths::of(&stack, "apps"), paths);
 //! ```
 
 use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
+use serde_json::{Value, json};
+
+use crate::descriptor::Descriptor;
 
 /// The entry of `host-features` with which a host announces that it supports folders.
 pub const HOST_FEATURE: &str = "folders";
@@ -43,6 +49,41 @@ impl schemars::JsonSchema for Folder {
 
     fn json_schema(_: &mut schemars::SchemaGenerator) -> schemars::Schema {
         schemars::json_schema!({"type": ["string", "object"], "format": "folder"})
+    }
+}
+
+/// The keyword of a stack's `options` schema that holds the [`KindPaths`] of each kind. A new field in the descriptor would break
+/// plugins that list all of its fields.
+const KIND_PATHS: &str = "x-chain-paths";
+
+/// The local paths in the entries of one of a stack's kinds.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase", default)]
+pub struct KindPaths {
+    /// The keys of an entry that name a local folder or file.
+    pub keys: Vec<PathKey>,
+    /// If set, the kind's flag stores a `VALUE` that is `.` or `..`, or starts with `./`, `../`, `/` or `~/`, under this key
+    /// instead of the kind's `value`. The flag removes the other of the two keys from the entry.
+    pub flag_key: String,
+}
+
+impl KindPaths {
+    /// Adds these paths to a stack's `options` schema, for the kind with this `key`.
+    pub fn declare(&self, key: &str, mut options: Value) -> Value {
+        if let Some(schema) = options.as_object_mut() {
+            let kinds = schema.entry(KIND_PATHS).or_insert_with(|| json!({}));
+            if let Some(kinds) = kinds.as_object_mut() {
+                kinds.insert(key.to_owned(), json!(self));
+            }
+        }
+        options
+    }
+
+    /// Returns the paths that a stack declares for the kind with this `key`.
+    pub fn of(stack: &Descriptor, key: &str) -> Self {
+        let kinds = stack.options.get(KIND_PATHS);
+        let paths = kinds.and_then(|kinds| Self::deserialize(kinds.get(key)?).ok());
+        paths.unwrap_or_default()
     }
 }
 

@@ -11,6 +11,7 @@ use chain_plugin_sdk::descriptor::{Descriptor, Kind};
 use serde_json::{Map, Value, json};
 
 use chain_model::spec::{NodeEntry, Nodes};
+use chain_plugin_sdk::folder::KindPaths;
 
 /// Maximum length to which a flag extends a list. A chain's state has room for fewer entries with keys.
 const MAX_ENTRIES: usize = 20_000;
@@ -25,10 +26,11 @@ pub(super) fn merge_into_spec(
     kind: &Kind,
     value: &Value,
 ) -> anyhow::Result<Vec<String>> {
+    let path_key = KindPaths::of(stack, &kind.key).flag_key;
     let mut removed = Vec::new();
     match kinds.get_mut(&kind.key) {
         Some(Value::Array(entries)) if !entries.is_empty() => {
-            removed.extend(merge(entries, kind, value)?);
+            removed.extend(merge(entries, kind, &path_key, value)?);
         }
         _ => {
             kinds.insert(kind.key.clone(), value.clone());
@@ -42,7 +44,7 @@ pub(super) fn merge_into_spec(
             // An entry without a number of its own follows the flag anyway; one with 0 keeps it on purpose.
             match entry.get_mut(&kind.key).filter(|own| !is_nothing(own)) {
                 Some(Value::Array(own)) => {
-                    let left = merge(own, kind, value)?;
+                    let left = merge(own, kind, &path_key, value)?;
                     removed.extend(left.into_iter().map(|it| format!("{it} of {name}")));
                 }
                 Some(own) => *own = value.clone(),
@@ -55,7 +57,12 @@ pub(super) fn merge_into_spec(
 
 /// Changes a list to the wanted number of entries, or to those with the wanted names. Returns the names of removed
 /// ones.
-fn merge(entries: &mut Vec<Value>, kind: &Kind, value: &Value) -> anyhow::Result<Vec<String>> {
+fn merge(
+    entries: &mut Vec<Value>,
+    kind: &Kind,
+    path_key: &str,
+    value: &Value,
+) -> anyhow::Result<Vec<String>> {
     let before = std::mem::take(entries);
     let is_counted = |entry: &Value| !matches(&kind.uncounted, entry);
     if let Some(wanted) = value.as_array() {
@@ -64,7 +71,7 @@ fn merge(entries: &mut Vec<Value>, kind: &Kind, value: &Value) -> anyhow::Result
         let apart = before.iter().filter(|it| !is_counted(it) && !stays(it));
         entries.extend(apart.cloned());
         let value = wanted.iter().map(|it| match find(it) {
-            Some(there) => merged(there, it, kind),
+            Some(there) => merged(there, it, [&kind.value, path_key]),
             None => it.clone(),
         });
         entries.extend(value);
@@ -148,14 +155,14 @@ fn name(entry: &Value) -> &str {
 }
 
 /// An entry of the spec, with the fields of the flag's entry set in it.
-fn merged(there: &Value, value: &Value, kind: &Kind) -> Value {
+fn merged(there: &Value, value: &Value, exclusive: [&str; 2]) -> Value {
     let (Some(there), Some(value)) = (there.as_object(), value.as_object()) else {
         return there.clone();
     };
     let mut all: Map<String, Value> = there.clone();
     // These two keys exclude each other.
-    if value.contains_key(&kind.value) || value.contains_key(&kind.path_value) {
-        all.retain(|key, _| *key != kind.value && *key != kind.path_value);
+    if exclusive.iter().any(|key| value.contains_key(*key)) {
+        all.retain(|key, _| !exclusive.contains(&key.as_str()));
     }
     all.extend(value.clone());
     Value::Object(all)

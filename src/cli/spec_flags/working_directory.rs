@@ -2,7 +2,8 @@
 
 use std::path::Path;
 
-use chain_plugin_sdk::descriptor::Kind;
+use chain_plugin_sdk::descriptor::{Descriptor, Kind};
+use chain_plugin_sdk::folder::KindPaths;
 use serde_json::Value;
 
 /// Makes the path from a flag absolute, if it exists in the working directory. Otherwise it stays relative to `folder`, the folder
@@ -14,8 +15,9 @@ pub(super) fn locate(path: &str, folder: &Path) -> Value {
     absolute.unwrap_or(path).into()
 }
 
-/// Moves each `VALUE` of a kind's flag that is a path from the key [`Kind::value`] to the key [`Kind::path_value`].
-pub(super) fn separate_paths(entries: &mut Value, kind: &Kind, folder: &Path) {
+/// Moves each `VALUE` of a kind's flag that is a path from the key [`Kind::value`] to the key [`KindPaths::flag_key`].
+pub(super) fn separate_paths(entries: &mut Value, stack: &Descriptor, kind: &Kind, folder: &Path) {
+    let path_key = KindPaths::of(stack, &kind.key).flag_key;
     let is_path = |text: &str| {
         let first = text
             .split(std::path::is_separator)
@@ -26,12 +28,12 @@ pub(super) fn separate_paths(entries: &mut Value, kind: &Kind, folder: &Path) {
     let entries = entries.as_array_mut().into_iter().flatten();
     for entry in entries.filter_map(Value::as_object_mut) {
         if let Some(Value::String(text)) = entry.get(&kind.value)
-            && !kind.path_value.is_empty()
+            && !path_key.is_empty()
             && is_path(text)
         {
             let path = locate(text, folder);
             entry.remove(&kind.value);
-            entry.insert(kind.path_value.clone(), path);
+            entry.insert(path_key.clone(), path);
         }
     }
 }

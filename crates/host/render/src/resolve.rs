@@ -186,7 +186,7 @@ pub fn resolve(inputs: Inputs, catalog: &mut Catalog) -> Result<Resolved, Resolv
     check_kinds(&loaded, &descriptor.kinds, &spec, catalog)?;
     check_clusters(&loaded, &spec)?;
     let mut folders = SpecFolders::default();
-    folders.replace_in_kinds(&loaded, &descriptor.kinds, &mut spec.kinds)?;
+    folders.replace_in_kinds(&loaded, &descriptor, &mut spec.kinds)?;
     folders.replace_in_options(&loaded, &descriptor.options, &mut spec.options, "/spec")?;
     let of_stack = Service {
         options: spec.options.clone(),

@@ -41,7 +41,8 @@ pub fn descriptor() -> Descriptor {
         license: "Apache-2.0".to_owned(),
         stack: STACK.to_owned(),
         series: Release::ALL.map(|it| it.name().to_owned()).to_vec(),
-        options: schema::of::<options::Options>(),
+        options: chaincode_files::paths()
+            .declare(key::CHAINCODES, schema::of::<options::Options>()),
         on: [
             (Phase::Provision, kinds(&[CHAIN, kind::CHANNEL])),
             (Phase::Configure, kinds(&[CHAIN, kind::CHANNEL])),
@@ -219,8 +220,6 @@ fn all_kinds() -> Vec<Kind> {
         ),
         Kind {
             value: "image".to_owned(),
-            path_value: chaincode_files::SOURCE.to_owned(),
-            paths: chaincode_files::path_keys(),
             ..counted(
                 kind::CHAINCODE,
                 key::CHAINCODES,

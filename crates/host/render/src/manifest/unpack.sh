@@ -1,3 +1,4 @@
+# shellcheck shell=sh
 set -eu
 umask 022
 export LC_ALL=C

@@ -5,8 +5,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 
 use chain_model::spec::{LoadedSpec, SpecError};
-use chain_plugin_sdk::descriptor::Kind;
-use chain_plugin_sdk::folder::{Folder, PathKey};
+use chain_plugin_sdk::descriptor::{Descriptor, Kind};
+use chain_plugin_sdk::folder::{Folder, KindPaths, PathKey};
 use serde_json::{Map, Value, json};
 
 use crate::local_folder::{PackedFolder, pack};
@@ -26,14 +26,14 @@ impl SpecFolders {
     pub(super) fn replace_in_kinds(
         &mut self,
         loaded: &LoadedSpec,
-        kinds: &[Kind],
+        stack: &Descriptor,
         values: &mut BTreeMap<String, Value>,
     ) -> Result<(), SpecError> {
-        for kind in kinds {
+        for kind in &stack.kinds {
             if let Some(entries) = values.get_mut(&kind.key) {
                 self.replace_in_entries(
                     loaded,
-                    kinds,
+                    stack,
                     kind,
                     entries,
                     &format!("/spec/{}", kind.key),
@@ -46,7 +46,7 @@ impl SpecFolders {
     fn replace_in_entries(
         &mut self,
         loaded: &LoadedSpec,
-        kinds: &[Kind],
+        stack: &Descriptor,
         kind: &Kind,
         entries: &mut Value,
         pointer: &str,
@@ -56,17 +56,18 @@ impl SpecFolders {
             Value::Array(list) => list.as_mut_slice(),
             single => std::slice::from_mut(single),
         };
+        let paths = KindPaths::of(stack, &kind.key);
         for (index, entry) in entries.iter_mut().enumerate() {
-            for declared in &kind.paths {
+            for declared in &paths.keys {
                 if let Some(value) = entry.get_mut(&declared.key) {
                     let pointer = format!("{pointer}/{index}/{}", declared.key);
                     self.replace(loaded, declared, value, &pointer)?;
                 }
             }
-            for inner in kinds.iter().filter(|inner| inner.within == kind.name) {
+            for inner in stack.kinds.iter().filter(|inner| inner.within == kind.name) {
                 if let Some(nested) = entry.get_mut(&inner.key) {
                     let pointer = format!("{pointer}/{index}/{}", inner.key);
-                    self.replace_in_entries(loaded, kinds, inner, nested, &pointer)?;
+                    self.replace_in_entries(loaded, stack, inner, nested, &pointer)?;
                 }
             }
         }
@@ -169,25 +170,32 @@ fn is_digest(text: &str) -> bool {
 mod tests {
     use super::*;
 
-    fn kinds() -> Vec<Kind> {
-        let kind = |name: &str, within: &str, paths| Kind {
+    fn stack() -> Descriptor {
+        let kind = |name: &str, within: &str| Kind {
             name: name.to_owned(),
             key: format!("{name}s"),
             within: within.to_owned(),
-            paths,
             ..Kind::default()
         };
-        let paths = vec![
+        let keys = vec![
             PathKey::folder("source").read(&["a"]),
             PathKey::file("notes"),
         ];
-        vec![kind("team", "", Vec::new()), kind("app", "team", paths)]
+        let paths = KindPaths {
+            keys,
+            ..KindPaths::default()
+        };
+        Descriptor {
+            kinds: vec![kind("team", ""), kind("app", "team")],
+            options: paths.declare("apps", json!({})),
+            ..Descriptor::default()
+        }
     }
 
     fn replaced(loaded: &LoadedSpec, teams: Value) -> Result<(Value, SpecFolders), String> {
         let mut values = BTreeMap::from([("teams".to_owned(), teams)]);
         let mut folders = SpecFolders::default();
-        let result = folders.replace_in_kinds(loaded, &kinds(), &mut values);
+        let result = folders.replace_in_kinds(loaded, &stack(), &mut values);
         result.map_err(|error| error.to_string())?;
         Ok((values["teams"].clone(), folders))
     }

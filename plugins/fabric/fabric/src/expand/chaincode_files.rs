@@ -1,7 +1,7 @@
 //! Reads the local files that a chaincode's entry refers to: its source, `collections_config.json` and `META-INF`.
 
 use chain_plugin_sdk::Diagnostics;
-use chain_plugin_sdk::folder::{Folder, PathKey};
+use chain_plugin_sdk::folder::{Folder, KindPaths, PathKey};
 use fabric_service::extra::{Chaincode, Collection, Language, Source};
 use fabric_service::fault::{refuse, refuse_with};
 use fabric_transaction::package::check_index;
@@ -19,8 +19,8 @@ const NODE_MANIFEST: &str = "package.json";
 const COLLECTIONS_CONFIG: &str = "collections_config.json";
 
 /// The keys of an entry whose values are local paths.
-pub fn path_keys() -> Vec<PathKey> {
-    vec![
+pub fn paths() -> KindPaths {
+    let keys = vec![
         PathKey::folder(SOURCE)
             .read(&[
                 GO_MANIFEST,
@@ -31,7 +31,11 @@ pub fn path_keys() -> Vec<PathKey> {
             .ignore(&["npm-cache/_logs", "npm-cache/_update-notifier-last-checked"]),
         PathKey::folder(META_INF).read(&["statedb/**"]),
         PathKey::file(COLLECTIONS_FILE),
-    ]
+    ];
+    KindPaths {
+        keys,
+        flag_key: SOURCE.to_owned(),
+    }
 }
 
 /// Adds the content of the entry's files to `chaincode`. Keys of the entry take precedence over files in the source folder.
