@@ -133,7 +133,7 @@ pub fn schema() -> Value {
             "type": "object", "additionalProperties": false, "minProperties": 2,
             "properties": {
                 "block": number(1, most, "first block that uses the new rules"),
-                "time": number(FIRST_TIME, most, "Unix time from which the new rules apply; replaces `block` on Besu from Shanghai on"),
+                "time": number(FIRST_TIME, most, "Unix time from which the new rules apply; replaces `block` on Besu with Shanghai and later"),
                 "blockPeriod": number(1, 86400, "seconds between blocks"),
                 "emptyBlockPeriod": number(0, 86400, "seconds before an empty block is produced; 0 uses the block period"),
                 "gasLimit": number(5000, most, "minimum block gas limit"),

@@ -42,7 +42,7 @@ pub fn of(config: &Value, times: &Times) -> Diagnostics {
         }
         Some(bytes) if bytes > CREATION_CODE_LIMIT && fork.is_time_based() => {
             let message = format!(
-                "`contractSizeLimit` is {bytes} bytes, but from Shanghai on, Besu limits a contract's creation code to {CREATION_CODE_LIMIT} bytes"
+                "`contractSizeLimit` is {bytes} bytes, but with Shanghai and later, Besu limits a contract's creation code to {CREATION_CODE_LIMIT} bytes"
             );
             notes.push(
                 size_warning(message)

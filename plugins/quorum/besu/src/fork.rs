@@ -17,7 +17,7 @@ pub const PATH: &str = "/fork";
 /// The consensus setting that overrides Osaka's cap of 16,777,216 gas per transaction. 0 removes the cap.
 pub const GAS_CAP: &str = "pertxgaslimit";
 
-/// A version of the EVM rules. The names are those of solc's `--evm-version`.
+/// A version of the EVM rules. solc's `--evm-version` uses the same names.
 #[derive(
     Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, JsonSchema,
 )]

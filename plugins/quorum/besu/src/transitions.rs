@@ -76,7 +76,7 @@ fn check_start(
 ) -> Result<(), Diagnostics> {
     let (why, hint) = match (transition.time, first_fork) {
         (None, _) if is_time_based => (
-            "from Shanghai on, Besu schedules transitions by time",
+            "with Shanghai and later, Besu schedules transitions by time",
             "replace `block` with `time`, a Unix time; for ten minutes from now, use the output of `echo $(($(date +%s) + 600))`".to_owned(),
         ),
         (Some(_), None) => (

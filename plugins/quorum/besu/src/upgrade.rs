@@ -89,7 +89,7 @@ pub fn check(
                 let message =
                     format!("too few nodes have restarted in time for {fork} at time {time}");
                 let hint = format!(
-                    "to choose a new time, run: {}",
+                    "run `{}` to choose a new time; if restarts are slow, add a later `--client-{fork}-time`",
                     probe.nodes.chain_command("apply")
                 );
                 return Err(refuse_with("fork", "", message, hint));
@@ -144,7 +144,7 @@ struct Upgrade {
 }
 
 impl Upgrade {
-    /// Compares the options. `config` is that of the chain's genesis file.
+    /// Compares the options. `config` comes from the chain's genesis file.
     fn new(
         arguments: &ChooseArguments,
         options: &Value,
