@@ -5,6 +5,7 @@ mod apart;
 mod brokers;
 mod combinations;
 mod consenters;
+mod folders;
 mod front;
 mod listener;
 mod live;

@@ -1,4 +1,5 @@
 # shellcheck shell=sh
+# shellcheck shell=sh
 set -eu
 umask 022
 export LC_ALL=C
