@@ -286,8 +286,11 @@ fn host_matches(pattern: &str, host: &str) -> bool {
 fn backend_matches(backend: &Value, inside: ServicePort<'_>) -> bool {
     let text = |path: &str| backend.pointer(path).and_then(Value::as_str);
     let number = backend.pointer("/port/number").and_then(Value::as_u64);
+    // A Service port named `PORT-proxy` is a way to reach `PORT`.
+    let is_port =
+        |name: &str| name == inside.port || name.strip_suffix("-proxy") == Some(inside.port);
     text("/name") == Some(inside.service)
-        && (text("/port/name") == Some(inside.port) || number == Some(u64::from(inside.number)))
+        && (text("/port/name").is_some_and(is_port) || number == Some(u64::from(inside.number)))
 }
 
 /// `host:port`, an IPv6 address in brackets.

@@ -90,7 +90,13 @@ fn paths(nodes: &Nodes, node: &Subject, options: &Options, prefix: &str) -> Vec<
     let entry = |port: &Port| {
         let (path, kind) = path(port, prefix);
         let target = rpc_service::public_port(nodes, port);
-        json!({"path": path, "pathType": kind, "backend": backend(node, target)})
+        // The host recognizes the proxy of a port by its name.
+        let backend = if target == port {
+            backend(node, port)
+        } else {
+            json!({"service": {"name": names::workload_of(node), "port": {"name": target.name}}})
+        };
+        json!({"path": path, "pathType": kind, "backend": backend})
     };
     routed_ports(nodes, options).map(entry).collect()
 }

@@ -45,7 +45,12 @@ fn published_json_rpc_leads_to_the_proxy() {
         let targets: Vec<&Value> = outside.iter().map(|port| &port["targetPort"]).collect();
         assert_eq!(json!(targets), json!([target, 8546, 30303]));
         let route = &of_kind(&objects, "Ingress")[0]["spec"]["rules"][0]["http"]["paths"][0];
-        assert_eq!(route["backend"]["service"]["port"]["number"], target);
+        let port = if is_enabled {
+            json!({"name": "rpc-proxy"})
+        } else {
+            json!({"number": target})
+        };
+        assert_eq!(route["backend"]["service"]["port"], port);
     }
 }
 
