@@ -28,7 +28,13 @@ async fn a_fork_gets_its_time_once_and_a_rollback_cancels_it() {
         one.run("get b -o yaml")
             .contains(&format!("osakaTime: {first}"))
     );
-    assert_eq!(one.file("genesis.json").await, genesis);
+    let block_zero = |text: &str| {
+        let mut file: Value = serde_json::from_str(text).unwrap();
+        file.as_object_mut().unwrap().remove("config").unwrap();
+        file
+    };
+    let upgraded = one.file("genesis-with-transitions.json").await;
+    assert_eq!(block_zero(&upgraded), block_zero(&genesis));
 
     one.write_file(
         "chain.yaml",
