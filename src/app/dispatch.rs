@@ -180,5 +180,3 @@ async fn dispatch(command: Command, mut context: Context, failure: ExitCode) -> 
         Err(error) => fail(&context.printer, &error, failure),
     }
 }
-
-

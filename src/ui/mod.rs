@@ -3,7 +3,10 @@
 //! Text that others wrote (logs, events, plugin messages, index entries) passes [`sanitize`] before a terminal sees
 //! it. On a pipe data stays raw, byte for byte.
 
-#![allow(clippy::disallowed_methods, reason = "this module owns stdout and stderr")]
+#![allow(
+    clippy::disallowed_methods,
+    reason = "this module owns stdout and stderr"
+)]
 
 pub mod age;
 pub mod color;

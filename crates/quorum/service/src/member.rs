@@ -178,4 +178,3 @@ pub fn fault_tolerance_warning(count: usize) -> Option<Diagnostic> {
     };
     Some(warning("few-validators", "/nodes", message))
 }
-

@@ -44,4 +44,3 @@ impl Options {
         self.images().next().is_some()
     }
 }
-
