@@ -116,27 +116,43 @@ async fn one_command_ends_with_a_chaincode_that_answers() {
     changes(&one, &front);
 }
 
-/// Runs the tutorial's commands up to the cleanup. The last one reads the committed value.
+/// Stands in for the sample application of the tutorial: checks the files that the application reads, and prints its settings.
+const APPLICATION: &str = r#"
+    grep -q 'PRIVATE KEY' "$KEY_DIRECTORY_PATH"/* && grep -q CERTIFICATE "$CERT_DIRECTORY_PATH"/* &&
+    grep -q CERTIFICATE "$TLS_CERT_PATH" && echo "$MSP_ID $CHANNEL_NAME $CHAINCODE_NAME ${PEER_ENDPOINT%:*}"
+"#;
+
+/// Runs the tutorial's commands up to the cleanup.
 #[tokio::test(flavor = "multi_thread")]
-async fn the_tutorial_commits_a_transaction() {
+async fn the_tutorial_connects_an_application_and_deploys_an_edit() {
     let Some(front) = Front::of(plane(), "demo") else {
         return;
     };
     let one = Operator::new(plane(), "firstminutes").await;
     let page = std::fs::read_to_string("docs/getting-started/fabric.md").unwrap();
+    pages::provide_chaincode(one.home.path(), &page);
     let blocks = pages::blocks(&page);
-    let file = blocks.iter().find_map(|it| pages::chain_file(it)).unwrap();
-    one.write_file("chain.yaml", file);
     let commands = blocks.iter().flat_map(|it| pages::commands(it));
-    let mut said = String::new();
+    let mut connections = Vec::new();
     for line in commands.take_while(|it| !it.starts_with("kubectl chain delete ")) {
-        let words = pages::words(one.home.path(), &line);
-        let output = one.command("").args(words).output().unwrap();
+        let mut words = pages::words(one.home.path(), &line);
+        if let Some(separator) = words.iter().position(|it| it == "--") {
+            words.truncate(separator + 1);
+            words.extend(["sh", "-c", APPLICATION].map(str::to_owned));
+        }
+        if words[0] == "apply" {
+            one.write_file("chaincode-go/main.go", "package main // edited\n");
+        }
+        let output = one.command("").args(&words).output().unwrap();
         assert!(output.status.success(), "{line}: {output:?}");
-        said = String::from_utf8(output.stdout).unwrap();
+        if words[0] == "connect" {
+            connections.push(String::from_utf8(output.stdout).unwrap());
+        }
     }
-    assert_eq!(said.trim(), "100");
-    assert_eq!(front.ledger().audit.fault(), None);
+    assert_eq!(connections, ["Org1MSP mychannel basic 127.0.0.1\n"; 2]);
+    let installed = picture(&front.ledger(), "mychannel").installed;
+    let packages: Vec<_> = installed.values().map(Vec::len).collect();
+    assert_eq!(packages, [2; 4], "{installed:?}");
 }
 
 /// A call is committed in one block; what tells of the network tells that.
