@@ -263,6 +263,11 @@ impl Plan {
                     % 8
             }
         };
-        find_free_node_ports(&head.chain, &head.uid, first, &blocks, skip).await
+        let find = |skip| find_free_node_ports(&head.chain, &head.uid, first, &blocks, skip);
+        match find(skip).await? {
+            // The conflicting block looks free while its Service is being created.
+            Some(port) if port == first => find(skip + 1).await,
+            port => Ok(port),
+        }
     }
 }
