@@ -36,7 +36,7 @@ async fn two_creates_and_two_applies_at_once_lose_no_key() {
             "round {round}: {both:?}"
         );
         let made = crash::vaults(&admin).await;
-        assert_eq!(made.len(), 3, "round {round}");
+        assert_eq!(made.len(), 4, "round {round}");
         let both = pair(&tool, "apply race --nodes 3 --expose-type ClusterIP");
         assert!(
             both.iter().any(|it| it.status.success()),
@@ -52,7 +52,7 @@ async fn two_creates_and_two_applies_at_once_lose_no_key() {
             made.iter().all(|(name, uid)| after.get(name) == Some(uid)),
             "round {round}"
         );
-        assert_eq!(after.len(), 4, "round {round}");
+        assert_eq!(after.len(), 5, "round {round}");
         crash::every_validator_has_its_key(&admin, 2).await;
     }
 }
