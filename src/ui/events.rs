@@ -39,7 +39,7 @@ pub fn styled(printer: &Printer, style: Style) -> Progress {
             is_accepted,
         } => plugin_builds::show(chain, used, other, is_accepted, &printer),
         Event::FolderBreaksQuorum { chain, problem } => {
-            local::warn_of_quorum_loss(chain, problem, &printer)
+            local::warn_of_quorum_loss(chain, problem, &printer);
         }
         Event::Stored(event) => stored::show(&event, &printer),
         Event::Operation(event) => operate::show(event, &printer),
