@@ -16,7 +16,7 @@ use chain_runtime::contract::operate::{Http, Response};
 use fabric_rehearsal::driver::{Fault, Faults, Responder as _};
 use fabric_rehearsal::ledger::{Ledger, TlsMaterial};
 use fabric_rehearsal::pod::Container;
-use fabric_service::{Release, port};
+use fabric_service::{Release, kind, port};
 use tokio::runtime::Runtime;
 
 use super::listener::{self, Listening};
@@ -176,7 +176,7 @@ async fn follow(shared: Arc<Shared>, connection: Connection, chain: String, pods
         let found = mounts::pods(&connection, &chain).await;
         running.retain(|uid, it| {
             let stays = found.contains_key(uid);
-            if !stays {
+            if !stays && it.pod.kind != kind::SERVER {
                 shared.ledger.lock().unwrap().stop(&it.pod.id);
             }
             stays
@@ -184,6 +184,13 @@ async fn follow(shared: Arc<Shared>, connection: Connection, chain: String, pods
         for (uid, pod) in found {
             if let Some(known) = running.get(&uid) {
                 known.lead(&pods);
+                continue;
+            }
+            if pod.kind == kind::SERVER {
+                let listening = vec![listener::listen_as_chaincode().await];
+                let server = Running { pod, listening };
+                server.lead(&pods);
+                running.insert(uid, server);
                 continue;
             }
             // What it mounts may come a moment later.

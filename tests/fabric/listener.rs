@@ -88,6 +88,30 @@ pub async fn listen(
     }
 }
 
+/// Listens as a chaincode server without TLS, which answers every call with `UNIMPLEMENTED`.
+pub async fn listen_as_chaincode() -> Listening {
+    let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+    let here = listener.local_addr().unwrap().port();
+    let task = tokio::spawn(async move {
+        let mut open = JoinSet::new();
+        while let Ok((stream, _)) = listener.accept().await {
+            open.spawn(async move {
+                let mut connection = h2::server::handshake(stream).await?;
+                while let Some(call) = connection.accept().await {
+                    let response = http::Response::builder().header("grpc-status", "12");
+                    call?.1.send_response(response.body(()).unwrap(), true)?;
+                }
+                Ok::<_, h2::Error>(())
+            });
+        }
+    });
+    Listening {
+        number: 9999,
+        here,
+        task: task.abort_handle(),
+    }
+}
+
 impl Port {
     async fn serve(&self, stream: TcpStream) -> std::io::Result<()> {
         match &self.tls {

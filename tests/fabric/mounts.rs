@@ -18,7 +18,8 @@ pub struct Pod {
     pub namespace: String,
     /// Its name.
     pub name: String,
-    kind: String,
+    /// The kind of its subject.
+    pub kind: String,
     spec: Value,
 }
 
@@ -33,7 +34,7 @@ fn list<'a>(of: &'a Value, path: &str) -> impl Iterator<Item = &'a Value> {
         .flatten()
 }
 
-/// The pods of orderers and peers of a chain that run, by UID.
+/// The running pods of a chain's orderers, peers and chaincode servers, by UID.
 pub async fn pods(connection: &Connection, chain: &str) -> BTreeMap<String, Pod> {
     let kind = ApiKind::known("", "Pod").unwrap();
     let labels = format!("chain.dev/chain={chain},app.kubernetes.io/name=fabric");
@@ -56,7 +57,7 @@ pub async fn pods(connection: &Connection, chain: &str) -> BTreeMap<String, Pod>
                 spec: it["spec"].clone(),
                 kind,
             };
-            let known = ["orderer", "peer"].contains(&pod.kind.as_str());
+            let known = ["orderer", "peer", "server"].contains(&pod.kind.as_str());
             known.then(|| (text(&it, "/metadata/uid").to_owned(), pod))
         })
         .collect()
