@@ -18,6 +18,7 @@ mod initial_state;
 mod lost_record;
 mod lost_volumes;
 mod multi_cluster;
+mod options_hook;
 mod part;
 mod plan;
 mod preflight;

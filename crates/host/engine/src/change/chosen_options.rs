@@ -2,14 +2,12 @@
 
 use chain_plugin_sdk::change::{ChooseArguments, Chosen};
 use chain_render::exclusive::place_of;
-use chain_render::expand::topology;
-use chain_render::operate::{CHOOSE_OPTIONS, OperationCall, about, hooks, run_operation};
+use chain_render::operate::{CHOOSE_OPTIONS, about, hooks};
 use chain_render::options::{is_secret, properties, validator};
-use chain_render::secrets::Secrets;
 use serde_json::{Value, json};
 
-use super::{ChangeError, ChangeEvent, Plan};
-use crate::{Event, Progress, Result};
+use super::{ChangeError, Plan};
+use crate::{Progress, Result};
 
 impl Plan {
     /// Calls the hook `choose-options` once per request. Returns whether the request has changed and must be planned again.
@@ -45,29 +43,13 @@ impl Plan {
                 applied: applied.unwrap_or(&current).clone(),
                 allow_quorum_loss: request.options.allow_quorum_loss,
             };
-            let call = OperationCall {
-                service,
-                services: &outcome.services,
-                operation,
-                subject: &subject.id,
-                args: json!(arguments),
-                files: Vec::new(),
-                seed: request.entropy.seed,
-                secrets: Secrets::default(),
-            };
-            let topology = topology(&request.resolved, outcome.subjects.clone());
-            let scope = self.operation_scope(&topology, &outcome.public);
-            let executor = self.executor(progress);
-            let report = run_operation(call, &scope, &request.runtime, &executor).await?;
-            progress.emit(ChangeEvent::OptionsChanging(&report.text));
-            let plugin = service.plugin.name();
-            for note in &report.notes {
-                progress.emit(Event::PluginNote { plugin, note });
-            }
+            let report = self
+                .call_options_hook(service, operation, subject, json!(arguments), progress)
+                .await?;
             let chosen: Chosen = serde_json::from_str(&report.table)?;
             for (option, value) in chosen.options {
                 if !is_allowed(&service.plugin.descriptor.options, &option, &value) {
-                    let plugin = plugin.to_owned();
+                    let plugin = service.plugin.name().to_owned();
                     return Err(ChangeError::InvalidChosenOption { plugin, option }.into());
                 }
                 values.push((place_of(service, &option), value));

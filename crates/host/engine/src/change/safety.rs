@@ -3,14 +3,12 @@
 use chain_cluster::predecessor::{Predecessor, Running};
 use chain_plugin_sdk::change::Arguments;
 use chain_process::log_target::STEP;
-use chain_render::expand::topology;
-use chain_render::operate::{BEFORE_CHANGE, OperationCall, about, hooks, run_operation};
-use chain_render::secrets::Secrets;
+use chain_render::operate::{BEFORE_CHANGE, about, hooks};
 use chain_runtime::contract::Subject;
 use serde_json::json;
 
-use super::{ChangeError, ChangeEvent, Plan};
-use crate::{Error, Event, Progress, Result};
+use super::{ChangeError, Plan};
+use crate::{Error, Progress, Result};
 
 impl Plan {
     /// Refuses a change that would run a key twice, lose quorum, or set options that a plugin rejects for the running chain.
@@ -78,9 +76,6 @@ impl Plan {
             .cloned()
             .collect();
         let ready = self.ready_nodes(&existing).await?;
-        let topology = topology(&request.resolved, outcome.subjects.clone());
-        let scope = self.operation_scope(&topology, &outcome.public);
-        let executor = self.executor(progress);
         for (service, operation, before) in due {
             let kind = about(operation);
             let Some(subject) = outcome.subjects.iter().find(|subject| subject.kind == kind) else {
@@ -91,23 +86,8 @@ impl Plan {
                 ready: ready.iter().cloned().collect(),
                 allow_quorum_loss: request.options.allow_quorum_loss,
             };
-            let call = OperationCall {
-                service,
-                services: &outcome.services,
-                operation,
-                subject: &subject.id,
-                args: json!(arguments),
-                files: Vec::new(),
-                seed: request.entropy.seed,
-                // The hook judges only public options.
-                secrets: Secrets::default(),
-            };
-            let report = run_operation(call, &scope, &request.runtime, &executor).await?;
-            progress.emit(ChangeEvent::OptionsChanging(&report.text));
-            let plugin = service.plugin.name();
-            for note in &report.notes {
-                progress.emit(Event::PluginNote { plugin, note });
-            }
+            self.call_options_hook(service, operation, subject, json!(arguments), progress)
+                .await?;
         }
         Ok(())
     }
