@@ -234,7 +234,7 @@ fn takes_plugin_flags(args: &[OsString]) -> bool {
     verb(args).is_some_and(|verb| WITH_PLUGIN_FLAGS.contains(&verb.as_str()))
 }
 
-/// The stack that `--stack` names: help and flags are then those of this stack only.
+/// The stack that `--stack` names: help then shows only this stack's flags.
 fn stack_of(args: &[OsString], catalog: &Catalog) -> Option<String> {
     let mut words = args.iter().filter_map(|word| word.to_str());
     let name = words.find_map(|word| word.strip_prefix("--stack="));
@@ -261,7 +261,7 @@ mod tests {
     use super::*;
     use chain_runtime::flags::TAKEN_LATER;
 
-    /// A flag that is added to one of these commands takes a name from all plugins. Those that have it already must go on, so
+    /// A flag that is added to one of these commands takes a name from all plugins. Those that have it already must keep working, so
     /// it belongs into `TAKEN_LATER`.
     #[test]
     fn every_flag_beside_those_of_plugins_is_reserved() {

@@ -44,7 +44,7 @@ impl Terminal for Stdio<'_> {
             let _raw = self.streams.tty.then(tty::RawMode::enter).flatten();
             let feed = tokio::spawn(async move {
                 if let Some(mut input) = input {
-                    // The command may end first; then nobody reads what is typed.
+                    // If the command ends first, further input is discarded.
                     let _ = tokio::io::copy(&mut tokio::io::stdin(), &mut input).await;
                     let _ = input.shutdown().await;
                 }

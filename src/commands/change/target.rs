@@ -14,7 +14,7 @@ use crate::ui::{Level, Message, question};
 /// Finds the chain called `name`. With `names_stack`, the user means to create the chain if it is missing.
 ///
 /// # Errors
-/// No name is given and none can be assumed; the name is one typo away from that of an existing chain; the chain
+/// No name is given and none can be assumed; the name is one typo away from an existing chain's name; the chain
 /// was deleted.
 pub(super) async fn find(
     name: Option<&str>,
@@ -132,7 +132,7 @@ fn name_needed(others: &[String], command: &str) -> anyhow::Error {
     )
 }
 
-/// Refuses a name that is one typo away from that of an existing chain.
+/// Refuses a name that is one typo away from an existing chain's name.
 fn refuse_typo(name: &str, others: &[String], place: &str) -> anyhow::Result<()> {
     let is_near = |other: &&String| strsim::damerau_levenshtein(name, other) == 1;
     if let Some(near) = others.iter().find(is_near) {

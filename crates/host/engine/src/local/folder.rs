@@ -48,7 +48,7 @@ impl Folder {
         let chain = &resolved.chain;
         self.check_keys(chain)?;
         let store = DirectoryStore::open(&output.state(chain), chain)?;
-        // Nobody else works on a folder, so `create` may change an existing chain, like `apply`.
+        // Only one user works on a folder, so `create` may change an existing chain, like `apply`.
         let verb = match (store.load_head().await?, request.options.verb) {
             (Some(_), Verb::Create) => Verb::Apply,
             (_, verb) => verb,
