@@ -144,7 +144,10 @@ pub enum ResolveError {
 
 /// Resolves roles, checks options, and fills in what the user left out.
 pub fn resolve(inputs: Inputs, catalog: &mut Catalog) -> Result<Resolved, ResolveError> {
-    let Inputs { loaded, namespace } = inputs;
+    let Inputs {
+        mut loaded,
+        namespace,
+    } = inputs;
     loaded.check()?;
     values::check(&loaded)?;
     let mut spec = loaded.file.spec.clone();
@@ -167,6 +170,8 @@ pub fn resolve(inputs: Inputs, catalog: &mut Catalog) -> Result<Resolved, Resolv
         }
     };
     let descriptor = stack.descriptor.clone();
+    loaded.read_declared_scalars(&descriptor.options);
+    spec.kinds.clone_from(&loaded.file.spec.kinds);
     let written = names_to_ascii(&mut spec, &descriptor);
     let release_name = spec
         .release

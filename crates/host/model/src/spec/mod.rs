@@ -17,6 +17,7 @@ pub mod locate;
 pub mod names;
 mod raw;
 pub mod redact;
+mod scalars;
 pub mod schema;
 #[cfg(test)]
 mod spellings;

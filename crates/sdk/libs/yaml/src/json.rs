@@ -33,20 +33,41 @@ impl Node {
     /// The node as JSON, typed as by [`read`](Node::read), but numbers that would lose digits, such as the version `1.10`, stay text.
     /// For readers that know which type each value should have.
     pub fn words(&self) -> Json {
-        match &self.kind {
-            Kind::List(items) => Json::Array(items.iter().map(|item| item.words()).collect()),
-            Kind::Map(entries) => {
-                let entries = entries.iter();
-                let entries = entries.map(|entry| (entry.key.clone(), entry.value.words()));
-                Json::Object(entries.collect())
+        self.map_scalars(&|node, text| match node.read() {
+            Ok(Json::Number(number)) if number.is_f64() && number.to_string() != text => {
+                Json::from(text)
             }
-            Kind::Scalar { text, .. } => match self.read() {
-                Ok(Json::Number(number)) if number.is_f64() && number.to_string() != *text => {
-                    Json::from(text.as_str())
-                }
-                Ok(value) => value,
-                Err(_) => Json::from(text.as_str()),
-            },
+            Ok(value) => value,
+            Err(_) => Json::from(text),
+        })
+    }
+
+    /// The node as JSON in which every unquoted number is a number, such as `9.90` and `1e6`. Whole numbers beyond 64 bits become
+    /// floating-point numbers, as in a JSON file.
+    pub fn typed(&self) -> Json {
+        self.map_scalars(&|node, text| match node.read() {
+            Ok(Json::String(_)) if matches!(node.kind, Kind::Scalar { plain: true, .. }) => {
+                let number = text.parse::<serde_json::Number>();
+                number.map_or_else(|_| Json::from(text), Json::Number)
+            }
+            Ok(value) => value,
+            Err(_) => Json::from(text),
+        })
+    }
+
+    /// The node as JSON in which every scalar except null is the text that was written, such as `0x1F` and `+49`.
+    pub fn verbatim(&self) -> Json {
+        self.map_scalars(&|node, _| node.text().into())
+    }
+
+    fn map_scalars(&self, convert: &dyn Fn(&Self, &str) -> Json) -> Json {
+        match &self.kind {
+            Kind::List(items) => items.iter().map(|item| item.map_scalars(convert)).collect(),
+            Kind::Map(entries) => entries
+                .iter()
+                .map(|entry| (entry.key.clone(), entry.value.map_scalars(convert)))
+                .collect(),
+            Kind::Scalar { text, .. } => convert(self, text),
         }
     }
 
