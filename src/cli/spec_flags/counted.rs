@@ -66,15 +66,18 @@ fn merge(
     let before = std::mem::take(entries);
     let is_counted = |entry: &Value| !matches(&kind.uncounted, entry);
     if let Some(wanted) = value.as_array() {
-        let find = |wanted: &Value| before.iter().find(|it| name(it) == name(wanted));
         let stays = |entry: &&Value| wanted.iter().any(|it| name(it) == name(entry));
         let apart = before.iter().filter(|it| !is_counted(it) && !stays(it));
         entries.extend(apart.cloned());
-        let value = wanted.iter().map(|it| match find(it) {
-            Some(there) => merged(there, it, [&kind.value, path_key]),
-            None => it.clone(),
-        });
-        entries.extend(value);
+        for given in wanted {
+            // A stack may allow several entries with one name. The flag applies to all of them.
+            let listed = before.iter().filter(|it| name(it) == name(given));
+            let count = entries.len();
+            entries.extend(listed.map(|it| merged(it, given, [&kind.value, path_key])));
+            if entries.len() == count {
+                entries.push(given.clone());
+            }
+        }
         let removed = before.iter().filter(|it| is_counted(it) && !stays(it));
         return Ok(removed.map(|it| name(it).to_owned()).collect());
     }

@@ -101,6 +101,12 @@ pub struct Chaincode {
     /// They may hold passwords, so they stand under the key that `export` leaves out.
     #[serde(rename = "private", skip_serializing_if = "BTreeMap::is_empty")]
     pub env: BTreeMap<String, String>,
+    /// The port of the server, if it is not the plugin's default.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub port: Option<u16>,
+    /// The command that replaces the image's entrypoint.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub command: Vec<String>,
     /// A hash of everything that must be approved. When it changes, the host calls the hook `after-ready`.
     #[serde(skip_serializing_if = "String::is_empty")]
     pub digest: String,
@@ -249,6 +255,12 @@ pub struct Server {
     /// They may hold passwords, so they stand under the key that `export` leaves out.
     #[serde(rename = "private", skip_serializing_if = "BTreeMap::is_empty")]
     pub env: BTreeMap<String, String>,
+    /// The port of the server, if it is not the plugin's default.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub port: Option<u16>,
+    /// The command that replaces the image's entrypoint.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub command: Vec<String>,
     /// A hash of the settings that decide its package id. The host records subjects that have a digest.
     #[serde(skip_serializing_if = "String::is_empty")]
     pub digest: String,

@@ -21,7 +21,7 @@ use serde_json::{Value, json};
 
 /// The name of the container.
 const CONTAINER: &str = "chaincode";
-/// Where chaincode listens in its pod.
+/// Where chaincode listens in its pod, unless its entry sets `port`.
 const PORT: u16 = 9999;
 /// The volume of its temporary files.
 const SCRATCH: &str = "chaincode-tmp";
@@ -125,6 +125,10 @@ impl Plugin for Ccaas {
         let root = self.tls_root(at, &server)?;
         let id = package_id(at, &server, root.as_deref())?;
         let environment = self.environment(at, &server, id)?;
+        let mut ports = Self::descriptor().ports;
+        for declared in &mut ports {
+            declared.number = server.port.unwrap_or(PORT);
+        }
         let listens = json!({"port": port::CHAINCODE});
         let mut builder = RenderedBuilder::new();
         if let Some(why) = unpinned(&image) {
@@ -143,6 +147,16 @@ impl Plugin for Ccaas {
         }
         if let Some(code) = built {
             builder = source::render(builder, at, &server, code);
+        }
+        if !server.command.is_empty() {
+            // Kubernetes expands `$(NAME)` and reduces `$$` to `$`.
+            let command: Vec<String> = server
+                .command
+                .iter()
+                .map(|word| word.replace('$', "$$"))
+                .collect();
+            builder = builder
+                .pod(&json!({"spec": {"containers": [{"name": CONTAINER, "command": command}]}}));
         }
         if server.delayed_stop {
             // A peer dials again as soon as its connection breaks. By then the Service must lead only to the new pod.
@@ -170,7 +184,7 @@ impl Plugin for Ccaas {
                     "name": CONTAINER,
                     "image": image,
                     "env": environment,
-                    "ports": container::ports(&Self::descriptor().ports),
+                    "ports": container::ports(&ports),
                     "startupProbe": {"tcpSocket": listens, "periodSeconds": 1, "failureThreshold": 300},
                     "readinessProbe": {"tcpSocket": listens, "periodSeconds": 5, "timeoutSeconds": 5},
                     "securityContext": {"readOnlyRootFilesystem": options.read_only_root},
@@ -193,7 +207,10 @@ impl Ccaas {
             ("CHAINCODE_ID", id.clone()),
             // What shims for Java and Node.js read.
             ("CORE_CHAINCODE_ID_NAME", id),
-            ("CHAINCODE_SERVER_ADDRESS", format!("0.0.0.0:{PORT}")),
+            (
+                "CHAINCODE_SERVER_ADDRESS",
+                format!("0.0.0.0:{}", server.port.unwrap_or(PORT)),
+            ),
         ];
         if server.tls {
             // The names of Fabric's samples, and those that the shim for Node.js reads itself.

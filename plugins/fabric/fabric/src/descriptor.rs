@@ -30,6 +30,20 @@ const ROLES: [(&str, &str, &str); 8] = [
     (role::CLI, "", "optional"),
 ];
 
+/// The schema of the stack's options, and how the host reads the values of chaincode entries.
+fn options_schema() -> Value {
+    let mut schema =
+        chaincode_files::paths().declare(key::CHAINCODES, schema::of::<options::Options>());
+    if let Some(keywords) = schema.as_object_mut() {
+        let scalars = serde_json::json!({(key::CHAINCODES): {
+            "json": ["indexes"],
+            "text": ["version", "committedVersion", "initArgs", "command", "env"],
+        }});
+        keywords.insert("x-chain-scalars".to_owned(), scalars);
+    }
+    schema
+}
+
 /// The descriptor of the stack.
 pub fn descriptor() -> Descriptor {
     Descriptor {
@@ -41,8 +55,7 @@ pub fn descriptor() -> Descriptor {
         license: "Apache-2.0".to_owned(),
         stack: STACK.to_owned(),
         series: Release::ALL.map(|it| it.name().to_owned()).to_vec(),
-        options: chaincode_files::paths()
-            .declare(key::CHAINCODES, schema::of::<options::Options>()),
+        options: options_schema(),
         on: [
             (Phase::Provision, kinds(&[CHAIN, kind::CHANNEL])),
             (Phase::Configure, kinds(&[CHAIN, kind::CHANNEL])),

@@ -205,6 +205,12 @@ pub struct Chaincode {
     /// Environment variables of its servers.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub env: BTreeMap<String, String>,
+    /// The port on which its servers listen, for an image that does not read `CHAINCODE_SERVER_ADDRESS`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub port: Option<u16>,
+    /// The command of its servers, instead of the image's entrypoint.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub command: Vec<String>,
 }
 
 /// What stands under each key, as the documentation writes it.

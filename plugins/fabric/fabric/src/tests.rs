@@ -1,4 +1,5 @@
 //! What the stack makes of a spec.
 
+mod chaincode_channels;
 mod chaincode_source;
 pub(crate) mod expand;

@@ -168,7 +168,8 @@ impl ChainContext {
         stored_spec::file_of(home, &self.head, &self.revision).await
     }
 
-    /// Finds a subject of a kind by its ID, by its name, or by the part of its name before the first dot if that is unique.
+    /// Finds a subject of a kind by its ID, by its name, by the part of its name before the first dot if that is unique, or as
+    /// `NAME.PARENT`.
     pub fn subject(&self, kind: &str, name: &str) -> Option<&Subject> {
         named(&self.topology.subjects, kind, name)
     }
@@ -218,13 +219,21 @@ pub async fn connect_clusters(
 fn named<'a>(subjects: &'a [Subject], kind: &str, name: &str) -> Option<&'a Subject> {
     let of_kind = || subjects.iter().filter(|subject| subject.kind == kind);
     let exact = of_kind().find(|subject| subject.name == name || subject.id == name);
-    exact.or_else(|| {
-        let mut short = of_kind().filter(|subject| {
-            let first = subject.name.split_once('.').map(|(first, _)| first);
-            first == Some(name)
-        });
-        short.next().filter(|_| short.next().is_none())
-    })
+    exact
+        .or_else(|| {
+            let mut short = of_kind().filter(|subject| {
+                let first = subject.name.split_once('.').map(|(first, _)| first);
+                first == Some(name)
+            });
+            short.next().filter(|_| short.next().is_none())
+        })
+        .or_else(|| {
+            let (own, parent) = name.split_once('.')?;
+            of_kind().find(|subject| {
+                let above = subject.parent.as_deref().and_then(|id| id.split_once('/'));
+                subject.name == own && above.is_some_and(|(_, name)| name == parent)
+            })
+        })
 }
 
 #[cfg(test)]
@@ -247,6 +256,16 @@ mod tests {
             folder: String::new(),
             extra: "{}".to_owned(),
         }
+    }
+
+    #[test]
+    fn a_name_may_be_followed_by_its_parent() {
+        let subjects = [Subject {
+            parent: Some("channel/wheat".to_owned()),
+            ..subject("chaincode", "sacks")
+        }];
+        assert!(named(&subjects, "chaincode", "sacks.wheat").is_some());
+        assert!(named(&subjects, "chaincode", "sacks.rye").is_none());
     }
 
     #[test]

@@ -85,6 +85,17 @@ pub struct Chaincode {
 }
 
 impl Chaincode {
+    /// Its name in commands and messages: `NAME`, or `NAME.CHANNEL` if several channels have that name.
+    pub fn qualified_name(&self) -> &str {
+        self.id.split_once('/').map_or(&self.id, |(_, name)| name)
+    }
+
+    /// Whether an entry of [`spec::chaincodes`](crate::operations::spec::chaincodes) describes this chaincode.
+    pub fn is_entry(&self, entry: &crate::input::Chaincode) -> bool {
+        let channel = self.about.channel.rsplit('/').next();
+        entry.name == self.about.name && entry.channel.as_deref() == channel
+    }
+
     /// Its package in an organisation of this party; none where its code does not run.
     pub fn package_of(&self, org: &Org) -> Option<&Package> {
         let found = self.packages.iter().find(|(id, _)| *id == org.id);
@@ -314,6 +325,13 @@ impl OperationContext {
             .iter()
             .find(|chaincode| chaincode.id == id)
             .ok_or_else(|| refuse("chaincode", "", format!("{id} not found")))
+    }
+
+    /// The [qualified name](Chaincode::qualified_name) of the chaincode that a channel knows as `name`.
+    pub fn qualified_name<'a>(&'a self, channel: &Channel, name: &'a str) -> &'a str {
+        let mut all = self.chaincodes.iter();
+        let found = all.find(|it| it.about.channel == channel.id && it.about.name == name);
+        found.map_or(name, Chaincode::qualified_name)
     }
 
     /// The organisations of a channel with peers that this party can act for, each with its administrator.

@@ -25,7 +25,7 @@ pub async fn check_satisfiable(
     match unsatisfiable_reason(&root, &definition.endorsement) {
         None => Ok(()),
         Some(why) => {
-            let name = &definition.name;
+            let name = context.qualified_name(channel, &definition.name);
             let message = format!("chaincode {name}: channel {}: {why}", channel.name);
             let hint = format!(
                 "change the `policy` of {name} in chain.yaml, then run `kubectl chain apply` and `kubectl chain run chaincode-deploy {name}`"

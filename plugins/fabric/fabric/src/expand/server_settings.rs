@@ -1,4 +1,4 @@
-//! Checks what a chaincode's entry says about its servers: source, TLS and environment variables.
+//! Checks what a chaincode's entry says about its servers: source, TLS, port, command and environment variables.
 
 use chain_plugin_sdk::Diagnostics;
 use fabric_service::extra::Chaincode;
@@ -23,12 +23,29 @@ pub fn check(about: &Chaincode, is_served: bool, path: &str) -> Result<(), Diagn
         ("source", about.source.is_some()),
         ("tls", about.tls),
         ("env", !about.env.is_empty()),
+        ("port", about.port.is_some()),
+        ("command", !about.command.is_empty()),
     ];
     if !is_served && let Some((key, _)) = settings.into_iter().find(|(_, is_set)| *is_set) {
         let message =
             format!("chaincode {name}: `{key}` applies only to chaincode that runs as a server");
         let hint = "set `services: {chaincode: ccaas}`, or remove the setting";
         return Err(refuse_with(key, &format!("{path}/{key}"), message, hint));
+    }
+    if about.port == Some(0) {
+        let message = format!("chaincode {name}: `port` must be a number from 1 to 65535");
+        let hint = "set the port on which the image listens, or remove `port`";
+        return Err(refuse_with("port", &format!("{path}/port"), message, hint));
+    }
+    if about.source.is_some() && !about.command.is_empty() {
+        let message = format!("chaincode {name}: `command` applies only to an `image`");
+        let hint = "remove `command`; Node.js source is started with `npm start`";
+        return Err(refuse_with(
+            "command",
+            &format!("{path}/command"),
+            message,
+            hint,
+        ));
     }
     for variable in about.env.keys() {
         let fits = |c: char| c.is_ascii_alphanumeric() || c == '_';

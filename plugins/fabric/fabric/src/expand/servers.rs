@@ -7,7 +7,7 @@
 
 use chain_plugin_sdk::{Diagnostics, Subject};
 use fabric_service::fault::refuse_with;
-use fabric_service::{extra, kind};
+use fabric_service::{extra, kind, port};
 use serde_json::{Value, json};
 use sha2::{Digest as _, Sha256};
 
@@ -21,7 +21,9 @@ pub struct Servers<'a> {
     pub chaincode_id: &'a str,
     /// The chaincode as the spec describes it.
     pub chaincode: &'a extra::Chaincode,
-    /// The port on which a server listens.
+    /// The channel's name, if it is part of the chaincode's id.
+    pub channel: Option<&'a str>,
+    /// The default port of a server.
     pub port: u16,
     /// Whether servers of earlier packages stay until an operation has drained them.
     pub keeps_earlier: bool,
@@ -49,6 +51,21 @@ fn subject_name(label: &str, org: &Org) -> String {
     format!("{label}.{}", org.entry.name)
 }
 
+/// The first server name of a chaincode whose name is on several channels: `basic--on-trade`. If that is no DNS label of at most
+/// `limit` characters, it is shortened and ends with a hash.
+fn slot_on_channel(name: &str, channel: &str, limit: usize) -> String {
+    const HASH_DIGITS: usize = 6;
+    let full = format!("{name}--on-{channel}");
+    if full.len() <= limit && !full.contains('.') && !full.ends_with('-') {
+        return full;
+    }
+    let mut hash = digest(&json!(full));
+    hash.truncate(HASH_DIGITS);
+    let mut stem = full.replace('.', "-");
+    stem.truncate(limit.saturating_sub(HASH_DIGITS + 1).max(1));
+    format!("{stem}-{hash}")
+}
+
 impl Servers<'_> {
     /// The server of the current package in an organization, followed by those that are draining.
     pub fn of_org(
@@ -59,7 +76,9 @@ impl Servers<'_> {
         let chaincode = self.chaincode;
         let label = package_label(chaincode);
         let indexes = chaincode.packaged_indexes();
-        let digest = digest(&json!([label, indexes, chaincode.tls]));
+        let mut package = vec![json!(label), json!(indexes), json!(chaincode.tls)];
+        package.extend(chaincode.port.map(Value::from));
+        let digest = digest(&json!(package));
         let id_of = |slot: &str| format!("{}/{}", kind::SERVER, subject_name(slot, org));
         let (mut current, mut earlier, mut free) = (None, Vec::new(), None);
         for slot in self.slots(&new_subjects.spec.chain, org) {
@@ -81,7 +100,11 @@ impl Servers<'_> {
             return Err(refuse_with("chaincode", self.path, message, hint));
         };
         let gets_new_pod = match &recorded {
-            Some(before) => before.image != chaincode.image || before.env != chaincode.env,
+            Some(before) => {
+                before.image != chaincode.image
+                    || before.env != chaincode.env
+                    || before.command != chaincode.command
+            }
             None => !earlier.is_empty() || new_subjects.is_new(&id_of(&slot)),
         };
         let before = recorded.unwrap_or_default();
@@ -92,10 +115,12 @@ impl Servers<'_> {
             source: chaincode.source.clone(),
             label,
             // The address has no namespace, so each peer finds the server of its own organization.
-            address: format!("{service}:{}", self.port),
+            address: format!("{service}:{}", chaincode.port.unwrap_or(self.port)),
             indexes,
             tls: chaincode.tls,
             env: chaincode.env.clone(),
+            port: chaincode.port,
+            command: chaincode.command.clone(),
             digest,
             draining: false,
             delayed_stop: gets_new_pod || before.delayed_stop,
@@ -111,7 +136,15 @@ impl Servers<'_> {
 
     /// The names that servers of the chaincode may have. Fabric allows no `--` in the name of a chaincode.
     fn slots(&self, chain: &str, org: &Org) -> Vec<String> {
-        let first = self.chaincode.name.to_ascii_lowercase().replace('_', "-");
+        let mut first = self.chaincode.name.to_ascii_lowercase().replace('_', "-");
+        if let Some(channel) = self.channel {
+            let used = org.workload(chain, "--b").len();
+            first = slot_on_channel(
+                &first,
+                channel,
+                names::MAX_STATEFULSET_NAME.saturating_sub(used),
+            );
+        }
         let workload = org.workload(chain, &format!("{first}--b"));
         let excess = workload.len().saturating_sub(names::MAX_STATEFULSET_NAME);
         let stem: String = first
@@ -144,7 +177,14 @@ impl Servers<'_> {
             Some(&org.id()),
             &org.namespace,
         );
-        let subject = new_subjects.pod(subject, &workload, &service, None);
+        let mut subject = new_subjects.pod(subject, &workload, &service, None);
+        for endpoint in subject
+            .endpoints
+            .iter_mut()
+            .filter(|it| it.port == port::CHAINCODE)
+        {
+            endpoint.number = server.port.unwrap_or(self.port);
+        }
         Ok(with_extra(subject, server))
     }
 }

@@ -115,17 +115,20 @@ pub fn chaincodes(
     let release = Release::of(&new_subjects.spec.release);
     let mut seen = BTreeSet::new();
     let mut all = Vec::new();
-    for (index, entry) in entries.into_iter().enumerate() {
+    for (index, entry) in entries.iter().enumerate() {
         let path = format!("/{}/{index}", key::CHAINCODES);
-        let mut about = about(&entry, channels, &path)?;
-        chaincode_files::read(&entry, &mut about, &path)?;
+        let mut about = about(entry, channels, &path)?;
+        chaincode_files::read(entry, &mut about, &path)?;
         // In 1.4 an upgrade needs the code as a file, so no hook can do it.
         if !release.is_some_and(Release::system_channel) {
             about.digest = approval_digest(&about, serves.is_some());
         }
         data::check(&about, release, &path)?;
         server_settings::check(&about, serves.is_some(), &path)?;
-        let id = format!("{}/{}", kind::CHAINCODE, entry.name);
+        let channel = about.channel.rsplit('/').next().unwrap_or_default();
+        let is_shared = entries.iter().filter(|it| it.name == entry.name).count() > 1;
+        let name = subject_name(new_subjects, &about, channel, is_shared);
+        let id = format!("{}/{name}", kind::CHAINCODE);
         if new_subjects.is_new(&id) {
             data::check_indexes(&about, &path)?;
             let services = &new_subjects.spec.services;
@@ -138,8 +141,11 @@ pub fn chaincodes(
             let message = format!("chaincode {}: image {:?}: {why}", entry.name, about.image);
             return Err(refuse("image", &format!("{path}/image"), message));
         }
-        if !seen.insert(entry.name.clone()) {
-            let message = format!("two chaincodes are named {}", entry.name);
+        if !seen.insert((entry.name.clone(), about.channel.clone())) {
+            let message = format!(
+                "two chaincodes on channel {channel} are named {}",
+                entry.name
+            );
             return Err(refuse("chaincode", &format!("{path}/name"), message));
         }
         let recorded = new_subjects.recorded(&id);
@@ -150,18 +156,14 @@ pub fn chaincodes(
             .map(|it| extra::of::<extra::Channel>(it).map(|it| it.orgs))
             .transpose()?
             .unwrap_or_default();
-        let subject = new_subjects.subject(
-            kind::CHAINCODE,
-            &entry.name,
-            Some(&about.channel),
-            &namespace,
-        );
-        let id = subject.id.clone();
+        let subject =
+            new_subjects.subject(kind::CHAINCODE, &name, Some(&about.channel), &namespace);
         all.push(with_extra(subject, &about));
         let Some(port) = serves else { continue };
         let deployment = Servers {
             chaincode_id: &id,
             chaincode: &about,
+            channel: (name != entry.name).then_some(channel),
             port,
             keeps_earlier: entry.committed_version.as_ref() != Some(&about.version),
             path: &path,
@@ -171,6 +173,26 @@ pub fn chaincodes(
         }
     }
     Ok(all)
+}
+
+/// The name of a chaincode's subject: `NAME`, or `NAME.CHANNEL` if several channels have a chaincode of that name. A chaincode's
+/// name has no dot. An existing subject keeps its name, because its servers and packages are named after it.
+fn subject_name(
+    new_subjects: &NewSubjects<'_>,
+    chaincode: &extra::Chaincode,
+    channel: &str,
+    is_shared: bool,
+) -> String {
+    let qualified = format!("{}.{channel}", chaincode.name);
+    let is_on_channel = |name: &str| {
+        let id = format!("{}/{name}", kind::CHAINCODE);
+        new_subjects.recorded_parent(&id) == Some(chaincode.channel.as_str())
+    };
+    if is_on_channel(&qualified) || (is_shared && !is_on_channel(&chaincode.name)) {
+        qualified
+    } else {
+        chaincode.name.clone()
+    }
 }
 
 /// Refuses a chaincode whose servers would have nothing to run.
@@ -209,7 +231,7 @@ fn approval_digest(chaincode: &extra::Chaincode, has_servers: bool) -> String {
         Some(source) => Some(&source.digest),
         None => (!has_servers).then_some(&chaincode.image),
     };
-    digest(&json!([
+    let mut approved = json!([
         chaincode.channel,
         chaincode.version,
         chaincode.policy,
@@ -218,7 +240,11 @@ fn approval_digest(chaincode: &extra::Chaincode, has_servers: bool) -> String {
         chaincode.indexes,
         chaincode.tls,
         code,
-    ]))
+    ]);
+    if let (Some(values), Some(port)) = (approved.as_array_mut(), chaincode.port) {
+        values.push(port.into());
+    }
+    digest(&approved)
 }
 
 fn about(
@@ -292,6 +318,8 @@ fn about(
         indexes: entry.indexes.clone(),
         tls: entry.tls,
         env: entry.env.clone(),
+        port: entry.port,
+        command: entry.command.clone(),
         ..extra::Chaincode::default()
     })
 }

@@ -193,7 +193,7 @@ async fn chaincodes(
     let deployed = join_all(deployed.collect::<Vec<_>>()).await;
     let mut has_drained = false;
     for (chaincode, deployed) in all.into_iter().zip(deployed) {
-        let (name, deployed) = (&chaincode.about.name, deployed?);
+        let (name, deployed) = (chaincode.qualified_name(), deployed?);
         if matches!(deployed, Deployed::Committed(_)) {
             has_drained |= old_servers::mark_drained(context, chaincode).await?;
         } else {
@@ -205,7 +205,9 @@ async fn chaincodes(
                     "chaincode {name}: committed with sequence {sequence}"
                 ));
             }
-            Deployed::Waiting(waiting) => notes.push(chaincode::missing_approvals(name, &waiting)),
+            Deployed::Waiting(waiting) => {
+                notes.push(chaincode::missing_approvals(chaincode, &waiting));
+            }
             Deployed::Pending(_) => {
                 let message = format!(
                     "chaincode {name} is not deployed for this party yet; to create the files that other parties must endorse or \
@@ -233,12 +235,13 @@ async fn legacy_chaincodes(
             legacy::Deployed::Done => {
                 lines.push(format!(
                     "chaincode {}: {} is instantiated",
-                    about.name, about.version
+                    chaincode.qualified_name(),
+                    about.version
                 ));
             }
             legacy::Deployed::CodeMissing(peers) => {
                 let (message, hint) =
-                    legacy::missing_code_text(&about.name, &about.version, &peers);
+                    legacy::missing_code_text(chaincode.qualified_name(), &about.version, &peers);
                 notes.push(warning("chaincode", "", message).hint(hint));
             }
         }

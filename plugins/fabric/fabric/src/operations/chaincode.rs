@@ -119,7 +119,7 @@ pub async fn deploy_one(context: &OperationContext, id: &str) -> Result<Report, 
             &json!({"chaincode": name, "sequence": sequence, "committed": true}),
         ),
         Deployed::Waiting(waiting) => {
-            let mut notes = vec![missing_approvals(name, &waiting)];
+            let mut notes = vec![missing_approvals(chaincode, &waiting)];
             notes.extend(old_servers::still_running(context, chaincode));
             Report {
                 notes,
@@ -134,7 +134,8 @@ pub async fn deploy_one(context: &OperationContext, id: &str) -> Result<Report, 
 }
 
 /// The warning that approvals of other organisations are missing.
-pub fn missing_approvals(name: &str, waiting: &Waiting) -> chain_plugin_sdk::Diagnostic {
+pub fn missing_approvals(chaincode: &Chaincode, waiting: &Waiting) -> chain_plugin_sdk::Diagnostic {
+    let name = chaincode.qualified_name();
     let message = format!(
         "chaincode {name}: {} of {} organizations have approved, which does not satisfy the channel's \
          LifecycleEndorsement policy; missing: {}",
@@ -529,7 +530,7 @@ pub async fn commit(
             );
             let hint = format!(
                 "other organizations must also approve it by running: kubectl chain run chaincode-deploy {} -n NAMESPACE",
-                definition.name
+                context.qualified_name(channel, &definition.name)
             );
             return Err(refuse_with("approvals", "", message, hint));
         };

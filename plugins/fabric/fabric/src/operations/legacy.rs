@@ -195,8 +195,9 @@ pub fn missing_code_text(name: &str, version: &str, peers: &[String]) -> (String
     (message, hint)
 }
 
-fn missing_code(about: &extra::Chaincode, peers: &[String]) -> Diagnostics {
-    let (message, hint) = missing_code_text(&about.name, &about.version, peers);
+fn missing_code(chaincode: &Chaincode, peers: &[String]) -> Diagnostics {
+    let (message, hint) =
+        missing_code_text(chaincode.qualified_name(), &chaincode.about.version, peers);
     refuse_with("file", "", message, hint)
 }
 
@@ -231,7 +232,7 @@ async fn deploy_and_report(
             ),
             &json!({"chaincode": about.name, "version": about.version, "instantiated": true}),
         )),
-        Deployed::CodeMissing(peers) => Err(missing_code(about, &peers)),
+        Deployed::CodeMissing(peers) => Err(missing_code(chaincode, &peers)),
     }
 }
 
@@ -318,6 +319,7 @@ pub async fn upgrade(
             .iter()
             .map(|it| it.1.name.clone())
             .collect();
+        let name = chaincode.qualified_name();
         let (message, _) = missing_code_text(name, version, &peers);
         let hint = format!(
             "to provide the code, run: kubectl chain run chaincode-upgrade {name} version={version} --file CODE.tar.gz path=PATH"
@@ -326,7 +328,7 @@ pub async fn upgrade(
     }
     if about.version != old.version {
         let mut chaincodes = spec::chaincodes(&context.network)?;
-        for entry in chaincodes.iter_mut().filter(|it| it.name == *name) {
+        for entry in chaincodes.iter_mut().filter(|it| chaincode.is_entry(it)) {
             entry.version = Some(version.to_owned());
             if let Some(policy) = said("policy") {
                 entry.policy = Some(policy.to_owned()).filter(|it| !it.is_empty());
@@ -356,7 +358,7 @@ pub async fn install(
         .map(|it| it.1.name.clone())
         .collect();
     if !fresh.is_empty() {
-        let code = code.ok_or_else(|| missing_code(about, &fresh))?;
+        let code = code.ok_or_else(|| missing_code(chaincode, &fresh))?;
         install_on(context, &code, &state).await?;
     }
     let mut lines = Vec::new();

@@ -82,7 +82,7 @@ pub async fn remove(context: &OperationContext, chaincode: &Chaincode) -> Result
 pub fn still_running(context: &OperationContext, chaincode: &Chaincode) -> Option<Diagnostic> {
     let servers = draining(context, chaincode);
     let names: Vec<&str> = servers.iter().map(|server| server.name.as_str()).collect();
-    let name = &chaincode.about.name;
+    let name = chaincode.qualified_name();
     let message = format!(
         "chaincode {name}: the old servers keep running until the new definition is committed: {}",
         names.join(", ")

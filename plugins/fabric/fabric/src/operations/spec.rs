@@ -172,6 +172,8 @@ pub fn chaincodes(network: &Network) -> Result<Vec<Chaincode>, Diagnostics> {
             init_args: about.init_args,
             tls: about.tls,
             env: about.env,
+            port: about.port,
+            command: about.command,
             name: about.name,
             ..data
         });

@@ -112,7 +112,8 @@ pub async fn install(context: &OperationContext, id: &str) -> Result<Report, Dia
     Ok(report(lines.join("\n"), &json!(rows)))
 }
 
-fn missing_step(what: &str, name: &str) -> Diagnostics {
+fn missing_step(what: &str, chaincode: &Chaincode) -> Diagnostics {
+    let name = chaincode.qualified_name();
     let message = format!("chaincode {name} is not {what} by all organizations of this party");
     let verb = if what == "installed" {
         "install"
@@ -130,7 +131,7 @@ pub async fn approve(context: &OperationContext, id: &str) -> Result<Report, Dia
     let name = &chaincode.about.name;
     let mut by = Vec::new();
     match step {
-        Step::Install(_) => return Err(missing_step("installed", name)),
+        Step::Install(_) => return Err(missing_step("installed", chaincode)),
         Step::Approve {
             definition,
             organisations,
@@ -164,9 +165,9 @@ pub async fn commit(context: &OperationContext, id: &str) -> Result<Report, Diag
     let name = &chaincode.about.name;
     let mut now = false;
     match step {
-        Step::Install(_) => return Err(missing_step("installed", name)),
-        Step::Approve { .. } => return Err(missing_step("approved", name)),
-        Step::Wait(waiting) => return Err(vec![as_error(missing_approvals(name, &waiting))]),
+        Step::Install(_) => return Err(missing_step("installed", chaincode)),
+        Step::Approve { .. } => return Err(missing_step("approved", chaincode)),
+        Step::Wait(waiting) => return Err(vec![as_error(missing_approvals(chaincode, &waiting))]),
         Step::Commit {
             definition,
             endorsers,
@@ -277,7 +278,7 @@ pub async fn upgrade(
         return Err(refuse_with("version", "/version", message, hint));
     }
     let mut chaincodes = spec::chaincodes(&context.network)?;
-    for entry in chaincodes.iter_mut().filter(|it| it.name == *name) {
+    for entry in chaincodes.iter_mut().filter(|it| chaincode.is_entry(it)) {
         let chosen = |key: &str, old: Option<String>| said(key).map(ToOwned::to_owned).or(old);
         entry.version = chosen("version", entry.version.take());
         entry.image = chosen("image", entry.image.take());
@@ -323,7 +324,10 @@ async fn upgrade_report(
     let outcome = if is_committed {
         format!("is committed on {}", channel.name)
     } else {
-        let command = hint::command(&context.network, &format!("run chaincode-deploy {name}"));
+        let command = hint::command(
+            &context.network,
+            &format!("run chaincode-deploy {}", chaincode.qualified_name()),
+        );
         format!("is not committed yet; to continue, run: {command}")
     };
     Ok(report(

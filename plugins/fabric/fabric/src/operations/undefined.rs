@@ -113,6 +113,7 @@ pub async fn wait_until_defined(
         };
         let text = state.text(&channel.name, name, is_legacy);
         if poll.elapsed_ms() >= state.patience_ms() {
+            let name = chaincode.qualified_name();
             let hint = if is_legacy {
                 format!("to deploy it, run: kubectl chain run chaincode-deploy {name} --file CODE")
             } else {

@@ -191,7 +191,7 @@ impl PeerRepair {
             .filter(|own| is_on_peer(&own.about.channel))
         {
             if context.network.release.system_channel() {
-                let name = &chaincode.about.name;
+                let name = chaincode.qualified_name();
                 let message = format!(
                     "if {} lost the code of chaincode {name}, install it again from your file",
                     peer.name
