@@ -1,5 +1,5 @@
 //! Files of Fabric's own tools: `crypto-config.yaml` of cryptogen and `configtx.yaml` of configtxgen, alone or together,
-//! read as a chain.
+//! read as a chain. [`fablo`] reads the file of Fablo.
 //!
 //! The first lists nodes and users of organisations, the second describes channels. No private key or certificate is
 //! read: identities are made anew. The user gets a note for every YAML key without effect, with its file, line and the
@@ -8,6 +8,8 @@
 mod capabilities;
 mod configtx;
 mod crypto;
+mod fablo;
+mod helm;
 mod label;
 mod naming;
 mod network;
@@ -34,6 +36,8 @@ use self::place::Place;
 pub const CRYPTO_CONFIG: &str = "crypto-config";
 /// The format of configtxgen.
 pub const CONFIGTX: &str = "configtx";
+/// The format of Fablo.
+pub const FABLO: &str = "fablo";
 
 /// Most files of one chain.
 const MOST_FILES: usize = 100;
@@ -58,6 +62,12 @@ pub fn formats() -> Vec<Format> {
             &["configtx.yaml", "configtx.yml"],
             &["Organizations Profiles"],
         ),
+        format(
+            FABLO,
+            &["fablo-config.json", "fablo-config.yaml", "fablo-config.yml"],
+            &["global orgs channels", "networkSettings orgs channels"],
+        ),
+        helm::format(),
     ]
 }
 
@@ -67,9 +77,12 @@ pub struct Converter;
 
 impl Convert for Converter {
     fn read(format: &str, files: Vec<Blob>) -> Result<(String, Diagnostics), Diagnostics> {
-        if ![CRYPTO_CONFIG, CONFIGTX].contains(&format) {
+        if format == helm::NAME {
+            return Err(helm::refusal());
+        }
+        if ![CRYPTO_CONFIG, CONFIGTX, FABLO].contains(&format) {
             let message = format!("unknown format {format}");
-            let hint = format!("supported formats: {CRYPTO_CONFIG}, {CONFIGTX}");
+            let hint = format!("supported formats: {CRYPTO_CONFIG}, {CONFIGTX}, {FABLO}");
             return Err(refuse_with("format", "", message, hint));
         }
         if files.is_empty() {
@@ -93,9 +106,22 @@ impl Convert for Converter {
             trees.push(tree);
         }
         let names = files.into_iter().map(|file| file.name).collect();
-        let (tree, notes) = chain(&trees, Notes::new(names))?;
+        let convert = if format == FABLO { fablo_chain } else { chain };
+        let (tree, notes) = convert(&trees, Notes::new(names))?;
         Ok((tree.to_string(), notes))
     }
+}
+
+/// Makes a chain of one Fablo file.
+fn fablo_chain(trees: &[Node], mut notes: Notes) -> Result<(Value, Diagnostics), Diagnostics> {
+    let [tree] = trees else {
+        let message = "a Fablo file describes a whole network; convert one file at a time";
+        return Err(refuse(FABLO, "", message));
+    };
+    let root = Place::root(0, tree);
+    let spec = fablo::read(&root, &mut notes)?;
+    notes.report_unread(&root);
+    Ok((json!({"metadata": {}, "spec": spec}), notes.done()))
 }
 
 /// Makes one chain of all files. Which file is which follows from its keys.

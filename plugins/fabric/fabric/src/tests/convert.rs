@@ -2,6 +2,8 @@
 
 #[path = "convert/documented.rs"]
 mod documented;
+#[path = "convert/fablo.rs"]
+mod fablo;
 #[path = "convert/keys.rs"]
 mod keys;
 #[path = "convert/names.rs"]
@@ -140,9 +142,10 @@ fn ids(all: &[Subject], kind: &str) -> Vec<String> {
 
 #[test]
 fn the_descriptor_says_what_is_read() {
-    let formats = crate::descriptor::descriptor().formats;
+    let mut formats = crate::descriptor::descriptor().formats;
+    formats.retain(|it| it.name != "fabric-helm-values");
     let names: Vec<&str> = formats.iter().map(|it| it.name.as_str()).collect();
-    assert_eq!(names, [CRYPTO_CONFIG, CONFIGTX]);
+    assert_eq!(names, [CRYPTO_CONFIG, CONFIGTX, FABLO]);
     assert!(formats.iter().all(|it| it.read && !it.write));
     assert!(formats[0].detect.contains(&"crypto-config.yaml".to_owned()));
     assert!(

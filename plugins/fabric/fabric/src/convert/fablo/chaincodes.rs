@@ -1,0 +1,194 @@
+//! Fablo's `chaincodes`: folders become chaincode from source, and `ccaas` images become servers.
+
+use chain_plugin_sdk::Diagnostics;
+use fabric_service::Release;
+use fabric_service::extra::Collection;
+use serde_json::{Value, json};
+
+use super::channels::Channel;
+use super::orgs::Org;
+use super::{Global, choice, required, unsupported};
+use crate::convert::notes::Notes;
+use crate::convert::place::Place;
+use crate::input::Chaincode;
+
+/// The port that Fablo dials. Images that are built for Fablo often ignore `CHAINCODE_SERVER_ADDRESS`.
+const SERVER_PORT: u16 = 7052;
+
+/// Reads the chaincodes as entries of the chain.
+pub fn read(
+    root: &Place<'_>,
+    global: &Global<'_>,
+    channels: &[Channel<'_>],
+    notes: &mut Notes,
+) -> Result<Vec<Value>, Diagnostics> {
+    let mut all = Vec::new();
+    for entry in notes.list(root, "chaincodes")? {
+        let Some((language, _)) =
+            choice(&entry, "lang", &["golang", "java", "node", "ccaas"], notes)?
+        else {
+            return Err(notes.refuse(&entry, "`lang` is required", ""));
+        };
+        if language == "java" {
+            let hint = "build an image that runs the chaincode as a server, and add it to `chaincodes` with `image`";
+            notes.ignore(
+                &entry,
+                "skipped: Java chaincode cannot be built from source",
+                hint,
+            );
+            continue;
+        }
+        let mut chaincode = definition(&entry, global, channels, notes)?;
+        let (directory, unused): (_, &[&str]) = if language == "ccaas" {
+            server(&entry, global, &mut chaincode, notes)?;
+            (None, &["directory", "chaincodeMountPath"])
+        } else {
+            // Fablo does not read the folder's collections_config.json.
+            chaincode.collections.get_or_insert_default();
+            let (directory, _) = required(&entry, "directory", notes)?;
+            (
+                Some(directory),
+                &["image", "chaincodeMountPath", "chaincodeStartCommand"],
+            )
+        };
+        for place in unused.iter().filter_map(|key| entry.get(key)) {
+            let reason = match directory {
+                Some(_) => "ignored: the chaincode is built from `directory`",
+                None => {
+                    "ignored: the chaincode runs from `image`, and local folders are not mounted"
+                }
+            };
+            notes.ignore(&place, reason, "");
+        }
+        let mut converted = json!(chaincode);
+        if let (Some(keys), Some(directory)) = (converted.as_object_mut(), directory) {
+            keys.insert("source".to_owned(), json!(directory));
+        }
+        all.push(converted);
+    }
+    Ok(all)
+}
+
+/// The keys that organizations approve.
+fn definition(
+    entry: &Place<'_>,
+    global: &Global<'_>,
+    channels: &[Channel<'_>],
+    notes: &mut Notes,
+) -> Result<Chaincode, Diagnostics> {
+    let (channel_name, place) = required(entry, "channel", notes)?;
+    let Some(channel) = channels.iter().find(|channel| channel.name == channel_name) else {
+        return Err(notes.refuse(&place, "no channel has this name", ""));
+    };
+    let is_v3 = global.release == Release::V3_1;
+    if let Some(init) = entry.get("init") {
+        let hint = "to initialize the chaincode, run `kubectl chain run chaincode-invoke` after it is deployed";
+        notes.ignore(
+            &init,
+            "ignored: Fabric 2 and 3 take no initialization arguments at deployment",
+            hint,
+        );
+    }
+    if is_v3 {
+        let reason = (
+            "ignored: Fablo applies this key only to Fabric 2",
+            "to require initialization, set `initRequired` in chain.yaml",
+        );
+        unsupported(entry, ("initRequired", true), reason, notes)?;
+    }
+    let policy = notes
+        .text(entry, "endorsement")?
+        .map(|(text, _)| text.to_owned());
+    let mut collections = Vec::new();
+    for data in notes.list(entry, "privateData")? {
+        collections.push(collection(&data, channel, notes)?);
+    }
+    Ok(Chaincode {
+        name: required(entry, "name", notes)?.0.to_owned(),
+        channel: Some(channel_name.to_owned()),
+        version: Some(required(entry, "version", notes)?.0.to_owned()),
+        // With Fabric 3, Fablo requires all members by default. With Fabric 2, it uses the channel's policy.
+        policy: policy.or_else(|| is_v3.then(|| member_policy("AND", &channel.members))),
+        init_required: notes.boolean(entry, "initRequired")? == Some(true) && !is_v3,
+        collections: Some(collections).filter(|all| !all.is_empty()),
+        ..Chaincode::default()
+    })
+}
+
+fn server(
+    entry: &Place<'_>,
+    global: &Global<'_>,
+    chaincode: &mut Chaincode,
+    notes: &mut Notes,
+) -> Result<(), Diagnostics> {
+    chaincode.image = Some(required(entry, "image", notes)?.0.to_owned());
+    chaincode.port = Some(SERVER_PORT);
+    chaincode.tls = global.tls;
+    if let Some((command, _)) = notes
+        .text(entry, "chaincodeStartCommand")?
+        .filter(|(text, _)| !text.is_empty())
+    {
+        chaincode.command = ["sh", "-c", command].map(str::to_owned).into();
+    }
+    Ok(())
+}
+
+fn member_policy(operator: &str, orgs: &[&Org<'_>]) -> String {
+    let members: Vec<String> = orgs
+        .iter()
+        .map(|org| format!("'{}.member'", org.converted.id))
+        .collect();
+    format!("{operator}({})", members.join(","))
+}
+
+/// A collection as Fablo defines it: the peer counts follow from the anchor peers of the channel.
+fn collection(
+    data: &Place<'_>,
+    channel: &Channel<'_>,
+    notes: &mut Notes,
+) -> Result<Collection, Diagnostics> {
+    let names = notes.words(data, "orgNames")?;
+    for (name, place) in &names {
+        if !channel.members.iter().any(|org| org.name == *name) {
+            return Err(notes.refuse(
+                place,
+                "the organization is not a member of the chaincode's channel",
+                "",
+            ));
+        }
+    }
+    if names.is_empty() {
+        return Err(notes.refuse(data, "`orgNames` must list at least one organization", ""));
+    }
+    let members = channel.members.iter().copied();
+    let owners: Vec<&Org<'_>> = members
+        .filter(|org| names.iter().any(|(name, _)| *name == org.name))
+        .collect();
+    let anchors = channel
+        .members
+        .iter()
+        .map(|org| org.peers().iter().filter(|peer| peer.anchor).count());
+    let wanted = anchors.clone().min().unwrap_or_default();
+    // The endorsing peer does not count, and Fabric refuses every write if too few other peers exist.
+    let others = owners
+        .iter()
+        .map(|org| org.peers().len())
+        .sum::<usize>()
+        .saturating_sub(1);
+    if others < wanted {
+        let reason = format!(
+            "`requiredPeerCount` is {others} instead of Fablo's {wanted}, because the collection has too few peers"
+        );
+        notes.warn(data, &reason, "");
+    }
+    let count = |number: usize| i32::try_from(number).unwrap_or(i32::MAX);
+    Ok(Collection {
+        name: required(data, "name", notes)?.0.to_owned(),
+        policy: member_policy("OR", &owners),
+        required_peer_count: count(wanted.min(others)),
+        max_peer_count: count(anchors.sum()),
+        member_only_read: true,
+        member_only_write: true,
+        ..Collection::default()
+    })
+}

@@ -1,0 +1,37 @@
+//! Values of Helm charts for Fabric. They are recognized but not converted.
+
+use chain_plugin_sdk::Diagnostics;
+use chain_plugin_sdk::descriptor::Format;
+use fabric_service::fault::refuse_with;
+
+/// The name of the format.
+pub const NAME: &str = "fabric-helm-values";
+
+/// The format, with keys of the charts hlf-peer, hlf-ord and hlf-ca, of Bevel's charts, and of PIVT.
+pub fn format() -> Format {
+    let keys = [
+        "/peer/mspID",
+        "/ord/mspID",
+        "/certs/orgData",
+        "/network/genesisProfile",
+        "/image/repository=hyperledger/fabric-peer",
+        "/image/repository=hyperledger/fabric-orderer",
+        "/image/repository=hyperledger/fabric-ca",
+    ];
+    Format {
+        name: NAME.to_owned(),
+        keys: keys.map(str::to_owned).to_vec(),
+        ..Format::default()
+    }
+}
+
+/// The error that says what the file is and where to start.
+pub fn refusal() -> Diagnostics {
+    refuse_with(
+        NAME,
+        "",
+        "this file has Helm values for a Fabric chart, which cannot be converted",
+        "convert the network's crypto-config.yaml and configtx.yaml instead (see docs/guides/migrate-fabric.md); to write a \
+         chain file for a new network, run: kubectl chain create NAME --stack fabric --dry-run=client -o spec",
+    )
+}
