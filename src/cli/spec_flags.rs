@@ -4,6 +4,7 @@
 //! stack counts. A secret option takes its value from `--<role>-<option>-file`, from the environment
 //! (`CHAIN_<ROLE>_<OPTION>`), or, with a warning, from the flag itself.
 
+mod addons;
 mod chosen;
 mod counted;
 mod environment;
@@ -19,6 +20,7 @@ use chain_plugin_sdk::descriptor::Descriptor;
 use clap::{Arg, ArgAction, ArgMatches, Args, Command};
 use serde_json::{Value, json};
 
+pub use self::chosen::install_hint;
 use self::chosen::{plugin_of, single_service, stack_of};
 use self::environment::{from_environment, variable};
 use self::plugin_flag::{CountedKind, FlagEffect, PluginFlag, plugin_flags};
@@ -66,6 +68,8 @@ pub struct SpecFlags {
     /// Image of the init container that seeds volumes
     #[arg(long, value_name = "IMAGE")]
     pub seed_image: Option<String>,
+    #[command(flatten)]
+    addons: addons::AddonFlags,
 }
 
 /// The flags of a command that plugins may not add.
@@ -115,6 +119,11 @@ pub struct Overlay {
 }
 
 impl Overlay {
+    /// The value of `--stack`.
+    pub fn stack(&self) -> Option<&str> {
+        self.own.stack.as_deref()
+    }
+
     /// Combines the host's flags with the flags of plugins in the parsed command line.
     pub fn new(own: SpecFlags, matches: &ArgMatches) -> Self {
         let matches = matches.subcommand().map_or(matches, |(_, command)| command);
@@ -174,6 +183,13 @@ impl SpecFlags {
             loaded.file.spec.stack = Some(stack.clone());
         }
         let stack = stack_of(&loaded.file.spec, catalog)?;
+        if self.stack.is_some() {
+            // A file of an extended stack names a release of that stack.
+            let is_extended =
+                |release: &String| stack.extends.values().flatten().any(|it| it == release);
+            let release = &mut loaded.file.spec.release;
+            release.take_if(|it| !stack.releases.contains_key(it.as_str()) && is_extended(it));
+        }
         let mut warnings = unused::check(self, loaded, &stack)?;
         let LoadedSpec { file, flags, .. } = loaded;
         let spec = &mut file.spec;
@@ -215,6 +231,7 @@ impl SpecFlags {
             warnings.extend(removal_warning("nodes", count, &removed));
         }
         warnings.extend(typed.overlay_flags(spec, &stack, catalog, &mut note)?);
+        warnings.extend(self.addons.set(loaded, catalog)?);
         Ok(warnings)
     }
 }

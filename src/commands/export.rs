@@ -1,17 +1,22 @@
 //! `kubectl chain export`: what another party needs to join the chain, as one file.
 
+use std::collections::BTreeMap;
+
 use anyhow::bail;
 use clap::Args;
+use serde_json::Value;
 
 use super::Context;
 use chain_cluster::Connection;
 use chain_cluster::addresses::Reach;
 use chain_engine::stored::ChainContext;
 use chain_engine::stored::address_finder::AddressFinder;
+use chain_model::addon::{ADDON, is_addon_kind};
 use chain_model::spec::names::invalid_label;
 use chain_model::state::bundle::{Bundle, ForeignEndpoint, ForeignSubject, Party};
 use chain_render::convert;
 use chain_render::manifest::yaml;
+use chain_render::resolve::split_key;
 use chain_runtime::contract::Subject;
 
 /// Longest name of a party: it is part of the names of subjects.
@@ -107,7 +112,8 @@ impl Export {
             .topology
             .subjects
             .iter()
-            .filter(|subject| !subject.foreign && subject.kind != "chain");
+            .filter(|subject| !subject.foreign && subject.kind != "chain")
+            .filter(|subject| !is_addon_kind(&subject.kind));
         let subjects = own
             .map(|subject| ForeignSubject {
                 id: subject.id.clone(),
@@ -118,12 +124,7 @@ impl Export {
                 born_ms: subject.born_ms,
                 extra: public_extra(subject),
                 endpoints: self.endpoints(addresses, subject, &mut missing),
-                facts: chain
-                    .public
-                    .facts
-                    .get(&subject.id)
-                    .cloned()
-                    .unwrap_or_default(),
+                facts: stack_facts(chain, subject),
             })
             .collect();
         (subjects, missing)
@@ -152,6 +153,14 @@ impl Export {
     }
 }
 
+/// The facts about a subject, without those of add-ons, which other parties do not run.
+fn stack_facts(chain: &ChainContext, subject: &Subject) -> BTreeMap<String, Value> {
+    let facts = chain.public.facts.get(&subject.id);
+    let mut facts = facts.cloned().unwrap_or_default();
+    facts.retain(|key, _| split_key(key).0 != ADDON);
+    facts
+}
+
 /// When the chain was created.
 fn born_ms(subjects: &[Subject]) -> u64 {
     let chain = subjects.iter().find(|subject| subject.kind == "chain");
@@ -166,7 +175,7 @@ fn print_foreign_format(
     party: &Party,
 ) -> anyhow::Result<bool> {
     let mut subjects: Vec<Subject> = chain.topology.subjects.clone();
-    subjects.retain(|subject| !subject.foreign);
+    subjects.retain(|subject| !subject.foreign && !is_addon_kind(&subject.kind));
     for subject in &mut subjects {
         let known = party.subjects.iter().find(|it| it.id == subject.id);
         for endpoint in &mut subject.endpoints {

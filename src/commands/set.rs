@@ -99,6 +99,12 @@ impl SetImage {
                     known(&stored.services)
                 );
             };
+            let mut addons = file.spec.addons.iter_mut().filter(|_| service.is_addon());
+            if let Some(addon) = addons.find(|it| it.name.as_ref() == Some(&service.instance)) {
+                addon.image = Some(image.to_owned());
+                roles.push(service.instance.clone());
+                continue;
+            }
             let role = service.role.clone();
             let now = services.remove(&role);
             let now = with_image(now.unwrap_or_default(), &role, &service.instance, image);
@@ -135,7 +141,15 @@ fn has_image(service: &ResolvedService) -> bool {
 
 fn known(services: &[ResolvedService]) -> String {
     let roles = services.iter().filter(|it| has_image(it));
-    let roles: Vec<&str> = roles.map(|it| it.role.as_str()).collect();
+    let roles: Vec<&str> = roles
+        .map(|it| {
+            if it.is_addon() {
+                &*it.instance
+            } else {
+                &*it.role
+            }
+        })
+        .collect();
     format!("available roles: {}", roles.join(", "))
 }
 

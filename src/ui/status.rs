@@ -9,6 +9,7 @@ use super::age::age;
 use super::table::Table;
 use super::{program, sanitize};
 use chain_engine::status::{ChainColumns, ChainStatus, EndpointStatus, ExtraColumns, NodeStatus};
+use chain_model::addon::is_addon_kind;
 use chain_model::reasons::{Reason, group_by_reason};
 
 /// Renders chains, a blank line between two. `extra` columns (a plugin's probe) stand behind those of the table;
@@ -79,7 +80,17 @@ fn chain_line(chain: &ChainStatus) -> String {
         line.push_str(phase);
         line.push_str(", ");
     }
-    let _ = write!(line, "{}/{} nodes ready", chain.ready, chain.nodes.len());
+    let addons = || chain.nodes.iter().filter(|it| is_addon_kind(&it.kind));
+    let (count, ready) = (addons().count(), addons().filter(|it| it.is_ready).count());
+    let nodes = chain.nodes.len() - count;
+    let _ = write!(
+        line,
+        "{}/{nodes} nodes ready",
+        chain.ready.saturating_sub(ready)
+    );
+    if count > 0 {
+        let _ = write!(line, ", {ready}/{count} add-on pods ready");
+    }
     if let Some(activity) = &chain.activity {
         let _ = write!(line, ", {activity} in progress");
     }

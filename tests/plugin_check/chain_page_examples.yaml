@@ -5,6 +5,8 @@ spec.services: {consensus: {plugin: qbft}}
 spec.services.ROLE.options: {blockPeriod: 2}
 spec.nodes[].placement: {nodeSelector: {topology.kubernetes.io/zone: us-east-1a}}
 spec.nodes[].services: {client: {resources: {requests: {cpu: "1"}}}}
+spec.addons[].user: User1@org1
+spec.addons[].options: {rate: 50}
 spec.connectSecrets.NAME.user: User1@org1
 spec.options.ingressClass: nginx
 spec.options.ingressHost: chain.example.com

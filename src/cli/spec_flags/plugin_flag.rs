@@ -9,6 +9,7 @@ use crate::ui::schema_text;
 use chain_render::options::{is_secret, properties};
 use chain_render::resolve::STACK_ROLE;
 use chain_runtime::Catalog;
+use chain_runtime::addon::is_addon;
 use chain_runtime::flags::{TAKEN_LATER, has_image, image_flag, kebab, longer};
 
 /// What a flag of a plugin sets.
@@ -96,7 +97,7 @@ pub(super) fn plugin_flags(
         |descriptor: &Descriptor| stack.is_none_or(|stack| catalog.is_of_stack(descriptor, stack));
     let plugins = || {
         let all = catalog.built_in_first();
-        all.filter(|plugin| wanted(&plugin.descriptor))
+        all.filter(|plugin| wanted(&plugin.descriptor) && !is_addon(&plugin.descriptor))
     };
     for stack in plugins().filter(|plugin| plugin.descriptor.role.is_empty()) {
         let descriptor = &stack.descriptor;

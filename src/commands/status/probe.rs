@@ -18,6 +18,7 @@ use chain_cluster::reasons::{Reason, group_by_reason};
 use chain_cluster::status::{ChainStatus, ExtraColumns, Fault};
 use chain_engine::operate::network_hooks::NetworkHooks;
 use chain_engine::stored::ChainContext;
+use chain_render::addons::view::kind_for;
 use chain_render::operate::{
     OperateError, OperationCall, STATUS, StepExecutor, about, hooks, run_operation,
 };
@@ -74,7 +75,10 @@ pub async fn probe(
     let all = hooks(&stored.services, STATUS).map(|(service, operation)| {
         let (running, progress, network) = (&running, progress.as_ref(), &network);
         async move {
-            let subjects: Vec<&Subject> = stored.of_kind(about(operation)).collect();
+            let own = stored.topology.subjects.iter().filter(|it| !it.foreign);
+            let subjects: Vec<&Subject> = own
+                .filter(|it| kind_for(service, it) == Some(about(operation)))
+                .collect();
             let asked = subjects.iter().filter(|it| running.contains(&it.name));
             let asked = asked.map(|subject| async {
                 let start = OperationCall {

@@ -21,6 +21,7 @@ use super::connect::Connection;
 use super::error::{ClusterError, one_line};
 use super::heads::{OtherNamespace, OtherNamespaces};
 use super::store::ClusterStore;
+use chain_model::addon::is_addon_kind;
 use chain_model::state::{Head, ObjectId, Store as _};
 
 pub use endpoint::EndpointStatus;
@@ -64,7 +65,7 @@ pub struct ChainStatus {
     pub plugins: BTreeSet<String>,
     /// Nodes that are ready.
     pub ready: usize,
-    /// Nodes, sorted as people count: node2 before node10.
+    /// Nodes, sorted as people count: node2 before node10. The pods of add-ons come last.
     pub nodes: Vec<NodeStatus>,
 }
 
@@ -132,7 +133,8 @@ impl ChainStatus {
 
     /// Sorts the nodes and counts those that are ready.
     fn finish(&mut self) {
-        self.nodes.sort_by_cached_key(|node| natural(&node.name));
+        self.nodes
+            .sort_by_cached_key(|node| (is_addon_kind(&node.kind), natural(&node.name)));
         self.ready = self.nodes.iter().filter(|node| node.is_ready).count();
     }
 }

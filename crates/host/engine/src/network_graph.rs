@@ -215,6 +215,9 @@ pub fn id_of(node: &NodeStatus) -> String {
 
 /// The name of a node's owner, or else its kind.
 fn owner(node: &NodeStatus, head: Option<&Head>) -> String {
+    if chain_model::addon::is_addon_kind(&node.kind) {
+        return "add-ons".to_owned();
+    }
     let id = id_of(node);
     let subject = head.and_then(|head| head.subjects.get(&id));
     let parent = subject.and_then(|subject| subject.parent.as_deref());

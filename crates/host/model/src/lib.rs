@@ -1,5 +1,6 @@
 //! The data of a chain: the spec that the user writes, the state that the host stores, and Kubernetes objects as JSON.
 
+pub mod addon;
 pub mod gitops_annotations;
 pub mod node_ports;
 pub mod object;

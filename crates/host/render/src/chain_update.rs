@@ -17,12 +17,12 @@ mod head;
 mod hosts;
 mod known;
 mod lock;
+mod own_secrets;
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
-use chain_plugin_sdk::quorum::Quorum;
+use chain_plugin_sdk::quorum::Group;
 use serde_json::Value;
 
 use self::changed_options::{applied_options, changed_options};
@@ -36,9 +36,9 @@ use super::parties::{self, PartyChange, join, leave};
 use super::quorum::{self, NodeChanges};
 use super::resolve::Resolved;
 use super::resolve::outside::check_record;
-use super::run::{Known, Outcome, RunInputs, run};
+use super::run::{Known, Outcome, PipelineError, RunInputs, run};
 use super::shape::{Identity, shape};
-use super::{cluster_addresses, stopped};
+use super::{addons, cluster_addresses, stopped};
 use crate::connect::secret as connect_secret;
 use crate::manifest::{self, Finished};
 use chain_model::spec::Stopped;
@@ -118,7 +118,7 @@ pub struct Prepared {
     /// The hosts in the spec that the last revision does not have.
     pub added_hosts: BTreeSet<String>,
     /// The voters of each consensus, as the records have them.
-    pub quorums: Vec<Quorum>,
+    pub quorums: Vec<Group>,
 }
 
 /// Reads what is known and computes everything. Writes nothing.
@@ -129,7 +129,7 @@ pub async fn prepare<S: Store>(
     settings: &RunSettings<'_>,
 ) -> Result<Prepared, ChainUpdateError> {
     let stored = store.load_head().await?;
-    prepare_from(stored, store, resolved, verb, settings).await
+    Box::pin(prepare_from(stored, store, resolved, verb, settings)).await
 }
 
 /// As [`prepare`], with a head that was read already. When there is none, nothing is read from the store.
@@ -219,21 +219,27 @@ pub async fn prepare_from<S: Store>(
         .filter(|(_, it)| it.retired && !it.due.is_empty())
         .filter_map(|(id, _)| Some((id.clone(), public.facts.get(id)?.clone())))
         .collect();
-    let known = Known {
+    let secrets =
+        ancestor_secrets(store, &head, &subjects, &vaults, &settings.run_inputs.renew).await?;
+    let mut known = Known {
         head: Some(head.clone()),
         public,
-        secrets: Some(Arc::new(
-            ancestor_secrets(store, &head, &subjects, &vaults, &settings.run_inputs.renew).await?,
-        )),
+        secrets: None,
         vaults,
     };
-    let mut outcome = run(
-        resolved,
-        subjects,
-        &known,
-        settings.run_inputs,
-        settings.runtime,
-    )?;
+    let run_once = |known: &Known| {
+        run(
+            resolved,
+            subjects.clone(),
+            known,
+            settings.run_inputs,
+            settings.runtime,
+        )
+    };
+    let mut outcome = Box::pin(own_secrets::run_with_secrets(
+        store, resolved, &mut known, secrets, run_once,
+    ))
+    .await?;
     outcome
         .notes
         .extend(fixed.iter().flat_map(|(_, notes)| notes.clone()));
@@ -257,7 +263,10 @@ pub async fn prepare_from<S: Store>(
     let stored_state = (&head, last.as_ref());
     let rendering = connect_secret::render(store, resolved, &mut outcome, stored_state, settings);
     let connect_secrets = Box::pin(rendering).await?;
-    let (mut shape, parts) = shape(resolved, &mut outcome, &identity);
+    let describing = addons::connect::bindable_settings(store, resolved, &outcome, &head, settings);
+    let for_addons = Box::pin(describing).await.map_err(PipelineError::from)?;
+    let (mut shape, mut parts) = shape(resolved, &mut outcome, &identity);
+    addons::layout::add(&mut shape, &mut parts, resolved, &for_addons);
     shape.connect_secrets = connect_secrets.objects;
     super::local_folder::load_stored(store, resolved, &head, &outcome.public, &mut shape).await?;
     let assembled =
@@ -267,6 +276,9 @@ pub async fn prepare_from<S: Store>(
                 files: resolved.plugin_files(),
             }
         })?;
+    let (subjects, objects) = (&outcome.subjects, &assembled.objects);
+    let unused = crate::unused::warnings(resolved, &head, subjects, objects, settings.runtime);
+    outcome.notes.extend(unused);
     let mut claims = assembled.claims;
     claims.extend(node_port_claims(&assembled.objects));
     let mut inventory: Inventory = assembled.objects.iter().map(Finished::id).collect();

@@ -1,6 +1,7 @@
 //! How applications connect to a chain: the hook `connect` of plugins. No node is queried.
 
 mod keys;
+mod prefix;
 pub mod secret;
 mod validate;
 
@@ -11,6 +12,7 @@ use serde_json::json;
 
 pub use self::keys::KeySource;
 use self::keys::LoadedKeys;
+use self::prefix::Prefix;
 pub use self::validate::{ENV_FILE, InvalidAnswer};
 use super::metrics::Notes;
 use super::operate::{CONNECT, OperateError, OperationCall, OperationScope, hooks, run_operation};
@@ -93,6 +95,8 @@ pub async fn describe_with<S: Store>(
             subject: CHAIN,
             consents: scope.consents,
         };
+        let prefix = Prefix::of(service, services);
+        let own_arguments = json!(prefix.arguments(arguments));
         let mut loaded = LoadedKeys::default();
         // The hook is pure, so it can run again after the secrets that it missed are loaded. This reads only the key Secrets
         // of one identity, instead of those of every subject.
@@ -102,7 +106,7 @@ pub async fn describe_with<S: Store>(
                 services,
                 operation,
                 subject: CHAIN,
-                args: json!(arguments),
+                args: own_arguments.clone(),
                 files: Vec::new(),
                 seed: [0; 32],
                 secrets: loaded.secrets.clone(),
@@ -120,6 +124,7 @@ pub async fn describe_with<S: Store>(
         };
         let mut answer = validate::parse(&report.table).map_err(invalid)?;
         validate::protect(&mut answer, loaded.secrets.values()).map_err(invalid)?;
+        prefix.apply(&mut answer);
         all.answer.endpoints.extend(answer.endpoints);
         all.answer.variables.extend(answer.variables);
         all.answer.files.extend(answer.files);

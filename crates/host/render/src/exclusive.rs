@@ -111,6 +111,11 @@ fn options_in<'a>(spec: &'a mut ChainSpec, key: &str) -> Option<&'a mut Map<Stri
         return Some(&mut spec.options);
     }
     let (role, instance) = split_key(key);
+    if role == chain_runtime::addon::ROLE {
+        let mut addons = spec.addons.iter_mut();
+        let entry = addons.find(|it| it.name.as_deref() == Some(instance))?;
+        return Some(&mut entry.options);
+    }
     match spec.services.get_mut(role)? {
         Services::Name(_) => None,
         Services::One(one) => Some(&mut one.options),
@@ -133,6 +138,8 @@ impl Resolved {
             let place = place_of(service, name);
             let flag = if service.role == STACK_ROLE {
                 format!("--{}", kebab(name))
+            } else if service.is_addon() {
+                format!("--addon-option {}.{name}", service.instance)
             } else {
                 format!("--{}-{}", kebab(&service.role), kebab(name))
             };

@@ -10,6 +10,7 @@ use serde_json::{Value, json};
 
 use super::cluster_addresses;
 use super::resolve::{Resolved, ResolvedService};
+use chain_model::addon::is_addon_kind;
 use chain_model::spec::Source;
 use chain_model::spec::names::{invalid_label, is_system_namespace};
 use chain_model::state::{ClusterNamespace, Head, SubjectRecord};
@@ -37,7 +38,7 @@ pub(super) fn recorded_subject(id: &str, record: &SubjectRecord) -> Subject {
 }
 
 /// Runs the stack's `expand` and checks the subjects: ids, parents, names, and that existing ones are unchanged. The subjects of
-/// other parties (`foreign`) come last.
+/// add-ons follow, and those of other parties (`foreign`) come last.
 pub fn expand(
     resolved: &Resolved,
     head: Option<&Head>,
@@ -50,11 +51,13 @@ pub fn expand(
     let known: Vec<Subject> = head
         .iter()
         .flat_map(|head| &head.subjects)
+        .filter(|(_, record)| !is_addon_kind(&record.kind))
         .map(|(id, record)| recorded_subject(id, record))
         .collect();
     let next: Vec<(String, u32)> = head
         .iter()
         .flat_map(|head| &head.next)
+        .filter(|(kind, _)| !is_addon_kind(kind))
         .map(|(kind, number)| (kind.clone(), *number))
         .collect();
     let mut sandbox = Sandbox::new(runtime, &resolved.stack.plugin, Arc::new(EmptyView))?;
@@ -64,6 +67,7 @@ pub fn expand(
     if let Some(head) = head {
         cluster_addresses::restore_observed(&mut subjects, head);
     }
+    super::addons::subjects::append(&mut subjects, resolved, head, now_ms)?;
     subjects.extend(foreign);
     Ok(subjects)
 }
@@ -86,7 +90,7 @@ pub fn spec_for_stack(resolved: &Resolved, foreign: &[Subject]) -> ExpandSpec {
                 options: Value::Object(node.options),
             })
             .collect(),
-        services: resolved.services.iter().map(service).collect(),
+        services: stack_services(resolved).collect(),
         options: Value::Object(resolved.stack.options.public.clone()),
         expose: json!(spec.expose),
         clusters: spec
@@ -129,7 +133,13 @@ fn foreign_spec(subject: &Subject) -> ForeignSpec {
     }
 }
 
-fn service(service: &ResolvedService) -> ServiceSpec {
+/// The services that fill the stack's roles.
+fn stack_services(resolved: &Resolved) -> impl Iterator<Item = ServiceSpec> {
+    let services = resolved.services.iter();
+    services.filter(|it| !it.is_addon()).map(service_spec)
+}
+
+pub(super) fn service_spec(service: &ResolvedService) -> ServiceSpec {
     ServiceSpec {
         role: service.role.clone(),
         instance: service.instance.clone(),
@@ -139,13 +149,9 @@ fn service(service: &ResolvedService) -> ServiceSpec {
     }
 }
 
-/// The topology that sessions are opened with.
+/// The topology of the whole chain. A plugin receives [its part](super::addons::view::topology_for) of it.
 pub fn topology(resolved: &Resolved, subjects: Vec<Subject>) -> Topology {
-    let services: Vec<Value> = resolved
-        .services
-        .iter()
-        .map(|it| json!(service(it)))
-        .collect();
+    let services: Vec<Value> = stack_services(resolved).map(|it| json!(it)).collect();
     Topology {
         chain: resolved.chain.clone(),
         stack: resolved.stack.plugin.descriptor.stack.clone(),

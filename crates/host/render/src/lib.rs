@@ -9,6 +9,7 @@
 //! `prepare` does all of this in memory. `Prepared::commit` then writes the records of the chain, and only after that does the
 //! caller apply the objects: so a run that is interrupted can be finished by the next one.
 
+pub mod addons;
 pub mod chain_hook;
 pub mod chain_schema;
 pub mod chain_update;
@@ -42,6 +43,7 @@ pub mod run_state;
 pub mod secrets;
 pub mod shape;
 pub mod stopped;
+mod unused;
 mod user_text;
 
 pub use resolve::outside::resolve_pinned;

@@ -19,6 +19,7 @@ use serde_json::{Value, json};
 use tokio::sync::Mutex;
 
 use self::step_log::StepLog;
+use super::addons::view::{hide_in_arguments, topology_for};
 use super::resolve::ResolvedService;
 use super::restore_state::{operation_states, restore_facts, restore_public_data};
 use super::run_state::{RunState, ServiceView};
@@ -224,13 +225,22 @@ async fn run_in_sandbox<A: StepExecutor>(
     let plugin = service.plugin.name().to_owned();
     let operation = start.operation;
     let view = operation_view(service, operation, scope, start.secrets);
+    let topology = topology_for(service, scope.topology, None);
+    let scope = &OperationScope {
+        topology: &topology,
+        ..*scope
+    };
+    let mut args = start.args;
+    if !operation.hook.is_empty() {
+        hide_in_arguments(service, &mut args);
+    }
     let request = Request {
         operation: operation.name.clone(),
         subject: start.subject.to_owned(),
         role: service.role.clone(),
         instance: service.instance.clone(),
         options: service.options.without_secrets(),
-        args: start.args.to_string(),
+        args: args.to_string(),
         files: start.files,
         now_ms: executor.now_ms(),
         seed: start.seed.to_vec(),
@@ -329,7 +339,12 @@ impl AllowedTargets {
         operation: &Operation,
         granted: &BTreeSet<String>,
     ) -> Self {
-        let others = || services.iter().filter(|other| other.key() != service.key());
+        // The ports and containers of an add-on must not hide those of the stack, or of another add-on.
+        let visible = || {
+            let all = services.iter();
+            all.filter(|other| !other.is_addon() || other.key() == service.key())
+        };
+        let others = || visible().filter(|other| other.key() != service.key());
         let own = service.plugin.descriptor.container.clone();
         let own_alone = others().all(|other| other.plugin.descriptor.container != own);
         let containers = operation
@@ -345,8 +360,7 @@ impl AllowedTargets {
                 .flat_map(|other| &other.plugin.descriptor.ports)
                 .all(|theirs| theirs.number != port.number && theirs.name != port.name)
         });
-        let open = services
-            .iter()
+        let open = visible()
             .flat_map(|other| &other.plugin.descriptor.ports)
             .filter(|port| port.reach == "clients" || port.operators.contains(&service.role));
         let ports = own_ports

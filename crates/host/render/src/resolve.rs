@@ -1,11 +1,13 @@
 //! Resolves the user's spec: which plugin fills each role of the stack, with which options and images.
 
+mod addons;
 mod clusters;
 mod fill_in;
 mod kinds;
 pub mod outside;
 mod paths;
 mod roles;
+mod selected;
 mod service;
 mod values;
 
@@ -23,15 +25,17 @@ use chain_model::state::{ClusterRecord, PluginPin};
 use chain_runtime::{Catalog, PluginError, is_file_name, nearest};
 
 pub use paths::SpecFolders;
+pub use selected::SELECTS;
 pub use service::{ResolvedService, service_key, split_key};
 
 /// Keys under `spec` that the host defines. All others are those of the stack's kinds.
-pub const HOST_KEYS: [&str; 14] = [
+pub const HOST_KEYS: [&str; 15] = [
     "stack",
     "release",
     "nodes",
     "options",
     "services",
+    "addons",
     "plugins",
     "storage",
     "expose",
@@ -69,7 +73,7 @@ pub struct Resolved {
     pub release: String,
     /// The stack plugin, as a service of the role `stack`.
     pub stack: ResolvedService,
-    /// The other services, in the order of the stack's roles.
+    /// The other services, in the order of the stack's roles, and then the add-ons.
     pub services: Vec<ResolvedService>,
     /// Services that a node configures differently: (index of the node, key of the service) -> service.
     pub overrides: BTreeMap<(usize, String), ResolvedService>,
@@ -207,6 +211,9 @@ pub fn resolve(inputs: Inputs, catalog: &mut Catalog) -> Result<Resolved, Resolv
         for (instance, mut given, pointer) in
             instances(&loaded, role, spec.services.get(&role.name))?
         {
+            if given.plugin.is_none() {
+                given.plugin = selected::plugin(&services, &role.name);
+            }
             let plugin = plugin_for(
                 &loaded,
                 catalog,
@@ -218,9 +225,12 @@ pub fn resolve(inputs: Inputs, catalog: &mut Catalog) -> Result<Resolved, Resolv
             )?;
             let schema = &plugin.descriptor.options;
             folders.replace_in_options(&loaded, schema, &mut given.options, &pointer)?;
-            services.push(service(
+            let resolved = service(
                 &loaded, &pointer, &role.name, &instance, &plugin, &given, &spec,
-            )?);
+            )?;
+            // Nodes with their own options do not read and store a large file again.
+            given.options.extend(resolved.options.abridged.clone());
+            services.push(resolved);
             chain_wide.insert(service_key(&role.name, &instance), given);
         }
     }
@@ -277,6 +287,14 @@ pub fn resolve(inputs: Inputs, catalog: &mut Catalog) -> Result<Resolved, Resolv
             overrides.insert((index, key.clone()), one);
         }
     }
+    let of_stack = (&descriptor, release_name.as_str());
+    services.extend(addons::resolve(
+        &loaded,
+        catalog,
+        of_stack,
+        &mut spec,
+        &mut folders,
+    )?);
     let lock = std::iter::once(&stack_service)
         .chain(&services)
         .map(|service| {

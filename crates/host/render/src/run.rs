@@ -13,13 +13,16 @@ use std::sync::{Arc, Mutex, PoisonError};
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD as BASE64;
 use chain_plugin_sdk::descriptor::Phase;
+use serde_json::Value;
 
 use self::new_items::{NewItems, new_vaults, unused_secret_options};
+use super::addons::connect::{AddonConnectError, public_settings};
 use super::expand::topology;
 use super::facts;
 use super::graph::{GraphError, levels};
+use super::operate::OperationScope;
 use super::parties::restore_party_facts;
-use super::resolve::{Resolved, ResolvedService, service_key};
+use super::resolve::{Resolved, ResolvedService, service_key, split_key};
 use super::restore_state::{operation_states, restore};
 use super::run_state::{FactConflict, Item, RunState, SecretReader};
 use super::shape::vault_name;
@@ -95,6 +98,9 @@ pub enum PipelineError {
     /// Facts that contradict each other.
     #[error(transparent)]
     Facts(#[from] FactConflict),
+    /// An add-on cannot get the connection settings.
+    #[error(transparent)]
+    Addon(#[from] AddonConnectError),
 }
 
 /// Calls all plugins for `subjects`, which come from [`expand`](super::expand::expand), and returns what they made and rendered.
@@ -116,7 +122,7 @@ pub fn run(
     let run_state = Arc::new(RunState::new(&subjects, state, known.secrets.clone()));
     restore(&run_state, known);
     restore_party_facts(&run_state, &known.public.parties)?;
-    let run = Run {
+    let mut run = Run {
         resolved,
         known,
         run_inputs,
@@ -128,6 +134,7 @@ pub fn run(
         configured: Mutex::default(),
         notes: Mutex::new(password_warnings),
         sessions: Mutex::default(),
+        connect: BTreeMap::new(),
     };
     tracing::info!(target: STEP, "provisioning and configuring {} subjects", subjects.len());
     let depths = depths(&subjects);
@@ -146,6 +153,9 @@ pub fn run(
     }
     let facts = run_state.all_facts();
     facts::check(resolved, &services, &subjects, &facts)?;
+    let vaults = new_vaults(&uid, known, take(&mut run.new_items));
+    let mut public = run.public_data(facts, &vaults);
+    run.prepare_addons(&public)?;
     tracing::info!(target: STEP, "rendering {} services", services.len());
     let all = |_: &usize| true;
     let work = (0..services.len())
@@ -177,62 +187,17 @@ pub fn run(
     }
     notes.sort_by(|a, b| (&a.0, &a.1.path, &a.1.message).cmp(&(&b.0, &b.1.path, &b.1.message)));
     notes.dedup();
-    let configured = run
-        .configured
-        .into_inner()
-        .unwrap_or_else(PoisonError::into_inner);
-    let fingerprint = configured.get("chain").and_then(|results| {
+    let fingerprint = public.configured.get("chain").and_then(|results| {
         results
             .values()
             .find_map(|result| result.fingerprint.clone())
     });
-    let new_items = run
-        .new_items
-        .into_inner()
-        .unwrap_or_else(PoisonError::into_inner);
-    let vaults = new_vaults(&uid, known, new_items);
     notes.extend(unused_secret_options(
         &services,
         known.vaults.iter().chain(&vaults),
     ));
-    let mut public = PublicData {
-        facts,
-        configured,
-        sealed: known.public.sealed.clone(),
-        parties: known.public.parties.clone(),
-        init_limits: known.public.init_limits,
-        folders: super::local_folder::in_use(resolved, &parts),
-        ..PublicData::default()
-    };
-    for vault in known.vaults.iter().chain(&vaults) {
-        let secret = vault_name(&resolved.chain, &vault.subject, vault.version);
-        for ((role, instance, name), item) in &vault.items {
-            if item.secret {
-                let of_subject = public.sealed.entry(vault.subject.clone()).or_default();
-                of_subject
-                    .entry(service_key(role, instance))
-                    .or_default()
-                    .insert(name.clone(), secret.clone());
-            }
-        }
-    }
+    public.folders = super::local_folder::in_use(resolved, &parts);
     let items = run_state.take_items();
-    for (address, item) in &items {
-        let ItemAddress {
-            subject,
-            role,
-            instance,
-            name,
-        } = address;
-        if let (false, Some(bytes)) = (item.secret, &item.bytes) {
-            let key = service_key(role, instance);
-            let of_subject = public.items.entry(subject.clone()).or_default();
-            of_subject
-                .entry(key)
-                .or_default()
-                .insert(name.clone(), BASE64.encode(bytes));
-        }
-    }
     Ok(Outcome {
         subjects,
         services,
@@ -262,6 +227,67 @@ struct Run<'a> {
     /// Open sessions that are not in use, by service and plugin digest. They are kept for later phases, since opening one costs
     /// more than most calls.
     sessions: Mutex<HashMap<(String, String), Vec<Session>>>,
+    /// The connection settings that add-ons receive in `render`, by the add-on's name.
+    connect: BTreeMap<String, Value>,
+}
+
+fn take<T: Default>(mutex: &mut Mutex<T>) -> T {
+    std::mem::take(mutex.get_mut().unwrap_or_else(PoisonError::into_inner))
+}
+
+impl Run<'_> {
+    /// Collects the public results of `provision` and `configure`.
+    fn public_data(
+        &mut self,
+        facts: BTreeMap<String, BTreeMap<String, Value>>,
+        vaults: &[Vault],
+    ) -> PublicData {
+        let known = self.known;
+        let mut public = PublicData {
+            facts,
+            configured: take(&mut self.configured),
+            sealed: known.public.sealed.clone(),
+            parties: known.public.parties.clone(),
+            init_limits: known.public.init_limits,
+            ..PublicData::default()
+        };
+        for vault in known.vaults.iter().chain(vaults) {
+            let secret = vault_name(&self.resolved.chain, &vault.subject, vault.version);
+            for ((role, instance, name), item) in &vault.items {
+                if item.secret {
+                    let of_subject = public.sealed.entry(vault.subject.clone()).or_default();
+                    of_subject
+                        .entry(service_key(role, instance))
+                        .or_default()
+                        .insert(name.clone(), secret.clone());
+                }
+            }
+        }
+        self.run_state.for_each_public_item(|address, bytes| {
+            let of_subject = public.items.entry(address.subject.clone()).or_default();
+            of_subject
+                .entry(service_key(&address.role, &address.instance))
+                .or_default()
+                .insert(address.name.clone(), BASE64.encode(bytes));
+        });
+        public
+    }
+
+    /// Gets the connection settings for add-ons, and closes their sessions, whose topology lacks these settings.
+    fn prepare_addons(&mut self, public: &PublicData) -> Result<(), AddonConnectError> {
+        let sessions = self.sessions.get_mut();
+        let sessions = sessions.unwrap_or_else(PoisonError::into_inner);
+        sessions.retain(|(key, _), _| split_key(key).0 != chain_runtime::addon::ROLE);
+        let scope = OperationScope {
+            topology: &self.topology,
+            public,
+            head: self.known.head.as_ref(),
+            granted: &BTreeMap::new(),
+            consents: &self.run_inputs.consents,
+        };
+        self.connect = public_settings(self.resolved, &scope, self.runtime)?;
+        Ok(())
+    }
 }
 
 /// How many ancestors each subject has.

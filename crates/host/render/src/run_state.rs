@@ -171,6 +171,15 @@ impl RunState {
         out
     }
 
+    /// Calls `visit` with each public item.
+    pub fn for_each_public_item(&self, mut visit: impl FnMut(&ItemAddress, &[u8])) {
+        for (address, item) in lock(self.items.read()).iter() {
+            if let (false, Some(bytes)) = (item.secret, &item.bytes) {
+                visit(address, bytes);
+            }
+        }
+    }
+
     /// All kept items; none are left. For when the run is over.
     pub fn take_items(&self) -> HashMap<ItemAddress, Item> {
         std::mem::take(&mut *lock(self.items.write()))

@@ -3,7 +3,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use chain_plugin_sdk::quorum::Quorum;
+use chain_plugin_sdk::quorum::Group;
 use serde_json::{Map, Value, json};
 use sha2::{Digest, Sha256};
 
@@ -50,7 +50,7 @@ pub struct Identity {
     /// (maker role, taker role, item) to which all agree.
     pub consents: BTreeSet<(String, String, String)>,
     /// The voters of each consensus: pod disruption budgets keep enough of them running.
-    pub quorums: Vec<Quorum>,
+    pub quorums: Vec<Group>,
 }
 
 /// Splits an outcome into shape and parts. Where secrets lie is taken from `outcome.public.sealed`.
@@ -159,7 +159,7 @@ pub fn shape(
     (shape, parts)
 }
 
-fn owner(service: &ResolvedService) -> Owner {
+pub(super) fn owner(service: &ResolvedService) -> Owner {
     Owner {
         plugin: service.plugin.name().to_owned(),
         role: service.role.clone(),
@@ -220,7 +220,7 @@ fn settings(
                     ((service.role.clone(), service.instance.clone()), settings)
                 })
                 .collect();
-            let settings = SubjectSettings {
+            let mut settings = SubjectSettings {
                 stopped: identity.stopped.contains(&subject.id),
                 placement: placement(&[
                     &spec.placement,
@@ -245,9 +245,34 @@ fn settings(
                 },
                 roles,
             };
+            let addon = chain_model::addon::owner(&subject.kind, &subject.name);
+            if let Some(addon) = addon.and_then(|name| spec.addon(name)) {
+                apply_addon_settings(&mut settings, spec, addon);
+            }
             (subject.id.clone(), settings)
         })
         .collect()
+}
+
+/// The pods of an add-on inherit the chain's placement and storage, but not the size of the nodes' volumes or their exposure.
+fn apply_addon_settings(
+    settings: &mut SubjectSettings,
+    chain: &spec::ChainSpec,
+    addon: &spec::Addon,
+) {
+    let has_own_claims = addon.storage.size.is_some() || addon.storage.class.is_some();
+    let inherited = spec::Storage {
+        size: None,
+        claim: chain.storage.claim.clone().filter(|_| !has_own_claims),
+        ..chain.storage.clone()
+    };
+    settings.storage = storage(&[&inherited, &addon.storage]);
+    settings.placement = placement(&[&chain.placement, &addon.placement]);
+    settings.expose = Expose {
+        kind: addon.expose.kind.clone(),
+        annotations: addon.expose.annotations.clone(),
+        spec: Value::Null,
+    };
 }
 
 /// Merges the placement of the chain, of the kind and of the node: a later value replaces an earlier one, node selectors add up.

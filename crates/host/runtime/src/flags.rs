@@ -6,6 +6,8 @@
 use chain_plugin_sdk::descriptor::Descriptor;
 use serde_json::Value;
 
+use super::addon::is_addon;
+
 /// Long flags of the commands that take flags of plugins, and words that the host keeps for itself.
 pub const RESERVED: [&str; 57] = [
     "adopt",
@@ -69,10 +71,13 @@ pub const RESERVED: [&str; 57] = [
 
 /// Flags that commands of the host got when plugins could have them already. No plugin is refused for one: its own flag stays at
 /// commands that have no such flag, and has a [longer name](longer) at all of them.
-pub const TAKEN_LATER: [&str; 6] = [
+pub const TAKEN_LATER: [&str; 9] = [
     "accept-plugin",
+    "addon",
+    "addon-option",
     "allow-quorum-loss",
     "locked",
+    "remove-addon",
     "revision",
     "rollback-on-failure",
     "v",
@@ -110,6 +115,10 @@ pub struct Flag {
 
 /// All flags that a descriptor adds. A role and a kind may share a flag; any other duplicate is an error.
 pub fn added(descriptor: &Descriptor) -> Vec<Flag> {
+    // The host's `--addon-option` sets the options of add-ons.
+    if is_addon(descriptor) {
+        return Vec::new();
+    }
     let flag = |name: String, path: String| Flag { name, path };
     let options = descriptor
         .options
@@ -162,7 +171,7 @@ pub fn images(descriptor: &Descriptor) -> Vec<Flag> {
         path,
     };
     let mut all = Vec::new();
-    if has_image(descriptor) && !descriptor.role.is_empty() {
+    if has_image(descriptor) && !descriptor.role.is_empty() && !is_addon(descriptor) {
         all.push(flag(&descriptor.role, "/container".to_owned()));
     }
     for (release, about) in &descriptor.releases {

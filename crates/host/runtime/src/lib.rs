@@ -1,5 +1,6 @@
 //! Everything that knows wasmtime: the engine, components and their cache, sandboxed calls, the catalogue of plugins.
 
+pub mod addon;
 pub mod address_space;
 pub mod builtin;
 pub mod cache;
@@ -15,6 +16,7 @@ pub mod installed;
 pub mod limits;
 pub mod recorded;
 pub mod sandbox;
+pub mod template;
 
 pub use catalog::{Catalog, fits_release, is_file_name, is_made_for, nearest};
 pub use component::{Interfaces, Plugin, SharedPlugin};

@@ -141,7 +141,12 @@ export function showNetwork(chain, open) {
     }
     text.setAttribute("y", y.toFixed(1));
   });
-  const summary = [`${chain.ready} of ${counted(count, "node")} ready`];
+  const addons = chain.nodes.filter((node) => node.kind.split(".")[0] === "addon");
+  const readyAddons = addons.filter((node) => node.health === "ready").length;
+  const summary = [`${chain.ready - readyAddons} of ${counted(count - addons.length, "node")} ready`];
+  if (addons.length > 0) {
+    summary.push(`${readyAddons} of ${counted(addons.length, "add-on pod")} ready`);
+  }
   const silent = chain.nodes.filter((node) => node.health === "silent").length;
   if (silent > 0) {
     summary.push(`${silent} not responding`);

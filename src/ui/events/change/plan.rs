@@ -26,6 +26,11 @@ pub(super) fn print_summary(summary: &Summary, printer: &Printer) {
         ("update", updates.map_or(0, |known| known.objects), "object"),
         ("delete", summary.delete, "object"),
         ("keep", summary.keep, "unused object"),
+        (
+            "restart",
+            updates.map_or(0, |known| known.addon_restarts),
+            "add-on pod",
+        ),
     ] {
         if count > 0 {
             let plural = if count == 1 { "" } else { "s" };

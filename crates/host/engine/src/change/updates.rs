@@ -15,8 +15,10 @@ use chain_render::disruption::AllowedDown;
 pub struct Updates {
     /// The number of objects that are updated.
     pub objects: usize,
-    /// The number of workloads whose running pods are replaced.
+    /// The number of nodes whose running pods are replaced.
     pub restarts: usize,
+    /// The number of running pods of add-ons that are replaced.
+    pub addon_restarts: usize,
     /// Whether at most one of these workloads is down at a time.
     pub is_sequential: bool,
 }
@@ -28,7 +30,7 @@ impl Updates {
         parts: &[Part],
         groups: &[DisruptionGroup],
     ) -> Option<Self> {
-        let mut objects = 0;
+        let (mut objects, mut addon_restarts) = (0, 0);
         let mut restarted = Vec::new();
         for part in parts {
             let (listed, _) = part.listed.as_ref()?;
@@ -44,7 +46,17 @@ impl Updates {
                 }
                 objects += 1;
                 if id.group == "apps" && replaces_pods(sent, live) {
-                    restarted.push(id);
+                    let labels = [
+                        "spec",
+                        "template",
+                        "metadata",
+                        "labels",
+                        chain_model::addon::LABEL,
+                    ];
+                    match chain_model::object::get(sent, &labels) {
+                        Some(_) => addon_restarts += 1,
+                        None => restarted.push(id),
+                    }
                 }
             }
         }
@@ -59,6 +71,7 @@ impl Updates {
         Some(Self {
             objects,
             restarts: restarted.len(),
+            addon_restarts,
             is_sequential: is_one_group && !has_spare_voters,
         })
     }

@@ -5,6 +5,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value};
 
+use super::Addon;
+
 /// `apiVersion` of the file.
 pub const API_VERSION: &str = "chain.dev/v1alpha1";
 /// Most nodes that one chain may have.
@@ -84,6 +86,9 @@ pub struct ChainSpec {
     /// Plugins by role.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub services: BTreeMap<String, Services>,
+    /// Plugins that run beside the nodes and fill no role.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub addons: Vec<Addon>,
     /// The plugins among them that are not built in, each with the build that the chain has.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub plugins: Vec<OutsidePlugin>,
@@ -367,6 +372,12 @@ pub struct PatchTarget {
 }
 
 impl ChainSpec {
+    /// Returns the add-on with this name. Every entry of a resolved spec has a name.
+    pub fn addon(&self, name: &str) -> Option<&Addon> {
+        let mut addons = self.addons.iter();
+        addons.find(|addon| addon.name.as_deref() == Some(name))
+    }
+
     /// The nodes as a list: a count becomes that many entries without a name.
     pub fn node_entries(&self) -> Vec<NodeEntry> {
         match &self.nodes {

@@ -3,7 +3,7 @@
 use plugin_yaml::DeserializeError;
 
 /// Fields of `spec` with an example of each.
-const EXAMPLES: [(&str, &str); 16] = [
+const EXAMPLES: [(&str, &str); 17] = [
     ("stack", "stack: NAME"),
     ("release", "release: NAME"),
     (
@@ -24,6 +24,7 @@ const EXAMPLES: [(&str, &str); 16] = [
     ),
     ("placement", "placement: {nodeSelector: {disk: fast}}"),
     ("clusters", "clusters: {west: {context: west}}"),
+    ("addons", "addons: [{plugin: gateway, options: {rate: 50}}]"),
     ("stopped", "stopped: [node0]"),
     ("connectSecrets", "connectSecrets: {app: {}}"),
     (

@@ -1,12 +1,13 @@
 //! Parses and checks chain.yaml, with errors that name the file and the line.
 
+use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 
 use plugin_yaml::DeserializeError;
 
 use super::RawFile;
-use super::chain_spec::{API_VERSION, ChainFile, MAX_NODES, Nodes, Service, Services};
+use super::chain_spec::{API_VERSION, ChainFile, Expose, MAX_NODES, Nodes, Service, Services};
 use super::examples::{belongs_under_spec, example};
 use super::locate::line_of;
 use super::names::{
@@ -187,19 +188,29 @@ impl LoadedSpec {
         }
         self.check_images()?;
         self.check_amounts()?;
-        if spec.expose.port == Some(0) {
+        self.check_expose("/spec", &spec.expose)?;
+        for (index, addon) in spec.addons.iter().enumerate() {
+            self.check_expose(&format!("/spec/addons/{index}"), &addon.expose)?;
+        }
+        Ok(())
+    }
+
+    /// Checks the key `expose` below `pointer`.
+    fn check_expose(&self, pointer: &str, expose: &Expose) -> Result<(), SpecError> {
+        if expose.port == Some(0) {
             let why = "expose.port `0`: expected a number from 1 to 65535";
-            return Err(self.refuse("/spec/expose/port", why, None));
+            return Err(self.refuse(&format!("{pointer}/expose/port"), why, None));
         }
         let types = ["ClusterIP", "NodePort", "LoadBalancer"];
-        invalid_choice("expose.type", spec.expose.kind.as_ref(), &types).map_or(Ok(()), |why| {
-            Err(self.refuse("/spec/expose/type", why, None))
+        invalid_choice("expose.type", expose.kind.as_ref(), &types).map_or(Ok(()), |why| {
+            Err(self.refuse(&format!("{pointer}/expose/type"), why, None))
         })
     }
 
     /// Checks references of images, pull secrets and the pull policy.
     fn check_images(&self) -> Result<(), SpecError> {
         let spec = &self.file.spec;
+        let services = self.services();
         let mut images: Vec<(String, &String)> = Vec::new();
         images.extend(
             spec.images
@@ -213,7 +224,7 @@ impl LoadedSpec {
                 .iter()
                 .map(|it| ("/spec/images/seed".to_owned(), it)),
         );
-        for (pointer, service) in self.services() {
+        for (pointer, service) in &services {
             images.extend(
                 service
                     .image
@@ -258,6 +269,10 @@ impl LoadedSpec {
                 entries.map(|(index, it)| (format!("/spec/nodes/{index}/storage"), &it.storage)),
             );
         }
+        let addons = spec.addons.iter().enumerate();
+        storages.extend(
+            addons.map(|(index, it)| (format!("/spec/addons/{index}/storage"), &it.storage)),
+        );
         let modes = [
             "ReadWriteOnce",
             "ReadWriteOncePod",
@@ -319,8 +334,8 @@ impl LoadedSpec {
         Ok(())
     }
 
-    /// Every service that the file names, with its place.
-    fn services(&self) -> Vec<(String, &Service)> {
+    /// Every service and add-on that the file names, with its place.
+    fn services(&self) -> Vec<(String, Cow<'_, Service>)> {
         let spec = &self.file.spec;
         let mut all = Vec::new();
         for (role, services) in &spec.services {
@@ -342,7 +357,13 @@ impl LoadedSpec {
                 );
             }
         }
-        all
+        let addons = spec.addons.iter().enumerate();
+        let addons =
+            addons.map(|(index, it)| (format!("/spec/addons/{index}"), Cow::Owned(it.service())));
+        let services = all
+            .into_iter()
+            .map(|(pointer, it)| (pointer, Cow::Borrowed(it)));
+        services.chain(addons).collect()
     }
 }
 

@@ -3,6 +3,7 @@
 //! Keys under `options` belong to plugins (their JSON schema); all else belongs to the host and is the same for every
 //! stack. Keys that only a stack's kinds declare (`orgs`, `channels`, ...) arrive in [`ChainSpec::kinds`].
 
+pub mod addon;
 pub mod ascii_names;
 pub mod chain_spec;
 pub mod changes;
@@ -23,6 +24,7 @@ pub mod schema;
 mod spellings;
 pub mod text;
 
+pub use addon::Addon;
 pub use chain_spec::{
     ChainFile, ChainSpec, ClusterEntry, ConnectSecret, Expose, Images, Metadata, NodeEntry, Nodes,
     OutsidePlugin, Patch, PatchTarget, Placement, Service, Services, Stopped, Storage,

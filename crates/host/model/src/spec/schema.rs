@@ -6,6 +6,7 @@
 use serde_json::{Value, json};
 
 use super::chain_spec::{API_VERSION, MAX_NODES};
+use crate::object::set;
 
 /// A schema with what the key changes, and an example of its value.
 fn key(changes: &str, example: Value, mut schema: Value) -> Value {
@@ -67,6 +68,8 @@ fn spec() -> Value {
         "options": key("options of the stack", json!({"NAME": "value"}), json!({"type": "object"})),
         "services": key("plugin and settings for each role", json!({"ROLE": {"plugin": "NAME"}}),
             json!({"type": "object", "additionalProperties": services(&service(&json!({"type": "object"})))})),
+        "addons": key("plugins that run beside the nodes, such as a gateway or an explorer; each entry is a plugin name or a map", json!(["gateway"]),
+            list(json!({"anyOf": [text(), addon()]}))),
         "plugins": key("pinned builds of the plugins that are not built in", json!([{"name": "mine", "version": "0.1.0"}]),
             list(plugin())),
         "storage": key("storage settings for all nodes", json!({"class": "fast", "size": "20Gi"}), by_kind(json!({"node": {"class": "fast"}}), storage())),
@@ -132,6 +135,35 @@ fn node() -> Value {
         "placement": key("scheduling constraints for this node's pod", json!({"nodeSelector": {"zone": "a"}}), map(placement())),
         "storage": key("storage settings for this node", json!({"size": "100Gi"}), map(storage())),
     }))
+}
+
+/// One of the entries of `addons`.
+fn addon() -> Value {
+    let mut schema = service(&json!({"type": "object"}));
+    let mut expose = expose();
+    let mut replace = |name: &str, changes: &str| {
+        set(&mut expose, &[name], "description", json!(changes));
+    };
+    replace(
+        "type",
+        "type of a second Service with the add-on's client ports; by default, the add-on is not exposed",
+    );
+    replace(
+        "port",
+        "first NodePort of the add-on; by default, Kubernetes assigns the ports",
+    );
+    let keys = json!({
+        "name": key("name of the add-on in this chain; defaults to the plugin's name", json!("explorer"), text()),
+        "plugin": key("plugin of the add-on: a name or a path; defaults to `name`", json!("blockscout"), text()),
+        "user": key("identity whose connection settings the add-on receives; defaults to an ordinary user or account", json!("NAME"), text()),
+        "storage": key("storage settings for the add-on's pods; `spec.storage.size` does not apply to them", json!({"size": "50Gi"}), map(storage())),
+        "placement": key("scheduling constraints for the add-on's pods", json!({"nodeSelector": {"zone": "a"}}), map(placement())),
+        "expose": key("access to the add-on from outside the cluster", json!({"type": "LoadBalancer"}), map(expose)),
+    });
+    for (name, value) in keys.as_object().into_iter().flatten() {
+        set(&mut schema, &["properties"], name, value.clone());
+    }
+    schema
 }
 
 fn plugin() -> Value {

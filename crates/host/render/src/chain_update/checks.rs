@@ -64,6 +64,13 @@ pub(super) fn check_fixed(resolved: &Resolved, last: &Revision) -> Result<(), Ch
                 old.and_then(|old| old.get(name)),
                 service.options.public.get(name),
             );
+            if was != is && service.is_addon() {
+                let addon = &service.instance;
+                return Err(ChainUpdateError::Fixed {
+                    message: format!("option `{name}` of add-on {addon} cannot be changed"),
+                    hint: "restore its value, or add the add-on under another name".to_owned(),
+                });
+            }
             if was != is {
                 let role = if role.is_empty() { None } else { Some(&*role) };
                 let plugin = service.plugin.name();
@@ -80,7 +87,11 @@ pub(super) fn recorded_service<'a>(
     role: &str,
     instance: &str,
 ) -> Option<&'a Value> {
-    let all = last.spec.get("services").and_then(|all| all.get(role));
+    let all = if role == chain_runtime::addon::ROLE {
+        last.spec.get("addons")
+    } else {
+        last.spec.get("services").and_then(|all| all.get(role))
+    };
     all.and_then(|stored| recorded_instance(stored, role, instance))
 }
 

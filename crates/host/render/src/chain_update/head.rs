@@ -110,5 +110,9 @@ pub(super) fn update_subjects(head: &mut Head, subjects: &[Subject], resolved: &
                 ..SubjectRecord::default()
             });
         record.parent.clone_from(&subject.parent);
+        if chain_model::addon::is_addon_kind(&subject.kind) {
+            // Another version of the plugin may add or remove the pod.
+            record.pod = subject.workload.is_some();
+        }
     }
 }

@@ -95,6 +95,12 @@ pub fn assemble(
     };
     assembler.check_layout();
     let mut objects = assembler.objects(&parts, &subjects, &sources);
+    super::addons::add(
+        layout,
+        &assembler.origin,
+        &mut objects,
+        &mut assembler.problems,
+    );
     objects.extend(layout.connect_secrets.iter().cloned());
     let objects = assembler.finish(objects, secrets);
     let mut problems = assembler.problems;

@@ -5,6 +5,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use chain_plugin_sdk::descriptor::Port;
 use serde_json::Value;
 
 use chain_model::state::ItemAddress;
@@ -196,6 +197,32 @@ pub enum Limit {
     MaxUnavailable(usize),
 }
 
+/// What the host needs to create the Services and network policies of an add-on.
+#[derive(Debug, Clone, Default)]
+pub struct AddonLayout {
+    /// The add-on's name.
+    pub name: String,
+    /// The name of its plugin.
+    pub plugin: String,
+    /// The ports that other pods reach, by the kind of the subject that has them.
+    pub ports: BTreeMap<String, Vec<Port>>,
+    /// The ports of nodes that the add-on connects to.
+    pub node_ports: BTreeSet<u16>,
+    /// How its client ports are reached from outside the cluster.
+    pub expose: chain_model::spec::Expose,
+    /// Whether it changes the pods of nodes.
+    pub has_sidecars: bool,
+    /// The permissions that it needs, each with the action that needs it.
+    pub permissions: Vec<(&'static str, &'static str)>,
+}
+
+impl AddonLayout {
+    /// Returns the ports of the add-on's subject of this kind.
+    pub fn ports_of(&self, kind: &str) -> &[Port] {
+        self.ports.get(kind).map_or(&[], Vec::as_slice)
+    }
+}
+
 /// The chain as the manifest layer sees it.
 #[derive(Debug, Default)]
 pub struct ChainLayout {
@@ -217,6 +244,8 @@ pub struct ChainLayout {
     pub annotations: BTreeMap<String, String>,
     /// All plugins that take part, in container order.
     pub services: Vec<Service>,
+    /// The add-ons, which are also in `services`.
+    pub addons: Vec<AddonLayout>,
     /// Settings by subject id; a subject that is not here has the defaults.
     pub settings: BTreeMap<String, SubjectSettings>,
     /// The user's patches, in order.

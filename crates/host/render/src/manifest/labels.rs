@@ -30,6 +30,12 @@ pub fn pod(layout: &ChainLayout, subject: &Subject, workload: &str, group: Optio
     if let (Some(group), Some(map)) = (group, labels.as_object_mut()) {
         map.insert(GROUP.to_owned(), json!(group));
     }
+    let addon = chain_model::addon::owner(&subject.kind, &subject.name);
+    if let (Some(addon), Some(map)) = (addon, labels.as_object_mut()) {
+        map.insert(chain_model::addon::LABEL.to_owned(), json!(addon));
+        let name = json!(format!("addon-{addon}"));
+        map.insert("app.kubernetes.io/name".to_owned(), name);
+    }
     labels
 }
 

@@ -6,6 +6,7 @@
 
 #![cfg_attr(test, allow(clippy::similar_names))]
 
+mod addons;
 mod allow_list;
 mod archive;
 mod assemble;

@@ -23,7 +23,8 @@ pub(super) fn fill_in(
         spec.nodes = Some(chain_model::spec::Nodes::Count(3));
     }
     let mut roles: BTreeMap<String, Vec<Service>> = BTreeMap::new();
-    for service in std::iter::once(stack).chain(services) {
+    let of_roles = services.iter().filter(|service| !service.is_addon());
+    for service in std::iter::once(stack).chain(of_roles) {
         let of_stack = service.role == STACK_ROLE;
         if of_stack && service.images.is_empty() && service.resources.is_null() {
             continue;

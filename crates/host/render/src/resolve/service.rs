@@ -28,6 +28,11 @@ pub struct ResolvedService {
 }
 
 impl ResolvedService {
+    /// Whether this is an add-on. Its instance is then the add-on's name.
+    pub fn is_addon(&self) -> bool {
+        self.role == chain_runtime::addon::ROLE
+    }
+
     /// `role`, or `role/instance` when the instance has a name of its own.
     pub fn key(&self) -> String {
         service_key(&self.role, &self.instance)

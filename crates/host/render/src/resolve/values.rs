@@ -64,6 +64,16 @@ pub(super) fn check(loaded: &LoadedSpec) -> Result<(), SpecError> {
             }
         }
     }
+    for (index, addon) in spec.addons.iter().enumerate() {
+        let pointer = format!("/spec/addons/{index}");
+        explicit.service(&pointer, &addon.service())?;
+        explicit.storage(&format!("{pointer}/storage"), &addon.storage)?;
+        explicit.annotations(
+            &format!("{pointer}/expose/annotations"),
+            &addon.expose.annotations,
+        )?;
+        placement::check(&explicit, &format!("{pointer}/placement"), &addon.placement)?;
+    }
     explicit.storage("/spec/storage", &spec.storage)?;
     for (kind, storage) in &spec.storage.by_kind {
         explicit.storage(&format!("/spec/storage/byKind/{kind}"), storage)?;

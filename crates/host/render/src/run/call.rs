@@ -30,11 +30,7 @@ impl Run<'_> {
             subject: subject.id.clone(),
             role: service.role.clone(),
             instance: service.instance.clone(),
-            options: if provisioning {
-                service.options.with_secrets()
-            } else {
-                service.options.without_secrets()
-            },
+            options: service.options.for_call(phase, &subject.kind),
             images: service.images.clone(),
             now_ms: if provisioning {
                 self.run_inputs.now_ms

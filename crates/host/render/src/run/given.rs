@@ -8,6 +8,7 @@ use base64::engine::general_purpose::STANDARD as BASE64;
 use serde_json::{Map, Value};
 
 use super::{PipelineError, Run};
+use crate::addons::view::kind_for;
 use crate::resolve::ResolvedService;
 use crate::run_state::{Item, kept_spec};
 use chain_model::state::revision::ConfiguredResult;
@@ -29,8 +30,9 @@ impl Run<'_> {
             what: format!("item `{name}` of {}", subject.id),
             why: why.to_owned(),
         };
+        let kind = kind_for(service, subject).unwrap_or(&subject.kind);
         for item in given.keep {
-            let spec = kept_spec(&service.plugin.descriptor.kept, &item.name, &subject.kind)
+            let spec = kept_spec(&service.plugin.descriptor.kept, &item.name, kind)
                 .ok_or_else(|| refuse(&item.name, "the plugin's descriptor does not declare it"))?;
             if spec.secret != item.secret {
                 return Err(refuse(

@@ -6,6 +6,7 @@ use std::sync::{Arc, Mutex, PoisonError};
 use chain_plugin_sdk::descriptor::Phase;
 
 use super::{CallOrder, PipelineError, RenderedPart, Run};
+use crate::addons::view::{kind_for, topology_for};
 use crate::resolve::ResolvedService;
 use crate::run_state::ServiceView;
 use chain_runtime::{Entropy, Sandbox, Session, address_space};
@@ -28,19 +29,21 @@ impl Run<'_> {
         service: usize,
         wanted: impl Fn(&usize) -> bool,
     ) -> Vec<Job> {
-        let Some(kinds) = self
-            .services
-            .get(service)
-            .and_then(|it| it.plugin.descriptor.on.get(&phase))
-        else {
+        let Some(called) = self.services.get(service) else {
             return Vec::new();
         };
+        let Some(kinds) = called.plugin.descriptor.on.get(&phase) else {
+            return Vec::new();
+        };
+        let is_listed = |kind: &str| kinds.iter().any(|it| it == kind);
         let mut subjects: Vec<usize> = self
             .topology
             .subjects
             .iter()
             .enumerate()
-            .filter(|(_, subject)| !subject.foreign && kinds.contains(&subject.kind))
+            .filter(|(_, subject)| {
+                !subject.foreign && kind_for(called, subject).is_some_and(is_listed)
+            })
             .map(|(index, _)| index)
             .filter(wanted)
             .collect();
@@ -172,14 +175,13 @@ impl Run<'_> {
             .unwrap_or_else(PoisonError::into_inner)
             .get_mut(&session_key(service))
             .and_then(Vec::pop);
-        let session = match idle {
-            Some(mut session) => {
-                session.set_view(Arc::clone(&view) as _);
-                session
-            }
-            None => Sandbox::new(self.runtime, &service.plugin, Arc::clone(&view) as _)?
-                .open(&self.topology)?,
-        };
+        if let Some(mut session) = idle {
+            session.set_view(Arc::clone(&view) as _);
+            return Ok((view, session));
+        }
+        let topology = topology_for(service, &self.topology, self.connect.get(&service.instance));
+        let sandbox = Sandbox::new(self.runtime, &service.plugin, Arc::clone(&view) as _)?;
+        let session = sandbox.open(&topology)?;
         Ok((view, session))
     }
 

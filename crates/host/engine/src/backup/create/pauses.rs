@@ -70,7 +70,9 @@ impl Pauses<'_> {
 
     /// Refuses to stop the only running node. The quorum check allows that, because `stop` is meant to halt such a chain.
     pub(super) fn check_others_run(&self, node: &Node) -> Result<()> {
-        if self.chain.running()?.len() == 1 && !self.request.allow_quorum_loss {
+        let mut running = self.chain.running()?;
+        running.retain(|id| chain_model::addon::owner_of_id(id).is_none());
+        if running.len() == 1 && running.contains(&node.own.id) && !self.request.allow_quorum_loss {
             let (chain, node) = (self.chain.head.chain.clone(), node.own.name.clone());
             return Err(BackupError::WouldHalt { chain, node }.into());
         }

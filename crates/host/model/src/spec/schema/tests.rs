@@ -89,7 +89,25 @@ fn full() -> ChainFile {
         name: word(),
     };
     let user = Some("a".to_owned());
+    let service = full_service();
+    let addon = crate::spec::Addon {
+        name: service.name,
+        plugin: service.plugin,
+        options: service.options,
+        image: service.image,
+        images: service.images,
+        resources: service.resources,
+        user: word(),
+        storage: full_storage(BTreeMap::new()),
+        placement: full_placement(BTreeMap::new()),
+        expose: Expose {
+            kind: Some("NodePort".to_owned()),
+            port: Some(30100),
+            annotations: words(),
+        },
+    };
     let spec = ChainSpec {
+        addons: vec![addon],
         connect_secrets: Some([("app".to_owned(), crate::spec::ConnectSecret { user })].into()),
         stack: word(),
         release: word(),

@@ -1,0 +1,57 @@
+//! How the subjects of add-ons are named and recognized.
+//!
+//! The add-on `explorer` has the subject `explorer` of kind `addon`, and for each kind `addon.SUFFIX` in its descriptor the subject
+//! `explorer-SUFFIX`.
+
+/// The role of every add-on, and the kind of its main subject.
+pub const ADDON: &str = "addon";
+/// Label of an add-on's pods: the name of the add-on.
+pub const LABEL: &str = "chain.dev/addon";
+
+/// Returns whether subjects of this kind belong to an add-on.
+pub fn is_addon_kind(kind: &str) -> bool {
+    kind == ADDON || suffix(kind).is_some()
+}
+
+/// Returns `db` for the kind `addon.db`.
+pub fn suffix(kind: &str) -> Option<&str> {
+    kind.strip_prefix(ADDON)?.strip_prefix('.')
+}
+
+/// Returns the name of an add-on's subject of this kind.
+pub fn subject_name(addon: &str, kind: &str) -> String {
+    suffix(kind).map_or_else(|| addon.to_owned(), |suffix| format!("{addon}-{suffix}"))
+}
+
+/// Returns the name of the add-on that owns a subject, or `None` for a subject of the stack.
+pub fn owner<'a>(kind: &str, name: &'a str) -> Option<&'a str> {
+    match suffix(kind) {
+        Some(suffix) => name.strip_suffix(suffix)?.strip_suffix('-'),
+        None => (kind == ADDON).then_some(name),
+    }
+}
+
+/// Like [`owner`], for a subject's ID.
+pub fn owner_of_id(id: &str) -> Option<&str> {
+    let (kind, name) = id.split_once('/')?;
+    owner(kind, name)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_subject_names_its_addon() {
+        assert_eq!(subject_name("a-db", "addon.db"), "a-db-db");
+        for (id, expected) in [
+            ("addon/a-db", Some("a-db")),
+            ("addon.db/a-db", Some("a")),
+            ("addons/a", None),
+            ("node/addon", None),
+            ("chain", None),
+        ] {
+            assert_eq!(owner_of_id(id), expected, "{id}");
+        }
+    }
+}

@@ -1,0 +1,173 @@
+//! Gives add-ons the result of the stack's hook `connect`.
+//!
+//! An add-on reads the public settings from its topology. Credentials never enter the plugin: the host provides every variable
+//! and file as a source of bindings.
+
+use std::collections::BTreeMap;
+
+use chain_model::state::{Head, Store};
+use chain_plugin_sdk::connect::{Answer, Arguments, Location};
+use chain_runtime::Runtime;
+use chain_runtime::addon::CREDENTIALS;
+use chain_runtime::contract::{Content, File};
+use futures::FutureExt as _;
+use serde_json::{Map, Value, json};
+
+use super::{reads_connect, requests};
+use crate::chain_update::RunSettings;
+use crate::connect::{ConnectError, KeySource, describe, describe_with, is_provided};
+use crate::expand::topology;
+use crate::operate::OperationScope;
+use crate::resolve::{Resolved, ResolvedService};
+use crate::run::Outcome;
+
+/// Where a pod must mount `connect/files/`, so that the paths in variables are correct.
+const DIR: &str = "/var/run/secrets/chain/connect";
+
+/// An add-on cannot get the connection settings that it requests.
+#[derive(Debug, thiserror::Error)]
+#[allow(missing_docs, reason = "each variant has a message")]
+pub enum AddonConnectError {
+    #[error("add-on {addon} needs the chain's connection settings: {reason}")]
+    Failed {
+        addon: String,
+        reason: Box<ConnectError>,
+    },
+    #[error(
+        "add-on {0} needs the chain's connection settings, but the hook `connect` did not return at once"
+    )]
+    Waiting(String),
+}
+
+fn failed(addon: &ResolvedService, reason: ConnectError) -> AddonConnectError {
+    AddonConnectError::Failed {
+        addon: addon.instance.clone(),
+        reason: Box::new(reason),
+    }
+}
+
+fn readers(resolved: &Resolved) -> impl Iterator<Item = &ResolvedService> {
+    let addons = resolved.services.iter().filter(|it| it.is_addon());
+    addons.filter(|it| reads_connect(&it.plugin.descriptor))
+}
+
+/// Returns the services whose hooks an add-on reads. Add-ons do not read each other's settings.
+fn providers(
+    resolved: &Resolved,
+    addon: &ResolvedService,
+) -> Result<Vec<ResolvedService>, AddonConnectError> {
+    let services = resolved.all().filter(|it| !it.is_addon());
+    let services: Vec<ResolvedService> = services.cloned().collect();
+    if is_provided(&services) {
+        return Ok(services);
+    }
+    let stack = resolved.stack.plugin.name().to_owned();
+    Err(failed(addon, ConnectError::NoHook(stack)))
+}
+
+fn arguments(resolved: &Resolved, addon: &ResolvedService, credentials: bool) -> Arguments {
+    let entry = resolved.spec.addon(&addon.instance);
+    Arguments {
+        location: Location::Cluster,
+        user: entry.and_then(|entry| entry.user.clone()),
+        credentials,
+        dir: DIR.to_owned(),
+        ..Arguments::default()
+    }
+}
+
+/// Returns `extra.connect` for each add-on that requests it, by the add-on's name.
+pub(crate) fn public_settings(
+    resolved: &Resolved,
+    scope: &OperationScope<'_>,
+    runtime: &Runtime,
+) -> Result<BTreeMap<String, Value>, AddonConnectError> {
+    let mut all = BTreeMap::new();
+    for addon in readers(resolved) {
+        let (services, args) = (
+            providers(resolved, addon)?,
+            arguments(resolved, addon, false),
+        );
+        // The hook runs no steps and reads no Secret, so it has nothing to wait for.
+        let call = tokio::task::unconstrained(describe(&services, scope, runtime, &args));
+        let described = Box::pin(call)
+            .now_or_never()
+            .ok_or_else(|| AddonConnectError::Waiting(addon.instance.clone()))?
+            .map_err(|reason| failed(addon, reason))?;
+        all.insert(addon.instance.clone(), to_json(&described.answer, &args));
+    }
+    Ok(all)
+}
+
+fn to_json(answer: &Answer, arguments: &Arguments) -> Value {
+    let endpoints = answer.endpoints.iter().map(|endpoint| {
+        let value = json!({
+            "scheme": endpoint.scheme,
+            "port": endpoint.port,
+            "service": endpoint.service,
+            "url": arguments.url(endpoint),
+            "nodes": endpoint.nodes,
+        });
+        (endpoint.name.clone(), value)
+    });
+    let variables = answer.variables.iter().filter(|it| !it.private);
+    let variables = variables.map(|it| (it.name.clone(), json!(it.value)));
+    let files = answer.files.iter().filter(|file| !file.private);
+    json!({
+        "endpoints": endpoints.collect::<Map<_, _>>(),
+        "variables": variables.collect::<Map<_, _>>(),
+        "files": files.map(|file| &file.path).collect::<Vec<_>>(),
+        "dir": DIR,
+    })
+}
+
+/// Returns the settings that each add-on can bind, by the add-on's name. Reads keys only for add-ons that request credentials.
+pub(crate) async fn bindable_settings<S: Store>(
+    store: &S,
+    resolved: &Resolved,
+    outcome: &Outcome,
+    head: &Head,
+    settings: &RunSettings<'_>,
+) -> Result<BTreeMap<String, Answer>, AddonConnectError> {
+    let mut all = BTreeMap::new();
+    for addon in readers(resolved) {
+        let scope = OperationScope {
+            topology: &topology(resolved, outcome.subjects.clone()),
+            public: &outcome.public,
+            head: Some(head),
+            granted: settings.granted,
+            consents: &settings.run_inputs.consents,
+        };
+        let keys = KeySource {
+            store,
+            head,
+            unlisted: outcome.found.iter().chain(&outcome.vaults).collect(),
+        };
+        let credentials = requests(&addon.plugin.descriptor, CREDENTIALS);
+        let args = arguments(resolved, addon, credentials);
+        let services = providers(resolved, addon)?;
+        let described = describe_with(&services, &scope, settings.runtime, &args, Some(&keys));
+        let described = described.await.map_err(|reason| failed(addon, reason))?;
+        let mut answer = described.answer;
+        answer.variables.retain(|it| credentials || !it.private);
+        answer.files.retain(|it| credentials || !it.private);
+        all.insert(addon.instance.clone(), answer);
+    }
+    Ok(all)
+}
+
+/// Returns the settings as the files `connect/env/VARIABLE` and `connect/files/PATH`.
+pub(crate) fn files(answer: &Answer) -> Vec<File> {
+    let file = |name: String, text: &str, secret: bool| File {
+        name,
+        content: Content::Bytes(text.as_bytes().to_vec()),
+        mode: if secret { 0o440 } else { 0o444 },
+        secret,
+    };
+    let variables = answer.variables.iter();
+    let variables =
+        variables.map(|it| file(format!("connect/env/{}", it.name), &it.value, it.private));
+    let files = answer.files.iter();
+    let files = files.map(|it| file(format!("connect/files/{}", it.path), &it.text, it.private));
+    variables.chain(files).collect()
+}

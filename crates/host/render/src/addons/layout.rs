@@ -1,0 +1,121 @@
+//! Adds the add-ons to the input of the manifest layer.
+
+use std::collections::BTreeMap;
+
+use chain_model::addon::is_addon_kind;
+use chain_plugin_sdk::connect::Answer;
+use chain_runtime::addon::{CONNECT, CREDENTIALS, NODE_VOLUMES, ROLE, SIDECAR, own_kinds};
+use chain_runtime::contract::{Place, Rendered, Source};
+
+use super::subjects::ports_of;
+use super::{connect, requests};
+use crate::manifest::input::{AddonLayout, ChainLayout, Owner, Part};
+use crate::resolve::{Resolved, ResolvedService};
+
+/// Describes each add-on in `layout`, and lets it bind its connection `settings`.
+pub(crate) fn add(
+    layout: &mut ChainLayout,
+    parts: &mut Vec<Part>,
+    resolved: &Resolved,
+    settings: &BTreeMap<String, Answer>,
+) {
+    for addon in resolved.services.iter().filter(|it| it.is_addon()) {
+        let (name, plugin) = (&addon.instance, &addon.plugin.descriptor);
+        let owner = crate::shape::owner(addon);
+        let uses_node_volumes = rename_volumes(layout, parts, &owner);
+        let has_sidecars = parts
+            .iter()
+            .any(|part| part.owner == owner && is_sidecar(part));
+        let answer = settings.get(name);
+        let endpoints = answer.iter().flat_map(|answer| &answer.endpoints);
+        let by_kind = own_kinds(plugin)
+            .into_iter()
+            .map(|kind| (kind.to_owned(), ports_of(plugin, kind).cloned().collect()));
+        layout.addons.push(AddonLayout {
+            name: name.clone(),
+            plugin: plugin.name.clone(),
+            ports: by_kind.collect(),
+            node_ports: endpoints.map(|endpoint| endpoint.port).collect(),
+            expose: resolved
+                .spec
+                .addon(name)
+                .map(|it| it.expose.clone())
+                .unwrap_or_default(),
+            has_sidecars,
+            permissions: permissions(addon, has_sidecars, uses_node_volumes),
+        });
+        if let Some(answer) = answer {
+            let rendered = Rendered {
+                files: connect::files(answer),
+                bindings: Vec::new(),
+                fragments: Vec::new(),
+                claims: Vec::new(),
+                notes: Vec::new(),
+            };
+            parts.push(Part {
+                owner,
+                subject: "chain".to_owned(),
+                rendered,
+            });
+        }
+    }
+}
+
+fn is_sidecar(part: &Part) -> bool {
+    let kind = part.subject.split('/').next().unwrap_or(ROLE);
+    let mut fragments = part.rendered.fragments.iter();
+    !is_addon_kind(kind) && fragments.any(|fragment| matches!(fragment.place, Place::Pod))
+}
+
+/// Returns the permissions that the add-on needs, each with the action that needs it.
+fn permissions(
+    addon: &ResolvedService,
+    has_sidecars: bool,
+    uses_node_volumes: bool,
+) -> Vec<(&'static str, &'static str)> {
+    let plugin = &addon.plugin.descriptor;
+    let all = [
+        (
+            requests(plugin, CONNECT),
+            CONNECT,
+            "reading the connection settings",
+        ),
+        (
+            requests(plugin, CREDENTIALS),
+            CREDENTIALS,
+            "using the credentials of applications",
+        ),
+        (has_sidecars, SIDECAR, "changing the pods of nodes"),
+        (
+            uses_node_volumes,
+            NODE_VOLUMES,
+            "binding a volume that the add-on does not declare",
+        ),
+    ];
+    let needed = all.into_iter().filter(|(is_needed, ..)| *is_needed);
+    needed
+        .map(|(_, permission, action)| (permission, action))
+        .collect()
+}
+
+/// Prefixes the add-on's volumes with its name, because all plugins of a chain share one set of volume names. Returns whether
+/// the add-on binds any other volume.
+fn rename_volumes(layout: &mut ChainLayout, parts: &mut [Part], owner: &Owner) -> bool {
+    let mut renamed = BTreeMap::new();
+    let services = layout.services.iter_mut().filter(|it| it.owner == *owner);
+    for volume in services.flat_map(|service| &mut service.volumes) {
+        let name = format!("{}-{}", owner.instance, volume.name);
+        renamed.insert(std::mem::replace(&mut volume.name, name.clone()), name);
+    }
+    let mut binds_others = false;
+    let own = parts.iter_mut().filter(|part| part.owner == *owner);
+    for binding in own.flat_map(|part| &mut part.rendered.bindings) {
+        if let Source::Volume((volume, _)) = &mut binding.source {
+            match renamed.get(volume.as_str()) {
+                Some(name) => volume.clone_from(name),
+                None => binds_others = true,
+            }
+        }
+    }
+    binds_others
+}

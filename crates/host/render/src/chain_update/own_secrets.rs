@@ -1,0 +1,64 @@
+//! Loads the secrets that plugins read in `render`, such as a password that goes into a configuration file.
+//!
+//! Most plugins only bind their secrets, so none are loaded in advance. If a plugin asks for one, the run is repeated with it.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+use futures::stream::{self, StreamExt as _};
+
+use super::{ChainUpdateError, MAX_CONCURRENT};
+use crate::resolve::{Resolved, split_key};
+use crate::run::{Known, Outcome, PipelineError};
+use crate::secrets::Secrets;
+use chain_model::state::Store;
+
+/// Calls `run` with `secrets`, and again whenever a third-party plugin has asked for secrets that were not loaded. The secrets
+/// of that plugin are then loaded for all subjects, because a run stops at its first error.
+pub(super) async fn run_with_secrets<S: Store>(
+    store: &S,
+    resolved: &Resolved,
+    known: &mut Known,
+    mut secrets: Secrets,
+    run: impl Fn(&Known) -> Result<Outcome, PipelineError>,
+) -> Result<Outcome, ChainUpdateError> {
+    let third_party = resolved.all().filter(|it| !it.plugin.is_built_in());
+    let mut unloaded: BTreeSet<(String, String)> = third_party
+        .map(|it| (it.role.clone(), it.instance.clone()))
+        .collect();
+    loop {
+        known.secrets = Some(Arc::new(secrets.clone()));
+        let result = run(known);
+        let missed = secrets.take_missed().into_iter();
+        let wanted: BTreeSet<(String, String)> = missed
+            .map(|address| (address.role, address.instance))
+            .filter(|service| unloaded.remove(service))
+            .collect();
+        if wanted.is_empty() {
+            return Ok(result?);
+        }
+        drop(result);
+        let is_wanted = |key: &str| {
+            wanted
+                .iter()
+                .any(|(role, instance)| split_key(key) == (role.as_str(), instance.as_str()))
+        };
+        let mut reads = Vec::new();
+        for (id, record) in known.head.iter().flat_map(|head| &head.subjects) {
+            let services = known.public.sealed.get(id).into_iter().flatten();
+            let names: BTreeSet<&String> = services
+                .filter(|(key, _)| is_wanted(key))
+                .flat_map(|(_, items)| items.values())
+                .collect();
+            let listed = record
+                .vaults
+                .iter()
+                .filter(|it| !record.retired && names.contains(&it.name));
+            reads.extend(listed.map(|listed| store.read_vault(record.location(), id, listed)));
+        }
+        let vaults: Vec<_> = stream::iter(reads).buffered(MAX_CONCURRENT).collect().await;
+        for vault in vaults {
+            secrets.add(&vault?);
+        }
+    }
+}

@@ -1,0 +1,52 @@
+//! Keeps the connection settings of several add-ons with the same plugin apart.
+
+use chain_plugin_sdk::connect::{Answer, Arguments};
+
+use crate::resolve::ResolvedService;
+
+/// The add-on's name, if an earlier add-on has the same plugin. The first add-on keeps the plain names.
+pub(super) struct Prefix<'a>(Option<&'a str>);
+
+impl<'a> Prefix<'a> {
+    pub fn of(service: &'a ResolvedService, all: &[ResolvedService]) -> Self {
+        let first = all
+            .iter()
+            .find(|it| it.plugin.name() == service.plugin.name());
+        let is_later =
+            service.is_addon() && first.is_some_and(|it| it.instance != service.instance);
+        Self(is_later.then_some(service.instance.as_str()))
+    }
+
+    /// Returns the arguments with the names that the plugin knows.
+    pub fn arguments(&self, all: &Arguments) -> Arguments {
+        let mut own = all.clone();
+        if let Some(addon) = self.0 {
+            let ports = all.local_ports.iter().filter_map(|(name, port)| {
+                Some((
+                    name.strip_prefix(addon)?.strip_prefix('.')?.to_owned(),
+                    *port,
+                ))
+            });
+            own.local_ports = ports.collect();
+        }
+        own
+    }
+
+    /// Prefixes the names of endpoints, variables and files.
+    pub fn apply(&self, answer: &mut Answer) {
+        let Some(addon) = self.0 else { return };
+        for endpoint in &mut answer.endpoints {
+            endpoint.name = format!("{addon}.{}", endpoint.name);
+        }
+        for file in &mut answer.files {
+            file.path = format!("{addon}/{}", file.path);
+        }
+        let uppercase = addon.to_ascii_uppercase().replace('-', "_");
+        for variable in &mut answer.variables {
+            variable.name = format!("{uppercase}_{}", variable.name);
+            if variable.path {
+                variable.value = format!("{addon}/{}", variable.value);
+            }
+        }
+    }
+}

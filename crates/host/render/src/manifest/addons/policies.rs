@@ -1,0 +1,113 @@
+//! Network policies for add-ons.
+//!
+//! A policy isolates every pod that it selects. The host therefore never creates a policy for nodes: it only adds rules to the
+//! policies that the stack has rendered.
+
+use chain_model::addon::{ADDON, LABEL};
+use chain_model::object::{list, push, set};
+use chain_plugin_sdk::descriptor::Port;
+use serde_json::{Value, json};
+
+use super::protocol;
+use crate::manifest::input::{AddonLayout, ChainLayout};
+use crate::manifest::labels;
+
+/// Selects the chain's pods. A chain may use several namespaces.
+fn chain_pods(layout: &ChainLayout) -> Value {
+    json!({"namespaceSelector": {}, "podSelector": {"matchLabels": {labels::CHAIN: layout.chain}}})
+}
+
+fn addon_pods(layout: &ChainLayout, addon: &AddonLayout) -> Value {
+    json!({
+        "namespaceSelector": {"matchLabels": {"kubernetes.io/metadata.name": layout.home_namespace}},
+        "podSelector": {"matchLabels": {labels::CHAIN: layout.chain, LABEL: addon.name}},
+    })
+}
+
+/// Returns the ingress rules that open client ports to everyone, and all other ports to `trusted`.
+fn ingress(ports: &[Port], trusted: &[Value]) -> Vec<Value> {
+    let select = |for_clients: bool| -> Vec<Value> {
+        let ports = ports
+            .iter()
+            .filter(|port| (port.reach == "clients") == for_clients);
+        ports
+            .map(|port| json!({"port": port.number, "protocol": protocol(port)}))
+            .collect()
+    };
+    let rules = [
+        json!({"ports": select(true)}),
+        json!({"from": trusted, "ports": select(false)}),
+    ];
+    // A rule without ports would open all ports.
+    rules
+        .into_iter()
+        .filter(|rule| !list(rule, &["ports"]).is_empty())
+        .collect()
+}
+
+/// Adds the rules that add-ons need to a policy of the stack. Returns whether the policy limits egress.
+pub(super) fn admit_addons(layout: &ChainLayout, policy: &mut Value) -> bool {
+    let types = list(policy, &["spec", "policyTypes"]);
+    let (limits_ingress, limits_egress) = if types.is_empty() {
+        (true, !list(policy, &["spec", "egress"]).is_empty())
+    } else {
+        (
+            types.contains(&json!("Ingress")),
+            types.contains(&json!("Egress")),
+        )
+    };
+    for addon in &layout.addons {
+        let own = [addon_pods(layout, addon)];
+        let mut rules = Vec::new();
+        if !addon.node_ports.is_empty() {
+            let ports = addon.node_ports.iter();
+            let ports: Vec<Value> = ports
+                .map(|port| json!({"port": port, "protocol": "TCP"}))
+                .collect();
+            rules.push(json!({"from": own, "ports": ports}));
+        }
+        if addon.has_sidecars {
+            rules.extend(ingress(addon.ports_of(ADDON), &[chain_pods(layout)]));
+        }
+        for rule in rules.into_iter().filter(|_| limits_ingress) {
+            push(policy, &["spec"], "ingress", rule);
+        }
+        if addon.has_sidecars && limits_egress {
+            push(policy, &["spec"], "egress", json!({"to": own}));
+        }
+    }
+    limits_egress
+}
+
+/// Returns the policy of the add-on's pod `name`. It limits egress only if the stack does.
+pub(super) fn of_pod(
+    layout: &ChainLayout,
+    addon: &AddonLayout,
+    name: &str,
+    ports: &[Port],
+    limits_egress: bool,
+) -> Value {
+    let trusted = if addon.has_sidecars {
+        chain_pods(layout)
+    } else {
+        addon_pods(layout, addon)
+    };
+    let mut policy = json!({
+        "apiVersion": "networking.k8s.io/v1", "kind": "NetworkPolicy",
+        "metadata": {"name": format!("{name}-addon")},
+        "spec": {
+            "podSelector": {"matchLabels": labels::selector(&layout.chain, name)},
+            "policyTypes": ["Ingress"],
+        },
+    });
+    for rule in ingress(ports, &[trusted]) {
+        push(&mut policy, &["spec"], "ingress", rule);
+    }
+    if limits_egress {
+        let dns = json!([{"port": 53, "protocol": "UDP"}, {"port": 53, "protocol": "TCP"}]);
+        push(&mut policy, &["spec"], "policyTypes", json!("Egress"));
+        let rules = json!([{"to": [chain_pods(layout)]}, {"ports": dns}]);
+        set(&mut policy, &["spec"], "egress", rules);
+    }
+    policy
+}
