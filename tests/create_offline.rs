@@ -2,12 +2,15 @@
 
 mod commands_page;
 mod converted;
+mod fabric_inputs;
+mod evm_files;
 #[path = "create_offline/files.rs"]
 mod file_forms;
 #[cfg(unix)]
 mod folder;
 mod gitops;
 mod help;
+mod imported_genesis;
 mod msp_folders;
 mod own_identities;
 #[cfg(unix)]

@@ -9,6 +9,7 @@ mod chosen;
 mod counted;
 mod environment;
 mod plugin_flag;
+mod selected;
 mod unused;
 mod working_directory;
 
@@ -309,6 +310,14 @@ impl TypedFlags<'_> {
                     let Some(plugin) = plugin_of(spec, stack, role, name, catalog)? else {
                         continue;
                     };
+                    let plugin = selected::plugin_with_option(
+                        spec,
+                        self.values,
+                        (role, option),
+                        stack,
+                        catalog,
+                    )
+                    .unwrap_or(plugin);
                     let pointer = format!("services/{role}");
                     if set_option(
                         spec,

@@ -5,6 +5,7 @@
 //! client documents; the original spells four of them in lower case for Raft, which the client reads
 //! all the same but other tools do not.
 
+pub mod besu;
 pub mod check;
 pub mod config;
 pub mod consensus;

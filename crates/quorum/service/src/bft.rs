@@ -59,10 +59,11 @@ pub fn configured_with_transition(
     let options: Options = at.options()?;
     member::check_client(nodes, at, kind)?;
     let members = member::addresses(nodes, at, Identity::Node)?;
-    let remarks = member::fault_tolerance_warning(members.len())
+    let mut remarks: Diagnostics = member::fault_tolerance_warning(members.len())
+        .filter(|_| !crate::bootnodes::joins_network(nodes, at.host))
         .into_iter()
         .collect();
-    let facts = ConsensusFacts {
+    let mut facts = ConsensusFacts {
         kind: kind.to_owned(),
         block_period_ms: options.block_period.saturating_mul(MILLIS_PER_SECOND),
         empty_block_period_ms: options
@@ -77,5 +78,6 @@ pub fn configured_with_transition(
         numbers: BTreeMap::new(),
         genesis: member::genesis_fields(1, &ISTANBUL_MIX_HASH, &extra_data(members)),
     };
+    remarks.extend(crate::genesis_settings::adopt(nodes, at, &mut facts));
     Ok(member::configured(&facts, remarks))
 }

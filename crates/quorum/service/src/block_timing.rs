@@ -1,6 +1,7 @@
 //! When the next block is due. The options of the consensus, the client's transitions and an imported genesis file all affect this.
 
 use chain_plugin_sdk::{CallContext, Diagnostics};
+use quorum_formats::genesis::block::File;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
@@ -37,7 +38,7 @@ impl ClientPace {
         let transitions = transitions::read(options)?.unwrap_or_default();
         // The client's plugin reports an invalid genesis file when it configures the chain.
         let genesis = options.get("genesis").and_then(Value::as_str);
-        let genesis: Option<Value> = genesis.and_then(|text| serde_json::from_str(text).ok());
+        let genesis: Option<Value> = genesis.and_then(|text| File::fields(text).ok());
         let imported = |keys: &[&str]| largest(genesis.as_ref()?, keys);
         let period = transitions.iter().map(|rules| rules.block_period).max();
         let period = imported(&["blockperiodseconds", "period"]).max(period.flatten());

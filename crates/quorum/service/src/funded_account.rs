@@ -56,6 +56,11 @@ pub fn kept() -> [KeptSpec; 3] {
     ]
 }
 
+/// Whether the user has explicitly asked for the account.
+pub fn is_requested(at: &CallContext<'_>) -> Result<bool, Diagnostics> {
+    Ok(at.options::<Options>()?.funded_account == Some(true))
+}
+
 /// The item that a client keeps together with the new keys of a node.
 pub fn keys_version() -> Item {
     item(KEYS_VERSION, "2", false)

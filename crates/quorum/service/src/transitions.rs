@@ -7,6 +7,7 @@ use std::collections::BTreeSet;
 use std::fmt;
 
 use chain_plugin_sdk::{CallContext, Diagnostics};
+use quorum_formats::genesis::besu;
 use quorum_formats::genesis::block::Block;
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value, json};
@@ -199,13 +200,13 @@ pub fn with_config(
     };
     change(config)?;
     let changed = format!("{file:#}\n");
-    let hash = |text: &str| {
-        Block::parse(text)
-            .map(|block| block.hash())
-            .map_err(fault_at("genesis", PATH))
+    drop(file);
+    let block = |text: &str| {
+        let block = besu::parse(text).or_else(|_| Block::parse(text));
+        block.map_err(fault_at("genesis", PATH))
     };
-    if hash(text)? != hash(&changed)? {
-        let message = "the transitions would change the genesis block; this is a bug in the plugin";
+    if block(text)? != block(&changed)? {
+        let message = "cannot add a transition or fork: the genesis file lists an account twice, and rewriting the file would change block 0";
         return Err(refuse("genesis", PATH, message));
     }
     Ok(changed)

@@ -1,40 +1,42 @@
 //! An existing genesis file that the user gives: used byte for byte, after it was checked against the chain.
 
-use chain_plugin_sdk::Diagnostics;
-use quorum_formats::extra_data::bft::Bft;
-use quorum_formats::genesis::block::Block;
-use quorum_service::Nodes;
+use std::collections::BTreeSet;
+
+use chain_plugin_sdk::{CallContext, Diagnostics, warning};
+use quorum_formats::address::Address;
+use quorum_formats::extra_data::bft::Dialect;
+use quorum_formats::genesis::besu;
+pub use quorum_formats::genesis::besu::setting;
+use quorum_formats::genesis::block::{Block, File};
+use quorum_service::bootnodes::joins_network;
 use quorum_service::facts::ConsensusFacts;
 use quorum_service::fault::{at as fault_at, refuse, refuse_with};
+use quorum_service::genesis_settings::{Settings, ignored};
 use quorum_service::member::MILLIS_PER_SECOND;
-use quorum_service::transitions::block_of;
+use quorum_service::{Nodes, funded_account};
 use serde_json::Value;
 
+use crate::fork::Fork;
 use crate::header;
 use crate::options::Options;
+use crate::schedule::Schedule;
 
 /// The path of the option.
 pub const PATH: &str = "/genesis";
 
-/// A value of an object in a genesis file, whose names clients read without regard to case; nothing for `null`.
-pub fn setting<'a>(object: &'a Value, name: &str) -> Option<&'a Value> {
-    let mut all = object.as_object()?.iter();
-    let (_, value) = all.find(|(key, _)| key.eq_ignore_ascii_case(name))?;
-    Some(value).filter(|value| !value.is_null())
-}
-
-/// Reads the file and checks it against the settings of the chain. Returns the chain id and the hash of block 0.
+/// Reads the file and checks it against the settings of the chain. Returns the chain ID, the hash of block 0, and warnings.
 pub fn read(
     text: &str,
     nodes: &Nodes,
+    at: &CallContext<'_>,
     options: &Options,
     consensus: &ConsensusFacts,
-) -> Result<(u64, String), Diagnostics> {
-    let file: Value = serde_json::from_str(text).map_err(fault_at("genesis", PATH))?;
-    let block = Block::parse(text).map_err(fault_at("genesis", PATH))?;
+) -> Result<(u64, String, Diagnostics), Diagnostics> {
+    let file = File::fields(text).map_err(fault_at("genesis", PATH))?;
     let config = setting(&file, "config").unwrap_or(&Value::Null);
-    let setting = |name: &str| setting(config, name);
-    if setting("istanbul").is_some() || setting("transitions").is_some_and(Value::is_array) {
+    if setting(config, "istanbul").is_some()
+        || setting(config, "transitions").is_some_and(Value::is_array)
+    {
         return Err(refuse_with(
             "genesis",
             PATH,
@@ -42,8 +44,9 @@ pub fn read(
             "add `--client-from-goquorum` to translate it; see docs/guides/migrate-qubernetes.md",
         ));
     }
-    let chain_id = setting("chainid")
-        .and_then(Value::as_u64)
+    let block = besu::parse(text).map_err(fault_at("genesis", PATH))?;
+    let chain_id = besu::field(config, "chainId", |text| text.parse::<u64>().ok())
+        .map_err(fault_at("genesis", PATH))?
         .filter(|id| *id > 0)
         .ok_or_else(|| refuse("genesis", PATH, "the genesis file has no config.chainId"))?;
     if let Some(said) = options.chain_id.filter(|said| *said != chain_id) {
@@ -54,51 +57,89 @@ pub fn read(
             "remove `chainId`: the genesis file sets it",
         ));
     }
-    if setting(&consensus.kind).is_none() {
-        let found = ["qbft", "ibft2"]
-            .into_iter()
-            .find(|kind| setting(kind).is_some());
-        return Err(refuse_with(
-            "genesis",
-            PATH,
-            format!(
-                "the genesis file uses {}, but the chain is set to {}",
-                found.unwrap_or("a consensus that Besu does not support"),
-                consensus.kind
-            ),
-            format!("use `--consensus {}`", found.unwrap_or("qbft")),
+    check_consensus(config, &consensus.kind)?;
+    check_periods(config, consensus)?;
+    let mut warnings = ignored_options(at, options, config, &block)?;
+    let later_fields = header::later_fields(&file, &block)?;
+    // A chain that started with GoQuorum keeps its hash, and the validators that its votes have left.
+    if options.from_goquorum || setting(config, "ibft").is_some() {
+        return Ok((
+            chain_id,
+            block.hash_with(later_fields).to_string(),
+            warnings,
         ));
     }
-    check_periods(config, consensus)?;
-    // After the blocks of GoQuorum the validators are those whom its votes have left.
-    if !options.from_goquorum {
-        check_members(nodes, &block.extra_data, consensus)?;
+    if let Some(validators) = first_validators(config, &block.extra_data)? {
+        let has_others = nodes.all().any(|node| node.foreign) || joins_network(nodes, at.host);
+        if !has_others {
+            warnings.extend(check_members(&validators, consensus)?);
+        }
     }
-    let hash = block.hash_with(header::later_fields(&file, &block)?);
-    Ok((chain_id, hash.to_string()))
+    Ok((
+        chain_id,
+        block.unfiltered_hash(later_fields).to_string(),
+        warnings,
+    ))
 }
 
-/// Refuses periods of the consensus that are not the latest of the file. Nodes go by the file, and checks by the consensus: they
-/// would let a transition come before all nodes know it, or take a slow chain for one that stands still.
-fn check_periods(config: &Value, consensus: &ConsensusFacts) -> Result<(), Diagnostics> {
-    let later = setting(config, "transitions").and_then(|it| setting(it, &consensus.kind));
-    let later = later.and_then(Value::as_array).into_iter().flatten();
-    let first = setting(config, &consensus.kind);
-    let mut rules: Vec<&Value> = first.into_iter().chain(later).collect();
-    rules.sort_by_key(|it| block_of(it));
-    let latest = |name| {
-        rules
-            .iter()
-            .rev()
-            .find_map(|it| setting(it, name)?.as_u64())
+/// Refuses a file with which Besu does not run the consensus of the chain.
+fn check_consensus(config: &Value, kind: &str) -> Result<(), Diagnostics> {
+    let has = |key: &str| setting(config, key).is_some();
+    let refused = |message: &str, hint: &str| {
+        Err(refuse_with(
+            "genesis",
+            PATH,
+            format!("the genesis file {message}"),
+            hint,
+        ))
     };
-    let period = latest("blockperiodseconds").unwrap_or(1);
-    let empty = latest("emptyblockperiodseconds").or_else(|| latest("xemptyblockperiodseconds"));
-    let empty = empty.filter(|seconds| *seconds > period);
-    let set = (consensus.block_period_ms, consensus.empty_block_period_ms);
+    if !has(kind) {
+        return match ["qbft", "ibft2"].into_iter().find(|kind| has(kind)) {
+            Some(found) => refused(
+                &format!("uses {found}, but the chain is set to {kind}"),
+                &format!("use `--consensus {found}`"),
+            ),
+            None if has("clique") => refused(
+                "uses clique, and Besu no longer produces clique blocks",
+                "use `--stack quorum`, whose client GoQuorum supports clique",
+            ),
+            None => refused(
+                "has neither `config.qbft` nor `config.ibft2`",
+                "use the genesis file of a QBFT or IBFT 2.0 network",
+            ),
+        };
+    }
+    if has("qbft") && (has("ibft2") || has("ibft")) {
+        let start = setting(config, "qbft").and_then(|qbft| setting(qbft, "startblock")?.as_u64());
+        if start.unwrap_or_default() == 0 {
+            return refused(
+                "has two consensus protocols, but no block at which QBFT starts",
+                "set `config.qbft.startBlock`, or remove one of the protocols",
+            );
+        }
+    } else if has("ethash") {
+        return refused(
+            &format!("has `config.ethash`, which Besu would run instead of {kind}"),
+            "remove `config.ethash`",
+        );
+    }
+    Ok(())
+}
+
+/// Refuses a consensus plugin that has not adopted the periods of the file. Health checks would use the wrong periods.
+fn check_periods(config: &Value, consensus: &ConsensusFacts) -> Result<(), Diagnostics> {
+    let file = Settings::of_besu(config).unwrap_or_default();
     let flags: Vec<String> = [
-        ("block-period", Some(period), Some(set.0)),
-        ("empty-block-period", empty, set.1),
+        (
+            "block-period",
+            file.block_period,
+            Some(consensus.block_period_ms),
+        ),
+        (
+            "empty-block-period",
+            file.empty_block_period,
+            consensus.empty_block_period_ms,
+        ),
     ]
     .into_iter()
     .filter(|(_, seconds, set)| *seconds != set.map(|it| it / MILLIS_PER_SECOND))
@@ -115,24 +156,123 @@ fn check_periods(config: &Value, consensus: &ConsensusFacts) -> Result<(), Diagn
     ))
 }
 
-/// Refuses a file that names none of the validators here, unless the chain of another party is joined: it would never make a block.
-fn check_members(
-    nodes: &Nodes,
+/// Warns about the options that only a generated genesis file uses. The schedule warns about a later fork.
+fn ignored_options(
+    at: &CallContext<'_>,
+    options: &Options,
+    config: &Value,
+    block: &Block,
+) -> Result<Diagnostics, Diagnostics> {
+    let defaults = Options::default();
+    let mut warnings = Vec::new();
+    if ![defaults.gas_limit, block.gas_limit].contains(&options.gas_limit) {
+        warnings.push(ignored(
+            "gasLimit",
+            &format!("the genesis file sets {}", block.gas_limit),
+        ));
+    }
+    let funding = [
+        ("accounts", !options.accounts.is_empty()),
+        ("balance", options.balance != defaults.balance),
+        ("fundedAccount", funded_account::is_requested(at)?),
+    ];
+    for (option, _) in funding.into_iter().filter(|(_, is_set)| *is_set) {
+        warnings.push(ignored(
+            option,
+            "`alloc` in the genesis file sets all balances",
+        ));
+    }
+    let of_file = Fork::of_config(config);
+    if at
+        .options::<Schedule>()?
+        .fork
+        .is_some_and(|fork| fork < of_file)
+    {
+        warnings.push(ignored(
+            "fork",
+            &format!("the genesis file activates {of_file}"),
+        ));
+    }
+    Ok(warnings)
+}
+
+/// Returns the validators of block 1, or `None` if a contract lists them.
+fn first_validators(
+    config: &Value,
     extra_data: &[u8],
+) -> Result<Option<Vec<Address>>, Diagnostics> {
+    let mut dialects = [("qbft", Dialect::Qbft), ("ibft2", Dialect::Ibft2)];
+    if setting(config, "ibft2").is_some() {
+        dialects.reverse();
+    }
+    let [(kind, dialect), (other, other_dialect)] = dialects;
+    let encode = format!(
+        "create `extraData` with `besu rlp encode --type={}`",
+        match dialect {
+            Dialect::Qbft => "QBFT_EXTRA_DATA",
+            Dialect::Ibft2 => "IBFT_EXTRA_DATA",
+        }
+    );
+    let hint = format!("for a new chain, add `--client-generate-extra-data`, or {encode}");
+    let Some(validators) = besu::validators(extra_data, dialect) else {
+        let message = match besu::validators(extra_data, other_dialect) {
+            Some(_) => {
+                format!("the genesis file uses {kind}, but its `extraData` is encoded for {other}")
+            }
+            None => format!("the genesis file has no valid `extraData` for {kind}"),
+        };
+        return Err(refuse_with("extra-data", PATH, message, hint));
+    };
+    let transitions = setting(config, "transitions").and_then(|all| setting(all, kind)?.as_array());
+    let at_start = transitions
+        .into_iter()
+        .flatten()
+        .filter(|it| quorum_service::transitions::block_of(it) <= 1);
+    let mut validators = Some(validators);
+    for rules in setting(config, kind).into_iter().chain(at_start) {
+        if dialect == Dialect::Qbft && setting(rules, "validatorcontractaddress").is_some() {
+            validators = None;
+        } else if setting(rules, "block").is_some()
+            && let Some(Value::Array(listed)) = setting(rules, "validators")
+        {
+            let address = |value: &Value| besu::padded(value.as_str()?).map(Address::from_bytes);
+            validators = Some(listed.iter().filter_map(address).collect());
+        }
+    }
+    if validators.as_ref().is_some_and(Vec::is_empty) {
+        let message = "the genesis file lists no validators and names no validator contract, so no node can produce a block";
+        return Err(refuse_with("members", PATH, message, hint));
+    }
+    Ok(validators)
+}
+
+/// Checks that the nodes of the chain can produce blocks without any other node. Returns warnings.
+fn check_members(
+    validators: &[Address],
     consensus: &ConsensusFacts,
-) -> Result<(), Diagnostics> {
-    let named = Bft::decode(extra_data).map_err(fault_at("extra-data", PATH))?;
-    let named: Vec<String> = named.validators.iter().map(ToString::to_string).collect();
-    let mut missing = consensus.members.iter().filter(|it| !named.contains(it));
-    let joins = nodes.all().any(|node| node.foreign);
-    // A contract may hold the validators: then the list is empty.
-    match missing.next().filter(|_| !joins && !named.is_empty()) {
-        None => Ok(()),
-        Some(address) => Err(refuse_with(
+) -> Result<Diagnostics, Diagnostics> {
+    const JOIN: &str = "to join a running network, add `--client-bootnodes ENODE`";
+    let named: BTreeSet<String> = validators.iter().map(ToString::to_string).collect();
+    if let Some(address) = consensus.members.iter().find(|it| !named.contains(*it)) {
+        return Err(refuse_with(
             "members",
             PATH,
             format!("the genesis file does not list {address} as a validator"),
-            "provide the original node keys (`nodeKeyFile`), or set `options: {validator: false}` for the node",
-        )),
+            format!(
+                "provide the original node keys (`nodeKeyFile`), or set `options: {{validator: false}}` for the node; {JOIN}"
+            ),
+        ));
     }
+    let (own, all) = (consensus.members.len(), named.len());
+    let quorum = all.saturating_mul(2).div_ceil(3);
+    let message = format!(
+        "the genesis file lists {all} validators, and this chain runs {own} of them; a block requires {quorum}"
+    );
+    let hint = format!("add the other validators with their keys (`nodeKeyFile`); {JOIN}");
+    if own < quorum {
+        return Err(refuse_with("members", PATH, message, hint));
+    }
+    Ok(Vec::from_iter(
+        (own < all).then(|| warning("members", PATH, message).hint(hint)),
+    ))
 }

@@ -46,6 +46,7 @@ pub fn configured(nodes: &Nodes, at: &CallContext<'_>) -> Result<Configured, Dia
     let consensus: ConsensusFacts = at.fact(CHAIN, CONSENSUS)?;
     let allocations = alloc::of(at)?;
     let mut generated = GenesisFork::default();
+    let mut remarks = Vec::new();
     let (text, chain_id, hash) = match &options.genesis {
         Some(_) if options.contract_size_limit.is_some() => {
             return Err(refuse_with(
@@ -59,9 +60,11 @@ pub fn configured(nodes: &Nodes, at: &CallContext<'_>) -> Result<Configured, Dia
             let text = if options.from_goquorum {
                 goquorum_genesis::translate(text, &consensus)?
             } else {
-                text.clone()
+                crate::genesis_template::complete(text, &options, &consensus)?
             };
-            let (chain_id, hash) = existing_genesis::read(&text, nodes, &options, &consensus)?;
+            let (chain_id, hash, warnings) =
+                existing_genesis::read(&text, nodes, at, &options, &consensus)?;
+            remarks = warnings;
             (text, chain_id, hash)
         }
         None if options.from_goquorum => {
@@ -79,6 +82,7 @@ pub fn configured(nodes: &Nodes, at: &CallContext<'_>) -> Result<Configured, Dia
     };
     let times = at.options::<Schedule>()?.times();
     let config = config_of(&text);
+    remarks.extend(contract_notes::of(&config, &times));
     let methods = methods(&consensus.kind);
     let facts = ChainFacts {
         client: ClientChain {
@@ -101,7 +105,7 @@ pub fn configured(nodes: &Nodes, at: &CallContext<'_>) -> Result<Configured, Dia
         }],
         facts: facts::text(&facts),
         fingerprint: Some(hash),
-        notes: contract_notes::of(&config, &times),
+        notes: remarks,
     })
 }
 

@@ -5,6 +5,7 @@
 use std::collections::BTreeMap;
 
 use chain_plugin_sdk::Diagnostics;
+use quorum_formats::genesis::besu;
 use quorum_formats::genesis::block::Block;
 use quorum_formats::genesis::summary::{Kind, MemberSource, Summary};
 use quorum_service::facts::ConsensusFacts;
@@ -47,6 +48,11 @@ pub fn translate(text: &str, consensus: &ConsensusFacts) -> Result<String, Diagn
             "has a gas limit of {}, which GoQuorum raised to {LEAST_GAS_LIMIT} in one block",
             block.gas_limit
         )));
+    }
+    if besu::parse(text).ok() != Some(block) {
+        return Err(impossible(
+            "has values that Besu reads differently, such as a decimal `nonce` or `difficulty`",
+        ));
     }
     with_config(text, |config| {
         *config = besu_config(std::mem::take(config), start, consensus)?;

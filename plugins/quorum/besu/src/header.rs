@@ -1,6 +1,7 @@
 //! The fields that forks from London on add to the header of block 0, and so to its hash: as Besu's `GenesisState` sets them.
 
 use chain_plugin_sdk::Diagnostics;
+use quorum_formats::genesis::besu;
 use quorum_formats::genesis::block::Block;
 use quorum_formats::quantity::Quantity;
 use quorum_formats::rlp::Item;
@@ -19,7 +20,7 @@ const FORKS: [&str; 5] = [
 ];
 
 /// The base fee of block 0 when the file names none: 1 gwei (EIP-1559).
-const BASE_FEE: &str = "0x3b9aca00";
+const BASE_FEE: u64 = 1_000_000_000;
 
 /// The root of no withdrawals: that of an empty trie (EIP-4895).
 const NO_WITHDRAWALS: &str = "0x56e81f171bcc55a6ff8345e692c0f86e5b48e01b996cadc001622fb5e363b421";
@@ -36,27 +37,30 @@ pub fn later_fields(file: &Value, block: &Block) -> Result<Vec<Item>, Diagnostic
             .find_map(fork)
             .is_some_and(|it| it <= block.timestamp)
     };
-    let text = |name: &str| setting(file, name).and_then(Value::as_str);
     if holds("amsterdamTime") {
         let message = "cannot compute the genesis hash: amsterdamTime is active at block 0";
         return Err(refuse("genesis", PATH, message));
     }
     let usual = (fork("londonBlock") == Some(0)).then_some(BASE_FEE);
     // Besu ends the header at the first field that is absent.
-    let Some(fee) = text("baseFeePerGas").or(usual) else {
+    let fee =
+        besu::string_field(file, "baseFeePerGas", besu::long).map_err(fault_at("genesis", PATH))?;
+    let Some(fee) = fee.or(usual) else {
         return Ok(Vec::new());
     };
-    let mut fields = vec![Item::number(quantity(fee)?.as_bytes())];
+    let mut fields = vec![Item::number(&fee.to_be_bytes())];
     if holds("shanghaiTime") {
         fields.push(Item::bytes(*quantity(NO_WITHDRAWALS)?.as_bytes()));
     }
     if holds("cancunTime") {
-        let given = |name| quantity(text(name).unwrap_or("0x0"));
-        fields.extend([
-            Item::number(given("blobGasUsed")?.as_bytes()),
-            Item::number(given("excessBlobGas")?.as_bytes()),
-            Item::bytes(*given("parentBeaconBlockRoot")?.as_bytes()),
-        ]);
+        for key in ["blobGasUsed", "excessBlobGas"] {
+            let gas = besu::field(file, key, besu::hex_long).map_err(fault_at("genesis", PATH))?;
+            fields.push(Item::number(&gas.unwrap_or_default().to_be_bytes()));
+        }
+        let root = besu::field(file, "parentBeaconBlockRoot", besu::padded::<32>);
+        fields.push(Item::bytes(
+            root.map_err(fault_at("genesis", PATH))?.unwrap_or_default(),
+        ));
     }
     if holds("pragueTime") {
         fields.push(Item::bytes(*quantity(NO_REQUESTS)?.as_bytes()));

@@ -4,9 +4,11 @@
 //! sends transactions signs them outside. Private transactions ended with Besu 25.6, so a privacy manager is refused.
 
 mod contract_notes;
+mod discovery;
 mod existing_genesis;
 mod fork;
 mod genesis;
+mod genesis_template;
 mod goquorum_genesis;
 mod header;
 mod keys;
@@ -22,10 +24,12 @@ use chain_plugin_sdk::{
     CallContext, Configured, Diagnostics, Plugin, Provisioned, Rendered, Topology, export_plugin,
 };
 use quorum_service::block_timing::ClientPace;
+use quorum_service::bootnodes::Peering;
 use quorum_service::container::{kept, need};
 use quorum_service::facts::{self, ClientFacts, ClientSupport};
 use quorum_service::fault::refuse_with;
 use quorum_service::funded_account;
+use quorum_service::genesis_settings::{self, Imported};
 use quorum_service::nodes::plain_enode;
 use quorum_service::{CHAIN, CLIENT, CONSENSUS, EXPLORER, MONITOR, Nodes, PRIVACY, RELEASE, STACK};
 use serde::Serialize;
@@ -54,6 +58,10 @@ struct NodeFacts {
     pace: ClientPace,
     #[serde(flatten)]
     schedule: NodeSchedule,
+    #[serde(flatten)]
+    imported: Imported,
+    #[serde(flatten)]
+    peering: Peering,
 }
 
 impl Plugin for Besu {
@@ -105,6 +113,7 @@ impl Plugin for Besu {
             ports: [node::ports(), vec![quorum_service::rpc_proxy::port()]].concat(),
             resources: node::resources(),
             operations: operations::operations(),
+            budget: genesis_settings::budget().into(),
             ..Descriptor::default()
         }
     }
@@ -123,7 +132,9 @@ impl Plugin for Besu {
         let node = self.nodes.subject(&at.call.subject)?;
         let (keep, id) = keys::identity(at)?;
         let fork_times = at.options::<Schedule>()?.times();
+        let discovery = discovery::Discovery::of(&options::Options::of(at)?);
         if !keep.is_empty() {
+            discovery.check()?;
             schedule::check_new_node(&self.nodes, at, &fork_times)?;
         }
         let facts = NodeFacts {
@@ -139,6 +150,8 @@ impl Plugin for Besu {
             },
             pace: ClientPace::of(at)?,
             schedule: NodeSchedule { fork_times },
+            imported: options::Options::of(at)?.imported(),
+            peering: discovery.peering,
         };
         Ok(Provisioned {
             keep,

@@ -4,6 +4,7 @@ use chain_plugin_sdk::schema::{self, JsonSchema, MAX_SAFE_INTEGER, SmartDefault,
 use chain_plugin_sdk::{CallContext, Diagnostics};
 use quorum_formats::quantity::Quantity;
 use quorum_service::fault::at as fault_at;
+use quorum_service::genesis_settings::{Imported, Settings};
 use quorum_service::{alloc, funded_account};
 use serde::Deserialize;
 use serde_json::{Value, json};
@@ -30,6 +31,7 @@ const GAS_LIMIT: u64 = 0xE000_0000;
 /// The options.
 #[derive(Debug, Clone, SmartDefault, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", default)]
+#[allow(clippy::struct_excessive_bools, reason = "each is an option")]
 pub struct Options {
     /// chain ID used to sign transactions (default: derived from the chain name, to prevent replay from other chains)
     #[schemars(range(min = 1, max = MAX_SAFE_INTEGER), extend("x-chain-claim" = CHAIN_ID_CLAIM, "x-chain-fixed" = true))]
@@ -52,8 +54,11 @@ pub struct Options {
     #[schemars(range(min = 1, max = i32::MAX), extend("x-chain-fixed" = true))]
     pub contract_size_limit: Option<u64>,
     /// genesis file of an existing chain, used unchanged (default: generated)
-    #[schemars(extend("format" = "file", "x-chain-fixed" = true))]
+    #[schemars(extend("format" = "file", "x-chain-fixed" = true, "x-chain-bulk" = ["alloc"], "x-chain-selects" = consensus_rules()))]
     pub genesis: Option<String>,
+    /// use `genesis` as a template for a new chain: replace its `extraData` with the initial validators
+    #[schemars(extend("x-chain-fixed" = true, "default" = null))]
+    pub generate_extra_data: bool,
     /// migrate a GoQuorum chain: translate `genesis`, and make the initial nodes wait for its blocks
     #[schemars(extend("x-chain-fixed" = true, "default" = null))]
     pub from_goquorum: bool,
@@ -71,9 +76,13 @@ pub struct Options {
     /// addresses that may send transactions; an empty list allows all
     #[schemars(inner(pattern(ADDRESS)))]
     pub allowed_accounts: Vec<String>,
-    /// enode URLs of external bootnodes for peer discovery; requires `--network-policy=false`
-    #[schemars(inner(pattern("^enode://[0-9a-fA-F]{128}@[^ ,?]+([?]discport=[0-9]+)?$")))]
+    /// enode URLs of nodes outside the chain; with `genesis`, the chain joins their network
+    #[schemars(inner(pattern(quorum_service::bootnodes::PATTERN)))]
     pub bootnodes: Vec<String>,
+    /// use the bootnodes of the genesis file if `bootnodes` is empty; off for chains that were created without it
+    #[default = true]
+    #[schemars(extend("x-chain-previous-default" = false))]
+    pub genesis_bootnodes: bool,
     /// serve WebSocket on port 8546
     #[default = true]
     pub ws: bool,
@@ -89,6 +98,14 @@ pub struct Options {
     pub logging: String,
     /// extra arguments to append to the client's command line
     pub extra_args: Vec<String>,
+}
+
+/// The rules by which a genesis file selects the consensus plugin. A file with both keys has migrated to QBFT.
+fn consensus_rules() -> Value {
+    json!({"consensus": [
+        {"plugin": "qbft", "when": {"/config/qbft": null}},
+        {"plugin": "ibft2", "when": {"/config/ibft2": null}},
+    ]})
 }
 
 /// The schema of the options.
@@ -120,6 +137,16 @@ impl Options {
             });
             1_000_000 + hash % 2_000_000_000
         })
+    }
+
+    /// The consensus settings of an imported genesis file.
+    pub fn imported(&self) -> Imported {
+        let read = if self.from_goquorum {
+            Settings::of_goquorum
+        } else {
+            Settings::of_besu
+        };
+        Imported::of(self.genesis.as_deref(), read)
     }
 
     /// What each of `accounts` has.

@@ -6,6 +6,7 @@ use std::collections::BTreeMap;
 
 use chain_plugin_sdk::schema::{JsonSchema, MAX_SAFE_INTEGER, schemars};
 use chain_plugin_sdk::{CallContext, Diagnostics, warning};
+use quorum_formats::genesis::block::File;
 use quorum_formats::version::Version;
 use quorum_service::facts::{ConsensusFacts, known};
 use quorum_service::fault::{refuse, refuse_with};
@@ -82,7 +83,7 @@ pub fn flag(fork: Fork, time: u64) -> String {
 
 /// The `config` of a genesis file, or null.
 pub fn config_of(genesis: &str) -> Value {
-    let file: Value = serde_json::from_str(genesis).unwrap_or_default();
+    let file = File::fields(genesis).unwrap_or_default();
     setting(&file, "config").cloned().unwrap_or_default()
 }
 

@@ -142,7 +142,7 @@ fn a_genesis_file_that_is_there_is_taken_as_it_is_or_refused_with_the_reason() {
         "the genesis file uses qbft, but the chain is set to ibft2"
     );
     let mut strangers = genesis;
-    strangers["extraData"] = json!(IBFT2_EXTRA_DATA);
+    strangers["extraData"] = json!(EXTRA_DATA.replace("ce2d96", "000000"));
     let fault = taken(&strangers, "qbft").unwrap_err().remove(0);
     assert!(
         fault.message.contains("does not list 0x"),
@@ -293,9 +293,10 @@ fn options_become_arguments() {
     assert_eq!(rendered.bindings.iter().filter(secrets).count(), 1);
 
     let account = "0xce2d96dfd1061f2e4ecee4c6a73e3d73027cb943";
+    let bootnode = format!("enode://{}@192.0.2.1:30303", fixture::key(0).id());
     let options = json!({
         "allowedAccounts": [account], "graphql": true, "metrics": true, "storageFormat": "bonsai",
-        "bootnodes": ["enode://aa@192.0.2.1:30303"], "profile": "none", "extraArgs": ["--max-peers=40"],
+        "bootnodes": [bootnode], "profile": "none", "extraArgs": ["--max-peers=40"],
     });
     let (_, container) = pod(4, 0, 4, "node/node0", &options);
     let args = container["args"].to_string();
@@ -303,7 +304,8 @@ fn options_become_arguments() {
         "--permissions-accounts-config-file=/var/lib/besu/permissions.toml",
         "--graphql-http-enabled=true",
         "--metrics-enabled=true",
-        "--bootnodes=enode://aa@192.0.2.1:30303",
+        &format!("--bootnodes={bootnode}"),
+        "--p2p-host=$(POD_IP)",
         "--discovery-enabled=true",
         "--data-storage-format=BONSAI",
         "--max-peers=40",

@@ -63,7 +63,7 @@ impl Plugin for Clique {
         let options: Options = at.options()?;
         member::check_client(&self.nodes, at, KIND)?;
         let signers = member::addresses(&self.nodes, at, Identity::Account)?;
-        let facts = ConsensusFacts {
+        let mut facts = ConsensusFacts {
             kind: KIND.to_owned(),
             block_period_ms: options.block_period.saturating_mul(MILLIS_PER_SECOND),
             empty_block_period_ms: None,
@@ -81,7 +81,8 @@ impl Plugin for Clique {
                 &Extra::genesis(signers).encode(),
             ),
         };
-        Ok(member::configured(&facts, Vec::new()))
+        let warnings = quorum_service::genesis_settings::adopt(&self.nodes, at, &mut facts);
+        Ok(member::configured(&facts, warnings))
     }
 }
 

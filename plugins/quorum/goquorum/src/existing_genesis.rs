@@ -5,13 +5,17 @@
 
 use std::collections::BTreeSet;
 
-use chain_plugin_sdk::{Diagnostic, Diagnostics, error, warning};
+use chain_plugin_sdk::{CallContext, Diagnostic, Diagnostics, error, warning};
 use quorum_formats::address::Address;
+use quorum_formats::genesis::besu::setting;
+use quorum_formats::genesis::block::File;
 use quorum_formats::genesis::summary::{Kind, MemberSource, Summary};
 use quorum_formats::version::Version;
-use quorum_service::Nodes;
+use quorum_service::bootnodes::joins_network;
 use quorum_service::facts::ConsensusFacts;
 use quorum_service::fault::{at as fault_at, refuse, refuse_with};
+use quorum_service::genesis_settings::ignored;
+use quorum_service::{Nodes, funded_account};
 
 use crate::options::Options;
 
@@ -37,6 +41,7 @@ pub struct GenesisInfo {
 pub fn read(
     text: &str,
     nodes: &Nodes,
+    at: &CallContext<'_>,
     options: &Options,
     version: &Version,
     consensus: &ConsensusFacts,
@@ -63,6 +68,7 @@ pub fn read(
             "remove `chainId`: the genesis file sets it",
         ));
     }
+    check_client(text)?;
     let kind = check_kind(file.consensus, consensus, version)?;
     if file.privacy_enhancements.is_some() && !enhanced {
         return Err(refuse_with(
@@ -79,9 +85,18 @@ pub fn read(
             Vec::new()
         }
         (_, MemberSource::Contract(contract)) => vec![contract_note(&contract)],
+        _ if file.members.is_empty() => {
+            let message = format!(
+                "the genesis file has no `extraData` that lists members for {}, so no node can produce a block",
+                consensus.kind
+            );
+            return Err(refuse("members", PATH, message));
+        }
+        _ if joins_network(nodes, at.host) => Vec::new(),
         _ => check_members(nodes, &file.members, consensus)?,
     };
     remarks.extend(fork_warning(&file));
+    remarks.extend(ignored_options(at, options, &file, consensus)?);
     Ok(GenesisInfo {
         chain_id,
         hash: file.hash.to_string(),
@@ -89,6 +104,53 @@ pub fn read(
         enhanced: file.privacy_enhancements.is_some(),
         notes: remarks,
     })
+}
+
+/// Refuses a file for Besu's IBFT 2.0, which has no key that GoQuorum knows and would pass as a Raft file.
+fn check_client(text: &str) -> Result<(), Diagnostics> {
+    let file = File::fields(text).map_err(fault_at("genesis", PATH))?;
+    if setting(&file, "config")
+        .and_then(|config| setting(config, "ibft2"))
+        .is_none()
+    {
+        return Ok(());
+    }
+    let message = "the genesis file uses ibft2, which only Besu supports";
+    Err(refuse_with("genesis", PATH, message, "use `--stack evm`"))
+}
+
+/// Warns about the options that only a generated genesis file uses.
+fn ignored_options(
+    at: &CallContext<'_>,
+    options: &Options,
+    file: &Summary,
+    consensus: &ConsensusFacts,
+) -> Result<Diagnostics, Diagnostics> {
+    let defaults = Options::default();
+    let mut notes = Vec::new();
+    if ![defaults.gas_limit, file.gas_limit].contains(&options.gas_limit) {
+        notes.push(ignored(
+            "gasLimit",
+            &format!("the genesis file sets {}", file.gas_limit),
+        ));
+    }
+    let funding = [
+        ("balance", options.balance != defaults.balance),
+        ("fundedAccount", funded_account::is_requested(at)?),
+    ];
+    for (option, _) in funding.into_iter().filter(|(_, is_set)| *is_set) {
+        notes.push(ignored(
+            option,
+            "`alloc` in the genesis file sets all balances",
+        ));
+    }
+    if consensus.qbft_from_block.is_some() && consensus.qbft_from_block != file.qbft_from {
+        notes.push(ignored(
+            "qbftBlock",
+            "the genesis file does not switch to QBFT at that block",
+        ));
+    }
+    Ok(notes)
 }
 
 fn check_kind(
@@ -207,7 +269,7 @@ fn check_members(
                 "the genesis file lists members that are not nodes of this chain: {}",
                 shown(&unknown)
             ),
-            "every initial member must be a node of this chain or of a party that it joins",
+            "add the other members with their keys; to join a running network, add `--client-bootnodes ENODE`",
             "this is expected if those nodes were removed, or belong to a party that you have not joined yet",
         ));
     }
@@ -229,6 +291,13 @@ fn check_members(
 }
 
 fn shown(all: &[&Address]) -> String {
-    let all: Vec<String> = all.iter().map(ToString::to_string).collect();
-    all.join(", ")
+    const SHOWN: usize = 4;
+    let mut shown: Vec<String> = all.iter().take(SHOWN).map(ToString::to_string).collect();
+    shown.extend(
+        all.len()
+            .checked_sub(SHOWN)
+            .filter(|rest| *rest > 0)
+            .map(|rest| format!("and {rest} more")),
+    );
+    shown.join(", ")
 }

@@ -41,7 +41,7 @@ pub fn configured(nodes: &Nodes, at: &CallContext<'_>) -> Result<Configured, Dia
             // This refuses `alloc`.
             quorum_service::alloc::of(at)?;
             let genesis_info =
-                existing_genesis::read(text, nodes, &options, &version, &consensus, enhanced)?;
+                existing_genesis::read(text, nodes, at, &options, &version, &consensus, enhanced)?;
             (text.clone(), genesis_info)
         }
         None => generate(nodes, at, &options, &version, &consensus, enhanced)?,

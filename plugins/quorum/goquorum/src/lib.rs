@@ -5,6 +5,7 @@
 
 mod chain_facts;
 mod consensus_config;
+mod discovery;
 mod existing_genesis;
 mod genesis;
 mod helpers;
@@ -17,14 +18,16 @@ mod permissions;
 mod recommit;
 mod transitions;
 
-use chain_plugin_sdk::descriptor::{Budget, Descriptor, Image, Phase};
+use chain_plugin_sdk::descriptor::{Descriptor, Image, Phase};
 use chain_plugin_sdk::{
     CallContext, Configured, Diagnostics, Plugin, Provisioned, Rendered, Topology, export_plugin,
 };
 use quorum_service::block_timing::ClientPace;
+use quorum_service::bootnodes::Peering;
 use quorum_service::container::{kept, need, requests};
 use quorum_service::facts::{self, ClientFacts};
 use quorum_service::funded_account;
+use quorum_service::genesis_settings::{self, Imported, Settings};
 use quorum_service::nodes::enode;
 use quorum_service::{CHAIN, CLIENT, CONSENSUS, Nodes, PRIVACY, RELEASE, STACK};
 use serde::Serialize;
@@ -39,6 +42,10 @@ struct NodeFacts {
     client: ClientFacts,
     #[serde(flatten)]
     pace: ClientPace,
+    #[serde(flatten)]
+    imported: Imported,
+    #[serde(flatten)]
+    peering: Peering,
 }
 
 /// The plugin.
@@ -92,15 +99,8 @@ impl Plugin for GoQuorum {
             ports: [node::ports(), vec![quorum_service::rpc_proxy::port()]].concat(),
             resources: requests("100m", "512Mi"),
             operations: operations::operations(),
-            // The standard parameters of scrypt take 256 MiB at once.
-            budget: [(
-                Phase::Provision,
-                Budget {
-                    memory_mib: 512,
-                    seconds: 60,
-                },
-            )]
-            .into(),
+            // This also covers the standard parameters of scrypt, which take 256 MiB at once.
+            budget: genesis_settings::budget().into(),
             ..Descriptor::default()
         }
     }
@@ -123,9 +123,14 @@ impl Plugin for GoQuorum {
             enode: enode(&self.nodes, node, identity.node)?.to_string(),
             account_address: Some(identity.account),
         };
+        let options = options::Options::of(at)?;
+        let bootnodes = discovery::bootnodes(&options);
+        bootnodes.check()?;
         let facts = NodeFacts {
             client: facts,
             pace: ClientPace::of(at)?,
+            imported: Imported::of(options.genesis.as_deref(), Settings::of_goquorum),
+            peering: bootnodes.peering(options.genesis.is_some()),
         };
         Ok(Provisioned {
             keep,

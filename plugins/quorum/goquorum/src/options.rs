@@ -67,6 +67,9 @@ pub struct Options {
     /// accept connections only from nodes in the chain's node list
     #[default = true]
     pub permissioned: bool,
+    /// enode URLs of nodes outside the chain; with `genesis`, the chain joins their network
+    #[schemars(inner(pattern(quorum_service::bootnodes::PATTERN)))]
+    pub bootnodes: Vec<String>,
     /// serve WebSocket on port 8546
     #[default = true]
     pub ws: bool,
@@ -80,7 +83,7 @@ pub struct Options {
     /// extra arguments to append to the client's command line; renamed flags are translated for the client version
     pub extra_args: Vec<String>,
     /// genesis file of an existing chain, used unchanged (default: generated)
-    #[schemars(extend("format" = "file", "x-chain-fixed" = true))]
+    #[schemars(extend("format" = "file", "x-chain-fixed" = true, "x-chain-bulk" = ["alloc"], "x-chain-selects" = consensus_rules()))]
     pub genesis: Option<String>,
     /// activation block of Berlin, the latest fork that GoQuorum supports (default: never)
     #[schemars(range(max = MAX_SAFE_INTEGER), extend("x-chain-fixed" = true))]
@@ -110,7 +113,7 @@ pub struct ImportedKeys {
     #[schemars(extend("x-chain-secret" = true))]
     pub account_key: Option<String>,
     /// password of accountKey (default: empty)
-    #[schemars(extend("x-chain-secret" = true))]
+    #[schemars(extend("x-chain-secret" = true, "x-chain-allow-empty" = true))]
     account_password: Option<String>,
 }
 
@@ -133,6 +136,21 @@ impl ImportedKeys {
     pub fn password(&self) -> Password {
         Password::parse(self.account_password.as_deref().unwrap_or_default())
     }
+}
+
+/// The rules by which a genesis file selects the consensus plugin, in the order in which the client tests them.
+fn consensus_rules() -> Value {
+    let starts_with = |algorithm: &str| json!({"/config/transitions/0/block": 0, "/config/transitions/0/algorithm": algorithm});
+    json!({"consensus": [
+        {"plugin": "clique", "when": {"/config/clique": null}},
+        {"plugin": "qbft", "when": {"/config/istanbul/testQBFTBlock": 0}},
+        {"plugin": "qbft", "when": starts_with("qbft")},
+        {"plugin": "istanbul", "when": {"/config/istanbul": null}},
+        {"plugin": "istanbul", "when": {"/config/ibft": null}},
+        {"plugin": "istanbul", "when": starts_with("ibft")},
+        {"plugin": "qbft", "when": {"/config/qbft": null}},
+        {"plugin": "raft", "when": {"/config": null}},
+    ]})
 }
 
 /// The schema of the options.

@@ -10,7 +10,9 @@ use chain_render::options::{NAME_TAKEN, PREVIOUS_DEFAULT, is_secret, properties,
 use chain_runtime::flags;
 
 /// The keys that begin with `x-chain-` and have a meaning for this host.
-const KEYS: [&str; 10] = [
+const KEYS: [&str; 13] = [
+    "x-chain-allow-empty",
+    "x-chain-bulk",
     "x-chain-secret",
     "x-chain-fixed",
     "x-chain-scope",
@@ -19,6 +21,7 @@ const KEYS: [&str; 10] = [
     exclusive::CLAIM_KEY,
     NAME_TAKEN,
     PREVIOUS_DEFAULT,
+    chain_render::resolve::SELECTS,
     "x-chain-read",
     "x-chain-ignore",
 ];

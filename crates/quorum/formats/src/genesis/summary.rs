@@ -8,8 +8,8 @@ use crate::address::Address;
 use crate::extra_data::bft::Bft;
 use crate::extra_data::clique::Clique;
 use crate::extra_data::istanbul::Istanbul;
-use crate::genesis::RAFT_MIX_HASH;
-use crate::genesis::block::{Block, BlockError, BlockHash, Object};
+use crate::genesis::besu::setting;
+use crate::genesis::block::{Block, BlockError, BlockHash, File, Object};
 
 /// The consensus of a genesis file, by the key that its configuration has.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -24,7 +24,7 @@ pub enum Kind {
     Qbft,
     /// `clique`.
     Clique,
-    /// No key, but Raft's mix hash, or a difficulty of 0.
+    /// No key: a flag of the client selects Raft.
     Raft,
 }
 
@@ -44,7 +44,7 @@ pub enum MemberSource {
 pub struct Summary {
     /// The number that transactions are signed for; usually the id of the network too.
     pub chain_id: Option<u64>,
-    /// The consensus from the first block on; nothing when the client would find none either.
+    /// The consensus from the first block on; `None` if the file has no `config`.
     pub consensus: Option<Kind>,
     /// The first block under QBFT, when the network changes to it later.
     pub qbft_from: Option<u64>,
@@ -57,6 +57,8 @@ pub struct Summary {
     pub two_f_plus_one: bool,
     /// The first block with privacy enhancements: every privacy manager must know them.
     pub privacy_enhancements: Option<u64>,
+    /// The gas limit of block 0.
+    pub gas_limit: u64,
     /// The fingerprint of the network.
     pub hash: BlockHash,
 }
@@ -67,30 +69,36 @@ impl Summary {
     /// # Errors
     /// When it is no genesis file: see [`Block::parse`].
     pub fn parse(json: &str) -> Result<Self, BlockError> {
-        let block = Block::parse(json)?;
-        let object = serde_json::from_str(json).map_err(BlockError::Json)?;
+        let file = File::parse(json)?;
+        check_quotes(&file)?;
+        let object = file.merged_fields();
+        let block = Block::of_file(file)?;
         let empty = serde_json::Map::new();
-        let config = Object(Object(&object).object("config")?.unwrap_or(&empty));
+        let given = Object(&object).object("config")?;
+        let config = Object(given.unwrap_or(&empty));
         let istanbul = config.object("istanbul")?.map(Object);
         let test_qbft = match &istanbul {
             Some(istanbul) => istanbul.word("testQBFTBlock")?,
             None => None,
         };
         let has = |key| config.get(key).map(|found| found.is_some());
-        let consensus = if has("qbft")? {
-            Some(Kind::Qbft)
-        } else if has("ibft")? {
-            Some(Kind::Ibft)
-        } else if istanbul.is_some() && test_qbft == Some(0) {
+        let algorithm = first_algorithm(&config)?;
+        let starts_with = |name| algorithm.as_deref() == Some(name);
+        // The order is that of the client's `CreateConsensusEngine`.
+        let consensus = if has("clique")? {
+            Some(Kind::Clique)
+        } else if istanbul.is_some() && (test_qbft == Some(0) || starts_with("qbft")) {
             Some(Kind::IstanbulQbft)
         } else if istanbul.is_some() {
             Some(Kind::Istanbul)
-        } else if has("clique")? {
-            Some(Kind::Clique)
-        } else if block.mix_hash == RAFT_MIX_HASH || block.difficulty.as_u64() == Some(0) {
-            Some(Kind::Raft)
+        } else if starts_with("qbft") {
+            Some(Kind::Qbft)
+        } else if has("ibft")? || starts_with("ibft") {
+            Some(Kind::Ibft)
+        } else if has("qbft")? {
+            Some(Kind::Qbft)
         } else {
-            None
+            given.map(|_| Kind::Raft)
         };
         let (member_source, listed) = match consensus {
             Some(Kind::Qbft) => qbft_members(&config)?,
@@ -117,9 +125,41 @@ impl Summary {
             two_f_plus_one,
             consensus,
             privacy_enhancements: config.word("privacyEnhancementsBlock")?,
+            gas_limit: block.gas_limit,
             hash: block.hash(),
         })
     }
+}
+
+/// Refuses JSON numbers in the header and in accounts. The client reads only strings there.
+fn check_quotes(file: &File) -> Result<(), BlockError> {
+    let check = |object: &Value, keys: &[&'static str]| {
+        keys.iter().try_for_each(|key| match setting(object, key) {
+            Some(Value::Number(number)) => Err(BlockError::unquoted(key, number)),
+            _ => Ok(()),
+        })
+    };
+    let header = [
+        "difficulty",
+        "gasLimit",
+        "gasUsed",
+        "nonce",
+        "number",
+        "timestamp",
+    ];
+    check(&Value::Object(file.merged_fields()), &header)?;
+    let mut accounts = file.allocs.iter().flat_map(|(_, accounts)| accounts);
+    accounts.try_for_each(|(key, account)| {
+        check(account, &["balance", "nonce"]).map_err(|fault| fault.of_account(key))
+    })
+}
+
+/// The algorithm that a transition at block 0 selects.
+fn first_algorithm(config: &Object<'_>) -> Result<Option<String>, BlockError> {
+    let first = config.get("transitions")?.and_then(|all| all.get(0));
+    let first = first.filter(|first| setting(first, "block").and_then(Value::as_u64) == Some(0));
+    let algorithm = first.and_then(|first| setting(first, "algorithm")?.as_str());
+    Ok(algorithm.map(str::to_ascii_lowercase))
 }
 
 impl Kind {
@@ -296,6 +336,21 @@ mod tests {
             Summary::parse(&file.unwrap()).unwrap().two_f_plus_one
         };
         assert!(said(None) && said(Some(100)) && !said(Some(0)));
+    }
+
+    #[test]
+    fn a_configuration_without_a_consensus_is_raft_and_numbers_need_quotes() {
+        let mut file = json!({"alloc": {}, "difficulty": "0x1", "gasLimit": "0x1", "extraData": "", "config": {"chainId": 1}});
+        assert_eq!(
+            Summary::parse(&file.to_string()).unwrap().consensus,
+            Some(Kind::Raft)
+        );
+        file["gasLimit"] = json!(1);
+        let message = Summary::parse(&file.to_string()).unwrap_err().to_string();
+        assert_eq!(
+            message,
+            "the genesis file has an invalid gasLimit: 1 must be in quotes"
+        );
     }
 
     #[test]

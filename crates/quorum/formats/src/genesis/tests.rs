@@ -362,7 +362,7 @@ fn other_files_are_refused() {
         (
             "alloc",
             json!({"0x0900000000000000000000000000000000000000": {}}),
-            "the genesis file has no balance",
+            "the genesis file has an invalid account: 0x0900000000000000000000000000000000000000 has no balance",
         ),
     ] {
         let mut file = good.clone();

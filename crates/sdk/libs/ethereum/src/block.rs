@@ -4,6 +4,8 @@
 //! Keys are read as the client reads them, without regard to case; two spellings of one key are
 //! refused, because which of them counts is the reader's whim.
 
+mod file;
+
 use std::collections::BTreeMap;
 use std::fmt;
 
@@ -18,6 +20,8 @@ use crate::quantity::Quantity;
 use crate::rlp::Item;
 use crate::trie;
 
+pub use file::{Entries, File};
+
 /// The mix hash of Istanbul, QBFT and, by custom, Clique: by it the client knows the extra data for
 /// Istanbul's, and hashes the header without its seals.
 pub const ISTANBUL_MIX_HASH: [u8; 32] = *b"ctical byzantine fault tolerance";
@@ -29,7 +33,7 @@ const DEFAULT_GAS_LIMIT: u64 = 800_000_000;
 #[derive(Debug, Error)]
 pub enum BlockError {
     /// Not a JSON object.
-    #[error("the genesis file is not a JSON object")]
+    #[error("the genesis file is not a JSON object: {}", shortened(.0))]
     Json(#[source] serde_json::Error),
     /// A key that the client insists on.
     #[error("the genesis file has no {0}")]
@@ -45,6 +49,54 @@ pub enum BlockError {
         /// What stands there.
         value: String,
     },
+}
+
+impl BlockError {
+    /// The error about a value of another form. A long value is shortened.
+    #[must_use]
+    pub fn invalid(key: &'static str, value: impl fmt::Display) -> Self {
+        Self::Invalid {
+            key,
+            value: shortened(&value),
+        }
+    }
+
+    /// The error about a JSON number where the client requires a string.
+    #[must_use]
+    pub fn unquoted(key: &'static str, number: &serde_json::Number) -> Self {
+        let value = format!("{number} must be in quotes");
+        Self::Invalid { key, value }
+    }
+
+    /// Adds the account that the error is about.
+    #[must_use]
+    pub fn of_account(self, address: &str) -> Self {
+        let address = shortened(&address);
+        match self {
+            Self::Invalid { key, value } => Self::Invalid {
+                key,
+                value: format!("{value} (account {address})"),
+            },
+            Self::Missing(key) => Self::Invalid {
+                key: "account",
+                value: format!("{address} has no {key}"),
+            },
+            other => other,
+        }
+    }
+}
+
+/// Returns a short text unchanged, and the start and the end of a long text.
+fn shortened(value: &dyn fmt::Display) -> String {
+    const KEPT: usize = 40;
+    let text = value.to_string();
+    let count = text.chars().count();
+    if count <= 2 * KEPT {
+        return text;
+    }
+    let start: String = text.chars().take(KEPT).collect();
+    let end: String = text.chars().skip(count.saturating_sub(KEPT)).collect();
+    format!("{start}...{end}")
 }
 
 /// The hash of a block. `Display` gives `0x` and 64 hex digits.
@@ -114,16 +166,31 @@ impl Block {
     /// # Errors
     /// When it is no JSON object, lacks what the client insists on, or holds a value of another form.
     pub fn parse(json: &str) -> Result<Self, BlockError> {
-        let object: Map<String, Value> = serde_json::from_str(json).map_err(BlockError::Json)?;
-        let file = Object(&object);
+        Self::of_file(File::parse(json)?)
+    }
+
+    /// Like [`Self::parse`], for a file that is already parsed.
+    ///
+    /// # Errors
+    /// If the file lacks a required key, or has a value of another form.
+    pub fn of_file(file: File) -> Result<Self, BlockError> {
+        let File { fields, allocs } = file;
+        if allocs.is_empty() {
+            return Err(BlockError::Missing("alloc"));
+        }
         let mut alloc = BTreeMap::new();
-        for (address, account) in file.object("alloc")?.ok_or(BlockError::Missing("alloc"))? {
-            let address: Address = address.parse().map_err(|_| invalid("alloc", address))?;
+        for (key, account) in allocs.into_iter().flat_map(|(_, accounts)| accounts) {
+            let address: Address = key
+                .parse()
+                .map_err(|_| BlockError::invalid("alloc", &key))?;
             let account = account
                 .as_object()
-                .ok_or_else(|| invalid("alloc", account))?;
-            alloc.insert(address, read_account(&Object(account))?);
+                .ok_or_else(|| BlockError::invalid("alloc", &account))?;
+            let account = read_account(&Object(account)).map_err(|fault| fault.of_account(&key))?;
+            alloc.insert(address, account);
         }
+        let object: Map<String, Value> = fields.into_iter().collect();
+        let file = Object(&object);
         Ok(Self {
             parent_hash: file.array("parentHash")?,
             coinbase: Address::from_bytes(file.array("coinbase")?),
@@ -163,6 +230,16 @@ impl Block {
     /// As [`Self::hash`], with the fields that forks from London on add after the nonce.
     #[must_use]
     pub fn hash_with(&self, later_fields: Vec<Item>) -> BlockHash {
+        self.header_hash(self.hashed_extra_data(), later_fields)
+    }
+
+    /// As [`Self::hash_with`], but with the round and the seals of the extra data. Besu hashes block 0 this way.
+    #[must_use]
+    pub fn unfiltered_hash(&self, later_fields: Vec<Item>) -> BlockHash {
+        self.header_hash(self.extra_data.clone(), later_fields)
+    }
+
+    fn header_hash(&self, extra_data: Vec<u8>, later_fields: Vec<Item>) -> BlockHash {
         let empty_root = trie::root([]);
         let gas_limit = match self.gas_limit {
             0 => DEFAULT_GAS_LIMIT,
@@ -181,7 +258,7 @@ impl Block {
             Item::number(&gas_limit.to_be_bytes()),
             Item::number(&self.gas_used.to_be_bytes()),
             Item::number(&self.timestamp.to_be_bytes()),
-            Item::Bytes(self.hashed_extra_data()),
+            Item::Bytes(extra_data),
             Item::bytes(self.mix_hash),
             Item::bytes(self.nonce.to_be_bytes()),
         ];
@@ -227,7 +304,9 @@ fn encode_account(account: &Allocation) -> Vec<u8> {
 fn read_account(account: &Object<'_>) -> Result<Allocation, BlockError> {
     let mut storage = BTreeMap::new();
     for (key, value) in account.object("storage")?.into_iter().flatten() {
-        let value = value.as_str().ok_or_else(|| invalid("storage", value))?;
+        let value = value
+            .as_str()
+            .ok_or_else(|| BlockError::invalid("storage", value))?;
         storage.insert(slot(key)?, slot(value)?);
     }
     Ok(Allocation {
@@ -243,22 +322,15 @@ fn read_account(account: &Object<'_>) -> Result<Allocation, BlockError> {
 /// 32 bytes of storage: an even number of hex digits, filled up on the left.
 fn slot(text: &str) -> Result<[u8; 32], BlockError> {
     let digits = text.strip_prefix("0x").unwrap_or(text);
-    let given = hex::decode(digits).map_err(|_| invalid("storage", text))?;
+    let given = hex::decode(digits).map_err(|_| BlockError::invalid("storage", text))?;
     let mut slot = [0; 32];
     if given.len() > slot.len() {
-        return Err(invalid("storage", text));
+        return Err(BlockError::invalid("storage", text));
     }
     for (to, from) in slot.iter_mut().rev().zip(given.iter().rev()) {
         *to = *from;
     }
     Ok(slot)
-}
-
-fn invalid(key: &'static str, value: impl fmt::Display) -> BlockError {
-    BlockError::Invalid {
-        key,
-        value: value.to_string(),
-    }
 }
 
 /// A JSON object whose keys are found without regard to case, as the client finds those of a genesis file.
@@ -285,7 +357,11 @@ impl<'a> Object<'a> {
     /// When something else stands there.
     pub fn object(&self, key: &'static str) -> Result<Option<&'a Map<String, Value>>, BlockError> {
         self.get(key)?
-            .map(|value| value.as_object().ok_or_else(|| invalid(key, value)))
+            .map(|value| {
+                value
+                    .as_object()
+                    .ok_or_else(|| BlockError::invalid(key, value))
+            })
             .transpose()
     }
 
@@ -299,7 +375,9 @@ impl<'a> Object<'a> {
             Value::String(text) => text.parse().ok(),
             value => value.as_u64().map(Quantity::from),
         };
-        number.map(Some).ok_or_else(|| invalid(key, value))
+        number
+            .map(Some)
+            .ok_or_else(|| BlockError::invalid(key, value))
     }
 
     /// The number below 2^64 under a key.
@@ -309,7 +387,11 @@ impl<'a> Object<'a> {
     pub fn word(&self, key: &'static str) -> Result<Option<u64>, BlockError> {
         let number = self.number(key)?;
         number
-            .map(|number| number.as_u64().ok_or_else(|| invalid(key, number)))
+            .map(|number| {
+                number
+                    .as_u64()
+                    .ok_or_else(|| BlockError::invalid(key, number))
+            })
             .transpose()
     }
 
@@ -319,9 +401,12 @@ impl<'a> Object<'a> {
         };
         value
             .as_str()
-            .and_then(|text| text.strip_prefix("0x"))
+            .and_then(|text| match text {
+                "" => Some(text),
+                _ => text.strip_prefix("0x").or_else(|| text.strip_prefix("0X")),
+            })
             .and_then(|digits| hex::decode(digits).ok())
-            .ok_or_else(|| invalid(key, value))
+            .ok_or_else(|| BlockError::invalid(key, value))
     }
 
     /// Bytes of a fixed length; all zero when absent.
@@ -330,7 +415,9 @@ impl<'a> Object<'a> {
             None => Ok([0; N]),
             Some(value) => {
                 let bytes = self.bytes(key)?;
-                bytes.try_into().map_err(|_| invalid(key, value))
+                bytes
+                    .try_into()
+                    .map_err(|_| BlockError::invalid(key, value))
             }
         }
     }
