@@ -149,14 +149,9 @@ impl Plugin for Ccaas {
             builder = source::render(builder, at, &server, code);
         }
         if !server.command.is_empty() {
-            // Kubernetes expands `$(NAME)` and reduces `$$` to `$`.
-            let command: Vec<String> = server
-                .command
-                .iter()
-                .map(|word| word.replace('$', "$$"))
-                .collect();
-            builder = builder
-                .pod(&json!({"spec": {"containers": [{"name": CONTAINER, "command": command}]}}));
+            builder = builder.pod(
+                &json!({"spec": {"containers": [{"name": CONTAINER, "command": server.command}]}}),
+            );
         }
         if server.delayed_stop {
             // A peer dials again as soon as its connection breaks. By then the Service must lead only to the new pod.

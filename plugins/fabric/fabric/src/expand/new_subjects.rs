@@ -43,11 +43,6 @@ impl<'a> NewSubjects<'a> {
         !self.existing.contains_key(id)
     }
 
-    /// The id of the parent of an existing subject.
-    pub fn recorded_parent(&self, id: &str) -> Option<&str> {
-        self.existing.get(id)?.parent.as_deref()
-    }
-
     /// The `extra` that the host has recorded for an existing subject. It has default values if the host recorded none.
     pub fn recorded<T: DeserializeOwned>(&self, id: &str) -> Option<T> {
         serde_json::from_str(&self.existing.get(id)?.extra).ok()

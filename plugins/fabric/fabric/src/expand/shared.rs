@@ -186,7 +186,8 @@ fn subject_name(
     let qualified = format!("{}.{channel}", chaincode.name);
     let is_on_channel = |name: &str| {
         let id = format!("{}/{name}", kind::CHAINCODE);
-        new_subjects.recorded_parent(&id) == Some(chaincode.channel.as_str())
+        let recorded = new_subjects.recorded::<extra::Chaincode>(&id);
+        recorded.is_some_and(|old| old.channel == chaincode.channel)
     };
     if is_on_channel(&qualified) || (is_shared && !is_on_channel(&chaincode.name)) {
         qualified
