@@ -206,7 +206,11 @@ fn commands_are_accepted_and_examples_render() {
 #[test]
 fn commands_are_in_blocks_that_a_test_reads() {
     // Other tests run the `console` blocks of these pages.
-    let sessions = ["README.md", "docs/guides/write-a-plugin.md"];
+    let sessions = [
+        "README.md",
+        "docs/guides/template-plugins.md",
+        "docs/guides/write-a-plugin.md",
+    ];
     let mut problems = Vec::new();
     for page in pages() {
         for (language, code) in fenced(&page.text) {

@@ -12,6 +12,8 @@ mod projects;
 mod registry;
 mod schema;
 mod signatures;
+mod stacks;
+mod templates;
 
 use std::path::Path;
 use std::sync::Arc;

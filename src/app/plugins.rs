@@ -3,14 +3,14 @@
 use std::ffi::OsString;
 
 use chain_runtime::installed::{InstalledError, InstalledPlugins};
-use chain_runtime::{Catalog, PluginError, is_file_name};
+use chain_runtime::{Catalog, PluginError, is_file_name, template};
 use clap::ArgMatches;
 use clap::error::ErrorKind;
 
 use super::{Cli, Command};
 use crate::commands::{built_in, plugin, wait};
 
-/// The built-in and installed plugins, and every `.wasm` file that the command line names, so that their flags are known. Where
+/// The built-in and installed plugins, and every `.wasm` file and template folder that the command line names, so that their flags are known. Where
 /// the installed ones cannot be used, the error says why.
 pub(super) fn catalog(args: &[OsString]) -> Result<(Catalog, Option<InstalledError>), PluginError> {
     let mut catalog = Catalog::built_in()?;
@@ -25,11 +25,9 @@ pub(super) fn catalog(args: &[OsString]) -> Result<(Catalog, Option<InstalledErr
             .and_then(|flag| flag.split_once('='))
             .map_or(text, |(_, value)| value);
         let path = std::path::Path::new(value);
-        if path
-            .extension()
-            .is_some_and(|extension| extension == "wasm")
+        if is_file_name(value)
             && !value.starts_with('-')
-            && path.is_file()
+            && (path.is_file() || template::is_folder(path))
         {
             // The command that uses the file reports that it is no plugin.
             if let Err(error) = catalog.add_file(path)

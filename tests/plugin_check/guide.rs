@@ -1,4 +1,4 @@
-//! Runs the commands of `docs/guides/write-a-plugin.md` in order, starting in an empty directory. The SDK is this checkout, and a
+//! Runs the commands of the guides for plugin authors in order, starting in an empty directory. The SDK is this checkout, and a
 //! registry on loopback replaces `registry.example`.
 
 use std::path::PathBuf;
@@ -53,10 +53,10 @@ fn shell(line: &str, folder: &Path, home: &Path) -> Process {
     shell
 }
 
-#[test]
-fn the_commands_of_the_guide_lead_to_an_installed_plugin() {
+/// Runs the `console` blocks of a guide, which must push a plugin. Returns the reader's home and the number of commands.
+fn follow(page: &str) -> (tempfile::TempDir, usize) {
     let checkout = Path::new(env!("CARGO_MANIFEST_DIR"));
-    let guide = std::fs::read_to_string(checkout.join("docs/guides/write-a-plugin.md")).unwrap();
+    let guide = std::fs::read_to_string(checkout.join(page)).unwrap();
     let registry = OciRegistry::start();
     let (home, work) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
     write_kubectl(home.path());
@@ -85,8 +85,20 @@ fn the_commands_of_the_guide_lead_to_an_installed_plugin() {
         assert!(output.status.success(), "{command}\n{out}\n{said}");
         ran += 1;
     }
-    assert!(ran >= 15, "only {ran} commands were found");
     assert!(registry.count("PUT") > 0, "the plugin was pushed");
+    (home, ran)
+}
+
+#[test]
+fn the_commands_of_the_template_guide_lead_to_a_pushed_plugin() {
+    let (_, ran) = follow("docs/guides/template-plugins.md");
+    assert!(ran >= 9, "only {ran} commands were found");
+}
+
+#[test]
+fn the_commands_of_the_guide_lead_to_an_installed_plugin() {
+    let (home, ran) = follow("docs/guides/write-a-plugin.md");
+    assert!(ran >= 15, "only {ran} commands were found");
     let data = home.path().join(".local/share/kubectl-chain/plugins");
     assert!(data.join("index.json").exists(), "the plugin is installed");
 }

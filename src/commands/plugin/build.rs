@@ -1,19 +1,21 @@
-//! `kubectl chain plugin build`: a crate, or a component from another language, becomes a plugin.
+//! `kubectl chain plugin build`: builds a crate, a folder of templates or a component into a plugin.
 
 use std::path::PathBuf;
 
 use chain_authoring::build::{Built, build};
 use clap::Args;
 
-use crate::ui::Printer;
+use crate::commands::Context;
 
-/// Build a plugin crate into a .wasm file
+/// Build a plugin into a .wasm file
+///
+/// A Rust crate requires cargo. A folder with a plugin.yaml requires no tools.
 ///
 /// You can also pass a .wasm component written in another language. The command
 /// checks it against the plugin contract and embeds its descriptor.
 #[derive(Debug, Clone, Args)]
 #[command(after_help = "Examples:
-  # Build the plugin crate in the current directory
+  # Build the plugin in the current directory
   kubectl chain plugin build
 
   # Build several crates of a workspace into one directory
@@ -22,8 +24,8 @@ use crate::ui::Printer;
   # Convert a component from another toolchain into a plugin, in place
   kubectl chain plugin build ./gauge.wasm")]
 pub struct Build {
-    /// Crate directories, Cargo.toml files or .wasm files (default: .)
-    #[arg(value_name = "CRATE")]
+    /// Plugin directories, Cargo.toml files or .wasm files (default: .)
+    #[arg(value_name = "PATH")]
     pub crates: Vec<PathBuf>,
     /// Output directory for the .wasm files (default: .)
     #[arg(long, value_name = "DIR")]
@@ -32,16 +34,17 @@ pub struct Build {
 
 impl Build {
     /// Builds them.
-    pub fn run(self, printer: &Printer) -> anyhow::Result<bool> {
+    pub fn run(self, context: &Context) -> anyhow::Result<bool> {
         let named = if self.crates.is_empty() {
             vec![PathBuf::from(".")]
         } else {
             self.crates
         };
         let out = self.out.unwrap_or_else(|| PathBuf::from("."));
-        for built in build(named, &out)? {
+        let runtime = context.engine.runtime()?;
+        for built in build(named, &out, &runtime)? {
             let Built { path, size, digest } = built?;
-            printer.line(&format!(
+            context.printer.line(&format!(
                 "{} built ({} kB, {digest})",
                 path.display(),
                 size / 1000

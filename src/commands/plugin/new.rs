@@ -2,7 +2,8 @@
 
 use std::path::PathBuf;
 
-use chain_authoring::scaffold;
+use anyhow::bail;
+use chain_authoring::scaffold::{self, Files};
 use clap::{Args, ValueEnum};
 
 use crate::commands::Context;
@@ -10,11 +11,21 @@ use crate::ui::{Level, Message};
 
 /// Create a new plugin project
 ///
-/// The project implements one role of a stack. It contains example values, such
-/// as the facts that other plugins need, so it builds and renders a chain
-/// without changes. Existing files are never overwritten.
+/// The project implements one role of a stack, an add-on, or a whole stack. It
+/// contains example values, so it builds and renders a chain without changes.
+/// Existing files are never overwritten.
 #[derive(Debug, Clone, Args)]
 #[command(after_help = "Examples:
+  # Create an add-on from templates, which needs no compiler
+  kubectl chain plugin new hello --language template
+
+  # Create templates for one role of a stack
+  kubectl chain plugin new my_storage --stack cita-cloud --role storage \\
+    --language template
+
+  # Create a stack that runs CometBFT
+  kubectl chain plugin new brook --kind stack --sdk ../chain
+
   # Create a Rust project that uses the SDK from a local checkout
   kubectl chain plugin new my_kms --stack cita-cloud --role kms --sdk ../chain
 
@@ -24,21 +35,24 @@ pub struct New {
     /// Name of the plugin: lowercase letters, digits and _
     #[arg(value_name = "NAME")]
     pub name: String,
+    /// What the plugin implements; templates without --role are an add-on
+    #[arg(long, value_enum, default_value = "role")]
+    pub kind: Kind,
     /// Stack name, or path of the stack's .wasm file
     #[arg(long, value_name = "STACK")]
-    pub stack: String,
+    pub stack: Option<String>,
     /// Role that the plugin implements
     #[arg(long, value_name = "ROLE")]
-    pub role: String,
+    pub role: Option<String>,
     /// Project directory (default: the plugin name)
     #[arg(long, value_name = "DIR")]
     pub dir: Option<PathBuf>,
     /// Location of the Rust SDK: a checkout or a Git repository URL
     #[arg(long, value_name = "PATH|URL")]
     pub sdk: Option<String>,
-    /// Programming language
-    #[arg(long, value_enum, default_value = "rust")]
-    pub language: Language,
+    /// Language of the project (default: rust, or template for an add-on)
+    #[arg(long, value_enum)]
+    pub language: Option<Language>,
 }
 
 /// `--language` of `plugin new`.
@@ -49,24 +63,95 @@ pub enum Language {
     /// JavaScript, compiled to a component
     #[value(name = "javascript", alias = "js")]
     JavaScript,
+    /// YAML and Jinja templates, without a compiler
+    Template,
+}
+
+/// `--kind` of `plugin new`.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
+pub enum Kind {
+    /// One role of an existing stack
+    Role,
+    /// A service that can be added to any chain, as templates
+    Addon,
+    /// A whole blockchain stack, in Rust
+    Stack,
 }
 
 impl New {
     /// Writes the project.
     pub fn run(self, context: &mut Context) -> anyhow::Result<bool> {
+        let files = match (self.kind, self.role.as_deref()) {
+            (Kind::Stack, _) => self.stack_files(context)?,
+            (Kind::Addon, None) | (_, Some("addon")) => self.addon_files(context)?,
+            (Kind::Addon, Some(_)) => bail!("an add-on has no role\nhint: remove --role"),
+            (Kind::Role, role) => self.role_files(role, context)?,
+        };
+        let printer = &context.printer;
+        let folder = self.dir.unwrap_or_else(|| PathBuf::from(&self.name));
+        for path in scaffold::write(&folder, &files)? {
+            printer.line(&format!("{} written", path.display()))?;
+        }
+        let readme = folder.join("README.md");
+        printer.note(&format!("see {} for the next steps", readme.display()));
+        Ok(true)
+    }
+
+    fn sdk(&self) -> scaffold::Sdk<'_> {
+        scaffold::Sdk {
+            location: self.sdk.as_deref(),
+            commit: option_env!("CHAIN_COMMIT"),
+        }
+    }
+
+    fn stack_files(&self, context: &Context) -> anyhow::Result<Files> {
+        if self.stack.is_some() || self.role.is_some() {
+            bail!("--kind stack creates a new stack\nhint: remove --stack and --role");
+        }
+        if self.language.is_some_and(|it| it != Language::Rust) {
+            bail!("--kind stack supports only Rust\nhint: remove --language");
+        }
+        let catalog = &context.engine.catalog;
+        Ok(scaffold::generate_stack(&self.name, self.sdk(), catalog)?)
+    }
+
+    fn addon_files(&self, context: &mut Context) -> anyhow::Result<Files> {
+        if self.language.is_some_and(|it| it != Language::Template) {
+            bail!("this command creates add-ons only as templates\nhint: use --language template");
+        }
+        let catalog = &mut context.engine.catalog;
+        let stack = self
+            .stack
+            .as_deref()
+            .map(|name| scaffold::find_stack(name, catalog));
+        let stack = stack.transpose()?;
+        let stack = stack.as_ref().map(|plugin| &plugin.descriptor);
+        Ok(scaffold::generate_addon(&self.name, stack, catalog)?)
+    }
+
+    fn role_files(&self, role: Option<&str>, context: &mut Context) -> anyhow::Result<Files> {
+        let (stack, role) = match (&self.stack, role) {
+            (Some(stack), Some(role)) => (stack, role),
+            // Most template plugins are add-ons.
+            (_, None) if self.language == Some(Language::Template) => {
+                return self.addon_files(context);
+            }
+            _ => bail!(
+                "a plugin for a role requires --stack and --role\nhint: for other plugins, use --kind addon or --kind stack"
+            ),
+        };
         let Context {
             engine, printer, ..
         } = context;
-        let stack = scaffold::find_stack(&self.stack, &mut engine.catalog)?;
+        let stack = scaffold::find_stack(stack, &mut engine.catalog)?;
         let request = scaffold::Request {
             name: &self.name,
             stack: &stack.descriptor,
-            role: &self.role,
+            role,
             language: match self.language {
-                Language::Rust => scaffold::Language::Rust {
-                    sdk: self.sdk.as_deref(),
-                },
-                Language::JavaScript => scaffold::Language::JavaScript,
+                None | Some(Language::Rust) => scaffold::Language::Rust { sdk: self.sdk() },
+                Some(Language::JavaScript) => scaffold::Language::JavaScript,
+                Some(Language::Template) => scaffold::Language::Template,
             },
         };
         let project = scaffold::generate(&request, &engine.catalog, &engine.runtime()?)?;
@@ -79,12 +164,6 @@ impl New {
             let hint = "to get example values from a working chain, install the other plugins of the stack first";
             printer.message(&Message::new(Level::Warning, text).hint(Some(hint)));
         }
-        let folder = self.dir.unwrap_or_else(|| PathBuf::from(&self.name));
-        for path in scaffold::write(&folder, &project.files)? {
-            printer.line(&format!("{} written", path.display()))?;
-        }
-        let readme = folder.join("README.md");
-        printer.note(&format!("see {} for the next steps", readme.display()));
-        Ok(true)
+        Ok(project.files)
     }
 }

@@ -34,8 +34,8 @@ pub type Parser = fn(&[&str], &Catalog) -> Result<ArgMatches, clap::Error>;
   # Update the golden files after you review the differences
   kubectl chain plugin test --bless")]
 pub struct Test {
-    /// Plugin to test (default: the .wasm file in the current directory),
-    /// followed by other plugins that the chains need
+    /// Plugin to test (default: the templates or .wasm file in the current
+    /// directory), followed by other plugins that the chains need
     #[arg(value_name = "FILE.wasm")]
     pub files: Vec<PathBuf>,
     /// Directory of the test cases

@@ -84,6 +84,21 @@ func plugins(b bench) []figure {
 	}
 }
 
+// templates compares the template sample with the built-in plugin for the same role, which is written in Rust.
+func templates(b bench) []figure {
+	const chain = "--release 6.7 --nodes 100"
+	folder := must(filepath.Abs("sample-plugins/storage_custom"))
+	check(os.Symlink(folder, filepath.Join(b.work, "storage_custom")))
+	build := b.run("chain plugin build ./storage_custom")
+	template, rust := inTurn(7, b.running(render(chain+" --storage ./storage_custom.wasm")), b.running(render(chain)))
+	hundred := timed("CITA-Cloud 6.7, 100 nodes, template plugin", template, "Rust plugin", rust)
+	hundred.limit = 2
+	return []figure{
+		{work: "`plugin build` of a template plugin", value: build.ms, unit: "ms", limit: 1000},
+		hundred,
+	}
+}
+
 // listHundredPlugins writes the list of installed plugins, each as large as one
 // that is built in. Their components are not there, since nobody calls them.
 func (b bench) listHundredPlugins() {

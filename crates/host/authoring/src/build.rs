@@ -1,9 +1,12 @@
-//! Builds plugins from Rust crates, and from components that another toolchain compiled.
+//! Builds plugins from Rust crates, from folders of templates, and from components that another toolchain compiled.
 
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
 
 use chain_plugin_toolchain::{component, guest};
-use chain_runtime::{Plugin, is_file_name};
+use chain_runtime::contract::Topology;
+use chain_runtime::sandbox::EmptyView;
+use chain_runtime::{Plugin, Runtime, Sandbox, is_file_name, template};
 
 use crate::error::{Error, Result, cannot};
 
@@ -18,7 +21,14 @@ pub struct Built {
 }
 
 /// Compiles the crates among `sources`. Each step of the returned iterator writes one plugin to `out`, crates first.
-pub fn build(sources: Vec<PathBuf>, out: &Path) -> Result<impl Iterator<Item = Result<Built>>> {
+pub fn build(
+    sources: Vec<PathBuf>,
+    out: &Path,
+    runtime: &Runtime,
+) -> Result<impl Iterator<Item = Result<Built>>> {
+    let (folders, sources): (Vec<_>, Vec<_>) = sources
+        .into_iter()
+        .partition(|path| template::is_folder(path));
     let is_component = |path: &PathBuf| path.to_str().is_some_and(is_file_name);
     let (components, crates): (Vec<_>, Vec<_>) = sources.into_iter().partition(is_component);
     let guests = crates.iter().map(|manifest| guest::find(manifest));
@@ -35,7 +45,27 @@ pub fn build(sources: Vec<PathBuf>, out: &Path) -> Result<impl Iterator<Item = R
         let bytes = component::stamp(&name.to_string_lossy(), &read(&path)?)?;
         write(out.join(name), &bytes)
     });
-    Ok(from_crates.chain(from_components))
+    let from_folders = folders.into_iter().map(move |folder| {
+        let plugin = Arc::new(Plugin::from_file(&folder)?);
+        check_syntax(&plugin, runtime)?;
+        let path = out.join(format!("{}.wasm", plugin.name()));
+        write(path, &plugin.component()?.unwrap_or_default())
+    });
+    Ok(from_crates.chain(from_components).chain(from_folders))
+}
+
+/// Opens a session without subjects, which compiles all templates of the plugin.
+fn check_syntax(plugin: &Arc<Plugin>, runtime: &Runtime) -> Result<()> {
+    let topology = Topology {
+        chain: String::new(),
+        stack: String::new(),
+        release: String::new(),
+        subjects: Vec::new(),
+        host_features: Vec::new(),
+        extra: "{}".to_owned(),
+    };
+    Sandbox::new(runtime, plugin, Arc::new(EmptyView))?.open(&topology)?;
+    Ok(())
 }
 
 /// Writes a plugin, unless the host would refuse to load it.

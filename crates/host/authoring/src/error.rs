@@ -37,6 +37,10 @@ pub enum Error {
         "--sdk {0}: SDK not found\nhint: specify a kubectl-chain checkout, or the directory of the chain-plugin-sdk crate"
     )]
     SdkNotFound(String),
+    #[error(
+        "the role `{0}` must compute keys or files for other plugins, which templates cannot do\nhint: use --language rust"
+    )]
+    RoleNeedsCode(String),
     #[error("{0} already exists\nhint: choose another directory with --dir")]
     Exists(PathBuf),
     #[error("{0}: the plugin descriptor has no name")]

@@ -4,7 +4,7 @@ use std::path::{Path, PathBuf};
 
 use chain_model::spec::{LoadedSpec, RawFile};
 use chain_render::manifest::yaml;
-use chain_runtime::{Catalog, Runtime, SharedPlugin, is_file_name};
+use chain_runtime::{Catalog, Runtime, SharedPlugin, is_file_name, template};
 
 use crate::error::{Error, Result, cannot};
 use crate::plugin_output;
@@ -100,10 +100,13 @@ impl<'a> Case<'a> {
     }
 }
 
-/// Returns the `.wasm` file in a folder. Fails unless there is exactly one.
+/// Returns the folder itself if it is a template plugin, and otherwise its `.wasm` file. Fails unless there is exactly one.
 pub fn only_plugin(folder: &Path) -> Result<PathBuf> {
+    if template::is_folder(folder) {
+        return Ok(folder.to_owned());
+    }
     let mut found = entries(folder)?;
-    found.retain(|path| path.to_str().is_some_and(is_file_name));
+    found.retain(|path| path.is_file() && path.to_str().is_some_and(is_file_name));
     if found.len() > 1 {
         return Err(Error::SeveralPlugins);
     }

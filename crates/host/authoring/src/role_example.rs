@@ -21,7 +21,7 @@ use chain_runtime::{Catalog, Runtime, SharedPlugin, fits_release, is_made_for};
 pub use schema::example;
 
 /// The only item of a subject that keeps nothing but secrets: public, so that a later run sees that they were made.
-const MADE: &str = "made";
+pub const MADE: &str = "made";
 
 /// A role, in the release of its stack for which a new plugin is begun.
 #[derive(Debug, Clone, Copy)]

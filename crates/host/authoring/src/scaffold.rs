@@ -1,10 +1,12 @@
 //! Generates the project of a new plugin. The project builds, passes its tests and renders a chain without changes.
 
 mod javascript;
+mod jinja;
 mod name;
 mod project;
 mod rust;
 mod sdk;
+mod stack;
 mod template;
 #[cfg(test)]
 mod tests;
@@ -16,8 +18,11 @@ use std::path::{Path, PathBuf};
 use chain_plugin_sdk::descriptor::Descriptor;
 use chain_runtime::{Catalog, Runtime, SharedPlugin, is_file_name, nearest};
 
+pub use self::jinja::generate_addon;
 pub use self::project::Files;
 use self::project::Project;
+pub use self::sdk::Sdk;
+pub use self::stack::generate_stack;
 use crate::error::{Error, Result, cannot};
 use crate::role_example::{RoleExample, RoleOfStack};
 use crate::sample_chain::SampleChainError;
@@ -39,11 +44,13 @@ pub struct Request<'a> {
 pub enum Language<'a> {
     /// Rust, with the plugin SDK.
     Rust {
-        /// A checkout or a Git URL. The default is the value of `CHAIN_REPOSITORY` at build time.
-        sdk: Option<&'a str>,
+        /// Where the project gets the SDK.
+        sdk: Sdk<'a>,
     },
     /// JavaScript, compiled to a component.
     JavaScript,
+    /// Jinja templates, which need no compiler.
+    Template,
 }
 
 /// A project in memory.
@@ -81,7 +88,7 @@ pub fn generate(request: &Request<'_>, catalog: &Catalog, runtime: &Runtime) -> 
     name::check(name, catalog)?;
     let sdk = match language {
         Language::Rust { sdk } => Some(sdk::dependency(sdk)?),
-        Language::JavaScript => None,
+        Language::JavaScript | Language::Template => None,
     };
     let (example, sample_error) = RoleExample::begin(role, catalog, runtime);
     let project = Project {
@@ -89,9 +96,10 @@ pub fn generate(request: &Request<'_>, catalog: &Catalog, runtime: &Runtime) -> 
         example,
         default_release: stack.default_release.clone(),
     };
-    let files = match sdk {
-        Some(sdk) => rust::files(&project, &sdk),
-        None => javascript::files(&project),
+    let files = match (sdk, language) {
+        (Some(sdk), _) => rust::files(&project, &sdk),
+        (None, Language::Template) => jinja::files(&project)?,
+        (None, _) => javascript::files(&project),
     };
     Ok(Generated {
         files,

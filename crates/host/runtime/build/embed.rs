@@ -7,6 +7,9 @@ use sha2::{Digest, Sha256};
 
 use crate::descriptor;
 
+/// The package of the template engine. It is not a plugin, and the host needs its component as well as its code.
+const TEMPLATE_ENGINE: &str = "template_engine";
+
 /// Writes `builtin.rs` into `out`, with every `<name>.wasm` of `folder` and its code: `<name>.zst` if that file exists,
 /// otherwise `<name>.cwasm`. Without any plugin, the binary works with `.wasm` files alone, and says so.
 ///
@@ -48,6 +51,7 @@ struct Page<const N: usize>([u8; N]);
 /// Descriptor, digest and precompiled code of each built-in plugin.
 pub static BUILT_IN: &[(&str, &str, Code)] = &[\n",
     );
+    let mut template_engine = "None".to_owned();
     for wasm in &names {
         watch(wasm);
         let bytes = std::fs::read(wasm).expect("the component is readable");
@@ -70,8 +74,17 @@ pub static BUILT_IN: &[(&str, &str, Code)] = &[\n",
         } else {
             format!("Code::Ready(&Page(*include_bytes!({code:?})).0)")
         };
-        let _ = writeln!(table, "    ({descriptor:?}, \"sha256:{digest}\", {value}),");
+        if wasm.file_stem().is_some_and(|name| name == TEMPLATE_ENGINE) {
+            let component = wasm.canonicalize().expect("the component exists");
+            template_engine = format!("Some((include_bytes!({component:?}), {value}))");
+        } else {
+            let _ = writeln!(table, "    ({descriptor:?}, \"sha256:{digest}\", {value}),");
+        }
     }
-    table.push_str("];\n");
+    let _ = writeln!(
+        table,
+        "];\n\n/// The component and the precompiled code of the template engine.\n\
+         pub static TEMPLATE_ENGINE: Option<(&[u8], Code)> = {template_engine};"
+    );
     std::fs::write(out.join("builtin.rs"), table).expect("OUT_DIR is writable");
 }

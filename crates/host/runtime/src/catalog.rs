@@ -16,6 +16,7 @@ use super::builtin::BUILT_IN;
 use super::component::{Plugin, SharedPlugin};
 use super::error::PluginError;
 use super::installed::{InstalledError, InstalledPlugins, KeptBuilds};
+use super::template;
 
 /// Plugins by name.
 #[derive(Debug, Clone, Default)]
@@ -121,9 +122,9 @@ impl Catalog {
         plugin.is_built_in().then(|| Arc::clone(plugin))
     }
 
-    /// A plugin by name or alias, or by the path of a `.wasm` file (which is added).
+    /// Finds a plugin by name or alias, or adds it by the path of a `.wasm` file or a template folder.
     pub fn find(&mut self, name: &str) -> Result<SharedPlugin, PluginError> {
-        if is_file_name(name) {
+        if is_file_name(name) || name.starts_with(['.', '/']) {
             return self.add_file(Path::new(name));
         }
         self.known(name)
@@ -186,7 +187,9 @@ impl Catalog {
     /// Whether a plugin belongs to `stack`, or fills a role of it because the stack extends that of the plugin.
     pub fn is_of_stack(&self, plugin: &Descriptor, stack: &str) -> bool {
         let mut stacks = self.stacks().map(|it| &it.descriptor);
-        plugin.stack == stack || stacks.any(|it| it.stack == stack && is_made_for(plugin, it))
+        plugin.stack == stack
+            || plugin.stack == super::addon::ANY_STACK
+            || stacks.any(|it| it.stack == stack && is_made_for(plugin, it))
     }
 
     /// Those that fill `role` of `stack`.
@@ -216,11 +219,14 @@ pub fn fits_release(plugin: &Descriptor, stack: &Descriptor, release: &str) -> b
     }
 }
 
-/// Whether what the user named is a file, not a plugin by its name.
+/// Whether `name` is the path of a `.wasm` file or of a template plugin's folder. A single word is a plugin's name, even if a
+/// folder has that name.
 pub fn is_file_name(name: &str) -> bool {
-    Path::new(name)
-        .extension()
+    let path = Path::new(name);
+    let is_path = name.starts_with('.') || name.contains(std::path::is_separator);
+    path.extension()
         .is_some_and(|it| it.eq_ignore_ascii_case("wasm"))
+        || (is_path && template::is_folder(path))
 }
 
 /// The name in `known` that is most like `name`, if it is near enough to be what a typing error was meant to be.

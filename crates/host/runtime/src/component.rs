@@ -8,6 +8,7 @@ use std::time::{Duration, Instant};
 
 use chain_plugin_sdk::descriptor::Descriptor;
 use chain_plugin_toolchain::section;
+use chain_plugin_toolchain::template::SECTION;
 use sha2::{Digest, Sha256};
 use wasmtime::component::{Component, InstancePre};
 
@@ -21,6 +22,7 @@ use super::installed::InstalledPlugin;
 use super::limits::{DEFAULT_CALL_TIME, DEFAULT_MEMORY, MAX_CALL_TIME, MAX_FILE_BYTES, MAX_MEMORY};
 use super::recorded;
 use super::sandbox::StoreData;
+use super::template;
 use chain_process::log_target::PLUGIN;
 use chain_process::suggestion::suggest;
 
@@ -78,6 +80,8 @@ pub struct Plugin {
     /// Held while the component is loaded, so that two threads do not load it twice.
     preparing: Mutex<()>,
     budget: SandboxBudget,
+    /// The bundle of a template plugin that runs in this binary's precompiled engine. Set when the plugin is loaded.
+    bundle: OnceLock<Arc<str>>,
 }
 
 impl std::fmt::Debug for Plugin {
@@ -145,11 +149,15 @@ impl Plugin {
             source,
             prepared: OnceLock::new(),
             preparing: Mutex::default(),
+            bundle: OnceLock::new(),
         }
     }
 
-    /// Loads a `.wasm` file.
+    /// Loads a `.wasm` file, or builds the folder of a template plugin.
     pub fn from_file(path: &Path) -> Result<Self, PluginError> {
+        if path.is_dir() {
+            return Self::from_component(&path.display().to_string(), template::build(path)?);
+        }
         let refuse = |source| PluginError::File {
             path: path.to_path_buf(),
             source,
@@ -215,6 +223,12 @@ impl Plugin {
     /// Whether the user gave it as a `.wasm` file in this command.
     pub fn is_from_file(&self) -> bool {
         matches!(self.source, Source::Component(_))
+    }
+
+    /// Whether it was built from a folder of templates.
+    pub fn is_template(&self) -> bool {
+        let component = self.component().ok().flatten().unwrap_or_default();
+        matches!(section::read(&component, SECTION), Ok(Some(_)))
     }
 
     /// The bytes of its component. None for a built-in plugin: only its compiled code is here.
@@ -289,6 +303,10 @@ impl Plugin {
         })
     }
 
+    pub(super) fn bundle(&self) -> Option<Arc<str>> {
+        self.bundle.get().cloned()
+    }
+
     pub(super) fn loaded(&self) -> Option<&InstancePre<StoreData>> {
         self.prepared.get()
     }
@@ -343,6 +361,10 @@ impl Plugin {
             return Ok(component);
         }
         let bytes = self.component()?.unwrap_or_default();
+        if let Some((engine, bundle)) = template::precompiled(&bytes) {
+            self.bundle.get_or_init(|| bundle.into());
+            return cache::embedded(&runtime.engine, engine).map_err(refuse);
+        }
         cache::compiled(&runtime.engine, &runtime.cache, &self.digest, &bytes).map_err(refuse)
     }
 }

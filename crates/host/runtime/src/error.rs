@@ -40,6 +40,13 @@ pub enum PluginError {
         /// What does not fit.
         cause: String,
     },
+    /// The folder of a template plugin is invalid.
+    #[error("{location}: {message}")]
+    Template {
+        /// The file or folder, and the line if it is known.
+        location: String,
+        message: String,
+    },
     /// An installed plugin of that name was built for another host.
     #[error("{0}")]
     Unusable(String),

@@ -22,6 +22,7 @@ use super::contract::{
 use super::engine::Runtime;
 use super::error::PluginError;
 use super::limits::{Limits, MAX_LOG_LINES, MAX_OUTPUT_BYTES, MemoryUse, ticks};
+use super::template::BUNDLE_SUBJECT;
 use call_log::CallLog;
 use failure::failed;
 
@@ -66,6 +67,8 @@ pub struct StoreData {
     call_log: CallLog,
     /// What the guest said when it panicked in the present call.
     panic: Option<String>,
+    /// The templates that the precompiled template engine runs.
+    bundle: Option<Arc<str>>,
 }
 
 impl StoreData {
@@ -112,7 +115,10 @@ impl host::Host for StoreData {
     }
 
     fn state(&mut self, subject: String) -> Option<String> {
-        self.view.state(&subject)
+        match &self.bundle {
+            Some(bundle) if subject == BUNDLE_SUBJECT => Some(bundle.to_string()),
+            _ => self.view.state(&subject),
+        }
     }
 }
 
@@ -151,6 +157,7 @@ impl Sandbox {
                 lines: 0,
                 call_log: CallLog::new(),
                 panic: None,
+                bundle: plugin.bundle(),
             },
         );
         store.limiter(|data| &mut data.limits);
@@ -174,6 +181,10 @@ impl Sandbox {
 
     /// The descriptor that `describe` returns.
     pub fn describe(&mut self) -> Result<String, PluginError> {
+        // The precompiled template engine has no descriptor, and `describe` must not call the host to get one.
+        if self.store.data().bundle.is_some() {
+            return Ok(serde_json::to_string(&self.plugin.descriptor).unwrap_or_default());
+        }
         let guest = self.service()?;
         self.call("describe", |store| guest.call_describe(store))
     }

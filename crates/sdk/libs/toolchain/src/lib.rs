@@ -10,6 +10,7 @@ pub mod engine;
 pub mod guest;
 pub mod guest_panic;
 pub mod section;
+pub mod template;
 pub mod warm;
 
 /// The text of the contract (`wit/contract.wit`).

@@ -63,7 +63,7 @@ pub(crate) fn put(binary: &mut Vec<u8>, id: u8, body: &[u8]) {
     binary.extend_from_slice(body);
 }
 
-fn leb128(out: &mut Vec<u8>, mut value: usize) {
+pub(crate) fn leb128(out: &mut Vec<u8>, mut value: usize) {
     loop {
         let byte = u8::try_from(value & 0x7f).unwrap_or_default();
         value >>= 7;

@@ -1,0 +1,201 @@
+//! Generates the folder of a template plugin.
+
+use std::collections::BTreeMap;
+
+use chain_plugin_sdk::descriptor::{Descriptor, Phase, Port};
+use chain_render::manifest::yaml;
+use chain_runtime::Catalog;
+use chain_runtime::addon::ANY_STACK;
+use serde_json::{Map, Value, json};
+
+use super::name;
+use super::project::{Files, Project};
+use super::template::{Values, fill};
+use crate::role_example::MADE;
+use crate::{Error, Result};
+
+const IGNORED: &str = "*.wasm\ncosign.key\n";
+const README: &str = include_str!("templates/jinja/README.md.template");
+
+/// Generates a plugin for a role. Fails if other plugins expect the role to compute items or files.
+pub fn files(project: &Project) -> Result<Files> {
+    let descriptor = &project.descriptor;
+    let has_public_items = descriptor
+        .kept
+        .iter()
+        .any(|it| !it.secret && it.name != MADE);
+    if has_public_items || project.has_files() {
+        return Err(Error::RoleNeedsCode(descriptor.role.clone()));
+    }
+    let mut values = project.values();
+    let create_flags = fill("--stack {{stack}}{{release_flag}} --{{flag}} .", &values);
+    let mut on = descriptor.on.clone();
+    on.remove(&Phase::Provision);
+    let lines = |line: fn(&Port) -> String| {
+        let lines: Vec<String> = descriptor.ports.iter().map(line).collect();
+        lines.join("\n")
+    };
+    let keys = descriptor.kept.iter().filter(|it| it.secret).map(|it| {
+        let key = json!({"type": "password", "kinds": it.kinds, "share": it.share});
+        (it.name.clone(), key)
+    });
+    values.extend([
+        ("create_flags", create_flags),
+        ("on", flow(&json!(on))),
+        ("ports", lines(|port| format!("- {}", flow(&json!(port))))),
+        ("container_ports", lines(container_port)),
+        (
+            "image_variable",
+            expression("images", &descriptor.container),
+        ),
+        (
+            "keys",
+            section("keys", "Secrets that other plugins use.", keys.collect())?,
+        ),
+        (
+            "facts",
+            section(
+                "facts",
+                "Example values for other plugins. Strings are templates.",
+                facts(project),
+            )?,
+        ),
+    ]);
+    let mut files = project.common_files();
+    let templates = [
+        ("README.md", README),
+        (
+            "plugin.yaml",
+            include_str!("templates/jinja/role/plugin.yaml.template"),
+        ),
+        (
+            "templates/pod.yaml",
+            include_str!("templates/jinja/role/pod.yaml.template"),
+        ),
+        (
+            "files/config.toml",
+            include_str!("templates/jinja/role/config.toml.template"),
+        ),
+    ];
+    files.extend(templates.map(|(path, template)| (path, fill(template, &values))));
+    files.insert(".gitignore", IGNORED.to_owned());
+    Ok(files)
+}
+
+/// Generates an add-on for `stack`, or for any stack. Fails if the name is invalid or taken.
+pub fn generate_addon(name: &str, stack: Option<&Descriptor>, catalog: &Catalog) -> Result<Files> {
+    name::check(name, catalog)?;
+    let instance = name.replace('_', "-");
+    let sample = stack.or_else(|| catalog.stacks().next().map(|it| &it.descriptor));
+    let stack_flag = stack.map(|it| format!("--stack {} ", it.stack));
+    let values = Values::from([
+        ("name", name.to_owned()),
+        ("stack", stack.map_or(ANY_STACK, |it| &it.stack).to_owned()),
+        (
+            "sample_stack",
+            sample.map(|it| it.stack.clone()).unwrap_or_default(),
+        ),
+        (
+            "create_flags",
+            format!("{}--addon .", stack_flag.unwrap_or_default()),
+        ),
+        ("variable", name.to_uppercase()),
+        ("url_variable", expression("urls", &instance)),
+        ("instance", instance),
+    ]);
+    let templates = [
+        (".gitignore", IGNORED),
+        ("README.md", README),
+        (
+            "plugin.yaml",
+            include_str!("templates/jinja/addon/plugin.yaml.template"),
+        ),
+        (
+            "templates/pod.yaml",
+            include_str!("templates/jinja/addon/pod.yaml.template"),
+        ),
+        (
+            "files/nginx.conf",
+            include_str!("templates/jinja/addon/nginx.conf.template"),
+        ),
+        (
+            "files/index.txt",
+            include_str!("templates/jinja/addon/index.txt.template"),
+        ),
+        (
+            "secrets/htpasswd",
+            include_str!("templates/jinja/addon/htpasswd.template"),
+        ),
+        (
+            "tests/golden/usual/chain.yaml",
+            include_str!("templates/jinja/addon/chain.yaml.template"),
+        ),
+    ];
+    Ok(templates
+        .map(|(path, template)| (path, fill(template, &values)))
+        .into())
+}
+
+/// The example facts by subject kind. If they differ between subjects, those of the first subject are used.
+fn facts(project: &Project) -> Map<String, Value> {
+    let example = &project.example;
+    let mut facts: Map<String, Value> = example.facts.values().flat_map(BTreeMap::clone).collect();
+    for (id, subject) in example
+        .subjects
+        .iter()
+        .filter(|(_, it)| !it.facts.is_empty())
+    {
+        let kind = id.split('/').next().unwrap_or(id);
+        facts.entry(kind).or_insert_with(|| json!(subject.facts));
+    }
+    facts
+}
+
+/// A top-level key of `plugin.yaml` with a comment. Empty if it has no entries.
+fn section(key: &str, comment: &str, entries: Map<String, Value>) -> Result<String> {
+    if entries.is_empty() {
+        return Ok(String::new());
+    }
+    Ok(format!(
+        "# {comment}\n{}",
+        yaml::value(&json!({key: entries}))?
+    ))
+}
+
+/// The Jinja expression for an entry of a map.
+fn expression(map: &str, key: &str) -> String {
+    if key.contains('-') {
+        format!("{{{{ {map}['{key}'] }}}}")
+    } else {
+        format!("{{{{ {map}.{key} }}}}")
+    }
+}
+
+fn container_port(port: &Port) -> String {
+    let protocol = match port.protocol.as_str() {
+        "" => String::new(),
+        protocol => format!(", protocol: {protocol}"),
+    };
+    format!(
+        "- {{name: {}, containerPort: {}{protocol}}}",
+        port.name, port.number
+    )
+}
+
+/// Formats a value whose strings are names, in YAML's flow style.
+fn flow(value: &Value) -> String {
+    match value {
+        Value::String(name) => name.clone(),
+        Value::Array(items) => format!(
+            "[{}]",
+            items.iter().map(flow).collect::<Vec<_>>().join(", ")
+        ),
+        Value::Object(entries) => {
+            let entries = entries
+                .iter()
+                .map(|(key, value)| format!("{key}: {}", flow(value)));
+            format!("{{{}}}", entries.collect::<Vec<_>>().join(", "))
+        }
+        other => other.to_string(),
+    }
+}

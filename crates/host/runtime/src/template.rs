@@ -1,0 +1,78 @@
+//! Template plugins: builds a component from a folder, and recognizes components that contain this binary's own engine.
+
+mod connect;
+mod files;
+mod keys;
+mod manifest;
+
+use std::path::Path;
+
+use chain_plugin_toolchain::section;
+use chain_plugin_toolchain::template::{MAX_BUNDLE_BYTES, SECTION, attach};
+use serde_json::json;
+
+use crate::builtin::{Code, TEMPLATE_ENGINE};
+use crate::error::PluginError;
+
+/// The file that makes a folder a template plugin.
+pub const MANIFEST: &str = "plugin.yaml";
+
+/// The subject for which `host.state` returns the bundle to the precompiled engine.
+pub(crate) const BUNDLE_SUBJECT: &str = ":template";
+
+/// Whether `path` is the folder of a template plugin.
+pub fn is_folder(path: &Path) -> bool {
+    path.join(MANIFEST).is_file()
+}
+
+/// Builds the component of a folder. The same files always produce the same bytes. Templates are not compiled here; the
+/// engine reports their syntax errors when a session opens.
+pub fn build(folder: &Path) -> Result<Vec<u8>, PluginError> {
+    let path = folder.join(MANIFEST);
+    let text = files::read_text(&path)?;
+    let mut templates = files::read_templates(folder)?;
+    let manifest = manifest::parse(&text, &templates).map_err(|error| PluginError::Template {
+        location: format!("{}:{}", path.display(), error.line),
+        message: error.message,
+    })?;
+    templates.extend(manifest.inline_templates);
+    let bundle = json!({
+        "descriptor": manifest.descriptor,
+        "keys": manifest.keys,
+        "facts": manifest.facts,
+        "connect": manifest.connect,
+        "exports": manifest.exports,
+        "files": templates,
+    });
+    let bundle = bundle.to_string();
+    if bundle.len() > MAX_BUNDLE_BYTES {
+        return Err(files::too_large(folder));
+    }
+    let descriptor = serde_json::to_vec(&manifest.descriptor).unwrap_or_default();
+    TEMPLATE_ENGINE
+        .and_then(|(engine, _)| attach(engine, bundle.as_bytes(), &descriptor))
+        .ok_or_else(|| {
+            let message =
+                "this kubectl-chain has no template engine\nhint: rebuild it with `make build`";
+            invalid(folder, message)
+        })
+}
+
+/// Returns the precompiled engine and the bundle, if `component` is exactly what [`build`] produces with this binary's engine.
+/// Such a component need not be compiled.
+pub(crate) fn precompiled(component: &[u8]) -> Option<(Code, &str)> {
+    let (engine, code) = TEMPLATE_ENGINE?;
+    let bundle = section::read(component, SECTION).ok()??;
+    let descriptor = section::read(component, section::DESCRIPTOR).ok()??;
+    if attach(engine, bundle, descriptor)? != component {
+        return None;
+    }
+    Some((code, str::from_utf8(bundle).ok()?))
+}
+
+fn invalid(path: &Path, message: impl Into<String>) -> PluginError {
+    PluginError::Template {
+        location: path.display().to_string(),
+        message: message.into(),
+    }
+}

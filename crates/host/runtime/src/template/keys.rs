@@ -1,0 +1,86 @@
+//! The keys that `plugin.yaml` declares.
+
+use chain_plugin_sdk::descriptor::KeptSpec;
+use serde::{Deserialize, Serialize};
+
+const DEFAULT_LENGTH: u32 = 32;
+const LENGTHS: std::ops::RangeInclusive<u32> = 8..=1024;
+
+/// An entry of `keys`.
+#[derive(Deserialize, Serialize)]
+#[serde(rename_all = "camelCase", deny_unknown_fields)]
+pub struct Key {
+    #[serde(rename = "type")]
+    algorithm: Algorithm,
+    length: Option<u32>,
+    encoding: Option<Encoding>,
+    #[serde(default)]
+    pub kinds: Vec<String>,
+    /// A secret option whose value replaces the generated one.
+    pub option: Option<String>,
+    /// The roles that may request the key.
+    #[serde(default, skip_serializing)]
+    share: Vec<String>,
+    /// The public item that is stored with the key: its public key, or a marker.
+    #[serde(skip_deserializing)]
+    public_item: String,
+}
+
+#[derive(Clone, Copy, PartialEq, Deserialize, Serialize)]
+#[serde(rename_all = "lowercase")]
+enum Algorithm {
+    Random,
+    Password,
+    Secp256k1,
+    Ed25519,
+    P256,
+}
+
+#[derive(Clone, Copy, PartialEq, Deserialize, Serialize)]
+#[serde(rename_all = "lowercase")]
+enum Encoding {
+    Hex,
+    Base64,
+    Raw,
+    Pem,
+}
+
+impl Key {
+    pub fn is_text(&self) -> bool {
+        self.encoding != Some(Encoding::Raw)
+    }
+
+    /// Validates the key and applies the defaults. Returns the secret item and the public item that store it.
+    pub fn complete(&mut self, name: &str, default_kind: &str) -> Result<[KeptSpec; 2], String> {
+        let is_pair = !matches!(self.algorithm, Algorithm::Random | Algorithm::Password);
+        if is_pair && (self.length.is_some() || self.option.is_some()) {
+            return Err("a key pair has no `length` or `option`".to_owned());
+        }
+        if self.algorithm == Algorithm::Password && self.encoding.is_some() {
+            return Err("a password has no `encoding`".to_owned());
+        }
+        if *self.encoding.get_or_insert(Encoding::Hex) == Encoding::Pem && !is_pair {
+            return Err("the encoding `pem` requires a key pair".to_owned());
+        }
+        if !LENGTHS.contains(self.length.get_or_insert(DEFAULT_LENGTH)) {
+            let (least, most) = LENGTHS.into_inner();
+            return Err(format!("`length` must be from {least} to {most}"));
+        }
+        if self.kinds.is_empty() {
+            self.kinds.push(default_kind.to_owned());
+        }
+        self.public_item = format!("{name}.{}", if is_pair { "pub" } else { "created" });
+        let public = KeptSpec {
+            name: self.public_item.clone(),
+            kinds: self.kinds.clone(),
+            ..KeptSpec::default()
+        };
+        let secret = KeptSpec {
+            name: name.to_owned(),
+            secret: true,
+            share: self.share.clone(),
+            ..public.clone()
+        };
+        Ok([secret, public])
+    }
+}

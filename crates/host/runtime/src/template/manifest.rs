@@ -1,0 +1,367 @@
+//! Parses `plugin.yaml`, and expands its short forms into a descriptor.
+
+use std::collections::BTreeMap;
+
+use chain_plugin_sdk::descriptor::{
+    Budget, Descriptor, Image, Need, Phase, Port, SecretRequest, Volume,
+};
+use plugin_yaml::json_pointer::escape;
+use plugin_yaml::{Fault, Kind, Node};
+use serde::Deserialize;
+use serde_json::{Map, Value, json};
+
+use super::MANIFEST;
+use super::connect::Connect;
+use super::files::{Templates, has_file, is_valid_name};
+use super::keys::Key;
+
+/// A validated `plugin.yaml`.
+pub struct Manifest {
+    pub descriptor: Descriptor,
+    pub keys: BTreeMap<String, Key>,
+    /// Facts by phase and subject kind. `{"$template": NAME}` refers to an entry of `inline_templates`.
+    pub facts: BTreeMap<Phase, BTreeMap<String, Value>>,
+    pub connect: Connect,
+    /// The strings of `plugin.yaml` that are templates.
+    pub inline_templates: Templates,
+    pub exports: Vec<String>,
+}
+
+/// An error in `plugin.yaml`.
+pub struct ManifestError {
+    pub line: usize,
+    pub message: String,
+}
+
+#[derive(Default, Deserialize)]
+#[serde(default, deny_unknown_fields)]
+struct Fields {
+    name: String,
+    aliases: Vec<String>,
+    version: String,
+    summary: String,
+    license: String,
+    notice: String,
+    stack: String,
+    role: String,
+    series: Vec<String>,
+    on: BTreeMap<String, Vec<String>>,
+    container: String,
+    images: BTreeMap<String, String>,
+    ports: Vec<Port>,
+    volumes: Vec<Volume>,
+    resources: Value,
+    permissions: Vec<String>,
+    budget: BTreeMap<String, Budget>,
+    needs: Vec<NeedEntry>,
+    takes: Vec<SecretRequest>,
+    options: BTreeMap<String, Map<String, Value>>,
+    keys: BTreeMap<String, Key>,
+    facts: BTreeMap<String, Map<String, Value>>,
+    connect: Connect,
+    exports: Vec<String>,
+}
+
+#[derive(Deserialize)]
+#[serde(deny_unknown_fields)]
+struct NeedEntry {
+    /// The YAML reader accepts a single word for a map with the key `name`.
+    #[serde(alias = "name")]
+    role: String,
+    phase: Option<Phase>,
+    from: Option<Phase>,
+    kind: Option<String>,
+    #[serde(default)]
+    optional: bool,
+}
+
+/// The fields of the SDK's types, which ignore unknown fields.
+const KNOWN_FIELDS: [(&str, &[&str]); 3] = [
+    (
+        "ports",
+        &[
+            "name",
+            "number",
+            "protocol",
+            "reach",
+            "purpose",
+            "path",
+            "operators",
+        ],
+    ),
+    ("volumes", &["name", "size", "medium", "kinds"]),
+    ("takes", &["role", "item", "phases"]),
+];
+
+/// Parses the text of `plugin.yaml`. `templates` are the plugin's other files.
+pub fn parse(text: &str, templates: &Templates) -> Result<Manifest, ManifestError> {
+    let root = Node::parse(text).map_err(|error| ManifestError {
+        line: error.mark.line,
+        message: match error.fault {
+            Fault::Key => "a value that starts with `{{` must be quoted".to_owned(),
+            fault => fault.to_string(),
+        },
+    })?;
+    let mut fields: Fields = root.read().map_err(|error| ManifestError {
+        line: error.mark.line,
+        message: match &error.near {
+            Some(near) => format!("{error}\nhint: did you mean `{near}`?"),
+            None => error.to_string(),
+        },
+    })?;
+    check_fields(&root, &fields, templates)?;
+    let mut on = by_phase(&root, "on", std::mem::take(&mut fields.on))?;
+    let rendered = on.entry(Phase::Render).or_default();
+    if rendered.is_empty() {
+        let kind = if fields.role == crate::addon::ROLE {
+            "addon"
+        } else {
+            "node"
+        };
+        rendered.push(kind.to_owned());
+    }
+    let default_kind = rendered.first().cloned().unwrap_or_default();
+    let (mut kept, mut provisioned) = (Vec::new(), Vec::new());
+    for (name, key) in &mut fields.keys {
+        let items = key.complete(name, &default_kind);
+        kept.extend(items.map_err(|message| error_at(&root, "keys", name, &message))?);
+        provisioned.extend(key.kinds.iter().cloned());
+    }
+    let mut facts: BTreeMap<Phase, BTreeMap<String, Value>> = BTreeMap::new();
+    let mut inline_templates = Templates::new();
+    for entry in root.get("facts").map(Node::entries).unwrap_or_default() {
+        let configured = on.get(&Phase::Configure);
+        let phase = if configured.is_some_and(|kinds| kinds.contains(&entry.key)) {
+            Phase::Configure
+        } else {
+            provisioned.push(entry.key.clone());
+            Phase::Provision
+        };
+        let value = extract_templates(&entry.value, &mut inline_templates);
+        facts
+            .entry(phase)
+            .or_default()
+            .insert(entry.key.clone(), value);
+    }
+    for kind in provisioned {
+        let kinds = on.entry(Phase::Provision).or_default();
+        if !kinds.contains(&kind) {
+            kinds.push(kind);
+        }
+    }
+    let variables = root.get("connect").and_then(|it| it.get("variables"));
+    for entry in variables.map(Node::entries).unwrap_or_default() {
+        let value = extract_templates(&entry.value, &mut inline_templates);
+        fields.connect.variables.insert(entry.key.clone(), value);
+    }
+    let hook = fields.connect.operation(&fields.ports, &fields.keys);
+    let hook = hook.map_err(|(field, message)| error_at(&root, "connect", field, &message))?;
+    if fields.container.is_empty() {
+        let first = root.get("images").and_then(|it| it.entries().first());
+        fields.container = first.map(|it| it.key.clone()).unwrap_or_default();
+    }
+    let images = fields.images.into_iter();
+    let descriptor = Descriptor {
+        name: fields.name,
+        aliases: fields.aliases,
+        version: fields.version,
+        summary: fields.summary,
+        license: fields.license,
+        notice: fields.notice,
+        stack: fields.stack,
+        role: fields.role,
+        series: fields.series,
+        on,
+        container: fields.container,
+        images: images
+            .map(|(name, default)| Image { name, default })
+            .collect(),
+        ports: fields.ports,
+        volumes: fields.volumes,
+        resources: fields.resources,
+        permissions: fields.permissions,
+        budget: by_phase(&root, "budget", fields.budget)?,
+        needs: fields.needs.into_iter().map(Need::from).collect(),
+        takes: fields.takes,
+        options: options_schema(fields.options),
+        kept,
+        operations: hook.into_iter().collect(),
+        ..Descriptor::default()
+    };
+    Ok(Manifest {
+        descriptor,
+        keys: fields.keys,
+        facts,
+        connect: fields.connect,
+        inline_templates,
+        exports: fields.exports,
+    })
+}
+
+impl From<NeedEntry> for Need {
+    fn from(entry: NeedEntry) -> Self {
+        Self {
+            phase: entry.phase.unwrap_or(Phase::Render),
+            role: entry.role,
+            from: entry.from.unwrap_or(Phase::Provision),
+            kind: entry.kind,
+            optional: entry.optional,
+        }
+    }
+}
+
+fn error_at(root: &Node, field: &str, key: &str, message: &str) -> ManifestError {
+    let mark = root.find(&format!("/{field}/{}", escape(key)));
+    ManifestError {
+        line: mark.unwrap_or(root.mark).line,
+        message: format!("{field}.{key:.80}: {message}"),
+    }
+}
+
+/// Checks what the types of [`Fields`] cannot express.
+fn check_fields(root: &Node, fields: &Fields, templates: &Templates) -> Result<(), ManifestError> {
+    for (field, value) in [
+        ("name", &fields.name),
+        ("stack", &fields.stack),
+        ("role", &fields.role),
+    ] {
+        if value.is_empty() {
+            let (line, message) = (root.mark.line, format!("`{field}` is missing"));
+            return Err(ManifestError { line, message });
+        }
+    }
+    for (field, known) in KNOWN_FIELDS {
+        let items = root.get(field).map(Node::items).unwrap_or_default();
+        let mut entries = items.iter().flat_map(|item| item.entries());
+        if let Some(entry) = entries.find(|entry| !known.contains(&entry.key.as_str())) {
+            let (key, known) = (&entry.key, known.join(", "));
+            return Err(ManifestError {
+                line: entry.mark.line,
+                message: format!("{field}: unknown field `{key:.80}`; valid fields: {known}"),
+            });
+        }
+    }
+    let is_secret = |option: &String| {
+        let keyword = fields
+            .options
+            .get(option)
+            .and_then(|it| it.get("x-chain-secret"));
+        keyword == Some(&Value::Bool(true))
+    };
+    for (name, key) in &fields.keys {
+        let message = if !name.split('/').all(is_valid_name) {
+            "a name can contain only letters, digits, `.`, `_`, `-`, `@`, `+` and `/`"
+        } else if has_file(templates, name) {
+            "a file has the same name"
+        } else if !key.option.as_ref().is_none_or(is_secret) {
+            "`option` must name an option with `x-chain-secret: true`"
+        } else {
+            continue;
+        };
+        return Err(error_at(root, "keys", name, message));
+    }
+    let is_used = |option: &String| {
+        fields
+            .keys
+            .values()
+            .any(|it| it.option.as_ref() == Some(option))
+    };
+    if let Some(name) = fields
+        .options
+        .keys()
+        .find(|it| is_secret(it) && !is_used(it))
+    {
+        let message =
+            "a secret option is stored only as a key; add an entry with `option` to `keys`";
+        return Err(error_at(root, "options", name, message));
+    }
+    if let Some(kind) = fields
+        .facts
+        .iter()
+        .find_map(|(kind, it)| it.contains_key("publicKeys").then_some(kind))
+    {
+        return Err(error_at(
+            root,
+            "facts",
+            kind,
+            "the fact `publicKeys` is reserved for key pairs",
+        ));
+    }
+    match fields
+        .exports
+        .iter()
+        .find(|name| !has_file(templates, name))
+    {
+        Some(name) => Err(error_at(
+            root,
+            "exports",
+            name,
+            "no such file in files/ or secrets/",
+        )),
+        None => Ok(()),
+    }
+}
+
+fn by_phase<T>(
+    root: &Node,
+    field: &str,
+    entries: BTreeMap<String, T>,
+) -> Result<BTreeMap<Phase, T>, ManifestError> {
+    let parse = |(key, value): (String, T)| match serde_json::from_value(json!(key)) {
+        Ok(Phase::Operate) | Err(_) => Err(error_at(
+            root,
+            field,
+            &key,
+            "expected provision, configure or render",
+        )),
+        Ok(phase) => Ok((phase, value)),
+    };
+    entries.into_iter().map(parse).collect()
+}
+
+/// Builds a JSON Schema from its properties. `required: true` moves from a property to the schema's list.
+fn options_schema(mut properties: BTreeMap<String, Map<String, Value>>) -> Value {
+    if properties.is_empty() {
+        return Value::Null;
+    }
+    let mut required = Vec::new();
+    for (name, property) in &mut properties {
+        if let Some(is_required) = property.get("required").and_then(Value::as_bool) {
+            property.remove("required");
+            required.extend(is_required.then(|| name.clone()));
+        }
+    }
+    let mut schema = Map::new();
+    schema.insert("type".to_owned(), json!("object"));
+    schema.insert("additionalProperties".to_owned(), json!(false));
+    schema.insert("properties".to_owned(), json!(properties));
+    if !required.is_empty() {
+        schema.insert("required".to_owned(), json!(required));
+    }
+    Value::Object(schema)
+}
+
+/// Converts a node to JSON. Each string with template syntax moves to `templates`, under the name `plugin.yaml:LINE:COLUMN`.
+fn extract_templates(node: &Node, templates: &mut Templates) -> Value {
+    match &node.kind {
+        Kind::Scalar { text, .. } if text.contains("{{") || text.contains("{%") => {
+            let name = format!("{MANIFEST}:{}:{}", node.mark.line, node.mark.column);
+            templates.insert(name.clone(), text.clone());
+            json!({"$template": name})
+        }
+        Kind::Scalar { .. } => node.words(),
+        Kind::List(items) => items
+            .iter()
+            .map(|item| extract_templates(item, templates))
+            .collect(),
+        Kind::Map(entries) => entries
+            .iter()
+            .map(|entry| {
+                (
+                    entry.key.clone(),
+                    extract_templates(&entry.value, templates),
+                )
+            })
+            .collect(),
+    }
+}

@@ -1,0 +1,57 @@
+//! The folder of a template plugin, as the host has validated and packed it.
+
+use std::collections::BTreeMap;
+
+use chain_plugin_sdk::bindings::chain::plugin::host;
+use chain_plugin_sdk::descriptor::{Descriptor, Phase};
+use serde::Deserialize;
+use serde_json::Value as Json;
+
+use crate::connect;
+use crate::keys::Key;
+
+/// Memory that is reserved for the bundle. The host finds it by the marker and adds a data segment that fills the rest. The
+/// layout must match `chain_plugin_toolchain::template`.
+#[repr(C)]
+struct Slot {
+    marker: [u8; 20],
+    /// The length of the bundle, little-endian.
+    length: [u8; 4],
+    bundle: [u8; 1 << 20],
+}
+
+#[allow(clippy::large_stack_arrays, reason = "it is never on the stack")]
+static SLOT: Slot = Slot {
+    marker: *b"\xffchain:template-slot",
+    length: [0; 4],
+    bundle: [0; 1 << 20],
+};
+
+/// The contents of the folder.
+#[derive(Default, Deserialize)]
+pub struct Bundle {
+    pub descriptor: Descriptor,
+    pub keys: BTreeMap<String, Key>,
+    /// Facts by phase and subject kind.
+    pub facts: BTreeMap<Phase, BTreeMap<String, Json>>,
+    pub connect: connect::Settings,
+    /// Files that are rendered for other plugins, even if no container mounts them.
+    pub exports: Vec<String>,
+    /// Templates by their path in the folder.
+    pub files: BTreeMap<String, String>,
+}
+
+impl Bundle {
+    /// Returns the bundle in this component's memory.
+    pub fn embedded() -> Option<Self> {
+        // The compiler must not assume that the slot still has its initial value.
+        let slot = std::hint::black_box(&SLOT);
+        let length = u32::from_le_bytes(slot.length) as usize;
+        serde_json::from_slice(slot.bundle.get(..length)?).ok()
+    }
+
+    /// Requests the bundle from a host that runs its own precompiled engine instead of the plugin's component.
+    pub fn from_host() -> Option<Self> {
+        serde_json::from_str(&host::state(":template")?).ok()
+    }
+}

@@ -1,0 +1,222 @@
+//! Compiles and runs templates, and decides how `{{ … }}` prints a value.
+
+use std::cell::RefCell;
+use std::collections::BTreeMap;
+use std::rc::Rc;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+
+use minijinja::syntax::SyntaxConfig;
+use minijinja::{AutoEscape, Environment, Error, ErrorKind, Output, UndefinedBehavior, Value};
+use plugin_yaml::{Mark, Node};
+use serde_json::Value as Json;
+
+use crate::convert::{invalid, to_json, to_text};
+use crate::{Failure, filters};
+
+/// The characters around the index in a placeholder. Both are in Unicode's private use area.
+pub const OPEN: char = '\u{e000}';
+pub const CLOSE: char = '\u{e001}';
+
+/// Instructions that one run of a template may execute.
+const FUEL: u64 = 10_000_000;
+/// Levels of includes and macro calls. The sandbox's stack overflows before the engine's default is reached.
+const RECURSION_LIMIT: usize = 100;
+
+/// How values are printed.
+enum Printer {
+    /// As placeholders. The values are collected, and inserted after the output is parsed.
+    Placeholders(Vec<Json>),
+    /// With the escapes of a double-quoted string, which JSON and TOML have in common.
+    Escaped,
+    /// Unchanged, unless they contain a line break.
+    SingleLine,
+}
+
+impl Printer {
+    fn print(&mut self, output: &mut Output<'_>, value: &Value) -> Result<(), Error> {
+        // Only `{{ A if B }}` without `else` reaches this function as an undefined value.
+        let json = if value.is_undefined() {
+            Json::from("")
+        } else {
+            to_json(value)?
+        };
+        let text = match self {
+            Self::Placeholders(values) => {
+                values.push(json);
+                format!("{OPEN}{}{CLOSE}", values.len() - 1)
+            }
+            Self::Escaped if json.is_string() && !value.is_safe() => {
+                let quoted = json.to_string();
+                let inner = quoted.get(1..quoted.len() - 1);
+                inner.unwrap_or_default().to_owned()
+            }
+            Self::Escaped | Self::SingleLine => {
+                let text = to_text(&json).map_err(invalid)?;
+                if !value.is_safe() && text.contains(['\n', '\r']) {
+                    return Err(invalid(
+                        "the value contains a line break; to print it, add `| tojson`, `| shellquote` or `| safe`",
+                    ));
+                }
+                text
+            }
+        };
+        Ok(output.write_str(&text)?)
+    }
+}
+
+/// The compiled templates of a plugin.
+pub struct Templates {
+    environment: Environment<'static>,
+    printer: Arc<Mutex<Printer>>,
+    /// The last output of each YAML template, and its documents. The output has no values, so it is usually the same for
+    /// all subjects.
+    parsed: RefCell<BTreeMap<String, (String, Rc<[Node]>)>>,
+}
+
+fn lock(printer: &Mutex<Printer>) -> MutexGuard<'_, Printer> {
+    printer.lock().unwrap_or_else(PoisonError::into_inner)
+}
+
+impl Templates {
+    /// Fails on the first syntax error.
+    pub fn compile(files: &BTreeMap<String, String>) -> Result<Self, Failure> {
+        let mut environment = Environment::new();
+        let syntax = SyntaxConfig::builder()
+            .trim_blocks(true)
+            .lstrip_blocks(true)
+            .keep_trailing_newline(true)
+            .build();
+        environment.set_syntax(syntax.map_err(describe)?);
+        environment.set_undefined_behavior(UndefinedBehavior::Strict);
+        // In debug mode, errors name the undefined variable.
+        environment.set_debug(true);
+        environment.set_fuel(Some(FUEL));
+        environment.set_recursion_limit(RECURSION_LIMIT);
+        // With escaping enabled, the result of a macro is marked as safe, so it is not escaped twice.
+        environment.set_auto_escape_callback(|name| {
+            if is_yaml(name) || name.starts_with("plugin.yaml:") {
+                AutoEscape::None
+            } else {
+                AutoEscape::Custom("text".into())
+            }
+        });
+        let printer = Arc::new(Mutex::new(Printer::SingleLine));
+        let shared = Arc::clone(&printer);
+        environment.set_formatter(move |output, _, value| lock(&shared).print(output, value));
+        filters::add_to(&mut environment);
+        for (name, source) in files {
+            let added = environment.add_template_owned(name.clone(), source.clone());
+            added.map_err(describe)?;
+        }
+        Ok(Self {
+            environment,
+            printer,
+            parsed: RefCell::default(),
+        })
+    }
+
+    fn run(&self, name: &str, variables: &Value, printer: Printer) -> Result<String, Failure> {
+        *lock(&self.printer) = printer;
+        let template = self.environment.get_template(name).map_err(describe)?;
+        template.render(variables).map_err(describe)
+    }
+
+    /// Renders a template that is not YAML.
+    pub fn text(&self, name: &str, variables: &Value) -> Result<String, Failure> {
+        let printer = match extension(name) {
+            "json" | "toml" => Printer::Escaped,
+            _ => Printer::SingleLine,
+        };
+        self.run(name, variables, printer)
+    }
+
+    /// Renders a template with a placeholder for each printed value. Returns the output and the values.
+    pub fn outline(&self, name: &str, variables: &Value) -> Result<(String, Vec<Json>), Failure> {
+        let output = self.run(name, variables, Printer::Placeholders(Vec::new()))?;
+        let values = match &mut *lock(&self.printer) {
+            Printer::Placeholders(values) => std::mem::take(values),
+            Printer::Escaped | Printer::SingleLine => Vec::new(),
+        };
+        // Filters and operators on captured output would see placeholders instead of values.
+        if output.matches(OPEN).count() != values.len() {
+            return Err(format!(
+                "{name}: in YAML, macros and `{{% set %}}` blocks cannot print values; use `{{% include %}}` or `{{% set NAME = … %}}`"
+            ));
+        }
+        Ok((output, values))
+    }
+
+    /// Parses the [outline](Self::outline) of a template.
+    pub fn parse(
+        &self,
+        name: &str,
+        variables: &Value,
+        outline: String,
+    ) -> Result<Rc<[Node]>, Failure> {
+        let mut parsed = self.parsed.borrow_mut();
+        if let Some((_, documents)) = parsed.get(name).filter(|(last, _)| *last == outline) {
+            return Ok(Rc::clone(documents));
+        }
+        let documents = Node::documents(&outline).map_err(|error| {
+            let location = self.locate(name, variables, error.mark);
+            format!("{location}: invalid YAML: {}", error.fault)
+        })?;
+        let documents: Rc<[Node]> = documents.into();
+        parsed.insert(name.to_owned(), (outline, Rc::clone(&documents)));
+        Ok(documents)
+    }
+
+    /// Returns the `FILE:LINE` that produced a position in the outline of a template. Runs the template again.
+    pub fn locate(&self, name: &str, variables: &Value, mark: Mark) -> String {
+        *lock(&self.printer) = Printer::Placeholders(Vec::new());
+        let find = || {
+            let template = self.environment.get_template(name).ok()?;
+            let (output, spans) = template.render_with_spans(variables).ok()?;
+            let lines_before = output.split_inclusive('\n').take(mark.line - 1);
+            let line_start: usize = lines_before.map(str::len).sum();
+            let characters_before = output.get(line_start..)?.chars().take(mark.column - 1);
+            let offset = line_start + characters_before.map(char::len_utf8).sum::<usize>();
+            let offset = offset.min(output.len().checked_sub(1)?);
+            let span = spans
+                .iter()
+                .find(|it| it.output_range().contains(&offset))?;
+            let before = output.get(span.output_range().start..offset)?;
+            let line = span.line() + before.matches('\n').count();
+            Some(format!("{}:{line}", span.name()))
+        };
+        find().unwrap_or_else(|| name.to_owned())
+    }
+}
+
+fn extension(name: &str) -> &str {
+    name.rsplit_once('.').map_or("", |(_, extension)| extension)
+}
+
+pub fn is_yaml(name: &str) -> bool {
+    matches!(extension(name), "yaml" | "yml")
+}
+
+/// Formats the innermost error as `FILE:LINE: MESSAGE`. Outer errors only report that an include failed.
+fn describe(error: Error) -> Failure {
+    let mut innermost = &error;
+    while let Some(inner) = std::error::Error::source(innermost).and_then(|it| it.downcast_ref()) {
+        innermost = inner;
+    }
+    let message = match (innermost.kind(), innermost.detail()) {
+        (ErrorKind::InvalidOperation, Some(detail)) => detail.to_owned(),
+        (ErrorKind::OutOfFuel, _) => format!("the template exceeded the limit of {FUEL} steps"),
+        (kind, Some(detail)) => format!("{kind}: {detail}"),
+        (kind, None) => kind.to_string(),
+    };
+    let located = if innermost.name().is_some() {
+        innermost
+    } else {
+        &error
+    };
+    match (located.name(), located.line()) {
+        // The name of a template in plugin.yaml already has its position.
+        (Some(name), Some(line)) if !name.contains(':') => format!("{name}:{line}: {message}"),
+        (Some(name), _) => format!("{name}: {message}"),
+        (None, _) => message,
+    }
+}

@@ -1,0 +1,268 @@
+//! Turns the documents of `templates/` into fragments, and their `mounts` into files and bindings.
+
+use std::collections::BTreeMap;
+
+use chain_plugin_sdk::{
+    Binding, CallContext, Change, Content, Delivery, File, Fragment, Place, Ref, Rendered,
+    RenderedBuilder, Source, Target, folder, reference,
+};
+use minijinja::Value;
+use plugin_yaml::Node;
+use serde::Deserialize;
+use serde_json::Value as Json;
+
+use crate::documents::Documents;
+use crate::environment::is_yaml;
+use crate::variables::Scope;
+use crate::{Failure, TemplatePlugin};
+
+/// An entry of a container's `mounts`.
+#[derive(Deserialize)]
+#[serde(rename_all = "camelCase", deny_unknown_fields)]
+struct Mount {
+    path: Option<String>,
+    env: Option<String>,
+    file: Option<String>,
+    key: Option<String>,
+    volume: Option<String>,
+    folder: Option<String>,
+    sub_path: Option<String>,
+    role: Option<String>,
+    instance: Option<String>,
+    subject: Option<String>,
+    delivery: Option<MountDelivery>,
+    on_change: Option<OnChange>,
+    mode: Option<String>,
+}
+
+#[derive(Clone, Copy, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+enum MountDelivery {
+    Mounted,
+    Live,
+    SeedOnce,
+    SeedStart,
+}
+
+#[derive(Clone, Copy, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+enum OnChange {
+    Roll,
+    Wait,
+}
+
+const DEFAULT_MODE: u32 = 0o644;
+
+/// The output for one subject, while it is collected.
+struct Output<'a> {
+    plugin: &'a TemplatePlugin,
+    context: &'a CallContext<'a>,
+    kind: &'a str,
+    rendered: Rendered,
+    /// The modes of the files to render, by name.
+    files: BTreeMap<String, u32>,
+}
+
+/// Renders all templates for the subject of a call.
+pub fn render(plugin: &TemplatePlugin, context: &CallContext<'_>) -> Result<Rendered, Failure> {
+    let bundle = &plugin.bundle;
+    let scope = plugin
+        .variables
+        .of_call(context, bundle, &plugin.public_keys(context))?;
+    let variables = Value::from_pairs(scope.clone());
+    let exports = bundle.exports.iter();
+    let mut output = Output {
+        plugin,
+        context,
+        kind: plugin.variables.kind(&context.call.subject),
+        rendered: RenderedBuilder::new().build(),
+        files: exports.map(|name| (name.clone(), DEFAULT_MODE)).collect(),
+    };
+    let is_manifest = |name: &&String| name.starts_with("templates/") && !name.contains("/_");
+    for name in bundle.files.keys().filter(is_manifest) {
+        let documents = Documents::render(&plugin.templates, name, &variables)?;
+        for node in documents.nodes() {
+            output.add_document(&documents, node)?;
+        }
+    }
+    for (name, mode) in std::mem::take(&mut output.files) {
+        output.add_file(name, mode, &scope)?;
+    }
+    Ok(output.rendered)
+}
+
+impl Output<'_> {
+    fn add_document(&mut self, documents: &Documents<'_>, node: &Node) -> Result<(), Failure> {
+        let mut body = documents.json(node)?;
+        let place = match body.get("kind").and_then(Json::as_str) {
+            Some("Pod") => Place::Pod,
+            Some(_) => Place::Object(None),
+            None => {
+                let message = "expected a Kubernetes object; add `kind: Pod` or another `kind`";
+                return Err(documents.error(node.mark, message));
+            }
+        };
+        if let (Place::Pod, Some(fields)) = (&place, body.as_object_mut()) {
+            fields.remove("apiVersion");
+            fields.remove("kind");
+            self.take_mounts(&mut body).map_err(|(pointer, message)| {
+                documents.error(node.find(&pointer).unwrap_or(node.mark), &message)
+            })?;
+        }
+        let body = body.to_string();
+        self.rendered.fragments.push(Fragment { place, body });
+        Ok(())
+    }
+
+    /// Replaces the `mounts` of a pod's containers with bindings. An error has a JSON pointer and a message.
+    fn take_mounts(&mut self, pod: &mut Json) -> Result<(), (String, String)> {
+        for list in ["/spec/initContainers", "/spec/containers"] {
+            let containers = pod.pointer_mut(list).and_then(Json::as_array_mut);
+            for (position, container) in containers.into_iter().flatten().enumerate() {
+                let mounts = container.as_object_mut().and_then(|it| it.remove("mounts"));
+                let Some(mounts) = mounts else { continue };
+                let pointer = |rest: &str| format!("{list}/{position}/mounts{rest}");
+                let mounts: Vec<Mount> = Node::of_json(&mounts)
+                    .read()
+                    .map_err(|error| (pointer(&error.pointer), format!("mounts{error}")))?;
+                let name = container.get("name").and_then(Json::as_str);
+                for (index, mount) in mounts.iter().enumerate() {
+                    self.add_binding(name.unwrap_or_default(), mount)
+                        .map_err(|message| (pointer(&format!("/{index}")), message))?;
+                }
+            }
+        }
+        Ok(())
+    }
+
+    fn add_binding(&mut self, container: &str, mount: &Mount) -> Result<(), String> {
+        let target = match (&mount.path, &mount.env) {
+            (Some(path), None) => Target::Path(path.clone()),
+            (None, Some(name)) => Target::Env(name.clone()),
+            _ => return Err("a mount needs either `path` or `env`".to_owned()),
+        };
+        if mount.sub_path.is_some() && mount.volume.is_none() {
+            return Err("`subPath` requires `volume`".to_owned());
+        }
+        let source = match (&mount.file, &mount.key, &mount.volume, &mount.folder) {
+            (Some(name), None, None, None) => Source::File(self.file(name, mount)?),
+            (None, Some(name), None, None) => Source::File(self.key(name, mount)?),
+            (None, None, Some(name), None) => {
+                Source::Volume((name.clone(), mount.sub_path.clone().unwrap_or_default()))
+            }
+            (None, None, None, Some(digest)) => {
+                Source::File(reference(folder::ROLE, "chain", digest))
+            }
+            _ => {
+                let message = "a mount needs exactly one of `file`, `key`, `volume` and `folder`";
+                return Err(message.to_owned());
+            }
+        };
+        self.rendered.bindings.push(Binding {
+            container: container.to_owned(),
+            target,
+            source,
+            delivery: match mount.delivery {
+                None | Some(MountDelivery::Mounted) => Delivery::Mounted,
+                Some(MountDelivery::Live) => Delivery::Live,
+                Some(MountDelivery::SeedOnce) => Delivery::SeedOnce,
+                Some(MountDelivery::SeedStart) => Delivery::SeedStart,
+            },
+            on_change: match mount.on_change {
+                None | Some(OnChange::Roll) => Change::Roll,
+                Some(OnChange::Wait) => Change::Wait,
+            },
+        });
+        Ok(())
+    }
+
+    /// Refers to an item of the role and subject that the mount names. The defaults are this plugin and `subject`.
+    fn reference(&self, name: &str, mount: &Mount, subject: &str) -> Ref {
+        let subject = mount.subject.as_deref().unwrap_or(subject);
+        let mut item = match &mount.role {
+            Some(role) => reference(role, subject, name),
+            None => self.context.own_of(subject, name),
+        };
+        if let Some(instance) = &mount.instance {
+            item.instance = instance.clone();
+        }
+        item
+    }
+
+    /// Refers to a file, and schedules it for rendering if it belongs to this call.
+    fn file(&mut self, name: &str, mount: &Mount) -> Result<Ref, String> {
+        // The host provides these files to add-ons.
+        if name.starts_with("connect/") {
+            return Ok(self.reference(name, mount, "chain"));
+        }
+        let item = self.reference(name, mount, &self.context.call.subject);
+        if mount.role.is_some() || item.subject != self.context.call.subject {
+            return Ok(item);
+        }
+        let exists = |folder: &str| {
+            let path = format!("{folder}/{name}");
+            self.plugin.bundle.files.contains_key(&path)
+        };
+        if !exists("files") && !exists("secrets") {
+            return Err(format!("`{name:.80}` is not in files/ or secrets/"));
+        }
+        let mode = self.files.entry(name.to_owned()).or_insert(DEFAULT_MODE);
+        if let Some(digits) = &mount.mode {
+            let parsed = u32::from_str_radix(digits, 8).ok();
+            *mode = parsed
+                .filter(|mode| *mode <= 0o777)
+                .ok_or("`mode` must be an octal number in quotes, such as \"0755\"")?;
+        }
+        Ok(item)
+    }
+
+    fn key(&self, name: &str, mount: &Mount) -> Result<Ref, String> {
+        let subject = self.context.call.subject.as_str();
+        let owner = match (self.plugin.bundle.keys.get(name), &mount.role) {
+            (_, Some(_)) => subject,
+            (Some(key), None) => self.plugin.variables.owner(key, subject).unwrap_or(subject),
+            (None, None) => return Err(format!("plugin.yaml declares no key `{name:.80}`")),
+        };
+        Ok(self.reference(name, mount, owner))
+    }
+
+    fn add_file(&mut self, name: String, mode: u32, scope: &Scope) -> Result<(), Failure> {
+        let mut scope = scope.clone();
+        let mut path = format!("files/{name}");
+        let secret = !self.plugin.bundle.files.contains_key(&path);
+        if secret {
+            path = format!("secrets/{name}");
+            scope.insert("secrets", self.secrets());
+        }
+        let (templates, variables) = (&self.plugin.templates, Value::from_pairs(scope));
+        let text = if is_yaml(&path) {
+            let documents = Documents::render(templates, &path, &variables)?;
+            // JSON is valid YAML.
+            let print = |node| Ok(format!("{:#}\n", documents.json(node)?));
+            let printed: Result<Vec<_>, Failure> = documents.nodes().iter().map(print).collect();
+            printed?.join("---\n")
+        } else {
+            templates.text(&path, &variables)?
+        };
+        self.rendered.files.push(File {
+            name,
+            content: Content::Bytes(text.into_bytes()),
+            mode,
+            secret,
+        });
+        Ok(())
+    }
+
+    /// The private keys of the subject. The host does not let `render` read those of other subjects.
+    fn secrets(&self) -> Value {
+        let keys = self.plugin.bundle.keys.iter();
+        let own = keys.filter(|(_, key)| key.belongs_to(self.kind));
+        Value::from_pairs(own.filter_map(|(name, _)| {
+            let value = match String::from_utf8(self.context.kept(name)?) {
+                Ok(text) => Value::from(text),
+                Err(binary) => Value::from_bytes(binary.into_bytes()),
+            };
+            Some((name, value))
+        }))
+    }
+}

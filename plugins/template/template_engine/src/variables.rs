@@ -1,0 +1,124 @@
+//! The variables that templates can read.
+
+use std::collections::BTreeMap;
+
+use chain_plugin_sdk::{CallContext, Subject, Topology};
+use minijinja::Value;
+use serde_json::{Map, Value as Json};
+
+use crate::Failure;
+use crate::bundle::Bundle;
+use crate::convert::{from_json, parse};
+use crate::keys::{Key, PublicKeys};
+
+/// Variables by name.
+pub type Scope = BTreeMap<&'static str, Value>;
+
+/// The variables that are the same in all calls of a session.
+pub struct Variables {
+    shared: Scope,
+    /// Each subject and its variable, by ID.
+    subjects: BTreeMap<String, (Subject, Value)>,
+}
+
+impl Variables {
+    pub fn new(topology: Topology) -> Self {
+        let mut chain: Map<String, Json> =
+            serde_json::from_str(&topology.extra).unwrap_or_default();
+        chain.insert("name".to_owned(), topology.chain.into());
+        chain.insert("stack".to_owned(), topology.stack.into());
+        chain.insert("release".to_owned(), topology.release.into());
+        let (mut all, mut nodes, mut subjects) = (Vec::new(), Vec::new(), BTreeMap::new());
+        for subject in topology.subjects {
+            let value = subject_value(&subject);
+            all.push(value.clone());
+            if subject.kind == "node" {
+                nodes.push(value.clone());
+            }
+            subjects.insert(subject.id.clone(), (subject, value));
+        }
+        let connect = chain.remove("connect");
+        let mut shared = Scope::from([
+            ("chain", from_json(&Json::Object(chain))),
+            ("subjects", Value::from(all)),
+            ("nodes", Value::from(nodes)),
+        ]);
+        shared.extend(connect.map(|connect| ("connect", from_json(&connect))));
+        Self { shared, subjects }
+    }
+
+    pub fn subjects(&self) -> impl Iterator<Item = &Subject> {
+        self.subjects.values().map(|(subject, _)| subject)
+    }
+
+    pub fn kind(&self, subject: &str) -> &str {
+        self.subjects.get(subject).map_or("", |(it, _)| &it.kind)
+    }
+
+    /// Returns the subject whose copy of `key` is used for `subject`: the subject itself, its nearest ancestor that has the
+    /// key, or else the first subject that has it.
+    pub fn owner(&self, key: &Key, subject: &str) -> Option<&str> {
+        let find = |id: &str| self.subjects.get(id).map(|(subject, _)| subject);
+        let lineage = std::iter::successors(find(subject), |it| find(it.parent.as_deref()?));
+        let mut candidates = lineage.chain(self.subjects());
+        let owner = candidates.find(|it| key.belongs_to(&it.kind))?;
+        Some(&owner.id)
+    }
+
+    /// Returns the variables of one call. They contain no secrets.
+    pub fn of_call(
+        &self,
+        context: &CallContext<'_>,
+        bundle: &Bundle,
+        public_keys: &PublicKeys,
+    ) -> Result<Scope, Failure> {
+        let call = context.call;
+        let (_, subject) = self
+            .subjects
+            .get(&call.subject)
+            .ok_or_else(|| format!("the topology has no subject {}", call.subject))?;
+        let mut options: Map<String, Json> =
+            serde_json::from_str(&call.options).unwrap_or_default();
+        for secret in bundle.keys.values().filter_map(|key| key.option.as_ref()) {
+            options.remove(secret);
+        }
+        let images = call.images.iter().cloned();
+        let keys = public_keys
+            .iter()
+            .map(|(name, key)| (name, Value::from_pairs([("publicKey", key)])));
+        let mut scope = self.shared.clone();
+        scope.extend([
+            ("subject", subject.clone()),
+            ("options", from_json(&Json::Object(options))),
+            ("images", Value::from_pairs(images)),
+            ("keys", Value::from_pairs(keys)),
+            ("role", Value::from(&call.role)),
+            ("instance", Value::from(&call.instance)),
+        ]);
+        Ok(scope)
+    }
+}
+
+fn subject_value(subject: &Subject) -> Value {
+    let endpoints = subject.endpoints.iter().map(|endpoint| {
+        let fields = [
+            ("service", Value::from(&endpoint.service)),
+            ("number", Value::from(endpoint.number)),
+            ("outside", Value::from(endpoint.outside.as_deref())),
+        ];
+        (&endpoint.port, Value::from_pairs(fields))
+    });
+    Value::from_pairs([
+        ("id", Value::from(&subject.id)),
+        ("kind", Value::from(&subject.kind)),
+        ("name", Value::from(&subject.name)),
+        ("parent", Value::from(subject.parent.as_deref())),
+        ("ordinal", Value::from(subject.ordinal)),
+        ("foreign", Value::from(subject.foreign)),
+        ("cluster", Value::from(&subject.cluster)),
+        ("namespace", Value::from(&subject.namespace)),
+        ("workload", Value::from(subject.workload.as_deref())),
+        ("endpoints", Value::from_pairs(endpoints)),
+        ("extra", parse(&subject.extra)),
+    ])
+}
