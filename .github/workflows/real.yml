@@ -44,6 +44,10 @@ jobs:
             images: quorumengineering/quorum:24.4.1
           - network: goquorum-raft
             images: quorumengineering/quorum:24.4.1
+          - network: join-evm
+            images: ''
+          - network: join-quorum
+            images: ''
           - network: fabric-2.5
             images: hyperledger/fabric-orderer:2.5.16 hyperledger/fabric-peer:2.5.16
           - network: fabric-3.1

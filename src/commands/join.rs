@@ -12,10 +12,12 @@ use crate::cli::files;
 use crate::cli::spec_flags::Overlay;
 use chain_engine::target::stored_file;
 use chain_model::state::bundle::{Bundle, BundleMetadata};
+use chain_plugin_sdk::descriptor::Descriptor;
 use chain_process::suggestion::suggest;
 use chain_render::chain_update::Verb;
 use chain_render::parties::PartyChange;
 use chain_render::resolve::outside;
+use chain_runtime::{Catalog, is_file_name};
 
 /// Join another party's chain, or add a party to your chain
 ///
@@ -98,6 +100,10 @@ impl Join {
         }
         let chain = self.chain.unwrap_or_else(|| bundle.metadata.name.clone());
         if let Some(file) = stored_file(&context.engine, &chain).await? {
+            if let Some(stack) = &file.spec.stack {
+                let release = file.spec.release.as_ref();
+                adopt_stack(&mut bundle, stack, release, &mut context.engine.catalog);
+            }
             settings.options.party = Some(PartyChange::Joins(Box::new(bundle)));
             return run_stored(file, &settings, context).await;
         }
@@ -109,8 +115,11 @@ impl Join {
                 &context.engine.catalog,
             )?;
         }
-        flags.stack.get_or_insert(bundle.spec.stack.clone());
-        flags.release.get_or_insert(bundle.spec.release.clone());
+        let stack = flags.stack.get_or_insert(bundle.spec.stack.clone());
+        let catalog = &mut context.engine.catalog;
+        if adopt_stack(&mut bundle, stack, flags.release.as_ref(), catalog) {
+            flags.release.get_or_insert(bundle.spec.release.clone());
+        }
         settings.options.verb = Verb::Create;
         settings.options.party = Some(PartyChange::Joins(Box::new(bundle)));
         let input = Input {
@@ -120,6 +129,38 @@ impl Join {
         };
         change::run(input, &settings, context).await
     }
+}
+
+/// Assigns a bundle to our stack if one of the two stacks extends the other, because they share roles and facts. Returns whether
+/// the bundle belongs to our stack afterwards. An unknown stack is reported when the spec is resolved.
+fn adopt_stack(
+    bundle: &mut Bundle,
+    stack: &str,
+    release: Option<&String>,
+    catalog: &mut Catalog,
+) -> bool {
+    let ours = if is_file_name(stack) {
+        catalog.find(stack)
+    } else {
+        catalog.stack(stack)
+    };
+    let Ok(ours) = ours else {
+        return false;
+    };
+    let (ours, party) = (&ours.descriptor, &mut bundle.spec);
+    let release = release.unwrap_or(&ours.default_release);
+    let extends = |descriptor: &Descriptor, stack: &str, release: &String| {
+        let releases = descriptor.extends.get(stack);
+        releases.is_some_and(|releases| releases.contains(release))
+    };
+    let theirs = catalog.stack(&party.stack);
+    if extends(ours, &party.stack, &party.release)
+        || theirs.is_ok_and(|theirs| extends(&theirs.descriptor, &ours.stack, release))
+    {
+        party.stack.clone_from(&ours.stack);
+        party.release.clone_from(release);
+    }
+    party.stack == ours.stack
 }
 
 /// Reads a file of `kubectl chain export`, or another tool's file that describes nodes elsewhere.

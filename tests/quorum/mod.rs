@@ -3,6 +3,7 @@
 
 mod another_client;
 mod besu;
+mod bootnodes;
 mod combinations;
 mod console;
 mod convert;

@@ -15,6 +15,8 @@ type network struct {
 	name, protocol string
 	// spec returns the spec of chain.yaml.
 	spec func(settings) object
+	// prepare, if set, runs before the chain is created.
+	prepare func(*run)
 	// voters is the initial number of voters. Such a chain tolerates exactly one voter that is down.
 	voters int
 	// voterFormat makes a voter's name from its index.
@@ -83,6 +85,8 @@ func networks() []network {
 				scenario{name: "lose-volume", steps: loseVolume("node1", "", needsRepair)},
 			),
 		},
+		joinBesu(),
+		joinGoQuorum(goquorum),
 		fabric("2.5", "2.5.16"),
 		fabric("3.1", "3.1.5"),
 		fabricWithBFT(),

@@ -74,6 +74,9 @@ func (r *run) execute(s scenario) {
 }
 
 func (r *run) create() {
+	if r.prepare != nil {
+		r.prepare(r)
+	}
 	r.must("create", "-f", r.file(r.settings), "--wait", timeoutFlag())
 	ledger, err := client.Open(r.cluster, r.protocol)
 	r.check(err)

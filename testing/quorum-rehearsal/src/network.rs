@@ -11,7 +11,10 @@ use chain_plugin_sdk::quorum::Needed;
 use chain_plugin_sdk::repair::{DISCARD_DATA, START_NODE, STOP_NODE};
 use chain_rehearsal::driver::Responder;
 use chain_rehearsal::{Chain, Definition, Endpoint, Exec, Failure, Http, Response, done, failure};
+use quorum_formats::extra_data::bft::{Bft, Dialect};
+use quorum_formats::genesis::ISTANBUL_MIX_HASH;
 use quorum_service::facts::ClientFacts;
+use quorum_service::member::genesis_fields;
 use quorum_service::{CHAIN, CLIENT, PRIVACY, STACK, fixture};
 use serde_json::{Value, json};
 
@@ -53,6 +56,8 @@ pub struct Network {
     lost_logs: BTreeMap<String, u16>,
     /// How many voters a block needs.
     needed: Needed,
+    /// The addresses of the running validators of a network that the chain joins.
+    pub external: BTreeSet<String>,
     /// The time.
     pub now_ms: u64,
 }
@@ -73,6 +78,35 @@ impl Network {
             now_ms: fixture::BORN,
             seed: 1,
         };
+        Self::of(definition, nodes, founders)
+    }
+
+    /// A QBFT chain of `nodes` observers that joins a network with these validators.
+    pub fn joining(nodes: u32, validators: &[&str]) -> Self {
+        let addresses = validators.iter().filter_map(|text| text.parse().ok());
+        let extra_data = Bft::genesis(Dialect::Qbft, addresses.collect()).encode();
+        let fields = genesis_fields(1, &ISTANBUL_MIX_HASH, &extra_data);
+        let genesis = json!({
+            "config": {"chainId": 7, "isQuorum": true, "qbft": {"blockperiodseconds": 5, "ceil2Nby3Block": 0}},
+            "difficulty": fields.difficulty, "mixHash": fields.mix_hash, "extraData": fields.extra_data,
+            "gasLimit": "0xe0000000", "alloc": {},
+        });
+        let bootnode = format!("enode://{}@192.0.2.1:30303", fixture::key(8).id());
+        let options = json!({"genesis": genesis.to_string(), "bootnodes": [bootnode]});
+        let services = json!({CLIENT: {"plugin": "goquorum", "options": options}, "consensus": {"plugin": "qbft"}});
+        let definition = Definition {
+            namespace: "ns",
+            spec: json!({"stack": STACK, "nodes": node_entries(0..nodes), "services": services}),
+            now_ms: fixture::BORN,
+            seed: 1,
+        };
+        let mut network = Self::of(definition, nodes, nodes).with_voters("qbft", 0);
+        network.external = validators.iter().map(|&text| text.to_owned()).collect();
+        network.voters.members.clone_from(&network.external);
+        network
+    }
+
+    fn of(definition: Definition, nodes: u32, founders: u32) -> Self {
         let mut chain = Chain::new(definition).expect("the spec is valid");
         if nodes > founders {
             add_nodes(&mut chain, 0..nodes);
@@ -103,6 +137,7 @@ impl Network {
             restarts: Vec::new(),
             lost_logs: BTreeMap::new(),
             needed: Needed::Majority,
+            external: BTreeSet::new(),
             now_ms: chain.now_ms,
             chain,
         }
@@ -200,6 +235,7 @@ impl Network {
             .iter()
             .filter(|(id, address)| self.is_up(id) && self.voters.members.contains(*address));
         let running: Vec<(String, String)> = voters
+            .chain(self.external.iter().zip(&self.external))
             .map(|(id, address)| (id.clone(), address.clone()))
             .collect();
         let needed = self.needed.of(self.voters.members.len());
@@ -233,15 +269,15 @@ impl Network {
             .clients
             .iter()
             .filter(|(id, _)| *id != on && self.is_up(id));
-        if let Some(answer) = self
-            .ledger
-            .answer(on, peers.clone().count(), method, params)
-        {
+        let count = peers.clone().count() + self.external.len();
+        if let Some(answer) = self.ledger.answer(on, count, method, params) {
             return Ok(answer);
         }
         match method {
             "admin_peers" => Ok(peers
-                .map(|(_, peer)| json!({"enode": peer.enode}))
+                .map(|(_, peer)| &peer.enode)
+                .chain(&self.external)
+                .map(|enode| json!({"enode": enode}))
                 .collect()),
             "istanbul_status" | "clique_status" => Ok(self.ledger.activity(&self.voters.members)),
             other => Err(format!("the method {other} does not exist")),

@@ -92,6 +92,17 @@ func (e *evm) Voters(ctx context.Context, pod Pod) (int, error) {
 	return len(voters), err
 }
 
+// CallEVM makes one JSON-RPC call to a pod of Besu or GoQuorum.
+func CallEVM[T any](ctx context.Context, cluster *Cluster, pod Pod, method string, params ...any) (result T, err error) {
+	address, err := cluster.address(ctx, pod, evmPort)
+	if err != nil {
+		return result, err
+	}
+	result, err = call[T](ctx, address, method, params...)
+	cluster.report(pod, err)
+	return result, err
+}
+
 func quantity(ctx context.Context, address, method string) (uint64, error) {
 	text, err := call[string](ctx, address, method)
 	if err != nil {

@@ -8,6 +8,7 @@ use chain_plugin_sdk::{Diagnostics, Host, Report, Request, Topology};
 use serde::Deserialize;
 use serde_json::{Value, json};
 
+use crate::bootnodes::joins_network;
 use crate::contract::Contract;
 use crate::facts::{ClientChain, ClientFacts, PrivacyNode, known};
 use crate::fault::{at as fault_at, refuse, refuse_with};
@@ -21,6 +22,7 @@ const POLL_INTERVAL_MS: u32 = 2000;
 /// What the checks expect.
 struct Accept {
     nodes: Vec<String>,
+    needs_peers: bool,
     genesis: Option<String>,
     contracts: Vec<Contract>,
     deadline_ms: u64,
@@ -69,6 +71,7 @@ pub fn start(
     }
     let chain: Option<ClientChain> = known(host, CHAIN, CLIENT);
     let accept = Accept {
+        needs_peers: ids.len() > 1 || joins_network(&nodes, host),
         nodes: ids,
         genesis: chain.map(|chain| chain.genesis_hash),
         contracts,
@@ -142,7 +145,7 @@ impl Accept {
         let (peers, (genesis, height)) = join(peers, join(genesis, height)).await;
         let describe = |error: RpcError| format!("{id}: {}", error.message());
         let peers = rpc::quantity(&peers.map_err(describe)?).unwrap_or_default();
-        if peers == 0 && self.nodes.len() > 1 {
+        if peers == 0 && self.needs_peers {
             return Err(format!("{id} has no peers"));
         }
         let genesis = genesis.map_err(describe)?;

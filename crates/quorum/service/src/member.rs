@@ -7,6 +7,7 @@ use chain_plugin_sdk::{
 use quorum_formats::address::Address;
 use serde_json::Value;
 
+use crate::bootnodes::joins_network;
 use crate::container::need;
 use crate::facts::{
     self, ClientFacts, ClientSupport, ConsensusFacts, ConsensusNode, GenesisFields, Identity,
@@ -99,12 +100,12 @@ pub fn addresses(
     identity: Identity,
 ) -> Result<Vec<Address>, Diagnostics> {
     let members = founders(nodes);
-    if members.is_empty() {
+    if members.is_empty() && !joins_network(nodes, at.host) {
         return Err(refuse_with(
             "members",
             "",
             "every node has `validator: false`, so no node can produce blocks",
-            "remove `validator: false` from at least one node",
+            "remove `validator: false` from at least one node; to join a running network, add `--client-genesis FILE --client-bootnodes ENODE`",
         ));
     }
     members

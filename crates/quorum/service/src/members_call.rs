@@ -1,10 +1,24 @@
 //! How a client is asked who takes part in the consensus. Its facts name the method.
 
-use chain_plugin_sdk::Host;
+use chain_plugin_sdk::{Diagnostics, Host};
 use serde_json::{Value, json};
 
 use crate::facts::{ClientChain, ClientVotes, known};
-use crate::{CHAIN, CLIENT};
+use crate::fault::refuse_with;
+use crate::{CHAIN, CLIENT, Nodes};
+
+/// Refuses a chain that another party configured for the other client. `is_besu` tells which client this chain runs. The
+/// clients need different genesis files, and only Besu names its voting methods.
+pub fn check_same_client(nodes: &Nodes, host: &dyn Host, is_besu: bool) -> Result<(), Diagnostics> {
+    let call = MembersCall::of(host).filter(|_| nodes.all().any(|node| node.foreign));
+    if call.is_none_or(|call| call.miner_is_author == is_besu) {
+        return Ok(());
+    }
+    let theirs = if is_besu { "goquorum" } else { "besu" };
+    let message = format!("the other party's genesis file is for the client {theirs}");
+    let hint = format!("add `--client {theirs}`");
+    Err(refuse_with("genesis", "", message, hint))
+}
 
 /// The call that lists the members: addresses, or objects with a `nodeId`.
 #[derive(Debug)]

@@ -8,6 +8,7 @@ use chain_plugin_sdk::{Diagnostic, Diagnostics, Host, Subject, Topology, error};
 use serde_json::{Value, json};
 
 use crate::block_timing::BlockTiming;
+use crate::bootnodes::joins_network;
 use crate::facts::{ClientFacts, ConsensusFacts, ProposerPolicy, known};
 use crate::fault::refuse_with;
 use crate::members_call::MembersCall;
@@ -94,6 +95,8 @@ pub struct ChainProbe {
     pub timing: BlockTiming,
     /// The JSON-RPC method that counts the recent blocks of each validator.
     pub activity_method: Option<String>,
+    /// Whether the chain joins a running network, whose nodes it does not know.
+    pub joins_network: bool,
     port: String,
     members: Option<MembersCall>,
     /// The ids of nodes by their public keys and addresses, in lower case.
@@ -112,6 +115,7 @@ impl ChainProbe {
         let pace = nodes.own().find_map(|node| known(host, &node.id, CLIENT));
         Ok(Self {
             timing: BlockTiming::of(&consensus, pace.unwrap_or_default()),
+            joins_network: joins_network(&nodes, host),
             identities: identities(&nodes, host),
             members: MembersCall::of(host),
             activity_method: methods(host, consensus.identity).and_then(|methods| methods.activity),
@@ -119,6 +123,11 @@ impl ChainProbe {
             consensus,
             port,
         })
+    }
+
+    /// Whether other operators run nodes of the network.
+    pub fn is_shared(&self) -> bool {
+        self.joins_network || self.nodes.all().any(|node| node.foreign)
     }
 
     /// Whether the consensus is Raft.

@@ -82,6 +82,9 @@ pub fn add_containers(
     if let Some(fields) = client.as_object_mut() {
         fields.insert("lifecycle".to_owned(), stop_after(DRAIN_SECONDS + 1));
     }
+    // A node that joins a network is not in sync before it has a peer, even if it is the chain's only node.
+    let joins = crate::bootnodes::Peering::of(at.host, node).joins_network;
+    let peers = min_peers(nodes, node).max(joins.into());
     let proxy = json!({
         "name": NAME,
         "image": at.image(NAME),
@@ -89,7 +92,7 @@ pub fn add_containers(
         "env": [
             {"name": "PORT", "value": port().number.to_string()},
             {"name": "RPC_APIS", "value": apis},
-            {"name": "MIN_PEERS", "value": min_peers(nodes, node).to_string()},
+            {"name": "MIN_PEERS", "value": peers.to_string()},
         ],
         "ports": container::ports(&[port()]),
         "resources": {

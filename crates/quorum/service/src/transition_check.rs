@@ -97,7 +97,7 @@ pub fn start(
             .all()
             .filter_map(|node| voting_address(host, &node.id, Identity::Node))
             .collect(),
-        has_others: nodes.all().any(|node| node.foreign),
+        has_others: crate::bootnodes::is_shared(&nodes, host),
         allow_quorum_loss: asked.allow_quorum_loss,
     };
     Ok(AsyncOperation::new(what.now_ms, |runner| query.run(runner)))

@@ -9,6 +9,7 @@ use chain_plugin_sdk::{Diagnostics, Host, Report, Request, Topology, warning};
 use quorum_formats::address::Address;
 use serde_json::{Value, json};
 
+use crate::bootnodes::joins_network;
 use crate::facts::{ConsensusFacts, Identity, ProposerPolicy, VoteMethods, known};
 use crate::fault::at as fault_at;
 use crate::operation::report;
@@ -33,6 +34,8 @@ struct ValidatorQuery {
     by_turns: bool,
     /// Id of each node by its address, and whether it is another party's.
     nodes: BTreeMap<Address, (String, bool)>,
+    /// Whether validators without a node here can be members of a network that the chain joins.
+    joins_network: bool,
     recorded: Vec<Address>,
     /// Nodes that may be asked, in order.
     ready: Vec<String>,
@@ -69,6 +72,7 @@ pub fn start(
             .all()
             .filter_map(|node| Some((address(&node.id)?, (node.id.clone(), node.foreign))))
             .collect(),
+        joins_network: joins_network(&nodes, host),
         recorded: stored_validators(host).unwrap_or_else(|| founders.collect()),
         ready: args.ready.unwrap_or_else(own),
         kind: consensus.kind,
@@ -106,7 +110,7 @@ impl ValidatorQuery {
         node: &str,
         members: &[Address],
     ) -> Vec<Address> {
-        let is_foreign = |address| self.nodes.get(address).is_some_and(|(_, foreign)| *foreign);
+        let is_foreign = |address| self.runs_elsewhere(address);
         match &self.methods.activity {
             Some(method) if self.by_turns && members.iter().any(is_foreign) => {
                 let activity = client.call(node, "", method, &json!([])).await;
@@ -116,15 +120,24 @@ impl ValidatorQuery {
         }
     }
 
+    /// Whether a validator's node belongs to another party, or to the network that the chain joins.
+    fn runs_elsewhere(&self, address: &Address) -> bool {
+        let node = self.nodes.get(address);
+        node.map_or(self.joins_network, |(_, foreign)| *foreign)
+    }
+
     fn answer(&self, members: &[Address], away: &[Address], notes: Diagnostics) -> Report {
         let name = |address: &Address| match self.nodes.get(address) {
             Some((id, _)) => id.clone(),
             None => address.to_string(),
         };
-        // A validator without a node here: its node was removed without a vote to remove the validator.
-        let is_away = |address: &&Address| match self.nodes.get(*address) {
-            Some((_, foreign)) => *foreign && away.contains(address),
-            None => true,
+        // Any other validator without a node was removed without a vote.
+        let is_away = |address: &&Address| {
+            if self.runs_elsewhere(address) {
+                away.contains(address)
+            } else {
+                !self.nodes.contains_key(*address)
+            }
         };
         let quorum = Quorum {
             called: "validators".to_owned(),

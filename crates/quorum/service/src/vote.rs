@@ -17,6 +17,7 @@ use quorum_formats::address::Address;
 use serde::Deserialize;
 use serde_json::{Value, json};
 
+use crate::bootnodes::joins_network;
 use crate::facts::{ConsensusFacts, VoteMethods, known};
 use crate::fault::{at as fault_at, refuse, refuse_with};
 use crate::operation::{report, step};
@@ -52,6 +53,8 @@ struct Vote {
     allow_quorum_loss: bool,
     /// Rounds in which too few validators would have run.
     quorum_failures: u8,
+    /// Whether the other validators belong to a network that the chain joins.
+    joins_network: bool,
     deadline_ms: u64,
     last_error: String,
 }
@@ -120,6 +123,7 @@ impl Vote {
         let own = nodes
             .own()
             .filter_map(|node| Some((node.id.clone(), address(&node.id)?)));
+        let joins_network = joins_network(&nodes, host);
         let (nodes, addresses) = own.unzip();
         Ok(Self {
             methods,
@@ -130,6 +134,7 @@ impl Vote {
             quorum: needed(&consensus.kind),
             allow_quorum_loss: args.allow_quorum_loss,
             quorum_failures: 0,
+            joins_network,
             deadline_ms: timeout::deadline_ms(request, args.timeout),
             last_error: "the chain has not counted the votes".to_owned(),
         })
@@ -137,7 +142,7 @@ impl Vote {
 
     async fn run(mut self, client: Client) -> Result<Report, Diagnostics> {
         if self.nodes.is_empty() {
-            return Err(no_voters());
+            return Err(self.no_voters());
         }
         let mut retry = timeout::retry(&client.runner, POLL_INTERVAL_MS, self.deadline_ms);
         while !retry.is_expired() {
@@ -184,7 +189,7 @@ impl Vote {
             members.contains(address)
         });
         if voters.is_empty() {
-            return Err(no_voters());
+            return Err(self.no_voters());
         }
         self.cast(client, &voters).await;
         let needed = members.len() / 2 + 1;
@@ -296,27 +301,41 @@ impl Vote {
         )
     }
 
+    fn no_voters(&self) -> Diagnostics {
+        let message = "cannot vote: none of your nodes is a validator";
+        let hint = format!(
+            "ask the operators of the validators to call {}, then run the same command again",
+            self.proposal()
+        );
+        refuse_with("vote", "", message, hint)
+    }
+
+    /// The JSON-RPC call that casts this vote, for operators who use other tools.
+    fn proposal(&self) -> String {
+        let method = &self.methods.propose;
+        format!("{method}(\"{}\", {})", self.target, self.join)
+    }
+
     /// The end when our own votes do not decide: other parties must vote too.
     fn report_missing_votes(&self, cast: usize, needed: usize) -> Report {
         let verb = if self.join { "add" } else { "remove" };
         let message =
             format!("{cast} of {needed} required votes are cast; other parties must cast the rest");
-        let hint = format!(
-            "ask the other parties to run: kubectl chain run {verb}-validator validator={} -n NAMESPACE",
-            self.target
-        );
+        let hint = if self.joins_network {
+            let call = self.proposal();
+            format!("ask the operators of the other validators to call {call}")
+        } else {
+            format!(
+                "ask the other parties to run: kubectl chain run {verb}-validator validator={} -n NAMESPACE",
+                self.target
+            )
+        };
         report(
             message.clone(),
             &json!({"validator": self.target.to_string(), "cast": cast, "needed": needed}),
             vec![warning("vote", "", message).hint(hint)],
         )
     }
-}
-
-fn no_voters() -> Diagnostics {
-    let message = "cannot vote: none of your nodes is a validator";
-    let hint = "ask the parties that run validators to vote";
-    refuse_with("vote", "", message, hint)
 }
 
 /// Returns the items for which the value at the same index passes `test`.

@@ -2,6 +2,7 @@
 //!
 //! On a healthy network it sends one request to each node, compares block hashes, and waits for one block if a block is due.
 
+mod joined;
 mod raft;
 mod validators;
 
@@ -89,6 +90,11 @@ async fn check(runner: &StepRunner, probe: &ChainProbe, args: &Arguments) -> Dia
         absent += orphans.len();
         findings.extend(orphans);
     }
+    let needs_network = joined::needs_network(probe, top);
+    if needs_network && let Some(note) = joined::disconnected(runner, probe, &states).await {
+        findings.push(note);
+        return findings;
+    }
     let is_alone = states.len() == 1 && attendance.voters <= 1;
     for state in states.extract_if(.., |state| state.peers == Some(0) && !is_alone) {
         let name = nodes.name(&state.id);
@@ -105,7 +111,11 @@ async fn check(runner: &StepRunner, probe: &ChainProbe, args: &Arguments) -> Dia
         lagging_nodes(runner, probe, &states),
     )
     .await;
-    findings.extend(stall(probe, &states, progress));
+    findings.extend(if needs_network {
+        joined::progress_note(runner, probe, &states, progress)
+    } else {
+        stall(probe, &states, progress)
+    });
     findings.extend(lagging);
     findings
 }

@@ -6,6 +6,7 @@
 //! clients it knows by their facts and ports.
 
 mod connect;
+pub mod convert;
 mod descriptor;
 mod endpoints;
 mod expand;
@@ -30,6 +31,7 @@ use chain_plugin_sdk::{
     CallContext, Diagnostics, Host, Operate, Outcome, Rendered, RenderedBuilder, Request, Subject,
     Topology, Turn,
 };
+use quorum_service::bootnodes::Peering;
 use quorum_service::{CHAIN, Nodes};
 use serde_json::json;
 
@@ -73,13 +75,14 @@ impl Network {
         if subject.kind == CHAIN {
             support::check(&self.nodes, at)?;
             ingress::check(&self.nodes, &self.options)?;
-            return Ok(self.chain());
+            return Ok(self.chain(at.host));
         }
         let name = names::workload_of(subject);
         let mut builder = RenderedBuilder::new().pod(&json!({
             "metadata": {"labels": {objects::NODE: name}},
         }));
-        builder = objects::services(builder, &self.nodes, subject, &self.exposure);
+        let discovery = subject.kind == "node" && Peering::of(at.host, subject).discovery;
+        builder = objects::services(builder, &self.nodes, subject, &self.exposure, discovery);
         if subject.kind == "node"
             && let Some(ingress) = ingress::of_node(&self.nodes, subject, &self.options)
         {
@@ -88,10 +91,10 @@ impl Network {
         Ok(builder.build())
     }
 
-    fn chain(&self) -> Rendered {
+    fn chain(&self, host: &dyn Host) -> Rendered {
         let mut builder = rpc_service::add(RenderedBuilder::new(), &self.nodes);
         if self.options.network_policy {
-            let policy = policy::policy(&self.nodes);
+            let policy = policy::policy(&self.nodes, host);
             let mut clusters = self.nodes.clusters();
             // Explorer and monitor run in the chain's own cluster.
             clusters.insert("");

@@ -4,7 +4,8 @@
 
 use chain_plugin_sdk::descriptor::Port;
 use chain_plugin_sdk::{RenderedBuilder, Subject};
-use quorum_service::Nodes;
+use quorum_service::bootnodes::DISCOVERY_PORT;
+use quorum_service::{Nodes, P2P};
 use serde_json::{Value, json};
 
 use crate::expand::AUXILIARY_KINDS;
@@ -46,24 +47,26 @@ pub fn ports<'a>(nodes: &'a Nodes, subject: &'a Subject) -> impl Iterator<Item =
         .filter(|port| port.reach != "pod")
 }
 
-/// The Services of a subject.
+/// The Services of a subject. With `discovery`, they also serve the p2p port over UDP.
 pub fn services(
     mut builder: RenderedBuilder,
     nodes: &Nodes,
     subject: &Subject,
     exposure: &Exposure,
+    discovery: bool,
 ) -> RenderedBuilder {
     let name = names::workload_of(subject);
     let selector = selector(&nodes.topology.chain, Some(name));
     // Ingresses reach the proxy through this Service.
     let proxy = rpc_service::proxy_port(nodes).filter(|_| subject.kind == "node");
-    let inside: Vec<Value> = ports(nodes, subject)
+    let mut inside: Vec<Value> = ports(nodes, subject)
         .chain(proxy)
         .map(|port| entry(port, port, None))
         .collect();
     if inside.is_empty() {
         return builder;
     }
+    inside.extend(discovery_entry(&inside).filter(|_| discovery));
     let mut spec = json!({"type": "ClusterIP", "selector": selector, "ports": inside});
     if let (true, Some(spec)) = (subject.kind == "node", spec.as_object_mut()) {
         // A peer that is refused is dialled again after 35 seconds, and validators that missed each other wait longer
@@ -88,6 +91,7 @@ pub fn services(
         }
         facing.push(entry(port, rpc_service::public_port(nodes, port), assigned));
     }
+    facing.extend(discovery_entry(&facing).filter(|_| discovery));
     if facing.is_empty() {
         return builder;
     }
@@ -96,6 +100,15 @@ pub fn services(
         "metadata": {"name": names::outside(name), "annotations": {EXPOSE: "true"}},
         "spec": {"type": exposure.kind, "selector": selector, "ports": facing},
     }))
+}
+
+/// The UDP port with the numbers of the p2p port in `entries`.
+fn discovery_entry(entries: &[Value]) -> Option<Value> {
+    let is_p2p = |entry: &&Value| entry.get("name").is_some_and(|name| name == P2P);
+    let mut udp = entries.iter().find(is_p2p)?.as_object()?.clone();
+    udp.insert("name".to_owned(), json!(DISCOVERY_PORT));
+    udp.insert("protocol".to_owned(), json!("UDP"));
+    Some(Value::Object(udp))
 }
 
 fn entry(port: &Port, target: &Port, node_port: Option<u16>) -> Value {

@@ -52,7 +52,7 @@ pub struct Options {
     /// JSON-RPC namespaces that `rpcProxy` and WebSocket serve (default: eth, net, web3, txpool)
     #[schemars(length(min = 1, max = 32), inner(pattern("^[a-z][a-zA-Z0-9]{0,31}$")))]
     pub rpc_apis: Option<Vec<String>>,
-    /// allow only traffic between nodes, to DNS, and to the client-facing ports
+    /// allow only traffic between nodes, to DNS, and to the client-facing ports; external peers and bootnodes stay reachable
     #[default = true]
     pub network_policy: bool,
     /// connect nodes by their external addresses; for Raft across parties, where new members read the initial members' addresses
@@ -115,12 +115,23 @@ pub struct NodeOptions {
     pub validator: Option<bool>,
 }
 
+/// Returns the options of a node with quoted booleans converted. They have no schema by which the host could do that.
+pub fn unquoted(options: &Value) -> Value {
+    let mut options = options.clone();
+    if let Some(value) = options.get_mut("validator")
+        && let Some(Ok(boolean)) = value.as_str().map(|it| it.to_lowercase().parse())
+    {
+        *value = Value::Bool(boolean);
+    }
+    options
+}
+
 /// Checks the options of the node at a place in the user's list.
 pub fn check_node(options: &Value, index: usize) -> Result<(), Diagnostics> {
     if options.is_null() {
         return Ok(());
     }
-    serde_json::from_value::<NodeOptions>(options.clone())
+    serde_json::from_value::<NodeOptions>(unquoted(options))
         .map(drop)
         .map_err(|fault| {
             let path = format!("/nodes/{index}/options");

@@ -2,15 +2,17 @@
 //!
 //! Egress is closed too, so DNS is named: without it a policy that is enforced breaks every host name of a peer.
 
+use chain_plugin_sdk::Host;
 use chain_plugin_sdk::descriptor::Port;
-use quorum_service::Nodes;
+use quorum_service::bootnodes::Peering;
+use quorum_service::{Nodes, P2P};
 use serde_json::{Value, json};
 
 use crate::objects::selector;
 use crate::rpc_service;
 
 /// The policy.
-pub fn policy(nodes: &Nodes) -> Value {
+pub fn policy(nodes: &Nodes, host: &dyn Host) -> Value {
     let chain = &nodes.topology.chain;
     let of_chain = json!({"podSelector": {"matchLabels": selector(chain, None)}});
     let all = || {
@@ -43,8 +45,21 @@ pub fn policy(nodes: &Nodes) -> Value {
     ];
     // Pods of other parties, clusters and namespaces, and those reached by outside addresses, cannot be selected, and may
     // listen on any port.
-    if !nodes.in_one_namespace() || nodes.extra.peers_outside() {
+    let is_spread = !nodes.in_one_namespace() || nodes.extra.peers_outside();
+    if is_spread {
         ingress.push(json!({"ports": peers}));
+    }
+    // The same applies to bootnodes, and to the peers that discovery finds.
+    let peering: Vec<Peering> = nodes.own().map(|node| Peering::of(host, node)).collect();
+    let has_bootnodes = peering.iter().any(|node| node.external_peers);
+    if let Some(p2p) = all().find(|port| has_bootnodes && port.name == P2P) {
+        let mut ports = vec![rule(p2p)];
+        if peering.iter().any(|node| node.discovery) {
+            ports.push(json!({"port": p2p.number, "protocol": "UDP"}));
+        }
+        ingress.push(json!({"ports": ports}));
+    }
+    if is_spread || has_bootnodes {
         egress.push(json!({}));
     }
     json!({

@@ -6,8 +6,10 @@ use chain_plugin_sdk::descriptor::Port;
 use chain_plugin_sdk::{CallContext, Change, Delivery, Diagnostics, Rendered, RenderedBuilder};
 use quorum_formats::node_list::NodeList;
 use quorum_formats::version::Version;
+use quorum_service::bootnodes;
 use quorum_service::facts::{ClientChain, ClientFacts, ConsensusFacts, ConsensusNode};
 use quorum_service::fault::{at as fault_at, refuse_with};
+use quorum_service::members_call::check_same_client;
 pub use quorum_service::nodes::min_peers;
 use quorum_service::nodes::plain_enode;
 use quorum_service::rpc_proxy;
@@ -15,6 +17,7 @@ use quorum_service::transitions::FILE as WITH_TRANSITIONS;
 use quorum_service::{CHAIN, CLIENT, CONSENSUS, DATA_VOLUME, MONITOR, Nodes, P2P, container};
 use serde_json::{Value, json};
 
+use crate::discovery::Discovery;
 use crate::options::{CHAIN_ID_CLAIM, CONTAINER, Options};
 use crate::{genesis, keys, schedule};
 
@@ -87,14 +90,17 @@ pub fn resources() -> Value {
 
 /// What the chain has once for all nodes: the list of nodes, the start script, and who may send transactions.
 pub fn render_chain(nodes: &Nodes, at: &CallContext<'_>) -> Result<Rendered, Diagnostics> {
+    check_same_client(nodes, at.host, true)?;
     let options = Options::of(at)?;
     let enodes = nodes.all().map(|node| {
         let facts: ClientFacts = at.fact(&node.id, CLIENT)?;
         let id = facts.node_id.parse().map_err(fault_at("node-id", ""))?;
         plain_enode(nodes, node, id)
     });
-    let list = NodeList::new(enodes.collect::<Result<_, Diagnostics>>()?)
-        .map_err(fault_at("node-list", ""))?;
+    let mut enodes = enodes.collect::<Result<Vec<_>, Diagnostics>>()?;
+    let external = Discovery::of(&options).bootnodes;
+    enodes.extend(external.static_peers(&enodes, None));
+    let list = NodeList::new(enodes).map_err(fault_at("node-list", ""))?;
     let mut builder = rpc_proxy::add_files(RenderedBuilder::new(), nodes)
         .file(LIST, list.render())
         .file(START, include_str!("start.sh"));
@@ -109,12 +115,13 @@ pub fn render_chain(nodes: &Nodes, at: &CallContext<'_>) -> Result<Rendered, Dia
         builder = builder.file(WITH_TRANSITIONS, text);
     }
     let warnings = schedule::warnings(nodes, at)?;
-    builder = warnings.into_iter().fold(builder, RenderedBuilder::note);
+    let warnings = warnings.into_iter().chain(external.warnings());
+    builder = warnings.fold(builder, RenderedBuilder::note);
     if options.from_goquorum {
         builder = builder.file(IMPORT, include_str!("import.sh"));
     }
     // A chain that is joined or continued has the chain id of the other one, which may have claimed it in this cluster too.
-    if !options.from_goquorum && nodes.all().all(|node| !node.foreign) {
+    if !options.from_goquorum && !bootnodes::is_shared(nodes, at.host) {
         let facts: ClientChain = at.fact(CHAIN, CLIENT)?;
         builder = builder.claim(format!("{CHAIN_ID_CLAIM}/{}", facts.chain_id));
     }
@@ -157,11 +164,13 @@ pub fn render_node(nodes: &Nodes, at: &CallContext<'_>) -> Result<Rendered, Diag
         "metadata": {"annotations": {"kubectl.kubernetes.io/default-container": CONTAINER}},
         "spec": {"terminationGracePeriodSeconds": GRACE_PERIOD_SECONDS},
     }));
-    let client = json!({
+    let discovery = Discovery::of(&options);
+    let peering = discovery.arguments(bootnodes::advertised_host(nodes, node));
+    let mut client = json!({
         "name": CONTAINER,
         "image": at.image(CONTAINER),
         "command": ["sh", format!("{FILES}/{script}")],
-        "args": arguments(&options, &chain, &consensus.kind, nodes, version.as_ref()),
+        "args": arguments(&options, &chain, &consensus.kind, nodes, version.as_ref(), &peering),
         "env": [
             {"name": "CHAIN_DATA", "value": DATA},
             {"name": "CHAIN_NODES", "value": format!("{FILES}/nodes/{LIST}")},
@@ -173,6 +182,9 @@ pub fn render_node(nodes: &Nodes, at: &CallContext<'_>) -> Result<Rendered, Diag
         "livenessProbe": probe("/liveness", 30, 10),
         "readinessProbe": probe(&ready, 10, 3),
     });
+    if discovery.peering.discovery {
+        bootnodes::add_discovery(&mut client, &ports());
+    }
     let mut builder = rpc_proxy::add_containers(pod, client, nodes, node, at).volume(
         CONTAINER,
         DATA,
@@ -233,6 +245,7 @@ fn arguments(
     kind: &str,
     nodes: &Nodes,
     version: Option<&Version>,
+    peering: &[(&str, String)],
 ) -> Vec<String> {
     let api = genesis::namespace(kind).to_ascii_uppercase();
     let apis = format!("ETH,NET,WEB3,ADMIN,DEBUG,TXPOOL,{api}");
@@ -249,12 +262,8 @@ fn arguments(
         &format!("{FILES}/keys/{}", keys::NODE_KEY),
     );
     set("static-nodes-file", &format!("{DATA}/static-nodes.json"));
-    set(
-        "discovery-enabled",
-        bool_text(!options.bootnodes.is_empty()),
-    );
-    if !options.bootnodes.is_empty() {
-        set("bootnodes", &options.bootnodes.join(","));
+    for (name, value) in peering {
+        set(name, value);
     }
     set("nat-method", "NONE");
     set("sync-mode", "FULL");
@@ -312,10 +321,6 @@ fn arguments(
 /// The name of an argument, without its value.
 fn name_of(argument: &str) -> &str {
     argument.split_once('=').map_or(argument, |(name, _)| name)
-}
-
-fn bool_text(value: bool) -> &'static str {
-    if value { "true" } else { "false" }
 }
 
 fn probe(path: &str, period: u32, failures: u32) -> Value {

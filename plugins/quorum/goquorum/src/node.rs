@@ -7,21 +7,23 @@ use chain_plugin_sdk::{
 };
 use quorum_formats::client_flags::{ClientFlags, private_config};
 use quorum_formats::dropped_flags::{FlagChange, replace_dropped_flags};
+use quorum_formats::node_list::NodeList;
 use quorum_formats::version::Version;
 use quorum_service::block_timing::{BlockTiming, ClientPace};
 use quorum_service::facts::{
     self, ClientChain, ClientFacts, ConsensusFacts, ConsensusNode, PrivacyNode,
 };
-use quorum_service::fault::{refuse, refuse_with};
+use quorum_service::fault::{at as fault_at, refuse, refuse_with};
+use quorum_service::members_call::check_same_client;
 use quorum_service::{
-    CHAIN, CLIENT, CONSENSUS, DATA_VOLUME, METRICS_PORT, MONITOR, Nodes, P2P, PRIVACY,
-    SOCKET_VOLUME, container, rpc_proxy,
+    CHAIN, CLIENT, CONSENSUS, DATA_VOLUME, METRICS_PORT, MONITOR, Nodes, P2P, PRIVACY, RAFT_PORT,
+    SOCKET_VOLUME, bootnodes, container, rpc_proxy,
 };
 use serde_json::{Value, json};
 
 use crate::chain_facts::ChainFacts;
 use crate::options::{CHAIN_ID_CLAIM, CONTAINER, Options};
-use crate::{genesis, helpers, keys, peers, permissions, recommit, transitions};
+use crate::{discovery, genesis, helpers, keys, peers, permissions, recommit, transitions};
 
 /// The folder of the chain.
 const DATA: &str = "/etc/quorum/qdata/dd";
@@ -47,7 +49,12 @@ pub fn ports() -> Vec<Port> {
 
 /// What the chain has once for all nodes: the list of nodes, and the scripts.
 pub fn render_chain(nodes: &Nodes, at: &CallContext<'_>) -> Result<Rendered, Diagnostics> {
-    let list = peers::list(nodes, at, nodes.all())?;
+    check_same_client(nodes, at.host, false)?;
+    let options = Options::of(at)?;
+    let mut enodes = peers::enodes(nodes, at, nodes.all())?;
+    // With a Raft port, the client keeps a host name that does not resolve yet.
+    enodes.extend(discovery::bootnodes(&options).static_peers(&enodes, Some(RAFT_PORT)));
+    let list = NodeList::new(enodes).map_err(fault_at("node-list", ""))?;
     let mut builder = rpc_proxy::add_files(RenderedBuilder::new(), nodes)
         .file(peers::LIST, list.render())
         .file(START, include_str!("start.sh"));
@@ -59,11 +66,16 @@ pub fn render_chain(nodes: &Nodes, at: &CallContext<'_>) -> Result<Rendered, Dia
             secret: false,
         });
     }
-    if let Some(text) = &Options::of(at)?.permission_config {
+    if !options.bootnodes.is_empty() {
+        let consensus: ConsensusFacts = at.fact(CHAIN, CONSENSUS)?;
+        let warnings = discovery::check(&options, &consensus.kind)?;
+        builder = warnings.into_iter().fold(builder, RenderedBuilder::note);
+    }
+    if let Some(text) = &options.permission_config {
         builder = builder.file(permissions::FILE, permissions::checked(text)?);
     }
     // A chain that is joined has the chain id of the other party, which may have claimed it in this cluster too.
-    if nodes.all().all(|node| !node.foreign) {
+    if !bootnodes::is_shared(nodes, at.host) {
         let facts: ClientChain = at.fact(CHAIN, CLIENT)?;
         builder = builder.claim(format!("{CHAIN_ID_CLAIM}/{}", facts.chain_id));
     }
@@ -160,7 +172,7 @@ pub fn render_node(nodes: &Nodes, at: &CallContext<'_>) -> Result<Rendered, Diag
         "metadata": {"annotations": {"kubectl.kubernetes.io/default-container": CONTAINER}},
         "spec": {"terminationGracePeriodSeconds": GRACE_PERIOD_SECONDS},
     }));
-    let client = json!({
+    let mut client = json!({
         "name": CONTAINER,
         "image": at.image(CONTAINER),
         "command": permissions::command(&format!("/opt/quorum/{start}"), has_permissions),
@@ -170,6 +182,8 @@ pub fn render_node(nodes: &Nodes, at: &CallContext<'_>) -> Result<Rendered, Diag
         "startupProbe": probe(5, 120),
         "readinessProbe": probe(10, 3),
     });
+    let host = bootnodes::advertised_host(nodes, node);
+    discovery::enable(&mut client, &options, &host);
     let mut builder = rpc_proxy::add_containers(pod, client, nodes, node, at).volume(
         CONTAINER,
         DATA,

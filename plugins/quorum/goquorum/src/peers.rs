@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use chain_plugin_sdk::{CallContext, Diagnostics, Subject};
+use quorum_formats::enode::Enode;
 use quorum_formats::node_list::NodeList;
 use quorum_service::facts::ClientFacts;
 use quorum_service::fault::{at as fault_at, refuse_with};
@@ -21,6 +22,15 @@ pub fn list<'a>(
     at: &CallContext<'_>,
     these: impl Iterator<Item = &'a Subject>,
 ) -> Result<NodeList, Diagnostics> {
+    NodeList::new(enodes(nodes, at, these)?).map_err(fault_at("node-list", ""))
+}
+
+/// The enode URLs of these nodes, in their order.
+pub fn enodes<'a>(
+    nodes: &Nodes,
+    at: &CallContext<'_>,
+    these: impl Iterator<Item = &'a Subject>,
+) -> Result<Vec<Enode>, Diagnostics> {
     let these: Vec<&Subject> = these.collect();
     distinct(at, these.iter().copied())?;
     let enodes = these.into_iter().map(|node| {
@@ -28,7 +38,7 @@ pub fn list<'a>(
         let id = facts.node_id.parse().map_err(fault_at("node-id", ""))?;
         enode(nodes, node, id)
     });
-    NodeList::new(enodes.collect::<Result<_, _>>()?).map_err(fault_at("node-list", ""))
+    enodes.collect()
 }
 
 /// Refuses two nodes with the same key: peers would take them for one node.

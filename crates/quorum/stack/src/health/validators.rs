@@ -2,12 +2,13 @@
 
 use chain_plugin_sdk::async_operation::StepRunner;
 use chain_plugin_sdk::health::PERMANENT;
-use chain_plugin_sdk::{Diagnostics, error};
+use chain_plugin_sdk::{Diagnostics, error, warning};
 use quorum_service::probe::{ChainProbe, NodeState};
 use quorum_service::validators::idle;
 use serde_json::{Value, json};
 
-/// An error for each validator that is not a node of any party and does not take part from outside either.
+/// An error for each validator that is not a node of any party and does not take part from outside either. In a
+/// network that the chain joins, such a validator belongs to another operator, and causes a warning.
 pub async fn without_node(runner: &StepRunner, probe: &ChainProbe, top: &NodeState) -> Diagnostics {
     let mut unknown: Vec<&String> = top.validators.iter().collect();
     unknown.retain(|address| probe.node_of(address).is_none());
@@ -21,6 +22,10 @@ pub async fn without_node(runner: &StepRunner, probe: &ChainProbe, top: &NodeSta
     }
     let code = if is_closed { PERMANENT } else { "no-node" };
     let errors = unknown.into_iter().map(|address| {
+        if probe.joins_network {
+            let message = format!("validator {address} has proposed no recent block");
+            return warning(code, "", message);
+        }
         let remedy = format!("run remove-validator validator={address}");
         error(code, "", format!("validator {address} has no node"))
             .hint(probe.nodes.command(&remedy))
@@ -30,9 +35,11 @@ pub async fn without_node(runner: &StepRunner, probe: &ChainProbe, top: &NodeSta
 
 /// Whether the network consists of this party's nodes only, so that no validator can run elsewhere.
 async fn is_closed_network(runner: &StepRunner, probe: &ChainProbe, id: &str) -> bool {
-    if probe.nodes.all().any(|node| node.foreign) {
-        return false;
-    }
+    !probe.is_shared() && has_only_known_peers(runner, probe, id).await
+}
+
+/// Whether all peers of a node belong to the chain. False if the node does not list its peers.
+pub async fn has_only_known_peers(runner: &StepRunner, probe: &ChainProbe, id: &str) -> bool {
     let is_known = |peer: &Value| {
         let url = peer.get("enode").and_then(Value::as_str);
         let key = url.and_then(|url| url.strip_prefix("enode://")?.split('@').next());

@@ -102,7 +102,7 @@ impl Survey {
             nodes,
             validators: attendance.voters,
             quorum: attendance.needed,
-            has_other_parties: probe.nodes.all().any(|node| node.foreign),
+            has_other_parties: probe.is_shared(),
         }
     }
 

@@ -186,3 +186,35 @@ fn a_raft_member_that_crashes_gets_the_hint_to_repair_it() {
     let hint = notes(&mut network).0.remove(0).hint.unwrap();
     assert_eq!(hint, "kubectl chain repair node1 --chain demo -n ns");
 }
+
+#[test]
+fn an_observer_of_another_network_needs_a_connection_to_it_and_new_blocks() {
+    for nodes in [1, 2] {
+        let mut network = Network::joining(nodes, &[STRANGER]);
+        let (found, _) = notes(&mut network);
+        assert!(found.is_empty(), "{found:?}");
+        network.ledger.isolated.insert(STRANGER.to_owned());
+        let logs = "logs --all --tail 20";
+        assert_error(&mut network, "no block arrived from the network", logs);
+        network.external.clear();
+        assert_error(&mut network, "no node is connected to the network", logs);
+    }
+}
+
+#[test]
+fn validators_of_another_network_count_toward_quorum_unless_they_are_idle() {
+    const OTHER: &str = "0x00000000000000000000000000000000000000bb";
+    let away = |network: &mut Network| {
+        let call = OperationCall::new("validators", "chain", json!({}));
+        let Turn::Done(report) = run(network, &call, &BTreeMap::new()).turn else {
+            panic!("the operation failed")
+        };
+        let table: serde_json::Value = serde_json::from_str(&report.table).unwrap();
+        table["quorums"][0]["away"].to_string().to_lowercase()
+    };
+    let mut network = Network::joining(1, &[STRANGER, OTHER]);
+    assert_eq!(away(&mut network), "null");
+    network.ledger.proposers = (1..=5).map(|block| (block, OTHER.to_owned())).collect();
+    assert_eq!(away(&mut network), json!([STRANGER]).to_string());
+    assert_eq!(errors(&mut network), [""; 0]);
+}

@@ -1,0 +1,266 @@
+//! Bootnodes: nodes outside the chain through which a client reaches a network.
+//!
+//! Clients dial each bootnode as a static peer, which works without UDP and behind NAT. Bootnodes with a discovery port also
+//! start peer discovery. A chain with an imported genesis file and a bootnode joins a running network, so its validators can
+//! be nodes that the chain does not know.
+
+use std::net::IpAddr;
+
+use chain_plugin_sdk::descriptor::Port;
+use chain_plugin_sdk::{Diagnostic, Diagnostics, Host, Subject, error, warning};
+use quorum_formats::enode::{Enode, EnodeError};
+use serde::{Deserialize, Serialize};
+use serde_json::{Value, json};
+
+use crate::facts::known;
+use crate::{CLIENT, Nodes, P2P};
+
+/// The pattern of an entry of the option `bootnodes`.
+pub const PATTERN: &str = "^enode://[0-9a-fA-F]{128}@[^ ,?]+([?][a-z]+=[0-9]+(&[a-z]+=[0-9]+)?)?$";
+
+/// The name of the UDP port for discovery. It has the number of the port [`P2P`].
+pub const DISCOVERY_PORT: &str = "discovery";
+
+/// The maximum number of bootnodes, which must fit into one command-line argument.
+const MAX_BOOTNODES: usize = 256;
+
+/// The environment variable with the IP address of the pod.
+const POD_IP: &str = "POD_IP";
+
+/// The client's facts about how a node connects to nodes outside the chain.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase", default)]
+pub struct Peering {
+    /// Whether the node has bootnodes.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub external_peers: bool,
+    /// Whether the node runs peer discovery over UDP.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub discovery: bool,
+    /// Whether the node belongs to a network that runs elsewhere.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub joins_network: bool,
+}
+
+impl Peering {
+    /// The facts of a node. All are false if the client reports none.
+    pub fn of(host: &dyn Host, node: &Subject) -> Self {
+        known(host, &node.id, CLIENT).unwrap_or_default()
+    }
+}
+
+/// Whether the chain joins a running network.
+pub fn joins_network(nodes: &Nodes, host: &dyn Host) -> bool {
+    nodes
+        .all()
+        .any(|node| Peering::of(host, node).joins_network)
+}
+
+/// Whether other operators run nodes of the network: parties of the chain, or the members of a network that it joins.
+pub fn is_shared(nodes: &Nodes, host: &dyn Host) -> bool {
+    nodes.all().any(|node| node.foreign) || joins_network(nodes, host)
+}
+
+/// The bootnodes of a node.
+#[derive(Debug, Default)]
+pub struct Bootnodes {
+    /// The valid enode URLs, without duplicates and Raft ports.
+    enodes: Vec<Enode>,
+    /// Ethereum node records (`enr:`), which the client decodes.
+    pub records: Vec<String>,
+    /// The option that the list comes from.
+    path: &'static str,
+    /// A message for each entry that is left out.
+    invalid: Vec<String>,
+}
+
+impl Bootnodes {
+    /// Reads the list from the option at `path`. Invalid entries are left out.
+    pub fn parse(urls: &[String], path: &'static str) -> Self {
+        let mut all = Self {
+            path,
+            ..Self::default()
+        };
+        for (url, number) in urls.iter().take(MAX_BOOTNODES).zip(1_usize..) {
+            if let Err(reason) = all.add(url.trim()) {
+                all.invalid
+                    .push(format!("bootnode {number} is invalid: {reason}"));
+            }
+        }
+        if urls.len() > MAX_BOOTNODES {
+            let message = format!("too many bootnodes: the limit is {MAX_BOOTNODES}");
+            all.invalid.push(message);
+        }
+        all
+    }
+
+    fn add(&mut self, url: &str) -> Result<(), &'static str> {
+        const FORMAT: &str = "expected enode://PUBLIC_KEY@HOST:PORT";
+        let is_base64 = |byte: u8| byte.is_ascii_alphanumeric() || b"-_=".contains(&byte);
+        let record = url.strip_prefix("enr:");
+        if record.is_some_and(|text| text.bytes().all(is_base64)) {
+            self.records.push(url.to_owned());
+        } else if !url.is_empty() {
+            let mut enode: Enode = url.parse().map_err(|fault| match fault {
+                EnodeError::Malformed(_) => FORMAT,
+                EnodeError::Id(_) => "its node ID is not a secp256k1 public key",
+                EnodeError::Host(_) => "its host is not an IP address or a host name",
+                EnodeError::Port { .. } => "its port is not a number up to 65535",
+            })?;
+            enode.endpoint.as_mut().ok_or(FORMAT)?.raft_port = None;
+            if self.enodes.iter().all(|other| other.id != enode.id) {
+                self.enodes.push(enode);
+            }
+        }
+        Ok(())
+    }
+
+    /// Refuses invalid entries.
+    pub fn check(&self) -> Result<(), Diagnostics> {
+        let hint = "ask the operator of the bootnode for the `enode` that admin_nodeInfo returns";
+        self.invalid.first().map_or(Ok(()), |message| {
+            Err(vec![
+                error("bootnodes", self.path, message.clone()).hint(hint),
+            ])
+        })
+    }
+
+    /// A warning for each entry that is left out.
+    pub fn warnings(&self) -> impl Iterator<Item = Diagnostic> {
+        let ignored = |message| warning("bootnodes", self.path, format!("{message}; ignoring it"));
+        self.invalid.iter().map(ignored)
+    }
+
+    /// The bootnodes that have a discovery port.
+    pub fn discoverable(&self) -> impl Iterator<Item = &Enode> {
+        self.enodes.iter().filter(|enode| {
+            let endpoint = enode.endpoint.as_ref();
+            endpoint.is_some_and(|it| it.discovery_port.unwrap_or(it.port) != 0)
+        })
+    }
+
+    /// The bootnodes that accept TCP connections and are not in `listed`, as entries for the client's node list.
+    pub fn static_peers(&self, listed: &[Enode], raft_port: Option<u16>) -> Vec<Enode> {
+        let is_new = |enode: &&Enode| listed.iter().all(|other| other.id != enode.id);
+        let entries = self.enodes.iter().filter(is_new).filter_map(|enode| {
+            let mut endpoint = enode.endpoint.clone().filter(|it| it.port != 0)?;
+            (endpoint.discovery_port, endpoint.raft_port) = (Some(0), raft_port);
+            Some(Enode::new(enode.id, endpoint))
+        });
+        entries.collect()
+    }
+
+    /// The facts of a node with these bootnodes.
+    pub fn peering(&self, imports_genesis: bool) -> Peering {
+        let external_peers = !(self.enodes.is_empty() && self.records.is_empty());
+        Peering {
+            external_peers,
+            discovery: self.discoverable().next().is_some() || !self.records.is_empty(),
+            joins_network: external_peers && imports_genesis,
+        }
+    }
+}
+
+/// The host name of a node, or `None` if its URL has an IP address.
+pub fn host_name(enode: &Enode) -> Option<&str> {
+    let host = enode.endpoint.as_ref()?.host.as_str();
+    host.parse::<IpAddr>().is_err().then_some(host)
+}
+
+/// The IP address that a node advertises in discovery, for a container argument. Clients advertise the port that they listen
+/// on, so the external address is only correct if it has the same port.
+pub fn advertised_host(nodes: &Nodes, node: &Subject) -> String {
+    let listens_on = |port: u16| {
+        let mut endpoints = node.endpoints.iter();
+        endpoints.any(|it| it.port == P2P && it.number == port)
+    };
+    let outside = nodes.address_outside(node, P2P);
+    let address = outside
+        .filter(|(_, port)| listens_on(*port))
+        .and_then(|(host, _)| host.trim_matches(['[', ']']).parse::<IpAddr>().ok());
+    address.map_or_else(|| format!("$({POD_IP})"), |address| address.to_string())
+}
+
+/// Adds what discovery needs to a client's container: the UDP port, and the variable that [`advertised_host`] refers to.
+pub fn add_discovery(client: &mut Value, ports: &[Port]) {
+    let p2p = ports.iter().find(|port| port.name == P2P);
+    let number = p2p.map(|port| port.number);
+    let port = json!({"name": DISCOVERY_PORT, "containerPort": number, "protocol": "UDP"});
+    let address = json!({"name": POD_IP, "valueFrom": {"fieldRef": {"fieldPath": "status.podIP"}}});
+    for (key, entry) in [("ports", port), ("env", address)] {
+        if let Some(Value::Array(list)) = client.get_mut(key) {
+            list.push(entry);
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::fixture;
+
+    fn url(key: u32, place: &str) -> String {
+        format!("enode://{}@{place}", fixture::key(key).id())
+    }
+
+    fn texts<'a>(enodes: impl IntoIterator<Item = &'a Enode>) -> Vec<String> {
+        enodes.into_iter().map(ToString::to_string).collect()
+    }
+
+    #[test]
+    fn the_ports_decide_between_discovery_and_static_peers() {
+        let urls = [
+            url(0, "boot.example:30303?raftport=50400"),
+            url(1, "192.0.2.1:30304?discport=0"),
+            url(2, "[2001:db8::1]:0?discport=30301"),
+            url(0, "192.0.2.2:30303"),
+        ];
+        let all = Bootnodes::parse(&urls, "");
+        assert_eq!(
+            texts(all.discoverable()),
+            [url(0, "boot.example:30303"), urls[2].clone()]
+        );
+        let own = [url(1, "demo-node1:30303").parse().unwrap()];
+        assert_eq!(
+            texts(&all.static_peers(&own, None)),
+            [url(0, "boot.example:30303?discport=0")]
+        );
+        let static_only = Bootnodes::parse(&urls[1..2], "").peering(true);
+        assert!(static_only.joins_network && !static_only.discovery);
+        assert!(!all.peering(false).joins_network);
+        assert_eq!(Bootnodes::default().peering(true), Peering::default());
+    }
+
+    #[test]
+    fn invalid_entries_are_reported_without_their_text() {
+        for (entry, reason) in [
+            (url(0, "192.0.2.1"), "expected enode://"),
+            (url(0, "192.0.2.1:65536"), "its port"),
+            (url(0, "$(HOME):30303"), "its host"),
+            (format!("enode://{}@a:1", "1".repeat(128)), "its node ID"),
+            ("enr:a,b".repeat(999), "expected enode://"),
+        ] {
+            let all = Bootnodes::parse(&[url(1, "a:1"), entry], "/bootnodes");
+            let message = all.check().unwrap_err().remove(0).message;
+            let expected = format!("bootnode 2 is invalid: {reason}");
+            assert!(message.starts_with(&expected), "{message}");
+            assert!(message.len() < 100, "{message}");
+            assert_eq!((all.warnings().count(), all.discoverable().count()), (1, 1));
+        }
+    }
+
+    #[test]
+    fn a_node_advertises_its_external_address_only_with_the_same_port() {
+        for (outside, expected) in [
+            ("192.0.2.7:30303", "192.0.2.7"),
+            ("[2001:db8::7]:30303", "2001:db8::7"),
+            ("192.0.2.7:31002", "$(POD_IP)"),
+            ("node.example:30303", "$(POD_IP)"),
+        ] {
+            let mut node = fixture::node(0, false);
+            node.endpoints[0].outside = Some(outside.to_owned());
+            let nodes = Nodes::new(fixture::topology(1, 0));
+            assert_eq!(advertised_host(&nodes, &node), expected);
+        }
+    }
+}

@@ -1,0 +1,64 @@
+//! Health checks for a chain that joins a running network, and depends on that network's validators for its blocks.
+
+use chain_plugin_sdk::async_operation::{StepRunner, join_all};
+use chain_plugin_sdk::{Diagnostic, error, warning};
+use quorum_service::probe::{CLOCK_SKEW_MS, ChainProbe, NodeState, Progress};
+use quorum_service::quorum::needed;
+
+use super::validators::has_only_known_peers;
+
+/// Whether the chain joins a network, and its own validators are too few for a quorum.
+pub fn needs_network(probe: &ChainProbe, top: &NodeState) -> bool {
+    let validators = top.validators.iter();
+    let own = validators.filter(|address| probe.node_of(address).is_some());
+    let quorum = needed(&probe.consensus.kind).of(top.validators.len());
+    probe.joins_network && own.count() < quorum.max(1)
+}
+
+/// An error if no node has a peer outside the chain.
+pub async fn disconnected(
+    runner: &StepRunner,
+    probe: &ChainProbe,
+    states: &[NodeState],
+) -> Option<Diagnostic> {
+    // The connection can be on a node that does not respond, or on a node of another party.
+    if states.len() < probe.nodes.all().count() {
+        return None;
+    }
+    let checks = states
+        .iter()
+        .map(|state| has_only_known_peers(runner, probe, &state.id));
+    if join_all(checks).await.contains(&false) {
+        return None;
+    }
+    let message = "no node is connected to the network; the bootnodes must be reachable, admit these nodes, and have the \
+                   same genesis file and network ID";
+    let hint = probe.nodes.command("logs --all --tail 20");
+    Some(error("no-peers", "", message).hint(hint))
+}
+
+/// The note for nodes that are still downloading old blocks, or that receive no blocks.
+pub fn progress_note(
+    runner: &StepRunner,
+    probe: &ChainProbe,
+    states: &[NodeState],
+    progress: Progress,
+) -> Option<Diagnostic> {
+    let top = states.first()?;
+    let height = top.height;
+    if let Progress::Stalled(ms) = progress {
+        let message = format!(
+            "no block arrived from the network in {} s, after block {height}; the network has halted, or its genesis file \
+             has rules that yours lacks",
+            ms / 1000
+        );
+        let hint = probe.nodes.command("logs --all --tail 20");
+        return Some(error("stalled", "", message).hint(hint));
+    }
+    let gap = probe.timing.max_gap_ms(false, 1)?;
+    let age = runner.now_ms().saturating_sub(top.time_ms);
+    (age > gap.saturating_add(CLOCK_SKEW_MS)).then(|| {
+        let message = format!("the nodes are catching up with the network (block {height})");
+        warning("behind", "", message)
+    })
+}
