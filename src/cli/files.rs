@@ -14,16 +14,21 @@ use chain_engine::Engine;
 use chain_model::spec::{LoadedSpec, RawFile, SpecError};
 use chain_model::state::bundle::Bundle;
 use chain_process::suggestion::suggest;
-use chain_render::convert::{self, ConvertedFile, Reader};
+use chain_render::convert::{self, ConvertedFile, Reader, layout};
 use chain_render::file_kind::{FileKind, recognise};
 use chain_runtime::Catalog;
 
-/// Reads the chain that the files describe.
+/// Reads the chain that the files describe. `stack` is the value of `--stack`.
 ///
 /// # Errors
 /// They describe no chain, several chains, or another party.
-pub fn chain(files: &[PathBuf], engine: &Engine, printer: &Printer) -> anyhow::Result<LoadedSpec> {
-    match read(files, None, engine, printer)? {
+pub fn chain(
+    files: &[PathBuf],
+    stack: Option<&str>,
+    engine: &Engine,
+    printer: &Printer,
+) -> anyhow::Result<LoadedSpec> {
+    match read(files, None, stack, engine, printer)? {
         ConvertedFile::Chain(loaded) => Ok(*loaded),
         ConvertedFile::Bundle(_) => {
             let file = typed(files);
@@ -41,7 +46,7 @@ pub fn chain(files: &[PathBuf], engine: &Engine, printer: &Printer) -> anyhow::R
 /// The files are something else, such as a chain.
 pub fn bundle(files: &[PathBuf], engine: &Engine, printer: &Printer) -> anyhow::Result<Bundle> {
     let file = typed(files);
-    match read(files, None, engine, printer)? {
+    match read(files, None, None, engine, printer)? {
         ConvertedFile::Bundle(bundle) => Ok(*bundle),
         ConvertedFile::Chain(_) => bail!(
             "{file} describes a chain, not another party's nodes\nhint: to create the chain, run: {}",
@@ -72,26 +77,35 @@ struct SortedDocuments<'a> {
     bundles: Vec<RawFile>,
     /// Other tools' files, each with the plugin that reads it.
     others: Vec<(Reader<'a>, RawFile)>,
+    /// Other tools' files that were found in a folder, and that the user did not name.
+    found: Vec<(Reader<'a>, RawFile)>,
     /// Files of no known kind, and whether the user named each.
     unknown: Vec<(RawFile, bool)>,
 }
 
-/// Reads the files as a chain or a bundle. With `format` they are read as that, whatever they look like.
+/// Reads the files as a chain or a bundle. With `format` they are read as that, whatever they look like. If several stacks
+/// read a format, `stack` selects one.
 ///
 /// # Errors
 /// One of them cannot be read, or they do not belong together.
 pub fn read(
     files: &[PathBuf],
     format: Option<&str>,
+    stack: Option<&str>,
     engine: &Engine,
     printer: &Printer,
 ) -> anyhow::Result<ConvertedFile> {
     let catalog = &engine.catalog;
     let mut sorted = SortedDocuments::default();
+    let preferred = |reader| stack.map_or(reader, |it| convert::prefer_stack(reader, it, catalog));
     for Place { path, named } in places(files, catalog)? {
         let raw = RawFile::read(&path)?;
+        // In `convert DIR > DIR/chain.yaml`, the shell creates the file first.
+        if !named && raw.text.is_empty() {
+            continue;
+        }
         if let Some(format) = format {
-            let reader = convert::reader(format, &path, catalog)?;
+            let reader = preferred(convert::reader(format, &path, catalog)?);
             let documents = raw.documents()?.into_iter();
             sorted.others.extend(documents.map(|raw| (reader, raw)));
             continue;
@@ -100,16 +114,45 @@ pub fn read(
             match recognise(&raw, catalog) {
                 FileKind::Chain => sorted.chains.push(raw),
                 FileKind::Bundle => sorted.bundles.push(raw),
-                FileKind::Other(reader) => sorted.others.push((reader, raw)),
+                FileKind::Other(reader) if named => sorted.others.push((preferred(reader), raw)),
+                FileKind::Other(reader) => sorted.found.push((preferred(reader), raw)),
                 FileKind::Faulty(error) => return Err(error.into()),
                 FileKind::Unknown => sorted.unknown.push((raw, named)),
             }
         }
     }
+    sorted.select_found(catalog, printer);
     sorted.into_chain_or_bundle(engine, printer)
 }
 
 impl SortedDocuments<'_> {
+    /// Selects among the other tools' files in a folder. A chain file comes first, because users save it beside the files that
+    /// they converted. Next come the formats that a file name identifies, and then the first of the other formats.
+    fn select_found(&mut self, catalog: &Catalog, printer: &Printer) {
+        let candidates = self.others.iter().chain(&self.found);
+        let formats: Vec<_> = candidates.map(|((_, format), _)| *format).collect();
+        let by_name = formats.iter().any(|it| layout::is_detected_by_name(it));
+        let first = convert::recognizers(catalog)
+            .map(|(_, format)| &format.name)
+            .find(|name| formats.iter().any(|it| it.name == **name));
+        let has_own_file = !(self.chains.is_empty() && self.bundles.is_empty());
+        for (reader, raw) in std::mem::take(&mut self.found) {
+            let is_selected = if by_name {
+                layout::is_detected_by_name(reader.1)
+            } else {
+                Some(&reader.1.name) == first
+            };
+            if is_selected && !has_own_file {
+                self.others.push((reader, raw));
+            } else {
+                let path = raw.path.display();
+                printer.note(&format!(
+                    "ignoring {path}: another file describes the chain"
+                ));
+            }
+        }
+    }
+
     fn into_chain_or_bundle(
         mut self,
         engine: &Engine,

@@ -86,7 +86,7 @@ pub async fn resolve(
             ..LoadedSpec::default()
         }
     } else {
-        files::chain(&files, engine, printer)?
+        files::chain(&files, flags.stack(), engine, printer)?
     };
     if let Some(name) = name
         && let Some(other) = loaded.file.metadata.name.replace(name.clone())

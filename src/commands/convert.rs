@@ -32,7 +32,7 @@ pub struct Convert {
     /// Input format (default: detected from the file name and content)
     #[arg(long, value_name = "FORMAT")]
     pub from: Option<String>,
-    /// Path to the stack's .wasm file, if the stack is not built in
+    /// Stack to convert to, if several read the format; or the path to a stack's .wasm file
     #[arg(long, value_name = "STACK")]
     pub stack: Option<String>,
 }
@@ -41,23 +41,25 @@ impl Convert {
     /// Converts them.
     pub fn run(mut self, context: &Context) -> anyhow::Result<bool> {
         self.files.append(&mut self.filename);
-        let tree = match files::read(
+        let (tree, folder) = match files::read(
             &self.files,
             self.from.as_deref(),
+            self.stack.as_deref(),
             &context.engine,
             &context.printer,
         )? {
-            ConvertedFile::Chain(loaded) => serde_json::to_value(&loaded.file)?,
-            ConvertedFile::Bundle(bundle) => serde_json::to_value(&bundle)?,
+            ConvertedFile::Chain(mut loaded) => {
+                let stack = loaded.file.spec.stack.as_deref();
+                if let Some(stack) = stack.and_then(|it| context.engine.catalog.stack(it).ok()) {
+                    loaded.read_declared_scalars(&stack.descriptor.options);
+                }
+                (serde_json::to_value(&loaded.file)?, loaded.folder())
+            }
+            ConvertedFile::Bundle(bundle) => (serde_json::to_value(&bundle)?, PathBuf::new()),
         };
         context.printer.data(yaml::value(&tree)?.as_bytes())?;
-        let folder = match self.files.first() {
-            Some(place) if place.is_dir() => place,
-            place => place
-                .and_then(|file| file.parent())
-                .unwrap_or(Path::new("")),
-        };
-        if folder != Path::new("") && names_a_file(&tree, folder) {
+        let is_here = folder == Path::new("") || folder == Path::new(".");
+        if !is_here && names_a_file(&tree, &folder) {
             let message = format!(
                 "the output has file paths that are relative to {}; save it in that directory",
                 folder.display()
@@ -68,10 +70,10 @@ impl Convert {
     }
 }
 
-/// Whether a text of the chain is the path of a file in `folder`.
+/// Whether a text of the chain is the path of a file or folder in `folder`.
 fn names_a_file(tree: &Value, folder: &Path) -> bool {
     match tree {
-        Value::String(path) => path.contains('/') && folder.join(path).is_file(),
+        Value::String(path) => path.contains('/') && folder.join(path).exists(),
         Value::Array(all) => all.iter().any(|it| names_a_file(it, folder)),
         Value::Object(all) => all.values().any(|it| names_a_file(it, folder)),
         _ => false,

@@ -7,6 +7,7 @@ use super::pattern::matches_pattern;
 use super::refused;
 use chain_model::spec::SpecError;
 use chain_process::suggestion::{quote, suggest};
+use chain_render::convert::{layout, readers};
 use chain_render::file_kind::endings;
 use chain_runtime::Catalog;
 
@@ -58,23 +59,19 @@ fn expand(path: &Path, catalog: &Catalog) -> Result<Vec<Place>, SpecError> {
         return Ok(vec![place(true)(path.to_path_buf())]);
     }
     if path.is_dir() {
-        let endings = endings(catalog);
-        let known = |name: &str| {
-            let ending = name
-                .rsplit_once('.')
-                .map(|(_, ending)| ending.to_ascii_lowercase());
-            ending.is_some_and(|ending| endings.contains(&ending))
-        };
-        let files = files_in(path, known)?;
-        if files.is_empty() {
-            let all: Vec<String> = endings.iter().map(|ending| format!("*.{ending}")).collect();
-            let cause = format!("the directory has no files that match {}", all.join(", "));
-            return Err(refused(path, &cause));
-        }
+        let files = folder_files(path, catalog)?;
         return Ok(files.into_iter().map(place(false)).collect());
     }
     if path.exists() {
-        return Ok(vec![place(true)(path.to_path_buf())]);
+        // A file at the top of a tool's output folder stands for the folder.
+        let is_named = |name: &String| path.file_name().is_some_and(|file| file == name.as_str());
+        let folder = path.parent().unwrap_or(Path::new(""));
+        let nested = readers(catalog)
+            .filter(|(_, format)| format.detect.iter().any(is_named))
+            .flat_map(|reader| layout::nested_files(reader, folder));
+        let mut all = vec![place(true)(path.to_path_buf())];
+        all.extend(nested.map(place(false)));
+        return Ok(all);
     }
     if text.starts_with("http://") || text.starts_with("https://") {
         let cause = format!(
@@ -109,6 +106,44 @@ fn expand(path: &Path, catalog: &Catalog) -> Result<Vec<Place>, SpecError> {
     }
     // Reading it fails with the reason.
     Ok(vec![place(true)(path.to_path_buf())])
+}
+
+/// The files of a folder that may describe a chain, including those that a format has in subfolders.
+fn folder_files(folder: &Path, catalog: &Catalog) -> Result<Vec<PathBuf>, SpecError> {
+    let endings = endings(catalog);
+    let known = |name: &str| {
+        let ending = name
+            .rsplit_once('.')
+            .map(|(_, ending)| ending.to_ascii_lowercase());
+        ending.is_some_and(|ending| endings.contains(&ending))
+    };
+    let nested = |root: &Path| -> Vec<PathBuf> {
+        readers(catalog)
+            .flat_map(|reader| layout::nested_files(reader, root))
+            .collect()
+    };
+    let mut files = files_in(folder, known)?;
+    files.extend(nested(folder));
+    if !files.is_empty() {
+        return Ok(files);
+    }
+    // Some tools write each run into a new subfolder.
+    let entries = std::fs::read_dir(folder).into_iter().flatten().flatten();
+    let subfolders = entries.map(|entry| entry.path());
+    let runs: BTreeSet<PathBuf> = subfolders.filter(|it| !nested(it).is_empty()).collect();
+    let cause = match runs.last() {
+        Some(run) if runs.len() == 1 => return Ok(nested(run)),
+        Some(run) => format!(
+            "the directory has {} networks\nhint: pass one of them, such as {}",
+            runs.len(),
+            run.display()
+        ),
+        None => {
+            let all: Vec<String> = endings.iter().map(|ending| format!("*.{ending}")).collect();
+            format!("the directory has no files that match {}", all.join(", "))
+        }
+    };
+    Err(refused(folder, &cause))
 }
 
 /// The files of a folder whose names are wanted, sorted by name, without hidden ones.

@@ -5,6 +5,7 @@
 //! clean UTF-8 of one document, with each line where the user has it.
 
 mod beside;
+pub mod layout;
 
 use std::collections::{BTreeMap, HashMap};
 use std::path::Path;
@@ -103,12 +104,25 @@ pub type Reader<'a> = (&'a SharedPlugin, &'a Format);
 
 /// All of them; a file that several can read is for the first.
 pub fn readers(catalog: &Catalog) -> impl Iterator<Item = Reader<'_>> {
+    recognizers(catalog).filter(|(_, format)| format.read)
+}
+
+/// The [`readers`], and the formats that plugins neither read nor write. For such a file, the plugin only returns an error that
+/// says where to start.
+pub fn recognizers(catalog: &Catalog) -> impl Iterator<Item = Reader<'_>> {
     catalog.built_in_first().flat_map(|plugin| {
         let formats = plugin.descriptor.formats.iter();
         formats
-            .filter(|format| format.read)
+            .filter(|format| format.read || !format.write)
             .map(move |format| (plugin, format))
     })
+}
+
+/// Returns the reader of the same format in `stack`, or else `reader`.
+pub fn prefer_stack<'a>(reader: Reader<'a>, stack: &str, catalog: &'a Catalog) -> Reader<'a> {
+    readers(catalog)
+        .find(|(plugin, format)| plugin.descriptor.stack == stack && format.name == reader.1.name)
+        .unwrap_or(reader)
 }
 
 /// The plugin that reads the format `name`.
@@ -148,12 +162,20 @@ pub fn convert(
     files: Vec<RawFile>,
     runtime: &Runtime,
 ) -> Result<Converted, ConvertError> {
-    let path = files
-        .first()
-        .map(|raw| raw.path.clone())
-        .unwrap_or_default();
+    let nested = |raw: &RawFile| layout::locate((plugin, format), &raw.path);
+    // Paths in the result are relative to the folder of this path.
+    let path = match files.iter().find_map(nested) {
+        Some(nested) => nested.root.join("*"),
+        None => files
+            .first()
+            .map(|raw| raw.path.clone())
+            .unwrap_or_default(),
+    };
     let file = path.display().to_string();
     let name = |raw: &RawFile| {
+        if let Some(nested) = nested(raw) {
+            return nested.name.to_owned();
+        }
         let name = raw.path.file_name().unwrap_or(raw.path.as_os_str());
         name.to_string_lossy().into_owned()
     };

@@ -5,8 +5,9 @@ use std::collections::BTreeSet;
 
 use chain_plugin_sdk::descriptor::Format;
 use plugin_yaml::Node;
+use serde_json::Value;
 
-use super::convert::{Reader, readers};
+use super::convert::{Reader, layout, readers, recognizers};
 use super::resolve::HOST_KEYS;
 use chain_model::spec::{RawFile, SpecError};
 use chain_model::state::bundle;
@@ -38,18 +39,28 @@ pub fn recognise<'a>(raw: &RawFile, catalog: &'a Catalog) -> FileKind<'a> {
             .iter()
             .any(|known| Some(known.as_str()) == name)
     };
-    let named = || readers(catalog).find(|(_, format)| named(format));
-    let keyed = |keys: &BTreeSet<&str>| {
+    let named = || {
+        recognizers(catalog)
+            .find(|reader| named(reader.1) || layout::locate(*reader, &raw.path).is_some())
+    };
+    let keyed = |has: &dyn Fn(&str) -> bool| {
         let all = |words: &String| {
             let mut words = words.split_whitespace().peekable();
-            words.peek().is_some() && words.all(|word| keys.contains(word))
+            words.peek().is_some() && words.all(has)
         };
-        readers(catalog).find(|(_, format)| format.keys.iter().any(all))
+        recognizers(catalog).find(|(_, format)| format.keys.iter().any(all))
     };
     let tree = match raw.tree() {
         Ok(tree) => tree,
         Err(fault) => {
-            if let Some(reader) = keyed(&toml_keys(&raw.text)) {
+            // JSON parsers accept some files that are not YAML, such as those with duplicate keys.
+            let reader = if let Ok(json) = serde_json::from_str::<Value>(&raw.text) {
+                named().or_else(|| keyed(&|key| json.get(key).is_some()))
+            } else {
+                let keys = toml_keys(&raw.text);
+                keyed(&|key| keys.contains(key))
+            };
+            if let Some(reader) = reader {
                 return FileKind::Other(reader);
             }
             return match named() {
@@ -72,7 +83,7 @@ pub fn recognise<'a>(raw: &RawFile, catalog: &'a Catalog) -> FileKind<'a> {
     if own {
         return FileKind::Chain;
     }
-    if let Some(reader) = named().or_else(|| keyed(&keys)) {
+    if let Some(reader) = named().or_else(|| keyed(&|word| has(word) || has_pointer(&tree, word))) {
         return FileKind::Other(reader);
     }
     // A chain's file with keys in the wrong place counts as one, since its errors then say where they belong.
@@ -82,6 +93,18 @@ pub fn recognise<'a>(raw: &RawFile, catalog: &'a Catalog) -> FileKind<'a> {
         return FileKind::Chain;
     }
     FileKind::Unknown
+}
+
+/// Whether the tree has the value that `/a/b` or `/a/b=text` describes.
+fn has_pointer(tree: &Node, word: &str) -> bool {
+    let Some(word) = word.strip_prefix('/') else {
+        return false;
+    };
+    let (pointer, expected) = word
+        .split_once('=')
+        .map_or((word, None), |(pointer, text)| (pointer, Some(text)));
+    let found = pointer.split('/').try_fold(tree, |node, key| node.get(key));
+    found.is_some_and(|node| expected.is_none() || node.text() == expected)
 }
 
 /// Whether a file is meant to be YAML by its name, or has none that says otherwise.

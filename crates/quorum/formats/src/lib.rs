@@ -25,6 +25,7 @@ pub mod dropped_flags;
 pub mod enode;
 pub mod genesis;
 pub mod grafana;
+pub mod json_members;
 pub mod key_pair;
 pub mod keystore;
 pub mod node_key;

@@ -46,12 +46,13 @@ impl NodeKey {
         KeyPair::from_private(scalar).map(Self)
     }
 
-    /// Reads the file `nodekey`: 64 hex digits, then line ends or nothing.
+    /// Reads a key file of either client: 64 hex digits, with an optional `0x`. Surrounding white space is ignored.
     ///
     /// # Errors
     /// When the text holds something else, or no scalar of the curve.
     pub fn parse(file: &str) -> Result<Self, NodeKeyError> {
-        let digits = file.trim_end_matches(['\n', '\r']);
+        let text = file.trim();
+        let digits = text.strip_prefix("0x").unwrap_or(text);
         let mut scalar = Zeroizing::new([0; 32]);
         hex::decode_to_slice(digits, scalar.as_mut_slice()).map_err(|_| NodeKeyError::Malformed)?;
         Ok(Self::from_private(&scalar)?)
@@ -115,18 +116,20 @@ mod tests {
     }
 
     #[test]
-    fn line_ends_are_taken_and_other_texts_refused() {
+    fn white_space_and_a_prefix_are_accepted_and_other_texts_refused() {
         let digits = "01".repeat(32);
         for good in [
             digits.clone(),
             format!("{digits}\n"),
             format!("{digits}\r\n"),
+            format!("0x{digits}"),
+            format!("\n 0x{digits} \t\r\n\r\n \n"),
         ] {
             assert!(NodeKey::parse(&good).is_ok(), "{good:?}");
         }
         for wrong in [
-            format!("0x{digits}"),
-            format!("{digits} "),
+            format!("0x0x{digits}"),
+            format!("{digits}\n{digits}"),
             digits[..62].to_owned(),
             String::new(),
         ] {

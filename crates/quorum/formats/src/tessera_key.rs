@@ -73,10 +73,10 @@ impl TesseraPublicKey {
 impl FromStr for TesseraPublicKey {
     type Err = TesseraKeyError;
 
-    /// Reads base64 with its padding; line ends after it are ignored.
+    /// Reads base64 with its padding; surrounding white space is ignored.
     fn from_str(text: &str) -> Result<Self, Self::Err> {
         let mut key = [0; 32];
-        match STANDARD.decode_slice(text.trim_end_matches(['\n', '\r']), &mut key) {
+        match STANDARD.decode_slice(text.trim(), &mut key) {
             Ok(32) => Ok(Self(key)),
             _ => Err(TesseraKeyError::Public(text.to_owned())),
         }

@@ -29,9 +29,7 @@ pub fn identity(at: &CallContext<'_>) -> Result<(Vec<Item>, NodeId), Diagnostics
     }
     let ImportedKey { node_key } = at.options()?;
     let key = match node_key {
-        // Besu writes its own key files with 0x.
-        Some(text) => NodeKey::parse(text.strip_prefix("0x").unwrap_or(&text))
-            .map_err(fault_at("node-key", "/nodeKey"))?,
+        Some(text) => NodeKey::parse(&text).map_err(fault_at("node-key", "/nodeKey"))?,
         None => NodeKey::generate(&mut |length| at.host.entropy(length))
             .map_err(fault_at("entropy", ""))?,
     };

@@ -7,10 +7,12 @@ use std::collections::BTreeMap;
 use chain_plugin_sdk::descriptor::Descriptor;
 use chain_plugin_sdk::spec::ExpandSpec;
 use chain_plugin_sdk::{
-    CallContext, Diagnostics, Plugin, Rendered, Stack, Subject, Topology, export_plugin,
+    Blob, CallContext, Convert, Diagnostics, Plugin, Rendered, Stack, Subject, Topology,
+    export_plugin,
 };
 use quorum_service::{EVM, EVM_RELEASE, RELEASE, STACK};
 pub use quorum_stack::RunningOperation;
+use quorum_stack::convert::Client;
 use quorum_stack::{Network, StackProfile};
 
 /// What distinguishes this stack.
@@ -29,6 +31,8 @@ impl Plugin for Evm {
     fn descriptor() -> Descriptor {
         Descriptor {
             extends: [(STACK.to_owned(), vec![RELEASE.to_owned()])].into(),
+            formats: Client::Besu.formats(),
+            beside: Client::Besu.key_locations(),
             ..PROFILE.descriptor()
         }
     }
@@ -53,7 +57,13 @@ impl Stack for Evm {
     }
 }
 
-export_plugin!(Evm, stack = Evm, operate = RunningOperation);
+impl Convert for Evm {
+    fn read(format: &str, files: Vec<Blob>) -> Result<(String, Diagnostics), Diagnostics> {
+        Client::Besu.convert(format, files)
+    }
+}
+
+export_plugin!(Evm, stack = Evm, operate = RunningOperation, convert = Evm);
 
 #[cfg(test)]
 mod tests {

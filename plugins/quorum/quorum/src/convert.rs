@@ -21,6 +21,7 @@ use chain_plugin_sdk::{Blob, Convert, Diagnostics, Host, Topology, companion_fil
 use quorum_formats::qubernetes::{NodeEntry, Qubernetes, QubernetesError};
 use quorum_service::fault::{refuse, refuse_with};
 use quorum_service::{CLIENT, CONSENSUS, EXPLORER, MONITOR, PRIVACY, RELEASE, STACK};
+use quorum_stack::convert::{Client, GENESIS_TOOL};
 use serde_json::{Map, Value, json};
 
 use self::keys::FoundKeys;
@@ -63,6 +64,9 @@ pub struct Converter;
 
 impl Convert for Converter {
     fn read(format: &str, mut files: Vec<Blob>) -> Result<(String, Diagnostics), Diagnostics> {
+        if format == GENESIS_TOOL {
+            return Client::GoQuorum.convert(format, files);
+        }
         known(format)?;
         let mut found_keys = FoundKeys::new(companion_files::take_listing(&mut files));
         let mut texts = files
@@ -112,7 +116,7 @@ fn known(format: &str) -> Result<(), Diagnostics> {
         "format",
         "",
         format!("unknown format {format}"),
-        format!("supported formats: {QUBERNETES}"),
+        format!("supported formats: {QUBERNETES}, {GENESIS_TOOL}"),
     ))
 }
 

@@ -3,6 +3,7 @@
 use chain_plugin_sdk::descriptor::Descriptor;
 use quorum_service::{RELEASE, STACK};
 use quorum_stack::StackProfile;
+use quorum_stack::convert::Client;
 
 use crate::convert;
 
@@ -17,8 +18,8 @@ const PROFILE: StackProfile = StackProfile {
 /// The descriptor of the stack.
 pub fn descriptor() -> Descriptor {
     Descriptor {
-        formats: convert::formats(),
-        beside: convert::key_locations(),
+        formats: [convert::formats(), Client::GoQuorum.formats()].concat(),
+        beside: [convert::key_locations(), Client::GoQuorum.key_locations()].concat(),
         ..PROFILE.descriptor()
     }
 }

@@ -19,7 +19,7 @@ const MOST: usize = 50_000;
 const DEEPEST: usize = 4;
 
 /// The listing, as a file for the plugin; none for a format without such folders. The first of `files` is the one that is
-/// converted, at `path`.
+/// converted. Locations are relative to the folder of `path`.
 ///
 /// # Errors
 /// A folder exists but cannot be read.
@@ -49,7 +49,8 @@ fn of(descriptor: &Descriptor, format: &str, file: &Path, text: &str) -> Result<
     if places.is_empty() {
         return Ok(None);
     }
-    let tree = Node::parse(text).ok();
+    let has_pointers = places.iter().any(|place| !place.named.is_empty());
+    let tree = has_pointers.then(|| Node::parse(text).ok()).flatten();
     let folder = file.parent().unwrap_or(Path::new(""));
     let mut found = Vec::with_capacity(places.len());
     for place in places {
@@ -59,15 +60,15 @@ fn of(descriptor: &Descriptor, format: &str, file: &Path, text: &str) -> Result<
             .find_map(|pointer| at(tree.as_ref()?, pointer));
         let path = said.unwrap_or(&place.usual);
         // A path in the user's file may lead anywhere; the default of a plugin only below the folder of the file.
-        let allowed = said.is_some() || below(Path::new(path));
+        let files = match path.strip_suffix('*') {
+            Some(prefix) if said.is_none() => list_folders(folder, prefix)?,
+            _ if said.is_some() || below(Path::new(path)) => list_files(&folder.join(path))?,
+            _ => None,
+        };
         found.push(LocationListing {
             path: path.to_owned(),
             named: said.is_some(),
-            files: if allowed {
-                list_files(&folder.join(path))?
-            } else {
-                None
-            },
+            files,
         });
     }
     Ok(Some(Blob {
@@ -83,7 +84,43 @@ fn at<'a>(tree: &'a Node, pointer: &str) -> Option<&'a str> {
     Some(text).filter(|text| !text.trim().is_empty())
 }
 
-fn below(path: &Path) -> bool {
+/// Whether the default path of a location exists in `folder`.
+pub fn exists(folder: &Path, usual: &str) -> bool {
+    match usual.strip_suffix('*') {
+        Some(prefix) => subfolders(folder, prefix).is_ok_and(|names| !names.is_empty()),
+        None => folder.join(usual).exists(),
+    }
+}
+
+/// The names of the subfolders that start with `prefix`.
+fn subfolders(folder: &Path, prefix: &str) -> Result<Vec<String>> {
+    let mut names = Vec::new();
+    for entry in fs::read_dir(folder.join("."))? {
+        let entry = entry?;
+        if let Ok(name) = entry.file_name().into_string()
+            && name.starts_with(prefix)
+            && entry.path().is_dir()
+        {
+            names.push(name);
+        }
+    }
+    Ok(names)
+}
+
+/// The files in the subfolders that start with `prefix`, by their paths in `folder`; none if there is no such subfolder.
+fn list_folders(folder: &Path, prefix: &str) -> Result<Option<BTreeMap<String, u64>>> {
+    let names = subfolders(folder, prefix)?;
+    let mut files = BTreeMap::new();
+    for name in &names {
+        // These folders may be in use by nodes, so their databases are not listed.
+        walk(&folder.join(name), &format!("{name}/"), 0, &mut files)
+            .map_err(|fault| Error::new(fault.kind(), format!("{name}: {fault}")))?;
+    }
+    Ok((!names.is_empty()).then_some(files))
+}
+
+/// Whether a relative path stays in its folder.
+pub fn below(path: &Path) -> bool {
     path.components()
         .all(|part| matches!(part, Component::Normal(_) | Component::CurDir))
 }
@@ -181,6 +218,9 @@ mod tests {
         let one = found(home, "none", "keys: out/a/key\n");
         assert_eq!(one.files, Some(BTreeMap::from([(String::new(), 6)])));
         assert_eq!(found(home, "none", "keys: gone\n").files, None);
+        let direct = BTreeMap::from([("out/list".to_owned(), 0)]);
+        assert_eq!(found(home, "o*", "").files, Some(direct));
+        assert_eq!(found(home, "../*", "").files, None);
         assert_eq!(found(home, "none", "keys: out/list/x\n").files, None);
     }
 

@@ -32,6 +32,6 @@ pub fn refusal() -> Diagnostics {
         "",
         "this file has Helm values for a Fabric chart, which cannot be converted",
         "convert the network's crypto-config.yaml and configtx.yaml instead (see docs/guides/migrate-fabric.md); to write a \
-         chain file for a new network, run: kubectl chain create NAME --stack fabric --dry-run=client -o spec",
+         chain file for a new network, run: kubectl chain create demo --stack fabric --dry-run=client -o spec",
     )
 }

@@ -50,7 +50,7 @@ fn refused(text: &str) -> (String, String) {
 #[test]
 fn the_descriptor_says_what_is_read_and_written() {
     let formats = crate::descriptor::descriptor().formats;
-    assert_eq!(formats.len(), 1);
+    assert_eq!(formats.len(), 2);
     assert!(formats[0].read && formats[0].write);
     assert!(formats[0].keys.contains(&"external_nodes".to_owned()));
 }
@@ -63,7 +63,7 @@ fn what_is_no_such_file_is_refused() {
     };
     let (message, hint) = refused("helm", vec![blob("f", "")]);
     assert_eq!(message, "unknown format helm");
-    assert_eq!(hint, "supported formats: qubernetes");
+    assert_eq!(hint, "supported formats: qubernetes, quorum-genesis-tool");
     let binary = Blob {
         name: "f".to_owned(),
         bytes: vec![0xff, 0xfe],

@@ -1,0 +1,58 @@
+//! Formats that are a folder: the descriptor names files in its subfolders, such as `config/genesis.json`.
+
+use std::path::{Path, PathBuf};
+
+use chain_plugin_sdk::descriptor::Format;
+
+use super::{Reader, beside};
+
+/// A file in a subfolder of another tool's output folder.
+pub struct NestedFile<'a> {
+    /// The output folder.
+    pub root: PathBuf,
+    /// The file's path in that folder, as the descriptor has it.
+    pub name: &'a str,
+}
+
+fn nested_names(format: &Format) -> impl Iterator<Item = &str> {
+    let names = format.detect.iter().map(String::as_str);
+    names.filter(|name| name.contains('/') && beside::below(Path::new(name)))
+}
+
+/// Whether a file name alone identifies the format. In a folder, such a format takes precedence over the others.
+pub fn is_detected_by_name(format: &Format) -> bool {
+    !format.detect.is_empty() && nested_names(format).next().is_none()
+}
+
+/// Whether `root` is an output folder of the format: the format's first companion location must exist in it.
+fn is_root((plugin, format): Reader<'_>, root: &Path) -> bool {
+    let mut locations = plugin.descriptor.beside.iter();
+    let first = locations.find(|location| location.format == format.name);
+    first.is_none_or(|location| beside::exists(root, &location.usual))
+}
+
+/// Returns the files of the format in the subfolders of `root`.
+pub fn nested_files(reader: Reader<'_>, root: &Path) -> Vec<PathBuf> {
+    let paths = nested_names(reader.1).map(|name| root.join(name));
+    paths
+        .filter(|path| path.is_file() && is_root(reader, root))
+        .collect()
+}
+
+/// Returns the output folder to which `path` belongs, if it is one of the format's files in a subfolder.
+pub fn locate<'a>(reader: Reader<'a>, path: &Path) -> Option<NestedFile<'a>> {
+    nested_names(reader.1).find_map(|name| {
+        // The working directory may be the subfolder.
+        let path = if path.ends_with(name) {
+            path.to_path_buf()
+        } else {
+            let absolute = std::path::absolute(path).ok();
+            absolute.filter(|path| path.ends_with(name))?
+        };
+        let root = path.ancestors().nth(Path::new(name).components().count())?;
+        is_root(reader, root).then(|| NestedFile {
+            root: root.to_path_buf(),
+            name,
+        })
+    })
+}
