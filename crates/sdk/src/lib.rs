@@ -14,7 +14,7 @@
 //!
 //! With `default-features = false`, the crate contains the JSON types that the host and plugins exchange:
 //! [`backup`], [`change`], [`companion_files`], [`connect`], [`descriptor`], [`folder`], [`health`], [`metrics`],
-//! [`observe`], [`quorum`], [`repair`] and [`spec`]. It also contains the [`duration`] parser.
+//! [`observe`], [`quorum`], [`repair`], [`spec`] and [`status`]. It also contains the [`duration`] parser.
 
 pub mod backup;
 pub mod change;
@@ -31,6 +31,7 @@ pub mod repair;
 #[cfg(feature = "schema")]
 pub mod schema;
 pub mod spec;
+pub mod status;
 pub mod transactions;
 
 #[cfg(feature = "guest")]
@@ -47,6 +48,8 @@ pub mod glue;
 mod plugin;
 #[cfg(feature = "guest")]
 mod render;
+#[cfg(feature = "guest")]
+mod report;
 #[cfg(feature = "guest")]
 mod test_host;
 

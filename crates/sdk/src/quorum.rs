@@ -1,11 +1,16 @@
 //! Arguments and result of the hook `quorum`, which reports the nodes that must run for the chain to produce blocks.
-//! The plugin returns an [`Answer`] as the table of its report.
+//! The plugin returns [`Groups`] as the table of its report. [`Answer`] is the older form of that table, without voting
+//! weights and without [`Rule::MoreThanTwoThirds`].
 //!
 //! The host calls the hook before a change removes or restarts voters. It also calls the hook, with no running nodes,
 //! to render pod disruption budgets. The plugin lists the voters and the quorum size, and the host counts the running
 //! voters.
 
+mod group;
+
 use serde::{Deserialize, Serialize};
+
+pub use group::{Group, Groups, Rule};
 
 /// The arguments that the host passes to the operation.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -59,7 +64,7 @@ pub enum Needed {
     /// More than half: n/2 + 1.
     #[default]
     Majority,
-    /// Two thirds: 2n/3, rounded up.
+    /// At least two thirds: 2n/3, rounded up.
     TwoThirds,
     /// A fixed number, independent of n.
     #[serde(untagged)]

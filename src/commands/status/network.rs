@@ -82,12 +82,13 @@ async fn stopped_quorums(
         let voters = stopped
             .iter()
             .filter(|node| quorum.voters.contains(&node.id));
-        let names: Vec<&str> = voters.map(|node| node.name.as_str()).collect();
-        let (count, needed) = (quorum.voters.len(), quorum.needed.of(quorum.voters.len()));
-        (!names.is_empty() && count.saturating_sub(names.len()) < needed).then(|| Fault {
+        let names: Vec<&str> = voters.clone().map(|node| node.name.as_str()).collect();
+        let off = quorum.weight(voters.map(|node| &node.id));
+        let is_lost = quorum.total().saturating_sub(off) < quorum.threshold();
+        (!names.is_empty() && is_lost).then(|| Fault {
             message: format!(
-                "no quorum: {needed} of {count} {} must run; stopped: {}",
-                quorum.called,
+                "no quorum: {} must run; stopped: {}",
+                chain_render::quorum::requirement(&quorum, &quorum.voters),
                 list(&names)
             ),
             hint: Some(

@@ -6,7 +6,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use chain_plugin_sdk::descriptor::Rollout;
-use chain_plugin_sdk::quorum::Quorum;
+use chain_plugin_sdk::quorum::Group;
 
 use crate::manifest::input::{Budget, DisruptionGroup, Limit};
 use chain_runtime::contract::Subject;
@@ -32,17 +32,19 @@ impl AllowedDown {
         }
     }
 
-    /// The number for a quorum. `has_node` tells whether a voter is a node of this chain's own.
-    pub fn of(
-        quorum: &Quorum,
-        has_node: impl Fn(&str) -> bool,
-        stopped: &BTreeSet<String>,
-    ) -> Self {
-        let exists = |id: &&String| has_node(id) || !quorum.away.contains(*id);
-        let exist = quorum.voters.iter().filter(exists).count();
-        let off = quorum.voters.iter().filter(|id| stopped.contains(*id));
-        let needed = quorum.needed.of(quorum.voters.len());
-        Self::new(exist.checked_sub(needed), off.count())
+    /// The number for a quorum. `has_node` tells whether a voter is a node of this chain's own. Kubernetes may evict any of
+    /// the pods, so with weights the number holds for the heaviest voters.
+    pub fn of(quorum: &Group, has_node: impl Fn(&str) -> bool, stopped: &BTreeSet<String>) -> Self {
+        let Some(margin) = Margin::of(quorum, &has_node, stopped) else {
+            return Self::LosesQuorum;
+        };
+        let voters = quorum.voters.iter();
+        let running = voters.filter(|id| has_node(id) && !stopped.contains(*id));
+        let weights: Vec<u128> = running.map(|id| quorum.weight([id])).collect();
+        if weights.iter().any(|weight| *weight > margin.spare) {
+            return Self::LosesQuorum;
+        }
+        Self::KeepsQuorum(margin.count(weights))
     }
 
     /// The stricter of two. A quorum that can still be kept counts more than one that is lost.
@@ -51,6 +53,50 @@ impl AllowedDown {
             (Self::KeepsQuorum(one), Self::KeepsQuorum(other)) => Self::KeepsQuorum(one.min(other)),
             (Self::LosesQuorum, allowed) | (allowed, Self::LosesQuorum) => allowed,
         }
+    }
+}
+
+/// The voting weight that may be down while the quorum is kept.
+#[derive(Debug, Clone, Copy)]
+pub struct Margin {
+    /// The weight that may be down if no node is stopped.
+    spare: u128,
+    /// The part of `spare` that the stopped nodes leave.
+    room: u128,
+}
+
+impl Margin {
+    /// Returns `None` if the quorum needs all voters, or is already lost.
+    pub fn of(
+        quorum: &Group,
+        has_node: impl Fn(&str) -> bool,
+        stopped: &BTreeSet<String>,
+    ) -> Option<Self> {
+        let exists = |id: &&String| has_node(id) || !quorum.away.contains(*id);
+        let existing = quorum.weight(quorum.voters.iter().filter(exists));
+        let off = quorum.weight(quorum.voters.iter().filter(|id| stopped.contains(*id)));
+        let spare = existing.checked_sub(quorum.threshold())?;
+        let room = spare.checked_sub(off)?;
+        (spare > 0).then_some(Self { spare, room })
+    }
+
+    /// Whether a voter can be down without a halt only after the stopped nodes are started.
+    pub fn blocks(self, weight: u128) -> bool {
+        self.room < weight && weight <= self.spare
+    }
+
+    /// Returns how many voters with these weights may be down at once, whichever they are.
+    pub fn count(self, mut weights: Vec<u128>) -> usize {
+        weights.sort_unstable_by_key(|weight| std::cmp::Reverse(*weight));
+        let mut room = self.room;
+        for (count, weight) in weights.iter().enumerate() {
+            let Some(left) = room.checked_sub(*weight) else {
+                return count;
+            };
+            room = left;
+        }
+        // All of them fit. The rest counts too, so that this quorum does not limit the voters of another quorum.
+        usize::try_from(room).map_or(usize::MAX, |rest| rest.saturating_add(weights.len()))
     }
 }
 
@@ -85,7 +131,7 @@ fn spare(group: &Rollout, members: usize) -> Option<usize> {
 pub fn groups(
     rollout: &[Rollout],
     subjects: &[Subject],
-    quorums: &[Quorum],
+    quorums: &[Group],
     stopped: &BTreeSet<String>,
 ) -> Vec<DisruptionGroup> {
     let group = |group: &Rollout| {
@@ -111,14 +157,14 @@ struct NamespacePods {
 fn budgets(
     group: &Rollout,
     members: &[&Subject],
-    quorums: &[Quorum],
+    quorums: &[Group],
     stopped: &BTreeSet<String>,
 ) -> Vec<Budget> {
     let is_member = |id: &str| members.iter().any(|it| it.id == id);
     let voting = quorums
         .iter()
         .filter(|it| it.voters.iter().any(|id| is_member(id)));
-    let voting: Vec<&Quorum> = voting.collect();
+    let voting: Vec<&Group> = voting.collect();
     let voters: BTreeSet<&str> = voting
         .iter()
         .flat_map(|it| &it.voters)
@@ -203,7 +249,7 @@ fn shares<'a>(
 
 #[cfg(test)]
 mod tests {
-    use chain_plugin_sdk::quorum::Needed;
+    use chain_plugin_sdk::quorum::Rule;
 
     use super::*;
 
@@ -226,18 +272,18 @@ mod tests {
         namespaces.iter().enumerate().map(subject).collect()
     }
 
-    fn quorum(needed: Needed, voters: usize) -> Quorum {
-        Quorum {
+    fn quorum(needed: Rule, voters: usize) -> Group {
+        Group {
             voters: (0..voters).map(|at| format!("node/{at}")).collect(),
             needed,
-            ..Quorum::default()
+            ..Group::default()
         }
     }
 
     fn limits(
         rollout: &str,
         namespaces: &[&str],
-        quorums: &[Quorum],
+        quorums: &[Group],
         stopped: &[usize],
     ) -> Vec<Limit> {
         let group = Rollout {
@@ -255,7 +301,7 @@ mod tests {
         budgets.into_iter().map(|it| it.limit).collect()
     }
 
-    fn least(needed: Needed, nodes: usize, stopped: &[usize]) -> usize {
+    fn least(needed: Rule, nodes: usize, stopped: &[usize]) -> usize {
         let found = limits(
             "third",
             &vec!["n"; nodes],
@@ -272,31 +318,59 @@ mod tests {
     fn a_budget_says_how_many_must_run() {
         let all = |needed| [1, 2, 3, 4, 7].map(|nodes| least(needed, nodes, &[]));
         // One at a time where none can be spared.
-        assert_eq!(all(Needed::TwoThirds), [0, 1, 2, 3, 5]);
-        assert_eq!(all(Needed::Majority), [0, 1, 2, 3, 4]);
+        assert_eq!(all(Rule::TwoThirds), [0, 1, 2, 3, 5]);
+        assert_eq!(all(Rule::Majority), [0, 1, 2, 3, 4]);
+        assert_eq!(least(Rule::TwoThirds, 6, &[]), 4);
+        assert_eq!(least(Rule::MoreThanTwoThirds, 6, &[]), 5);
+    }
+
+    #[test]
+    fn a_budget_holds_if_the_heaviest_voters_are_evicted() {
+        let with_first = |weight: u64, stopped: &[usize]| {
+            let mut ten = quorum(Rule::MoreThanTwoThirds, 10);
+            ten.weights.insert("node/0".to_owned(), weight);
+            limits("third", &["n"; 10], &[ten], stopped)
+        };
+        let least = |pods| [Limit::MinAvailable(pods)];
+        assert_eq!(with_first(1, &[]), least(7));
+        // Of the weight 11, 3 may be down: the first voter and one more.
+        assert_eq!(with_first(2, &[]), least(8));
+        assert_eq!(with_first(2, &[1, 2]), least(8), "all that run");
+        // The chain always pauses without the first voter, so pods are evicted one at a time.
+        assert_eq!(with_first(20, &[]), least(9));
+    }
+
+    #[test]
+    fn a_stopped_node_blocks_only_the_voters_that_no_longer_fit() {
+        // Of the weight 11, 3 may be down.
+        let mut five = quorum(Rule::MoreThanTwoThirds, 5);
+        five.weights = (0..3).map(|at| (format!("node/{at}"), 3)).collect();
+        let stopped = BTreeSet::from(["node/4".to_owned()]);
+        let margin = Margin::of(&five, |_| true, &stopped).unwrap();
+        assert_eq!([1, 3, 4].map(|it| margin.blocks(it)), [false, true, false]);
     }
 
     #[test]
     fn who_is_stopped_counts_as_down() {
-        assert_eq!(least(Needed::TwoThirds, 4, &[1]), 3, "all that run");
-        assert_eq!(least(Needed::TwoThirds, 7, &[1]), 5);
+        assert_eq!(least(Rule::TwoThirds, 4, &[1]), 3, "all that run");
+        assert_eq!(least(Rule::TwoThirds, 7, &[1]), 5);
         assert_eq!(
-            least(Needed::TwoThirds, 4, &[1, 2]),
+            least(Rule::TwoThirds, 4, &[1, 2]),
             1,
             "it stands still: one at a time"
         );
-        assert_eq!(least(Needed::TwoThirds, 2, &[1]), 0);
+        assert_eq!(least(Rule::TwoThirds, 2, &[1]), 0);
     }
 
     #[test]
     fn who_has_no_vote_is_no_reserve() {
-        let found = limits("third", &["n"; 7], &[quorum(Needed::TwoThirds, 4)], &[]);
+        let found = limits("third", &["n"; 7], &[quorum(Rule::TwoThirds, 4)], &[]);
         assert_eq!(found, [Limit::MinAvailable(6)]);
     }
 
     #[test]
     fn a_voter_without_a_node_is_missed() {
-        let mut five = quorum(Needed::Majority, 6);
+        let mut five = quorum(Rule::Majority, 6);
         five.away = vec!["node/5".to_owned()];
         let found = limits("1", &["n"; 5], &[five], &[]);
         assert_eq!(found, [Limit::MinAvailable(4)]);
@@ -304,7 +378,7 @@ mod tests {
 
     #[test]
     fn parts_in_several_namespaces_keep_the_quorum_together() {
-        let four = [quorum(Needed::TwoThirds, 4)];
+        let four = [quorum(Rule::TwoThirds, 4)];
         let least = Limit::MinAvailable;
         assert_eq!(
             limits("third", &["a", "a", "b", "b"], &four, &[]),
@@ -318,14 +392,14 @@ mod tests {
             limits("third", &["a", "a", "b", "b"], &four, &[3]),
             [least(2), least(1)]
         );
-        let seven = [quorum(Needed::TwoThirds, 7)];
+        let seven = [quorum(Rule::TwoThirds, 7)];
         let places = ["a", "a", "a", "b", "b", "c", "c"];
         assert_eq!(
             limits("third", &places, &seven, &[]),
             [least(2), least(1), least(2)]
         );
         // Where none can be spared, each may drain.
-        let two = [quorum(Needed::TwoThirds, 2)];
+        let two = [quorum(Rule::TwoThirds, 2)];
         assert_eq!(
             limits("third", &["a", "b"], &two, &[]),
             [least(0), least(0)]

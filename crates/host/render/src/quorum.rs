@@ -10,7 +10,7 @@ mod shortfall;
 
 use std::collections::BTreeMap;
 
-use chain_plugin_sdk::quorum::{Answer, Arguments, Quorum};
+use chain_plugin_sdk::quorum::{Arguments, Group, Groups};
 use serde_json::json;
 
 use super::chain_hook::{HookAnswer, call};
@@ -28,11 +28,32 @@ pub use changes::{NodeChanges, leaving};
 pub use recorded::broken_quorums;
 pub use shortfall::{Running, Shortfall, max_new_nodes, shortfall};
 
+/// Describes how many of `voters` must run: `3 of 4 validators`, or `validators with weight 9 of 13`.
+pub fn requirement<T: AsRef<str>>(quorum: &Group, voters: &[T]) -> String {
+    let called = Some(quorum.called.as_str()).filter(|called| !called.is_empty());
+    let (called, total) = (called.unwrap_or("voters"), quorum.weight(voters));
+    let needed = quorum.needed.of(total);
+    if quorum.is_weighted() {
+        format!("{called} with weight {needed} of {total}")
+    } else {
+        format!("{needed} of {total} {called}")
+    }
+}
+
+/// Describes a number of votes: `3`, or `weight 9`.
+pub fn amount(quorum: &Group, weight: u128) -> String {
+    if quorum.is_weighted() {
+        format!("weight {weight}")
+    } else {
+        weight.to_string()
+    }
+}
+
 /// The answers of all plugins.
 #[derive(Debug, Default)]
 pub struct PluginQuorums {
     /// One for each consensus.
-    pub quorums: Vec<Quorum>,
+    pub quorums: Vec<Group>,
     /// Remarks, each with the plugin's name.
     pub notes: Vec<(String, Diagnostic)>,
 }
@@ -51,7 +72,7 @@ pub async fn ask<A: StepExecutor>(
     let asked = json!(Arguments {
         ready: Some(ready.to_vec()),
     });
-    let answers = call::<Answer, A>(QUORUM, &asked, services, scope, runtime, executor);
+    let answers = call::<Groups, A>(QUORUM, &asked, services, scope, runtime, executor);
     let mut all = PluginQuorums::default();
     for HookAnswer {
         plugin,
@@ -75,7 +96,7 @@ pub async fn recorded_quorums(
     outcome: &mut Outcome,
     head: &Head,
     runtime: &Runtime,
-) -> Result<Vec<Quorum>, PluginError> {
+) -> Result<Vec<Group>, PluginError> {
     if hooks(&outcome.services, QUORUM).next().is_none() {
         return Ok(Vec::new());
     }

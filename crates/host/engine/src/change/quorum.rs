@@ -15,8 +15,8 @@ use chain_cluster::object_api::ApiKind;
 use chain_cluster::readiness::readiness;
 use chain_cluster::{ClusterError, Clusters};
 use chain_model::state::{ObjectId, PublicData};
-use chain_plugin_sdk::quorum::Quorum;
-use chain_render::disruption::AllowedDown;
+use chain_plugin_sdk::quorum::Group;
+use chain_render::disruption::Margin;
 use chain_render::expand::topology;
 use chain_render::operate::{OperateError, QUORUM, hooks, serves};
 use chain_render::quorum::{NodeChanges, PluginQuorums, Running, ask};
@@ -46,6 +46,7 @@ impl Plan {
         // A user who stops the whole chain wants it to stop.
         let keeps_running = self
             .own_subjects()
+            .filter(|node| !chain_model::addon::is_addon_kind(&node.kind))
             .any(|node| node.workload.is_some() && !changes.stopped.contains(&node.id));
         if options.allow_quorum_loss || !keeps_running {
             return Ok(());
@@ -155,14 +156,6 @@ impl Plan {
             .own_subjects()
             .filter_map(|node| Some((node.id.as_str(), workload(node)?)))
             .collect();
-        let voters = |quorum: &Quorum| -> BTreeSet<ObjectId> {
-            let running = quorum
-                .voters
-                .iter()
-                .filter(|id| !changes.stopped.contains(*id));
-            let places = running.filter_map(|id| places.get(id.as_str()));
-            places.filter(|id| members.contains(id)).cloned().collect()
-        };
         let is_member = |node: &Subject| {
             let place = places.get(node.id.as_str());
             place.is_some_and(|id| members.contains(id)) && self.may_vote(node)
@@ -186,7 +179,7 @@ impl Plan {
             subjects: subjects.iter().collect(),
             changes,
         };
-        let limit = |quorum: &Quorum| {
+        let limit = |quorum: &Group| {
             let has_node = |id: &str| places.contains_key(id);
             // A voter whose pod is ready but which takes no part, as after a lost volume, is as good as stopped.
             let idle: Vec<&str> = (quorum.away.iter().map(String::as_str))
@@ -194,22 +187,30 @@ impl Plan {
                 .collect();
             let mut out = changes.stopped.clone();
             out.extend(idle.iter().map(|id| (*id).to_owned()));
-            let most = match AllowedDown::of(quorum, has_node, &out) {
-                AllowedDown::KeepsQuorum(0) if !self.request.options.allow_quorum_loss => 0,
-                AllowedDown::KeepsQuorum(room) => room.max(1),
-                AllowedDown::LosesQuorum => 1,
+            let margin = Margin::of(quorum, has_node, &out);
+            let is_blocked = |weight: u128| {
+                !self.request.options.allow_quorum_loss
+                    && margin.is_some_and(|it| it.blocks(weight))
             };
-            let mut members = voters(quorum);
-            for place in idle.iter().filter_map(|id| places.get(id)) {
-                members.remove(place);
-            }
-            DownLimit {
-                members,
+            let running = quorum.voters.iter().filter(|id| !out.contains(*id));
+            let voters: Vec<(&ObjectId, u128)> = running
+                .filter_map(|id| Some((places.get(id.as_str())?, quorum.weight([id]))))
+                .filter(|(place, _)| members.contains(*place))
+                .collect();
+            let (blocked, free): (Vec<_>, Vec<_>) = voters
+                .iter()
+                .copied()
+                .partition(|(_, weight)| is_blocked(*weight));
+            let weights = free.iter().map(|(_, weight)| *weight).collect();
+            // If the chain pauses without a voter in any case, the voters restart one at a time.
+            let most = margin.map_or(1, |it| it.count(weights).max(1));
+            [(blocked, 0), (voters, most)].map(|(voters, most)| DownLimit {
+                members: voters.into_iter().map(|(place, _)| place.clone()).collect(),
                 most,
                 why: messages.no_restart(quorum, &idle),
-            }
+            })
         };
-        let limits = answer.quorums.iter().map(limit);
+        let limits = answer.quorums.iter().flat_map(limit);
         Ok(limits.filter(|limit| !limit.members.is_empty()).collect())
     }
 

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 
-use chain_plugin_sdk::quorum::Quorum;
+use chain_plugin_sdk::quorum::Group;
 use chain_plugin_sdk::{backup, health, observe};
 use serde_json::{Value, json};
 
@@ -154,7 +154,7 @@ impl<'a> NetworkHooks<'a> {
     ///
     /// # Errors
     /// A plugin fails.
-    pub async fn quorums(&self, ready: &[String]) -> Result<Vec<Quorum>, OperateError> {
+    pub async fn quorums(&self, ready: &[String]) -> Result<Vec<Group>, OperateError> {
         let (chain, scope) = (self.chain, self.scope());
         let executor = self.quiet_executor();
         let answer =

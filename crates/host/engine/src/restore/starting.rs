@@ -8,7 +8,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use chain_model::spec::Stopped;
-use chain_plugin_sdk::quorum::Quorum;
+use chain_plugin_sdk::quorum::Group;
 use chain_render::observe::is_observed;
 use chain_render::stopped::stopped;
 use chain_runtime::contract::Subject;
@@ -38,12 +38,17 @@ struct Stages {
 
 impl Stages {
     /// `copied` has the nodes that are to run, in the order in which they were copied.
-    fn new(quorums: &[Quorum], copied: &[&String]) -> Self {
+    fn new(quorums: &[Group], copied: &[&String]) -> Self {
         let mut stages = Self::default();
         for quorum in quorums {
             let newest_first = copied.iter().rev().filter(|id| quorum.voters.contains(id));
-            let needed = quorum.needed.of(quorum.voters.len());
-            let chosen: Vec<String> = newest_first.take(needed).map(|id| (*id).clone()).collect();
+            let mut missing = quorum.threshold();
+            let until_quorum = newest_first.take_while(|id| {
+                let is_needed = missing > 0;
+                missing = missing.saturating_sub(quorum.weight([id]));
+                is_needed
+            });
+            let chosen: Vec<String> = until_quorum.map(|id| (*id).clone()).collect();
             stages.newest.extend(chosen.first().cloned());
             stages.quorum.extend(chosen);
         }
@@ -221,7 +226,7 @@ impl Starter<'_> {
 
 #[cfg(test)]
 mod tests {
-    use chain_plugin_sdk::quorum::Needed;
+    use chain_plugin_sdk::quorum::Rule;
 
     use super::*;
 
@@ -234,20 +239,28 @@ mod tests {
         let copied = ids("c a d b observer");
         let copied: Vec<&String> = copied.iter().collect();
         for (needed, voters, quorum) in [
-            (Needed::TwoThirds, "a b c d", "a b d"),
-            (Needed::Majority, "a b c", "a b"),
+            (Rule::TwoThirds, "a b c d", "a b d"),
+            (Rule::Majority, "a b c", "a b"),
+            (Rule::MoreThanTwoThirds, "a b c", "a b c"),
             // Voters of another party have no copy.
-            (Needed::TwoThirds, "a b x y z", "a b"),
+            (Rule::TwoThirds, "a b x y z", "a b"),
         ] {
-            let consensus = Quorum {
+            let consensus = Group {
                 voters: ids(voters),
                 needed,
-                ..Quorum::default()
+                ..Group::default()
             };
             let stages = Stages::new(&[consensus], &copied);
             assert_eq!(Vec::from_iter(stages.newest), ["b"]);
             assert_eq!(Vec::from_iter(stages.quorum), ids(quorum));
         }
+        let weighted = Group {
+            voters: ids("a b c d"),
+            weights: [("d".to_owned(), 4)].into(),
+            ..Group::default()
+        };
+        let stages = Stages::new(&[weighted], &copied);
+        assert_eq!(Vec::from_iter(stages.quorum), ids("b d"));
         assert_eq!(Stages::new(&[], &copied), Stages::default());
     }
 }

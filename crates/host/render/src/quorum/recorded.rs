@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::{Running, ask, shortfall};
+use super::{Running, amount, ask, requirement, shortfall};
 use crate::chain_update::Prepared;
 use crate::expand::topology;
 use crate::operate::{OperateError, OperationScope};
@@ -22,7 +22,8 @@ pub async fn broken_quorums(
     runtime: &Runtime,
 ) -> Result<Vec<String>, OperateError> {
     let (outcome, changes) = (&prepared.outcome, &prepared.changes);
-    let mut pods = outcome.subjects.iter().filter(|it| it.workload.is_some());
+    let pods = outcome.subjects.iter().filter(|it| it.workload.is_some());
+    let mut pods = pods.filter(|it| !chain_model::addon::is_addon_kind(&it.kind));
     // A user who stops the whole chain wants it to halt.
     let is_stopped = pods.all(|pod| pod.foreign || changes.stopped.contains(&pod.id));
     if is_stopped || (changes.removed.is_empty() && changes.stopping.is_empty()) {
@@ -55,13 +56,10 @@ pub async fn broken_quorums(
         // No hook runs when the manifests are applied, so a removed node keeps its vote.
         quorum.follows = false;
         let short = shortfall(&quorum, changes, &running)?;
-        let voters = Some(quorum.called.as_str()).filter(|called| !called.is_empty());
         Some(format!(
-            "{} of {} {} must run, but this change leaves {}",
-            short.needed,
-            short.voters,
-            voters.unwrap_or("voters"),
-            short.left.len()
+            "{} must run, but this change leaves {}",
+            requirement(&quorum, &short.voters),
+            amount(&quorum, quorum.weight(&short.left))
         ))
     });
     Ok(broken.collect())

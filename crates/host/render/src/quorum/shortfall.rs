@@ -5,7 +5,7 @@
 
 use std::collections::BTreeSet;
 
-use chain_plugin_sdk::quorum::Quorum;
+use chain_plugin_sdk::quorum::Group;
 
 use super::NodeChanges;
 
@@ -21,10 +21,8 @@ pub struct Running<'a> {
 /// Too few voters are left after a change.
 #[derive(Debug, PartialEq, Eq)]
 pub struct Shortfall<'a> {
-    /// How many voters there are after the change.
-    pub voters: usize,
-    /// How many of them must run.
-    pub needed: usize,
+    /// The voters after the change.
+    pub voters: Vec<&'a str>,
     /// Those that are left to run.
     pub left: Vec<&'a str>,
     /// Own nodes that stay, and are down already.
@@ -35,7 +33,7 @@ pub struct Shortfall<'a> {
 
 /// What is missing after a change, if the voters that are left are too few, and fewer than before.
 pub fn shortfall<'a>(
-    quorum: &'a Quorum,
+    quorum: &'a Group,
     changes: &NodeChanges,
     running: &Running<'_>,
 ) -> Option<Shortfall<'a>> {
@@ -50,9 +48,10 @@ pub fn shortfall<'a>(
     let votes_on = |id: &str| stays(id) || !quorum.follows || !own(id);
     let before: Vec<&str> = quorum.voters.iter().map(String::as_str).collect();
     let after: Vec<&str> = before.iter().copied().filter(|id| votes_on(id)).collect();
-    let needed = quorum.needed.of(after.len());
-    let lacking =
-        |voters: &[&str], count: usize| quorum.needed.of(voters.len()).saturating_sub(count);
+    let lacking = |voters: &[&str], present: &[&str]| {
+        let needed = quorum.needed.of(quorum.weight(voters));
+        needed.saturating_sub(quorum.weight(present))
+    };
     let of = |voters: &[&'a str], counts: &dyn Fn(&str) -> bool| -> Vec<&'a str> {
         voters.iter().copied().filter(|id| counts(id)).collect()
     };
@@ -60,20 +59,19 @@ pub fn shortfall<'a>(
         runs(id) && stays(id) && !changes.stopping.contains(id)
     });
     let exist_on = of(&after, &|id| exists(id) && stays(id));
-    let lives = lacking(&before, of(&before, &runs).len()) == 0;
-    let lacks = lacking(&before, of(&before, &exists).len());
-    let left = if lives && lacking(&after, run_on.len()) > 0 {
+    let lives = lacking(&before, &of(&before, &runs)) == 0;
+    let lacks = lacking(&before, &of(&before, &exists));
+    let left = if lives && lacking(&after, &run_on) > 0 {
         run_on
-    } else if lacking(&after, exist_on.len()) > lacks {
+    } else if lacking(&after, &exist_on) > lacks {
         exist_on
     } else {
         return None;
     };
     Some(Shortfall {
-        voters: after.len(),
-        needed,
         down: of(&after, &|id| own(id) && stays(id) && !runs(id)),
         removed: of(&after, &|id| !stays(id)),
+        voters: after,
         left,
     })
 }
@@ -81,35 +79,39 @@ pub fn shortfall<'a>(
 /// How many nodes may be added at once, if a change adds more. New nodes vote before they run, so too many of them would stop the
 /// chain. One may always be added while all others run: otherwise a chain of one node could never grow.
 pub fn max_new_nodes(
-    quorum: &Quorum,
+    quorum: &Group,
     changes: &NodeChanges,
     running: &Running<'_>,
 ) -> Option<usize> {
     let voters: BTreeSet<&str> = quorum.voters.iter().map(String::as_str).collect();
     let fresh = changes.added.iter();
-    let fresh = fresh.filter(|id| !voters.contains(id.as_str())).count();
+    let fresh = fresh.filter(|id| !voters.contains(id.as_str()));
+    let mut weights: Vec<u128> = fresh.map(|id| quorum.weight([id])).collect();
+    // The user may add any of the nodes first, so assume the heaviest.
+    weights.sort_unstable_by_key(|weight| std::cmp::Reverse(*weight));
+    let fresh = weights.len();
     let away: BTreeSet<&str> = quorum.away.iter().map(String::as_str).collect();
     let runs = |id: &&&str| {
         let own = running.own.contains(**id);
         !away.contains(**id) && (!own || running.up.contains(**id))
     };
-    let up = voters.iter().filter(runs).count();
-    let is_alive = |new: usize| quorum.needed.of(voters.len().saturating_add(new)) <= up;
+    let up = quorum.weight(voters.iter().filter(runs));
+    let total = quorum.weight(&voters);
+    let is_alive = |new: usize| {
+        let added: u128 = weights.iter().take(new).sum();
+        quorum.needed.of(total + added) <= up
+    };
     if !quorum.follows || fresh == 0 || !is_alive(0) {
         return None;
     }
     let most = (1..=fresh).take_while(|new| is_alive(*new)).count();
-    let most = if up == voters.len() {
-        most.max(1)
-    } else {
-        most
-    };
+    let most = if up == total { most.max(1) } else { most };
     (fresh > most).then_some(most)
 }
 
 #[cfg(test)]
 mod tests {
-    use chain_plugin_sdk::quorum::Needed;
+    use chain_plugin_sdk::quorum::Rule;
 
     use super::*;
     use chain_runtime::contract::Subject;
@@ -118,11 +120,11 @@ mod tests {
         numbers.iter().map(|it| format!("node/{it}")).collect()
     }
 
-    fn quorum(needed: Needed, voters: u8) -> Quorum {
-        Quorum {
+    fn quorum(needed: Rule, voters: u8) -> Group {
+        Group {
             voters: ids(&(0..voters).collect::<Vec<_>>()),
             needed,
-            ..Quorum::default()
+            ..Group::default()
         }
     }
 
@@ -146,7 +148,7 @@ mod tests {
 
     /// How many are left, where that is refused. `own` nodes are there, but for those that are `down` all run.
     fn left(
-        quorum: &Quorum,
+        quorum: &Group,
         own: u8,
         down: &[u8],
         removed: &[u8],
@@ -172,7 +174,7 @@ mod tests {
 
     #[test]
     fn what_takes_a_living_chain_below_its_quorum_is_refused() {
-        let four = quorum(Needed::TwoThirds, 4);
+        let four = quorum(Rule::TwoThirds, 4);
         assert_eq!(left(&four, 4, &[], &[2, 3], &[]), Some(2));
         assert_eq!(left(&four, 4, &[], &[3], &[]), None);
         assert_eq!(left(&four, 4, &[], &[], &[0]), None);
@@ -185,7 +187,7 @@ mod tests {
         assert_eq!(left(&four, 4, &[1], &[1], &[]), None, "it was down before");
         // Of one validator, of two, of three.
         for (voters, one) in [(1, Some(0)), (2, Some(1)), (3, None)] {
-            let quorum = quorum(Needed::TwoThirds, voters);
+            let quorum = quorum(Rule::TwoThirds, voters);
             assert_eq!(left(&quorum, voters, &[], &[], &[0]), one, "{voters}");
         }
         // Who follows without a vote may go.
@@ -193,8 +195,42 @@ mod tests {
     }
 
     #[test]
+    fn more_than_two_thirds_needs_all_of_three_and_five_of_six() {
+        let three = quorum(Rule::MoreThanTwoThirds, 3);
+        assert_eq!(left(&three, 3, &[], &[], &[0]), Some(2));
+        let six = quorum(Rule::MoreThanTwoThirds, 6);
+        assert_eq!(left(&six, 6, &[], &[], &[0]), None);
+        assert_eq!(left(&six, 6, &[], &[], &[0, 1]), Some(4));
+    }
+
+    #[test]
+    fn weights_decide_which_voters_may_stop() {
+        // The total weight is 10, and 7 must run.
+        let mut four = quorum(Rule::MoreThanTwoThirds, 4);
+        four.weights.insert("node/0".to_owned(), 7);
+        assert_eq!(left(&four, 4, &[], &[], &[0]), Some(3));
+        assert_eq!(left(&four, 4, &[], &[0], &[]), Some(3));
+        assert_eq!(left(&four, 4, &[1], &[2], &[3]), None);
+        let text = crate::quorum::requirement(&four, &four.voters);
+        assert_eq!(text, "voters with weight 7 of 10");
+    }
+
+    #[test]
+    fn a_heavy_new_voter_is_added_alone() {
+        let mut three = quorum(Rule::Majority, 3);
+        three.follows = true;
+        three.weights.insert("node/4".to_owned(), 2);
+        let changes = NodeChanges {
+            added: ids(&[3, 4]).into_iter().collect(),
+            ..NodeChanges::default()
+        };
+        let most = max_new_nodes(&three, &changes, &Running::default());
+        assert_eq!(most, Some(1));
+    }
+
+    #[test]
     fn a_chain_that_has_lost_its_quorum_may_be_repaired_and_not_buried() {
-        let four = quorum(Needed::TwoThirds, 4);
+        let four = quorum(Rule::TwoThirds, 4);
         assert_eq!(
             left(&four, 4, &[2, 3], &[], &[3]),
             None,
@@ -220,9 +256,9 @@ mod tests {
 
     #[test]
     fn votes_that_end_with_their_nodes_are_not_missed() {
-        let raft = |voters| Quorum {
+        let raft = |voters| Group {
             follows: true,
-            ..quorum(Needed::Majority, voters)
+            ..quorum(Rule::Majority, voters)
         };
         assert_eq!(left(&raft(5), 5, &[], &[1, 2, 3, 4], &[]), None);
         assert_eq!(
@@ -238,14 +274,14 @@ mod tests {
             "another party's votes stay"
         );
         assert_eq!(
-            left(&quorum(Needed::Majority, 5), 5, &[], &[2, 3, 4], &[]),
+            left(&quorum(Rule::Majority, 5), 5, &[], &[2, 3, 4], &[]),
             Some(2)
         );
     }
 
     #[test]
     fn voters_of_others_run_unless_they_are_known_to_be_away() {
-        let mut six = quorum(Needed::TwoThirds, 6);
+        let mut six = quorum(Rule::TwoThirds, 6);
         assert_eq!(
             left(&six, 3, &[], &[], &[0, 1]),
             None,
@@ -262,9 +298,9 @@ mod tests {
     #[test]
     fn votes_without_nodes_must_not_outweigh_the_others() {
         let most = |voters: u8, down: &[u8], new: u8| {
-            let raft = Quorum {
+            let raft = Group {
                 follows: true,
-                ..quorum(Needed::Majority, voters)
+                ..quorum(Rule::Majority, voters)
             };
             let all = ids(&(0..voters).collect::<Vec<_>>());
             let down = ids(down);

@@ -2,9 +2,9 @@
 
 use std::fmt;
 
-use chain_plugin_sdk::quorum::Quorum;
+use chain_plugin_sdk::quorum::Group;
 use chain_process::suggestion::suggest;
-use chain_render::quorum::{NodeChanges, Running, Shortfall, max_new_nodes, shortfall};
+use chain_render::quorum::{NodeChanges, Running, Shortfall, amount, max_new_nodes, shortfall};
 use chain_runtime::contract::Subject;
 
 use super::OVERRIDE_FLAG as FLAG;
@@ -52,7 +52,7 @@ impl QuorumMessages<'_> {
     }
 
     /// Why a change is refused, if it would lose the quorum.
-    pub fn refusal(&self, quorum: &Quorum, running: &Running<'_>) -> Option<String> {
+    pub fn refusal(&self, quorum: &Group, running: &Running<'_>) -> Option<String> {
         if let Some(short) = shortfall(quorum, self.changes, running) {
             return Some(self.too_few(quorum, &short));
         }
@@ -60,11 +60,12 @@ impl QuorumMessages<'_> {
         Some(self.too_many(quorum, most))
     }
 
-    fn too_few(&self, quorum: &Quorum, short: &Shortfall<'_>) -> String {
+    fn too_few(&self, quorum: &Group, short: &Shortfall<'_>) -> String {
         let left = if short.left.is_empty() {
             "none".to_owned()
         } else {
-            format!("{}: {}", short.left.len(), self.names(&short.left))
+            let votes = amount(quorum, quorum.weight(&short.left));
+            format!("{votes}: {}", self.names(&short.left))
         };
         let down = match short.down.as_slice() {
             [] => String::new(),
@@ -83,17 +84,16 @@ impl QuorumMessages<'_> {
             ),
         };
         format!(
-            "chain `{}` would lose quorum: of {}, {} must run; this leaves {left}{down}\nhint: {advice}\nhint: to continue \
+            "chain `{}` would lose quorum: {}; this leaves {left}{down}\nhint: {advice}\nhint: to continue \
              anyway and halt the chain, pass {FLAG}",
             self.chain,
-            counted(short.voters, &quorum.called),
-            short.needed,
+            must_run(quorum, &short.voters),
         )
     }
 
-    fn too_many(&self, quorum: &Quorum, most: usize) -> String {
-        let now = quorum.voters.len();
-        let then = now.saturating_add(self.changes.added.len());
+    fn too_many(&self, quorum: &Group, most: usize) -> String {
+        let now = amount(quorum, quorum.total());
+        let then: Vec<&String> = quorum.voters.iter().chain(&self.changes.added).collect();
         let advice = if most == 0 {
             let status = suggest!("status", self.chain);
             format!("first start the nodes that are down; to list them, run: {status}")
@@ -101,16 +101,15 @@ impl QuorumMessages<'_> {
             format!("add at most {most} at a time")
         };
         format!(
-            "chain `{}` would lose quorum because new nodes count as voters before they start: of {}, {} must run, but the \
+            "chain `{}` would lose quorum because new nodes count as voters before they start: {}, but the \
              chain has only {now} now\nhint: {advice}\nhint: to continue anyway, pass {FLAG}",
             self.chain,
-            counted(then, &quorum.called),
-            quorum.needed.of(then),
+            must_run(quorum, &then),
         )
     }
 
     /// Explains that no voter may restart, because the voters that are down leave no margin.
-    pub fn no_restart(&self, quorum: &Quorum, idle: &[&str]) -> String {
+    pub fn no_restart(&self, quorum: &Group, idle: &[&str]) -> String {
         let voters = quorum.voters.iter().map(String::as_str);
         let off: Vec<&str> = voters
             .filter(|id| self.changes.stopped.contains(*id) || idle.contains(id))
@@ -118,9 +117,8 @@ impl QuorumMessages<'_> {
         let state = if idle.is_empty() { "stopped" } else { "down" };
         let advice = off.first().map_or_else(String::new, |id| self.recovery(id));
         format!(
-            "of {}, {} must run, and {} is {state}; {advice}, or pass {FLAG} to restart other nodes anyway",
-            counted(quorum.voters.len(), &quorum.called),
-            quorum.needed.of(quorum.voters.len()),
+            "{}, and {} is {state}; {advice}, or pass {FLAG} to restart other nodes anyway",
+            must_run(quorum, &quorum.voters),
             self.names(&off),
         )
     }
@@ -135,6 +133,17 @@ impl QuorumMessages<'_> {
             let status = suggest!("status", chain, "--probe");
             format!("first find out why {name} is down with `{status}`")
         }
+    }
+}
+
+/// `of 4 validators, 3 must run`, or `of 4 validators with weight 13, weight 9 must run`.
+fn must_run<T: AsRef<str>>(quorum: &Group, voters: &[T]) -> String {
+    let (all, total) = (counted(voters.len(), &quorum.called), quorum.weight(voters));
+    let needed = amount(quorum, quorum.needed.of(total));
+    if quorum.is_weighted() {
+        format!("of {all} with weight {total}, {needed} must run")
+    } else {
+        format!("of {all}, {needed} must run")
     }
 }
 
