@@ -108,3 +108,16 @@ fn the_name_of_a_built_in_plugin_is_taken() {
     let (_, out, said) = run(&words, home.path());
     assert!(out.contains("plugin/qbft identity passed"), "{out}\n{said}");
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_hook_that_panics_or_returns_a_wrong_shape_fails_the_check() {
+    let found = found_with(json!({"mistake": "hook-panic"})).await.concat();
+    found.assert_starts_with("rehearsal F /operations/0 hook `status`, when no node responds: ");
+    found.assert_contains("it panicked at");
+    assert_eq!(
+        found_with(json!({"mistake": "hook-shape"})).await,
+        [
+            "rehearsal F /operations/0 hook `status`, when nodes respond with `{}`: the table has none of the columns HEIGHT as a key"
+        ]
+    );
+}

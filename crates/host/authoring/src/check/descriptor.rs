@@ -97,7 +97,9 @@ pub fn phases(subject: &CheckedPlugin<'_>) -> Check {
                 None,
             );
         }
-        check_need(subject, &mut check, &path, need);
+        if !super::addon::is_for_any_stack(it) {
+            check_need(subject, &mut check, &path, need);
+        }
     }
     let called: Vec<String> = it
         .on
@@ -373,6 +375,8 @@ pub fn permissions(subject: &CheckedPlugin<'_>) -> Check {
         let named = permission
             .split_once(':')
             .is_some_and(|(word, name)| PARAMETRIZED.contains(&word) && !name.is_empty());
+        let of_addon = chain_runtime::addon::PERMISSIONS.contains(&permission.as_str());
+        let named = named || (of_addon && chain_runtime::addon::is_addon(it));
         if !named && !PERMISSIONS.contains(&permission.as_str()) {
             let hint = "see \"Permissions\" in docs/reference/contract.md";
             let message = format!("unknown permission `{permission}`");

@@ -9,7 +9,7 @@ pub fn check(subject: &CheckedPlugin<'_>) -> Check {
     let it = subject.descriptor();
     let words = [("/name", &it.name), ("/stack", &it.stack)];
     for (path, word) in words {
-        if !is_word(word) {
+        if !is_word(word) && (path != "/stack" || !super::addon::is_for_any_stack(it)) {
             let message = format!(
                 "invalid name `{word}`: expected 1 to 63 lowercase letters, digits, `_` or `-`"
             );

@@ -4,6 +4,7 @@
 //! findings are errors that the host would report anyway, here with their place in the descriptor. Others, such as a session that
 //! keeps state between calls, only show when the plugin is run several times in different orders.
 
+mod addon;
 mod against;
 mod contract;
 mod descriptor;
@@ -143,6 +144,9 @@ impl CheckedPlugin<'_> {
         if self.is_stack() {
             return Some(self.plugin.clone());
         }
+        if addon::is_for_any_stack(self.descriptor()) {
+            return addon::sample_stack(self);
+        }
         let stack = &self.descriptor().stack;
         let mut stacks = self.catalog.stacks();
         stacks.find(|it| it.descriptor.stack == *stack).cloned()
@@ -150,8 +154,11 @@ impl CheckedPlugin<'_> {
 
     /// The releases of its stack that it belongs to, with their names.
     fn releases<'s>(&self, stack: &'s Descriptor) -> Vec<(&'s str, &'s Release)> {
-        let ours =
-            |name: &str| self.is_stack() || self.descriptor().series.iter().any(|it| it == name);
+        let ours = |name: &str| {
+            self.is_stack()
+                || self.descriptor().series.iter().any(|it| it == name)
+                || addon::is_rehearsed_with(self.descriptor(), stack, name)
+        };
         stack
             .releases
             .iter()
@@ -173,6 +180,7 @@ impl CheckedPlugin<'_> {
         let own = stack.descriptor.kinds.iter().map(|kind| kind.name.clone());
         let mut kinds: Vec<String> = own.collect();
         kinds.extend(["chain", "node"].map(ToOwned::to_owned));
+        kinds.extend(addon::kinds(self));
         kinds.sort();
         kinds.dedup();
         Some(kinds)
@@ -199,7 +207,7 @@ pub async fn check(subject: &CheckedPlugin<'_>, runtime: &Runtime) -> Vec<Check>
     all.push(operations::check(subject, runtime));
     all.push(stack::check(subject));
     all.push(if all.iter().all(Check::passed) {
-        rehearsal::check(subject, runtime).await
+        Box::pin(rehearsal::check(subject, runtime)).await
     } else {
         Check::skipped("rehearsal", "fix the errors above first")
     });

@@ -68,7 +68,7 @@ pub fn check(subject: &CheckedPlugin<'_>, runtime: &Runtime) -> Check {
                         Some("add the interface to the SDK macro export_plugin!"),
                     );
                 }
-                (false, true) => {
+                (false, true) if !subject.plugin.is_template() => {
                     let message = format!(
                         "the component exports `{name}`, but the descriptor does not use it"
                     );

@@ -5,6 +5,7 @@
 //! nothing used are named.
 
 mod connect;
+mod hooks;
 mod leaks;
 mod objects;
 mod outputs;
@@ -129,6 +130,10 @@ pub(crate) fn small_chain(subject: &CheckedPlugin<'_>, release: Option<&str>) ->
 /// Puts the plugin where the file names none.
 pub(crate) fn fill_in_plugin(subject: &CheckedPlugin<'_>, spec: &mut ChainSpec) {
     let it = subject.descriptor();
+    if chain_runtime::addon::is_addon(it) {
+        super::addon::fill_in(subject, spec);
+        return;
+    }
     spec.stack.get_or_insert_with(|| it.stack.clone());
     if subject.is_stack() {
         return;

@@ -23,6 +23,10 @@ pub fn check(subject: &CheckedPlugin<'_>) -> Check {
             None,
         );
     }
+    if chain_runtime::addon::is_addon(it) {
+        super::addon::check(subject, &mut check);
+        return check;
+    }
     if it.series.is_empty() {
         let hint = "list the stack releases that the plugin supports";
         check.fault(
@@ -70,7 +74,7 @@ pub fn check(subject: &CheckedPlugin<'_>) -> Check {
 }
 
 /// What to do about a stack that is not known.
-fn known_stacks(subject: &CheckedPlugin<'_>) -> String {
+pub(super) fn known_stacks(subject: &CheckedPlugin<'_>) -> String {
     let known = || {
         let stacks = subject.catalog.stacks();
         stacks.map(|it| it.descriptor.stack.as_str())

@@ -77,6 +77,8 @@ pub async fn check(
     let after = prepare(&store, resolved, Verb::Apply, &setting(&later)).await?;
     let stored = (&store, &after);
     super::connect::check(subject, runtime, resolved, stored, &later.consents, check).await;
+    let hooks = super::hooks::check(subject, runtime, resolved, stored, &later.consents, check);
+    Box::pin(hooks).await?;
     for vault in &after.outcome.vaults {
         for (role, instance, name) in vault.items.keys() {
             let plugin = plugin_of(resolved, &service_key(role, instance));

@@ -1,0 +1,137 @@
+//! Calls every hook of the plugin against simulated nodes. A hook may report errors about such nodes, but it must not
+//! panic, and its result must have the documented shape.
+
+mod nodes;
+mod shape;
+
+use chain_model::state::memory::MemoryStore;
+use chain_plugin_sdk::descriptor::Operation;
+use chain_plugin_sdk::{change, health, quorum, repair};
+use chain_render::chain_update::Prepared;
+use chain_render::expand::topology;
+use chain_render::operate::{
+    BACKUP, BEFORE_CHANGE, CHOOSE_OPTIONS, CONNECT, GATE, HEALTH, METRICS, OBSERVE, OperateError,
+    OperationCall, OperationScope, QUORUM, REPAIR, about, run_operation, serves,
+};
+use chain_render::secrets::{Consents, Secrets, SecretsUser};
+use chain_render::{Resolved, ResolvedService};
+use chain_runtime::contract::Subject;
+use chain_runtime::{PluginError, Runtime};
+use serde_json::json;
+
+use self::nodes::{Behavior, SimulatedNodes};
+use super::{RehearsalError, all_permissions, message_and_hint};
+use crate::check::{Check, CheckedPlugin};
+
+/// The hooks that the host calls without a cluster, and that must succeed.
+const WITHOUT_STEPS: [&str; 2] = [BACKUP, METRICS];
+
+/// Checks the hooks, except for `connect`, which has its own check. `prepared` is the chain in `store`.
+pub async fn check(
+    subject: &CheckedPlugin<'_>,
+    runtime: &Runtime,
+    resolved: &Resolved,
+    (store, prepared): (&MemoryStore, &Prepared),
+    consents: &Consents,
+    check: &mut Check,
+) -> Result<(), RehearsalError> {
+    let (head, outcome) = (&prepared.head, &prepared.outcome);
+    let (public, subjects, services) = (&outcome.public, &outcome.subjects, &outcome.services);
+    let mut own = services.iter();
+    let Some(service) = own.find(|it| it.plugin.name() == subject.descriptor().name) else {
+        return Ok(());
+    };
+    let scope = OperationScope {
+        topology: &topology(resolved, subjects.clone()),
+        public,
+        head: Some(head),
+        granted: &all_permissions(resolved),
+        consents,
+    };
+    let operations = service.plugin.descriptor.operations.iter().enumerate();
+    for (index, operation) in operations.filter(|(_, it)| !["", CONNECT].contains(&&*it.hook)) {
+        let mut candidates = subjects.iter();
+        let Some(target) = candidates.find(|it| !it.foreign && it.kind == about(operation)) else {
+            continue;
+        };
+        let (hook, path) = (operation.hook.as_str(), format!("/operations/{index}"));
+        let hint = format!("see the hook `{hook}` in docs/guides/plugin-operations.md");
+        let user = SecretsUser {
+            service,
+            operation,
+            subject: &target.id,
+            consents,
+        };
+        for behavior in [Behavior::Unreachable, Behavior::Empty] {
+            let call = OperationCall {
+                service,
+                services,
+                operation,
+                subject: &target.id,
+                args: arguments(service, operation, subjects),
+                files: Vec::new(),
+                seed: [7; 32],
+                secrets: Secrets::of_operation(store, head, public, subjects, &user).await?,
+            };
+            let nodes = SimulatedNodes::new(behavior);
+            let problem = match run_operation(call, &scope, runtime, &nodes).await {
+                Ok(report) => shape::check(operation, &report.table, subjects).err(),
+                Err(
+                    OperateError::Failed { .. }
+                    | OperateError::Plugin(PluginError::Diagnosed { .. }),
+                ) if !WITHOUT_STEPS.contains(&hook) => None,
+                // Users can end other hooks with --timeout, but a gate must time out by itself.
+                Err(OperateError::Endless { .. }) if hook != GATE => {
+                    let message = format!("hook `{hook}` never times out when {behavior}");
+                    check.warn(&path, message, Some(&hint));
+                    break;
+                }
+                Err(error) => Some(message_and_hint(&error).0),
+            };
+            if let Some(problem) = problem {
+                let message = format!("hook `{hook}`, when {behavior}: {problem}");
+                check.fault(&path, message, Some(&hint));
+                break;
+            }
+        }
+    }
+    Ok(())
+}
+
+/// Returns the arguments that the host passes to a hook while all nodes run.
+fn arguments(
+    service: &ResolvedService,
+    operation: &Operation,
+    subjects: &[Subject],
+) -> serde_json::Value {
+    let pods = || subjects.iter().filter(|it| it.workload.is_some());
+    let ready: Vec<String> = pods().map(|it| it.id.clone()).collect();
+    let options = json!(service.options.public);
+    match operation.hook.as_str() {
+        BEFORE_CHANGE => json!(change::Arguments {
+            before: options,
+            ready,
+            allow_quorum_loss: false,
+        }),
+        CHOOSE_OPTIONS => json!(change::ChooseArguments {
+            before: options.clone(),
+            applied: options,
+            allow_quorum_loss: false,
+        }),
+        HEALTH => json!(health::Arguments {
+            running: Some(ready),
+        }),
+        OBSERVE => {
+            let covered = pods().filter(|it| serves(operation, &it.kind));
+            let ready: Vec<&str> = covered.map(|it| it.id.as_str()).collect();
+            json!({"ready": ready, "peers": true, "cursors": {}})
+        }
+        QUORUM => json!(quorum::Arguments { ready: Some(ready) }),
+        REPAIR => json!(repair::Arguments {
+            plan: true,
+            ready,
+            lost_volumes: Vec::new(),
+        }),
+        _ => json!({}),
+    }
+}
