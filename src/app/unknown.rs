@@ -39,7 +39,9 @@ pub(super) fn improve_suggestion(
     let flag = word.strip_prefix("--");
     let other_stack = flag
         .filter(|_| WITH_PLUGIN_FLAGS.contains(&verb.get_name()))
-        .and_then(|flag| flag_of_other_stack(flag, catalog));
+        .and_then(|flag| {
+            stack_to_install(&args, catalog).or_else(|| flag_of_other_stack(flag, catalog))
+        });
     let has_similar = fault.get(ContextKind::SuggestedArg).is_some();
     let suggestion =
         other_stack.or_else(|| value_with_dash(word, verb, &args).filter(|_| !has_similar));
@@ -52,6 +54,21 @@ fn suggest(fault: &mut clap::Error, suggestion: String) {
     fault.remove(ContextKind::SuggestedArg);
     let suggestion = vec![StyledStr::from(suggestion)];
     fault.insert(ContextKind::Suggested, ContextValue::StyledStrs(suggestion));
+}
+
+/// The suggestion if `--stack` names a stack that is only in an index, so that its flags are unknown.
+fn stack_to_install(args: &[&str], catalog: &Catalog) -> Option<String> {
+    let attached = args.iter().find_map(|word| word.strip_prefix("--stack="));
+    let separate = || {
+        args.iter()
+            .copied()
+            .skip_while(|word| *word != "--stack")
+            .nth(1)
+    };
+    let name = attached.or_else(separate)?;
+    catalog.stack(name).err()?;
+    let hint = spec_flags::install_hint(name)?;
+    Some(format!("stack '{name}' is not installed; {hint}"))
 }
 
 /// The suggestion for a flag that other stacks have.

@@ -6,6 +6,8 @@ use anyhow::{Context as _, bail};
 use chain_plugin_sdk::descriptor::Descriptor;
 
 use chain_model::spec::{ChainSpec, Service, Services};
+use chain_process::suggestion::suggest;
+use chain_registry::index::PluginIndexes;
 use chain_render::resolve::{STACK_ROLE, outside};
 use chain_runtime::flags::kebab;
 use chain_runtime::{Catalog, PluginError, is_file_name};
@@ -48,9 +50,31 @@ pub(super) fn stack_of(spec: &ChainSpec, catalog: &mut Catalog) -> anyhow::Resul
     let plugin = if is_file_name(&name) {
         catalog.find(&name)?
     } else {
-        outside::stack(&name, &spec.plugins, catalog)?
+        let found = outside::stack(&name, &spec.plugins, catalog);
+        if let Err(PluginError::UnknownStack { .. }) = &found
+            && let Some(hint) = install_hint(&name)
+        {
+            bail!("stack `{name}` is not installed\nhint: {hint}");
+        }
+        found?
     };
     Ok(plugin.descriptor.clone())
+}
+
+/// Returns how to install the stack `name`, if one of the user's indexes has it. Reads only local files.
+pub fn install_hint(name: &str) -> Option<String> {
+    match PluginIndexes::of_user()?.stacks_named(name).as_slice() {
+        [] => None,
+        [only] => Some(format!(
+            "to install it, run: {}",
+            suggest!("plugin", "install", only.as_str())
+        )),
+        several => Some(format!(
+            "choose one of {}, and run: {}",
+            several.join(", "),
+            suggest!("plugin", "install", "INDEX/NAME")
+        )),
+    }
 }
 
 /// The plugin that fills a role, for the option that `flag` sets. None if it is not in sight: resolving the spec tells so, and who

@@ -1,5 +1,7 @@
 //! `kubectl chain plugin index`: the indexes in which plugins are searched.
 
+mod add_entry;
+
 use anyhow::Context as _;
 use clap::{Args, Subcommand, ValueHint};
 
@@ -23,6 +25,7 @@ pub enum Index {
     List(List),
     Update(Update),
     Remove(Remove),
+    AddEntry(add_entry::AddEntry),
 }
 
 /// Add an index
@@ -80,13 +83,14 @@ pub struct Remove {
 
 impl Index {
     /// Runs it.
-    pub fn run(self, context: &Context) -> anyhow::Result<bool> {
-        let indexes = PluginIndexes::of_user().context(
-            "cannot determine the directory for indexes\nhint: set HOME or XDG_DATA_HOME",
-        )?;
+    pub async fn run(self, context: &Context) -> anyhow::Result<bool> {
+        let indexes = PluginIndexes::of_user()
+            .context("cannot determine the directory for indexes\nhint: set HOME or XDG_DATA_HOME");
         let printer = &context.printer;
         match self {
+            Self::AddEntry(command) => return command.run(context).await,
             Self::Add(command) => {
+                let indexes = indexes?;
                 let key = command.key.as_deref().map(Signer::named).transpose()?;
                 let index = indexes.add(&command.name, &command.place)?;
                 // Without its key it would lead to plugins that nobody has signed.
@@ -105,7 +109,7 @@ impl Index {
                 }
             }
             Self::List(_) => {
-                let all = indexes.all();
+                let all = indexes?.all();
                 if all.is_empty() {
                     let text = format!(
                         "no indexes are configured\nhint: to add one, run: {}",
@@ -126,8 +130,8 @@ impl Index {
             }
             Self::Update(command) => {
                 let all: Vec<PluginIndex> = match &command.index {
-                    Some(name) => vec![indexes.find(name)?],
-                    None => indexes.all(),
+                    Some(name) => vec![indexes?.find(name)?],
+                    None => indexes?.all(),
                 };
                 for index in all {
                     let done = if index.update()? {
@@ -139,6 +143,7 @@ impl Index {
                 }
             }
             Self::Remove(command) => {
+                let indexes = indexes?;
                 let publisher = indexes.find(&command.index)?.publisher();
                 indexes.remove(&command.index)?;
                 trusted_keys()?.set(&publisher, None)?;

@@ -3,6 +3,8 @@
 //! An index says where each version of a plugin is and which digest it has. Its texts are somebody else's: they are printed, and
 //! never name a file. So a component that lies in the index itself has its digest as its name.
 
+mod add_entry;
+
 use std::ffi::OsStr;
 use std::io::Read as _;
 use std::path::{Path, PathBuf};
@@ -20,6 +22,8 @@ use chain_process::own_folder::{self, open_or_create};
 use chain_process::suggestion::suggest;
 use chain_runtime::nearest;
 use chain_signature::MAX_SIGNATURE_BYTES;
+
+pub use add_entry::add_entry;
 
 /// Most bytes of one file of an index.
 const MAX_ENTRY: u64 = 1 << 20;
@@ -174,6 +178,22 @@ impl PluginIndexes {
             std::fs::remove_dir_all(&path)
         };
         removed.map_err(|source| RegistryError::File { path, source })
+    }
+
+    /// Returns `INDEX/PLUGIN` for each plugin that is the stack `name`. Unreadable entries are skipped.
+    pub fn stacks_named(&self, name: &str) -> Vec<String> {
+        let mut found = Vec::new();
+        for index in self.all() {
+            for plugin in index.plugins() {
+                if let Ok(Some(entry)) = index.entry(&plugin)
+                    && entry.role.is_empty()
+                    && (entry.stack == name || plugin == name)
+                {
+                    found.push(format!("{}/{plugin}", index.name));
+                }
+            }
+        }
+        found
     }
 
     /// The entry that a reference means, with its index.
