@@ -40,7 +40,7 @@ impl User {
         std::fs::write(self.path(name), bytes).unwrap();
     }
 
-    fn command(&self, line: &str) -> Command {
+    pub fn command(&self, line: &str) -> Command {
         let words: Vec<&str> = line.split_whitespace().collect();
         let mut command = command(&words, self.0.path());
         let path = std::env::var("PATH").unwrap_or_default();

@@ -12,23 +12,38 @@ const REPOSITORY: Option<&str> = option_env!("CHAIN_REPOSITORY");
 /// The line that identifies the manifest of the SDK.
 const PACKAGE: &str = "name = \"chain-plugin-sdk\"";
 
-/// Returns the value of the dependency in Cargo.toml: this version's tag in a Git repository, or the path of a checkout.
-pub fn dependency(sdk: Option<&str>) -> Result<String> {
+/// Where a Rust project gets the SDK.
+#[derive(Debug, Clone, Copy, Default)]
+pub struct Sdk<'a> {
+    /// A checkout or a Git URL. The default is the value of `CHAIN_REPOSITORY` at build time.
+    pub location: Option<&'a str>,
+    /// The commit that this program was built from, if it is known. It may end in `-dirty`.
+    pub commit: Option<&'a str>,
+}
+
+/// Returns the value of the dependency in Cargo.toml: this program's commit in a Git repository, or the path of a checkout.
+pub fn dependency(sdk: Sdk<'_>) -> Result<String> {
     let known = REPOSITORY.filter(|url| !url.is_empty());
-    let sdk = sdk.or(known).ok_or(Error::NoDefaultSdk)?;
+    let location = sdk.location.or(known).ok_or(Error::NoDefaultSdk)?;
     // A JSON string is a valid TOML string.
-    if sdk.contains("://") {
-        let tag = concat!("v", env!("CARGO_PKG_VERSION"));
-        return Ok(format!("{{ git = {}, tag = \"{tag}\" }}", json!(sdk)));
+    if location.contains("://") {
+        let url = json!(location);
+        let commit = sdk.commit.map(|commit| commit.trim_end_matches("-dirty"));
+        return Ok(match commit.filter(|commit| !commit.is_empty()) {
+            Some(commit) => format!("{{ git = {url}, rev = {} }}", json!(commit)),
+            None => format!(
+                "{{ git = {url} }} # The default branch. To pin a commit, add rev = \"COMMIT\"."
+            ),
+        });
     }
-    let checkout = Path::new(sdk);
+    let checkout = Path::new(location);
     let is_sdk = |folder: &Path| {
         let manifest = std::fs::read_to_string(folder.join("Cargo.toml"));
         manifest.is_ok_and(|text| text.contains(PACKAGE))
     };
     let inner = checkout.join("crates/sdk");
     let folder = [checkout, &inner].into_iter().find(|folder| is_sdk(folder));
-    let folder = folder.ok_or_else(|| Error::SdkNotFound(sdk.to_owned()))?;
+    let folder = folder.ok_or_else(|| Error::SdkNotFound(location.to_owned()))?;
     let path = folder.canonicalize().map_err(cannot("access", folder))?;
     let path = path.display().to_string();
     Ok(format!("{{ path = {} }}", json!(path)))
@@ -38,17 +53,31 @@ pub fn dependency(sdk: Option<&str>) -> Result<String> {
 mod tests {
     use super::*;
 
-    #[test]
-    fn the_sdk_is_taken_by_tag_or_by_path() {
-        let by_tag = dependency(Some("https://git.example/chain")).unwrap();
-        let begins = r#"{ git = "https://git.example/chain", tag = "v"#;
-        assert!(by_tag.starts_with(begins), "{by_tag}");
+    fn from(location: &str, commit: Option<&str>) -> Result<String> {
+        let location = Some(location);
+        dependency(Sdk { location, commit })
+    }
 
+    #[test]
+    fn a_repository_is_pinned_to_the_commit_of_the_build() {
+        let url = "https://git.example/chain";
+        let pinned = r#"{ git = "https://git.example/chain", rev = "3021653" }"#;
+        for commit in ["3021653", "3021653-dirty"] {
+            assert_eq!(from(url, Some(commit)).unwrap(), pinned);
+        }
+        for commit in [None, Some("")] {
+            let value = from(url, commit).unwrap();
+            let unpinned = r#"{ git = "https://git.example/chain" } # "#;
+            assert!(value.starts_with(unpinned), "{value}");
+        }
+    }
+
+    #[test]
+    fn a_checkout_is_used_by_its_path() {
         let root = concat!(env!("CARGO_MANIFEST_DIR"), "/../../..");
-        let by_path = dependency(Some(root)).unwrap();
+        let by_path = from(root, Some("3021653")).unwrap();
         assert!(by_path.ends_with("/crates/sdk\" }"), "{by_path}");
-        let crate_itself = format!("{root}/crates/sdk");
-        assert_eq!(dependency(Some(&crate_itself)).unwrap(), by_path);
-        assert!(dependency(Some("/nowhere")).is_err());
+        assert_eq!(from(&format!("{root}/crates/sdk"), None).unwrap(), by_path);
+        assert!(from("/nowhere", None).is_err());
     }
 }
