@@ -119,6 +119,63 @@ fn an_option_file_that_is_too_large_is_not_cut_off() {
 }
 
 #[test]
+fn quoted_options_give_the_same_chain() {
+    let offline = Offline::new();
+    let quoted = r#"  stack: evm
+  nodes: [{name: a}, {name: b, options: {validator: "false"}}]
+  services:
+    client: {options: {chainId: "4711", graphql: "true"}}
+    consensus: {options: {blockPeriod: "2"}}"#;
+    let genesis = |spec: &str, folder: &str| {
+        offline.spec(spec);
+        offline.run(
+            &format!("create demo -f chain.yaml --output-dir {folder}"),
+            0,
+        );
+        let text = std::fs::read_to_string(
+            offline
+                .0
+                .path()
+                .join(format!("{folder}/evm/demo/genesis.json")),
+        )
+        .unwrap();
+        let genesis: serde_json::Value = serde_json::from_str(&text).unwrap();
+        // The keys differ, but the length of `extraData` shows the number of validators.
+        let validators = genesis["extraData"].as_str().unwrap().len();
+        (genesis["config"].clone(), validators)
+    };
+    let found = genesis(quoted, "quoted");
+    assert_eq!(found.0["chainId"], 4711);
+    assert_eq!(found, genesis(&quoted.replace('"', ""), "plain"));
+}
+
+#[test]
+fn a_large_genesis_reaches_each_node_folder_unchanged() {
+    let offline = Offline::new();
+    let read = |path: &str| std::fs::read_to_string(offline.0.path().join(path)).unwrap();
+    offline.run("create demo --stack evm --nodes 1 --output-dir first", 0);
+    let mut genesis: Value = serde_json::from_str(&read("first/evm/demo/genesis.json")).unwrap();
+    for number in 1000..16_000 {
+        genesis["alloc"][format!("0x{number:040x}")] = json!({"balance": "1000000000000000000"});
+    }
+    let genesis = format!("{genesis:#}\n");
+    assert!(genesis.len() > 1 << 20);
+    offline.write("genesis.json", &genesis);
+    offline.spec(
+        "  stack: evm
+  services: {client: {options: {genesis: genesis.json}}}
+  nodes:
+  - {name: a, services: {client: {options: {nodeKeyFile: first/evm/demo/node0/nodekey}}}}
+  - {name: b, options: {validator: false}}",
+    );
+    offline.run("create demo -f chain.yaml --output-dir large", 0);
+    for node in ["a", "b"] {
+        assert!(read(&format!("large/evm/demo/{node}/genesis.json")) == genesis);
+    }
+    read("large/demo.yaml").assert_contains("chain-unpack");
+}
+
+#[test]
 fn user_text_is_escaped_but_patches_and_references_of_plugins_are_not() {
     let offline = Offline::new();
     offline.spec(

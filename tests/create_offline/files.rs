@@ -339,11 +339,11 @@ fn a_file_beyond_the_bounds_is_refused_soon() {
         let aliases = vec![format!("*a{}", level - 1); 10].join(", ");
         bomb.extend([format!("a{level}: &a{level} [{aliases}]\n")]);
     }
-    let long = "# a line of a file that never ends\n".repeat(600_000);
+    let long = "# a line of a file that never ends\n".repeat(2_000_000);
     for (text, said) in [
         (bomb, "more than 1000000 values"),
         (format!("a: {}", "[".repeat(5000)), "deeper than 100 levels"),
-        (long, "larger than the limit of 16 MiB"),
+        (long, "larger than the limit of 64 MiB"),
     ] {
         place.save("chain.yaml", text);
         let begun = Instant::now();

@@ -9,12 +9,13 @@ use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
-use kube::config::{Config, ExecConfig, Kubeconfig};
+use kube::config::{Config, Context, ExecConfig, Kubeconfig};
 use tokio::sync::Semaphore;
 
 use super::error::{ClientError, ClusterError};
 use super::forward::ConnectionPool;
-use super::{kubeconfig, transport};
+use super::kubeconfig::{self, SERVER_FORMAT, read_kubeconfig_file};
+use super::transport;
 use chain_process::proxy::Proxy;
 use chain_process::suggestion::Scope;
 
@@ -106,6 +107,17 @@ impl ConnectFlags {
             namespace: self.namespace.clone(),
             ..Scope::default()
         }
+    }
+
+    /// Parses `--server`.
+    pub(super) fn server_url(&self) -> Result<Option<http::Uri>, ClusterError> {
+        let parse = |server: &String| {
+            kubeconfig::parse_server(server, "https").ok_or_else(|| ClusterError::Flag {
+                flag: "--server",
+                reason: format!("invalid URL {server:?}: {SERVER_FORMAT}"),
+            })
+        };
+        self.server.as_ref().map(parse).transpose()
     }
 
     /// The flags for another context of the same user, without those that are about one server or one login.
@@ -204,8 +216,9 @@ impl Connection {
         let server = config.cluster_url.to_string();
         let server = server.trim_end_matches('/').to_owned();
         let namespace = config.default_namespace.clone();
+        let token_file = kubeconfig::select_credentials(&mut config.auth_info)?;
         let credential_plugin = config.auth_info.exec.clone().map(Arc::new);
-        let clients = transport::clients(&config, &server, proxy).map_err(|error| {
+        let clients = transport::clients(&config, &server, proxy, token_file).map_err(|error| {
             let source = ClientError::from(error);
             match credential_plugin.as_deref() {
                 Some(plugin) if source.is_from_credential_plugin() => {
@@ -276,14 +289,14 @@ pub fn namespace_of(flags: &ConnectFlags) -> Result<String, ClusterError> {
 fn read_kubeconfig(flags: &ConnectFlags) -> Result<Option<Kubeconfig>, ClusterError> {
     let broken = |error| ClusterError::Kubeconfig(Box::new(error));
     if let Some(path) = &flags.kubeconfig {
-        return Kubeconfig::read_from(path).map(Some).map_err(broken);
+        return read_kubeconfig_file(path).map(Some).map_err(broken);
     }
     // As kubectl does: files of the list that do not exist are passed over.
     if let Some(list) = std::env::var_os("KUBECONFIG").filter(|list| !list.is_empty()) {
         let mut merged: Option<Kubeconfig> = None;
         for path in std::env::split_paths(&list).filter(|p| !p.as_os_str().is_empty() && p.exists())
         {
-            let next = Kubeconfig::read_from(&path).map_err(broken)?;
+            let next = read_kubeconfig_file(&path).map_err(broken)?;
             merged = Some(match merged {
                 None => next,
                 Some(first) => first.merge(next).map_err(broken)?,
@@ -294,7 +307,7 @@ fn read_kubeconfig(flags: &ConnectFlags) -> Result<Option<Kubeconfig>, ClusterEr
     let Some(path) = default_kubeconfig().filter(|path| path.exists()) else {
         return Ok(None);
     };
-    Kubeconfig::read_from(&path).map(Some).map_err(broken)
+    read_kubeconfig_file(&path).map(Some).map_err(broken)
 }
 
 fn default_kubeconfig() -> Option<PathBuf> {
@@ -383,20 +396,20 @@ fn from_kubeconfig(flags: &ConnectFlags, kubeconfig: &Kubeconfig) -> Result<Targ
         .clone()
         .or_else(|| kubeconfig.current_context.clone())
         .filter(|name| !name.is_empty());
-    let Some(context) = context else {
-        if let Some(server) = &flags.server {
-            return Ok(Config::new(parse_server(server)?).into());
+    let unnamed = Context::default();
+    let entry = match &context {
+        Some(name) => {
+            let entry = kubeconfig.contexts.iter().find(|c| c.name == *name);
+            let entry = entry.and_then(|c| c.context.as_ref());
+            entry.ok_or_else(|| unknown_context(name, kubeconfig))?
         }
-        return Err(ClusterError::NoCurrentContext { known });
-    };
-    let entry = kubeconfig.contexts.iter().find(|c| c.name == context);
-    let Some(entry) = entry.and_then(|c| c.context.as_ref()) else {
-        return Err(ClusterError::UnknownContext { context, known });
+        None if flags.server.is_some() || flags.cluster.is_some() => &unnamed,
+        None => return Err(ClusterError::NoCurrentContext { known }),
     };
     let (config, proxy) = kubeconfig::resolve(kubeconfig, entry, flags)?;
     Ok(Target {
         config,
-        context_name: context,
+        context_name: context.unwrap_or_default(),
         proxy,
     })
 }
@@ -408,39 +421,18 @@ fn without_kubeconfig(flags: &ConnectFlags) -> Result<Config, ClusterError> {
             known: Vec::new(),
         });
     }
-    if let Some(server) = &flags.server {
-        return Ok(Config::new(parse_server(server)?));
+    if let Some(server) = flags.server_url()? {
+        return Ok(Config::new(server));
     }
     Config::incluster().map_err(|_| ClusterError::NoKubeconfig {
         searched: searched(),
     })
 }
 
-fn parse_server(server: &str) -> Result<http::Uri, ClusterError> {
-    let full = if server.contains("://") {
-        server.to_owned()
-    } else {
-        format!("https://{server}")
-    };
-    full.parse().map_err(|e| ClusterError::Flag {
-        flag: "--server",
-        reason: format!("invalid URL {server:?}: {e}"),
-    })
-}
-
 fn apply_flags(config: &mut Config, flags: &ConnectFlags) -> Result<(), ClusterError> {
-    if let Some(server) = &flags.server {
-        config.cluster_url = parse_server(server)?;
-    }
     if let Some(Token(token)) = &flags.token {
         // A token replaces every other way of saying who one is, as in kubectl.
-        let json = serde_json::json!({ "token": token });
-        let auth: kube::config::AuthInfo =
-            serde_json::from_value(json).map_err(|_| ClusterError::Flag {
-                flag: "--token",
-                reason: "invalid token".to_owned(),
-            })?;
-        config.auth_info.token = auth.token;
+        config.auth_info.token = Some(token.as_str().into());
         config.auth_info.token_file = None;
         config.auth_info.exec = None;
         config.auth_info.auth_provider = None;
@@ -451,13 +443,7 @@ fn apply_flags(config: &mut Config, flags: &ConnectFlags) -> Result<(), ClusterE
         config.auth_info.username = Some(username.clone());
     }
     if let Some(Token(password)) = &flags.password {
-        let json = serde_json::json!({ "password": password });
-        let auth: kube::config::AuthInfo =
-            serde_json::from_value(json).map_err(|_| ClusterError::Flag {
-                flag: "--password",
-                reason: "invalid password".to_owned(),
-            })?;
-        config.auth_info.password = auth.password;
+        config.auth_info.password = Some(password.as_str().into());
     }
     if flags.disable_compression {
         config.disable_compression = true;
@@ -523,51 +509,4 @@ fn parse_timeout(text: &str) -> Result<Option<Duration>, ClusterError> {
 }
 
 #[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn durations_are_those_of_kubectl() {
-        let parsed = |text| parse_timeout(text).ok().flatten().map(|d| d.as_millis());
-        assert_eq!(parsed("0"), None);
-        assert_eq!(parsed("5"), Some(5_000));
-        assert_eq!(parsed("1m30s"), Some(90_000));
-        assert_eq!(parsed("250ms"), Some(250));
-        assert_eq!(parsed("1.5s"), Some(1_500));
-        assert!(parse_timeout("soon").is_err());
-        assert!(parse_timeout("3x").is_err());
-    }
-
-    #[test]
-    fn a_token_is_never_shown() {
-        let flags = ConnectFlags {
-            token: Some(Token("very-secret".into())),
-            ..ConnectFlags::default()
-        };
-        assert!(!format!("{flags:?}").contains("very-secret"));
-    }
-
-    #[test]
-    fn the_namespace_needs_no_server() {
-        let folder = tempfile::tempdir().unwrap();
-        let path = folder.path().join("config");
-        std::fs::write(
-            &path,
-            "apiVersion: v1\nkind: Config\ncurrent-context: a\ncontexts:\n- name: a\n  context: {cluster: c, user: u, namespace: team}\n",
-        )
-        .unwrap();
-        let mut flags = ConnectFlags {
-            kubeconfig: Some(path),
-            ..ConnectFlags::default()
-        };
-        assert_eq!(namespace_of(&flags).unwrap(), "team");
-        flags.context = Some("b".into());
-        let error = namespace_of(&flags).unwrap_err().to_string();
-        assert!(
-            error.contains("\"b\"") && error.ends_with("available: a"),
-            "{error}"
-        );
-        flags.namespace = Some("mine".into());
-        assert_eq!(namespace_of(&flags).unwrap(), "mine");
-    }
-}
+mod tests;

@@ -12,6 +12,7 @@ mod hint;
 use std::time::Duration;
 
 use self::conflict::field_conflicts;
+use crate::kubeconfig::SERVER_FORMAT;
 use chain_model::state::HomeLocation;
 use chain_model::state::lock::LockError;
 use chain_model::state::store::StoreError;
@@ -133,6 +134,19 @@ pub enum ClusterError {
     InvalidCertificateAuthority {
         /// The cluster's name in the kubeconfig.
         cluster: String,
+    },
+    /// The `server` of a kubeconfig cluster cannot be parsed.
+    #[error("invalid server of cluster {cluster:?} in the kubeconfig: {SERVER_FORMAT}")]
+    InvalidServer { cluster: String },
+    /// The bearer token is not valid in an HTTP header.
+    #[error("invalid bearer token: it contains a line break or a control character")]
+    InvalidToken,
+    /// The user's `tokenFile` does not contain a token.
+    #[error("cannot read the token file {path}")]
+    TokenFile {
+        path: String,
+        #[source]
+        source: std::io::Error,
     },
     /// The proxy setting is invalid.
     #[error(transparent)]

@@ -6,9 +6,10 @@
 //! Both authenticate by the same layers and share certificates, so that a credential plugin runs once.
 
 use std::sync::Arc;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use http::Uri;
+use http::header::AUTHORIZATION;
 use hyper_rustls::{DefaultServerNameResolver, FixedServerNameResolver, HttpsConnector};
 use hyper_timeout::TimeoutConnector;
 use hyper_util::client::legacy::Client as HttpClient;
@@ -23,6 +24,7 @@ use tower_http::decompression::DecompressionLayer;
 
 use super::request_log::RequestLog;
 use super::silence;
+use super::token_file::TokenFile;
 use chain_process::proxy::{self, Connector, Proxy, TlsServerName};
 
 /// Interval of HTTP/2 pings on a silent connection: without them, requests on a connection that broke unnoticed would
@@ -50,7 +52,9 @@ pub(super) fn clients(
     config: &Config,
     server: &str,
     proxy: Option<Proxy>,
+    token_file: Option<TokenFile>,
 ) -> Result<Clients, kube::Error> {
+    let token_file = token_file.map(Arc::new);
     let auth = config.auth_layer()?;
     let mut certified = config.clone();
     if auth.is_some() {
@@ -88,7 +92,12 @@ pub(super) fn clients(
             .build(connector);
         // Below the authentication layer, so that the time in a credential plugin does not count as silence.
         let (server, route) = (server.to_owned(), route.clone());
-        let http = service_fn(move |request: http::Request<Body>| {
+        let token_file = token_file.clone();
+        let http = service_fn(move |mut request: http::Request<Body>| {
+            if let Some(file) = &token_file {
+                let header = file.header(Instant::now());
+                request.headers_mut().insert(AUTHORIZATION, header);
+            }
             let log = RequestLog::start(&request);
             let response = silence::observe(server.clone(), route.clone(), http.request(request));
             async move {

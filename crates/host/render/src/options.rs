@@ -4,11 +4,13 @@
 //! (`<name>File`, `-` for standard input) or from the environment (`<name>Env`). With `contentEncoding: base64` its file may
 //! have any bytes. A property with `format: file` names a file whose text takes its place.
 
+mod bulk;
+mod file;
+mod typed;
 mod violations;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
-use std::io::Read as _;
 use std::path::Path;
 
 use base64::Engine as _;
@@ -18,13 +20,12 @@ use serde_json::{Map, Value};
 
 use self::violations::violations;
 use chain_model::spec::redact::hide_attached_value;
-use chain_model::spec::text::decode_unicode;
+use chain_plugin_sdk::descriptor::Phase;
 use chain_runtime::nearest;
 
+pub(crate) use file::read_text;
+pub use typed::from_text;
 pub use violations::describe_violation;
-
-/// Maximum size of a file that an option names: that of a `ConfigMap` or Secret.
-const MAX_FILE_BYTES: u64 = 1 << 20;
 
 /// Text that is never shown.
 #[derive(Clone, PartialEq, Eq)]
@@ -41,25 +42,40 @@ impl fmt::Debug for Secret {
 pub struct Options {
     /// What may be shown and stored; defaults filled in.
     pub public: Map<String, Value>,
-    /// What may not, by property.
+    /// Large files without the keys that `x-chain-bulk` lists, by property.
+    pub abridged: Map<String, Value>,
+    /// What must not be shown or stored, by property.
     pub secret: BTreeMap<String, Secret>,
     /// The names of the options that the user set.
     pub given: BTreeSet<String>,
 }
 
 impl Options {
-    /// All of them as JSON, for `provision`, which makes secrets.
-    pub fn with_secrets(&self) -> String {
-        let mut all = self.public.clone();
-        for (name, Secret(text)) in &self.secret {
-            all.insert(name.clone(), Value::String(text.clone()));
-        }
-        Value::Object(all).to_string()
+    /// Returns the JSON for a call about a subject of this kind. Only `provision` gets secrets, and only a call about the chain
+    /// gets large files in full.
+    pub fn for_call(&self, phase: Phase, kind: &str) -> String {
+        self.to_value(phase == Phase::Provision, kind == "chain")
+            .to_string()
     }
 
-    /// Those that may be shown, as JSON.
+    /// All options as JSON.
+    pub fn with_secrets(&self) -> String {
+        self.to_value(true, true).to_string()
+    }
+
+    /// Returns the JSON for an operation: without secrets, and with large files abridged.
     pub fn without_secrets(&self) -> String {
-        Value::Object(self.public.clone()).to_string()
+        self.to_value(false, false).to_string()
+    }
+
+    fn to_value(&self, has_secrets: bool, is_complete: bool) -> Value {
+        let public = self.public.iter().map(|(name, value)| {
+            let abridged = self.abridged.get(name).filter(|_| !is_complete);
+            (name.clone(), abridged.unwrap_or(value).clone())
+        });
+        let secrets = self.secret.iter().filter(|_| has_secrets);
+        let secrets = secrets.map(|(name, Secret(text))| (name.clone(), text.as_str().into()));
+        Value::Object(public.chain(secrets).collect())
     }
 }
 
@@ -129,7 +145,12 @@ pub fn check(
         .collect();
     for (name, value) in given {
         match parse_option(name, value, &known, folder) {
-            Ok(ParsedOption::Public(value)) => {
+            Ok(ParsedOption::Public(mut value)) => {
+                let property = known.get(name.as_str()).copied().unwrap_or(&Value::Null);
+                typed::unquote(schema, property, &mut value);
+                if let Some(text) = value.as_str().and_then(|it| bulk::abridge(property, it)) {
+                    options.abridged.insert(name.clone(), text.into());
+                }
                 options.public.insert(name.clone(), value);
             }
             Ok(ParsedOption::Secret(property, text)) => {
@@ -151,8 +172,7 @@ pub fn check(
         options.public.entry(name).or_insert(default);
     }
     if faults.is_empty() && !schema.is_null() {
-        let all: Value = serde_json::from_str(&options.with_secrets()).unwrap_or_default();
-        faults.extend(violations(schema, &all));
+        faults.extend(violations(schema, &options.to_value(true, true)));
     }
     if faults.is_empty() {
         Ok(options)
@@ -195,29 +215,6 @@ pub fn is_folder(property: &Value) -> bool {
     property.get("format").and_then(Value::as_str) == Some("folder")
 }
 
-/// Reads a text file that replaces its path in the spec. The result contains a line break, unlike any path.
-pub(crate) fn read_text(path: &Path) -> std::io::Result<String> {
-    let bytes = read_limited(std::fs::File::open(path)?)?;
-    let Ok(Ok(mut text)) = decode_unicode(bytes) else {
-        return Err(std::io::Error::other(
-            "the file is not valid UTF-8; save it as UTF-8",
-        ));
-    };
-    if !text.contains('\n') {
-        text.push('\n');
-    }
-    Ok(text)
-}
-
-fn read_limited(source: impl std::io::Read) -> std::io::Result<Vec<u8>> {
-    let mut bytes = Vec::new();
-    source.take(MAX_FILE_BYTES + 1).read_to_end(&mut bytes)?;
-    if bytes.len() as u64 > MAX_FILE_BYTES {
-        return Err(std::io::Error::other("the file is larger than 1 MiB"));
-    }
-    Ok(bytes)
-}
-
 /// An option as it was given, after files and variables were read.
 enum ParsedOption {
     Public(Value),
@@ -244,14 +241,13 @@ fn parse_option(
                 .ok_or_else(|| fault(&pointer, format!("option `{name}`: expected a path")))?;
             // A spec that was stored or printed holds the text: no path has a line end.
             if path.contains('\n') {
+                // The text may have gained a line break.
+                file::check_size(path.len() - 1, bulk::MAX_BYTES)
+                    .map_err(|cause| fault(&pointer, format!("option `{name}`: {cause}")))?;
                 return Ok(ParsedOption::Public(value.clone()));
             }
-            return read(path, folder, name, &pointer).map(|mut text| {
-                if !text.contains('\n') {
-                    text.push('\n');
-                }
-                ParsedOption::Public(Value::String(text))
-            });
+            let text = read(path, folder, name, property)?;
+            return Ok(ParsedOption::Public(file::with_line_break(text).into()));
         }
         return Ok(ParsedOption::Public(value.clone()));
     }
@@ -265,14 +261,15 @@ fn parse_option(
         let source = value
             .as_str()
             .ok_or_else(|| fault(&pointer, format!("option `{name}`: expected a string")))?;
-        let is_encoded = known
-            .get(property)
-            .and_then(|it| it.get("contentEncoding"))
+        let schema = known.get(property).copied().unwrap_or(&Value::Null);
+        let is_encoded = schema
+            .get("contentEncoding")
             .is_some_and(|it| it == "base64");
         let text = if from_file && is_encoded {
-            BASE64.encode(read_bytes(source, folder, name, &pointer)?)
+            let bytes = file::read(source, folder, file::MAX_BYTES);
+            BASE64.encode(bytes.map_err(|cause| cannot_read(source, name, &cause))?)
         } else if from_file {
-            read(source, folder, name, &pointer)?
+            read(source, folder, name, schema)?
         } else {
             std::env::var(source).map_err(|_| {
                 fault(
@@ -301,38 +298,20 @@ fn parse_option(
     })
 }
 
-fn cannot_read(path: &str, name: &str, pointer: &str, cause: &dyn fmt::Display) -> OptionFault {
+fn cannot_read(path: &str, name: &str, cause: &std::io::Error) -> OptionFault {
     let message = format!("option `{name}`: cannot read `{path}`: {cause}");
-    fault(pointer, message)
+    fault(format!("/{name}"), message)
 }
 
-fn read(path: &str, folder: &Path, name: &str, pointer: &str) -> Result<String, OptionFault> {
-    let refuse = |cause: &dyn fmt::Display| cannot_read(path, name, pointer, cause);
-    let bytes = read_bytes(path, folder, name, pointer)?;
-    // The content is never shown in messages: it may be a password.
-    let text = decode_unicode(bytes).map_err(|cause| refuse(&cause))?;
-    let text = text.map_err(|_| refuse(&"the file is not valid UTF-8; save it as UTF-8"))?;
-    if text.trim().is_empty() {
-        return Err(fault(
-            pointer,
-            format!("option `{name}`: `{path}` is empty"),
-        ));
+fn read(path: &str, folder: &Path, name: &str, property: &Value) -> Result<String, OptionFault> {
+    let limit = bulk::size_limit(property);
+    let text = file::read(path, folder, limit).and_then(file::decode);
+    let text = text.map_err(|cause| cannot_read(path, name, &cause))?;
+    if text.trim().is_empty() && property.get("x-chain-allow-empty") != Some(&Value::Bool(true)) {
+        let message = format!("option `{name}`: `{path}` is empty");
+        return Err(fault(format!("/{name}"), message));
     }
     Ok(text)
-}
-
-fn read_bytes(
-    path: &str,
-    folder: &Path,
-    name: &str,
-    pointer: &str,
-) -> Result<Vec<u8>, OptionFault> {
-    let result = if path == "-" {
-        read_limited(std::io::stdin())
-    } else {
-        std::fs::File::open(folder.join(path)).and_then(read_limited)
-    };
-    result.map_err(|cause| cannot_read(path, name, pointer, &cause))
 }
 
 /// Compiles a schema. Its patterns run in linear time, and remote references are not fetched.
@@ -353,165 +332,5 @@ pub fn prepare_validators() {
     let _ = std::thread::Builder::new().spawn(move || validator(&schema).is_ok());
 }
 
-/// The text of a flag, as the type that the option's schema has: a number, a boolean, or a list, as JSON or of the parts between
-/// commas.
-pub fn from_text(schema: &Value, text: &str) -> Value {
-    match schema.get("type").and_then(Value::as_str) {
-        Some("integer") => text
-            .parse::<i64>()
-            .map_or_else(|_| text.into(), Value::from),
-        Some("number") => text
-            .parse::<f64>()
-            .map_or_else(|_| text.into(), Value::from),
-        Some("boolean") => text
-            .parse::<bool>()
-            .map_or_else(|_| text.into(), Value::from),
-        Some("array") => {
-            // Entries that are objects have commas of their own.
-            if let Ok(Value::Array(list)) = serde_json::from_str(text) {
-                return Value::Array(list);
-            }
-            let items = schema.get("items").cloned().unwrap_or_default();
-            text.split(',')
-                .filter(|part| !part.is_empty())
-                .map(|part| from_text(&items, part.trim()))
-                .collect()
-        }
-        Some("object") => serde_json::from_str(text).unwrap_or_else(|_| text.into()),
-        _ => text.into(),
-    }
-}
-
 #[cfg(test)]
-mod tests {
-    use serde_json::json;
-
-    use super::*;
-
-    fn schema() -> Value {
-        json!({"type": "object", "properties": {
-            "port": {"type": "integer", "default": 7, "minimum": 1},
-            "password": {"type": "string", "x-chain-secret": true},
-        }})
-    }
-
-    fn given(value: Value) -> Map<String, Value> {
-        value.as_object().cloned().unwrap()
-    }
-
-    #[test]
-    fn a_file_that_was_read_stands_for_itself() {
-        let folder = tempfile::tempdir().unwrap();
-        let schema =
-            serde_json::json!({"properties": {"seed": {"type": "string", "format": "file"}}});
-        for (content, text) in [("a\nb", "a\nb"), ("one", "one\n")] {
-            std::fs::write(folder.path().join("seed.txt"), content).unwrap();
-            let given = serde_json::json!({"seed": "seed.txt"});
-            let read = check(&schema, given.as_object().unwrap(), folder.path()).unwrap();
-            assert_eq!(read.public["seed"], text);
-            assert_eq!(check(&schema, &read.public, folder.path()).unwrap(), read);
-        }
-    }
-
-    #[test]
-    fn defaults_are_filled_in_and_secrets_taken_out() {
-        let options = check(
-            &schema(),
-            &given(json!({"password": "hush"})),
-            Path::new(""),
-        )
-        .unwrap();
-        assert_eq!(options.without_secrets(), r#"{"port":7}"#);
-        assert!(options.with_secrets().contains("hush"));
-        assert!(!format!("{options:?}").contains("hush"));
-    }
-
-    #[test]
-    fn a_list_is_typed_with_commas_or_as_json() {
-        let words = json!({"type": "array", "items": {"type": "string"}});
-        assert_eq!(from_text(&words, "a, b"), json!(["a", "b"]));
-        assert_eq!(from_text(&words, r#"["a,b"]"#), json!(["a,b"]));
-        let entries = json!({"type": "array", "items": {"type": "object"}});
-        assert_eq!(
-            from_text(&entries, r#"[{"a": 1, "b": 2}]"#),
-            json!([{"a": 1, "b": 2}])
-        );
-    }
-
-    #[test]
-    fn a_slip_of_the_hand_is_met_with_the_nearest_name() {
-        let faults = check(&schema(), &given(json!({"pord": 1})), Path::new("")).unwrap_err();
-        assert_eq!(faults[0].hint.as_deref(), Some("did you mean `port`?"));
-    }
-
-    #[test]
-    fn the_wrong_type_is_refused_at_its_place() {
-        let faults = check(&schema(), &given(json!({"port": "many"})), Path::new("")).unwrap_err();
-        assert_eq!(faults[0].pointer, "/port");
-    }
-
-    #[test]
-    fn a_file_of_any_bytes_comes_encoded() {
-        let folder = tempfile::tempdir().unwrap();
-        std::fs::write(folder.path().join("db"), [0, 255, 7]).unwrap();
-        let schema = json!({"properties": {"database": {
-            "type": "string", "x-chain-secret": true, "contentEncoding": "base64",
-        }}});
-        let given = given(json!({"databaseFile": "db"}));
-        let options = check(&schema, &given, folder.path()).unwrap();
-        assert_eq!(options.secret["database"], Secret("AP8H".to_owned()));
-    }
-
-    #[test]
-    fn a_secret_comes_from_a_file_and_an_empty_one_is_refused() {
-        let folder = tempfile::tempdir().unwrap();
-        std::fs::write(folder.path().join("pw"), "hush\n").unwrap();
-        std::fs::write(folder.path().join("empty"), "\n").unwrap();
-        let options = check(
-            &schema(),
-            &given(json!({"passwordFile": "pw"})),
-            folder.path(),
-        )
-        .unwrap();
-        assert_eq!(options.secret["password"], Secret("hush\n".to_owned()));
-        let faults = check(
-            &schema(),
-            &given(json!({"passwordFile": "empty"})),
-            folder.path(),
-        )
-        .unwrap_err();
-        assert!(faults[0].message.contains("is empty"));
-        let faults = check(
-            &schema(),
-            &given(json!({"passwordFile": "none"})),
-            folder.path(),
-        )
-        .unwrap_err();
-        assert!(faults[0].message.contains("cannot read `none`"));
-    }
-
-    #[test]
-    fn the_defaults_of_built_in_plugins_are_what_a_check_gives() {
-        let catalog = chain_runtime::Catalog::built_in().unwrap();
-        for plugin in catalog.all() {
-            let schema = &plugin.descriptor.options;
-            if let Some(short) = unchanged_defaults(schema, &Map::new()) {
-                for given in [&Map::new(), &short.public] {
-                    let checked = check(schema, given, Path::new("")).unwrap();
-                    assert_eq!(Some(checked), unchanged_defaults(schema, given));
-                }
-            }
-        }
-    }
-
-    #[test]
-    fn a_changed_option_or_a_rule_over_several_needs_the_check() {
-        let mut schema = json!({"properties": {"port": {"type": "integer", "default": 1}}});
-        assert!(unchanged_defaults(&schema, &given(json!({"port": 1}))).is_some());
-        for changed in [json!({"port": 2}), json!({"pord": 1})] {
-            assert_eq!(unchanged_defaults(&schema, &given(changed)), None);
-        }
-        schema["required"] = json!(["host"]);
-        assert_eq!(unchanged_defaults(&schema, &Map::new()), None);
-    }
-}
+mod tests;

@@ -171,7 +171,10 @@ impl<'a> NewSubjects<'a> {
         });
         let mut extra = json!({"from": format!("/nodes/{}", place.index)});
         if let (Some(map), false) = (extra.as_object_mut(), place.entry.options.is_null()) {
-            map.insert("options".to_owned(), place.entry.options.clone());
+            map.insert(
+                "options".to_owned(),
+                options::unquoted(&place.entry.options),
+            );
         }
         Ok(Subject {
             id: format!("node/{}", place.name),

@@ -5,7 +5,7 @@ use std::path::PathBuf;
 use kube::config::{Context, ExecInteractiveMode, Kubeconfig};
 
 use super::candidates::Candidates;
-use chain_cluster::ConnectFlags;
+use chain_cluster::{ConnectFlags, read_kubeconfig_file};
 
 /// Reads the kubeconfig that the flags or the environment name. A file that is missing or cannot be read is passed over.
 pub(super) fn read(flags: &ConnectFlags) -> Kubeconfig {
@@ -22,7 +22,7 @@ pub(super) fn read(flags: &ConnectFlags) -> Kubeconfig {
     };
     let mut files = paths
         .into_iter()
-        .filter_map(|path| Kubeconfig::read_from(path).ok());
+        .filter_map(|path| read_kubeconfig_file(&path).ok());
     files
         .try_fold(Kubeconfig::default(), Kubeconfig::merge)
         .unwrap_or_default()

@@ -33,8 +33,7 @@ pub enum TakenError {
 /// # Errors
 /// One of them is something else, or they do not belong together.
 pub fn identity(certificate: &str, key: &str) -> Result<Identity, TakenError> {
-    let (label, der) = pem_rfc7468::decode_vec(certificate.trim_end().as_bytes())
-        .map_err(|_| TakenError::Certificate)?;
+    let (label, der) = decode_pem(certificate).ok_or(TakenError::Certificate)?;
     if label != "CERTIFICATE" {
         return Err(TakenError::Certificate);
     }
@@ -50,11 +49,19 @@ pub fn identity(certificate: &str, key: &str) -> Result<Identity, TakenError> {
     })
 }
 
+/// Returns the label and content of a PEM block. Like Go, it ignores blank lines and trailing whitespace.
+fn decode_pem(text: &str) -> Option<(String, Vec<u8>)> {
+    let lines = text.lines().map(str::trim_end).filter(|it| !it.is_empty());
+    let text = Zeroizing::new(lines.collect::<Vec<_>>().join("\n"));
+    let (label, der) = pem_rfc7468::decode_vec(text.as_bytes()).ok()?;
+    Some((label.to_owned(), der))
+}
+
 /// The public half of a key in pem form.
 fn public_key(pem: &str) -> Option<Vec<u8>> {
-    let (label, der) = pem_rfc7468::decode_vec(pem.trim_end().as_bytes()).ok()?;
+    let (label, der) = decode_pem(pem)?;
     let der = Zeroizing::new(der);
-    match label {
+    match label.as_str() {
         "EC PRIVATE KEY" => public_of_p384(&der),
         "PRIVATE KEY" => public_of_ed25519(&der),
         _ => None,

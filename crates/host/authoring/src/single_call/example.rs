@@ -164,11 +164,7 @@ impl<'a> Example<'a> {
             subject: subject.id.clone(),
             role: service.role.clone(),
             instance: service.instance.clone(),
-            options: if provisions {
-                service.options.with_secrets()
-            } else {
-                service.options.without_secrets()
-            },
+            options: service.options.for_call(phase, &subject.kind),
             images: service.images.clone(),
             now_ms: if provisions { CREATED_MS } else { 0 },
             renew: Vec::new(),

@@ -30,11 +30,11 @@ pub use near::near;
 pub use typed::{CountOrList, DeserializeError};
 
 /// Bytes that a file may have.
-pub const MAX_BYTES: usize = 16 * 1024 * 1024;
+pub const MAX_BYTES: usize = 64 * 1024 * 1024;
 /// Values that a file may have; those behind aliases and merge keys count each time that they are used.
 pub const MAX_NODES: usize = 1_000_000;
 /// Bytes of text that a file may have; text behind aliases counts each time that it is used.
-pub const MAX_TEXT: usize = 4 * MAX_BYTES;
+pub const MAX_TEXT: usize = MAX_BYTES;
 /// Levels that a file may nest, including those behind aliases.
 pub const MAX_DEPTH: usize = 100;
 

@@ -1,0 +1,52 @@
+//! Reads the files that options name. A file is read in full, or refused for its size.
+
+use std::fs::File;
+use std::io::{self, Read};
+use std::path::Path;
+
+use chain_model::spec::text::decode_unicode;
+
+/// Maximum size of a file: that of a `ConfigMap` or Secret.
+pub(super) const MAX_BYTES: usize = 1 << 20;
+
+/// Reads a text file that replaces its path in the spec. The result contains a line break, unlike any path.
+pub(crate) fn read_text(path: &Path) -> io::Result<String> {
+    decode(read_limited(File::open(path)?, MAX_BYTES)?).map(with_line_break)
+}
+
+/// Reads `path`, relative to `folder`, or standard input for `-`.
+pub(super) fn read(path: &str, folder: &Path, limit: usize) -> io::Result<Vec<u8>> {
+    if path == "-" {
+        read_limited(io::stdin(), limit)
+    } else {
+        read_limited(File::open(folder.join(path))?, limit)
+    }
+}
+
+/// Decodes text. The error does not show the content, which may be a password.
+pub(super) fn decode(bytes: Vec<u8>) -> io::Result<String> {
+    let text = decode_unicode(bytes).map_err(|cause| io::Error::other(cause.to_string()))?;
+    text.map_err(|_| io::Error::other("the file is not valid UTF-8; save it as UTF-8"))
+}
+
+pub(super) fn with_line_break(mut text: String) -> String {
+    if !text.contains('\n') {
+        text.push('\n');
+    }
+    text
+}
+
+pub(super) fn check_size(size: usize, limit: usize) -> io::Result<()> {
+    if size > limit {
+        let message = format!("the file is larger than {} MiB", limit >> 20);
+        return Err(io::Error::other(message));
+    }
+    Ok(())
+}
+
+fn read_limited(source: impl Read, limit: usize) -> io::Result<Vec<u8>> {
+    let mut bytes = Vec::new();
+    source.take(limit as u64 + 1).read_to_end(&mut bytes)?;
+    check_size(bytes.len(), limit)?;
+    Ok(bytes)
+}
