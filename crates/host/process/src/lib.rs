@@ -2,6 +2,7 @@
 
 pub mod certificate_error;
 pub mod crash;
+pub mod durable;
 pub mod log_target;
 pub mod own_folder;
 pub mod parallel;

@@ -7,21 +7,20 @@
 //! material, and the state with the vaults, goes to the sibling `<dir>.secrets` instead.
 
 mod ignored;
+mod write;
 
-use std::collections::HashMap;
-use std::io::{self, Write as _};
+use std::collections::{HashMap, HashSet};
+use std::io;
 use std::path::{Path, PathBuf};
-
-use cap_std::ambient_authority;
-use cap_std::fs::{Dir, OpenOptions};
 
 use super::chain_update::Prepared;
 use super::run::Outcome;
 use super::run_state::address_of;
 use chain_model::state::{ItemAddress, Vault};
-use chain_process::crash;
-use chain_process::parallel;
 use chain_runtime::contract::{Content, File, Ref, Source};
+
+/// A public file above this size is stored once. The folders of the nodes that mount it get hard links.
+const MAX_COPIED_BYTES: usize = 1 << 20;
 
 /// An output folder, and the folder for its secrets.
 #[derive(Debug)]
@@ -48,8 +47,16 @@ pub struct OutputFile {
     pub bytes: Option<Vec<u8>>,
     /// Whether it is a secret: it gets mode 0600, and with `--no-secrets` it goes to the folder for secrets.
     pub secret: bool,
-    /// For a symbolic link: the file in the same folder that it points to. Where links are not supported, it is copied.
-    pub link: Option<String>,
+    /// Set for a link. Where links are not supported, the target is copied.
+    pub link: Option<Link>,
+}
+
+/// A link, with the path of its target below the same output folder.
+pub enum Link {
+    /// A symbolic link.
+    Symbolic(String),
+    /// A hard link, which also works when its folder is moved or mounted alone.
+    Hard(String),
 }
 
 /// The folder with the manifests for a cluster and nothing else.
@@ -97,122 +104,20 @@ impl OutputDir {
     /// Writes files; returns the paths of those that changed.
     pub fn write(&self, files: &[OutputFile]) -> Result<Vec<PathBuf>, OutputError> {
         let mut written = Vec::new();
-        // Links come last: where links are not supported, the file that they point to is copied.
-        let (links, own): (Vec<_>, Vec<_>) = files.iter().partition(|file| file.link.is_some());
-        for part in [own, links] {
-            for file in self.outdated(&part) {
-                let root = self.root(file);
-                let path = root.join(&file.path);
-                let changed = put(root, file).map_err(|source| OutputError {
-                    path: path.clone(),
-                    source,
-                })?;
-                if changed {
-                    written.push(path);
-                }
-            }
+        // Links come last, because a hard link or a copy needs its target.
+        for is_link in [false, true] {
+            let files = files.iter().filter(|file| file.link.is_some() == is_link);
+            let (secret, public): (Vec<_>, Vec<_>) =
+                files.partition(|file| file.secret && self.secrets != self.path);
+            written.extend(write::write(&self.secrets, &secret)?);
+            written.extend(write::write(&self.path, &public)?);
         }
         Ok(written)
     }
-
-    fn root(&self, file: &OutputFile) -> &Path {
-        if file.secret {
-            &self.secrets
-        } else {
-            &self.path
-        }
-    }
-
-    /// Files that are missing or differ. Usually there are none, so all are read, on all cores.
-    fn outdated<'a>(&self, files: &[&'a OutputFile]) -> Vec<&'a OutputFile> {
-        let open = |root: &Path| Dir::open_ambient_dir(root, ambient_authority()).ok();
-        let (open, secret) = (open(&self.path), open(&self.secrets));
-        let same = |file: &OutputFile| {
-            let dir = if file.secret { &secret } else { &open };
-            dir.as_ref().is_some_and(|dir| is_up_to_date(dir, file))
-        };
-        let outdated = parallel::map(files, 64, |file| (!same(file)).then_some(*file));
-        outdated.into_iter().flatten().collect()
-    }
 }
 
-/// Whether a file exists with this content, or the empty folder exists.
-fn is_up_to_date(dir: &Dir, file: &OutputFile) -> bool {
-    if let Some(target) = &file.link {
-        let leads = dir
-            .read_link(&file.path)
-            .is_ok_and(|it| it == relative_target(file, target));
-        return leads
-            || matches!((dir.read(&file.path), dir.read(target)), (Ok(a), Ok(b)) if a == b);
-    }
-    match &file.bytes {
-        None => dir.is_dir(&file.path),
-        Some(bytes) => {
-            dir.symlink_metadata(&file.path)
-                .is_ok_and(|meta| meta.is_file() && meta.len() == bytes.len() as u64)
-                && dir.read(&file.path).is_ok_and(|old| old == *bytes)
-        }
-    }
-}
-
-/// Opens or makes the folder, and writes the file below it without following links out of it.
-fn put(root: &Path, file: &OutputFile) -> io::Result<bool> {
-    if !root.is_dir() {
-        crash::point(format_args!("before mkdir {}", root.display()));
-        let mut builder = std::fs::DirBuilder::new();
-        builder.recursive(true);
-        #[cfg(unix)]
-        std::os::unix::fs::DirBuilderExt::mode(&mut builder, 0o700);
-        builder.create(root)?;
-        crash::point(format_args!("after mkdir {}", root.display()));
-    }
-    let dir = Dir::open_ambient_dir(root, ambient_authority())?;
-    let path = Path::new(&file.path);
-    if is_up_to_date(&dir, file) {
-        return Ok(false);
-    }
-    if file.bytes.is_none() && file.link.is_none() {
-        dir.create_dir_all(path)?;
-        return Ok(true);
-    }
-    if let Some(parent) = path.parent() {
-        dir.create_dir_all(parent)?;
-    }
-    let temporary = path.with_file_name(format!(
-        ".{}.tmp",
-        path.file_name()
-            .map(|name| name.to_string_lossy().into_owned())
-            .unwrap_or_default()
-    ));
-    let _ = dir.remove_file(&temporary);
-    if let Some(target) = &file.link {
-        crash::point(format_args!("before link {}", file.path));
-        if dir
-            .symlink(relative_target(file, target), &temporary)
-            .is_err()
-        {
-            dir.copy(target, &dir, &temporary)?;
-        }
-        dir.rename(&temporary, &dir, path)?;
-        return Ok(true);
-    }
-    let mut options = OpenOptions::new();
-    options.write(true).create_new(true);
-    #[cfg(unix)]
-    cap_std::fs::OpenOptionsExt::mode(&mut options, if file.secret { 0o600 } else { 0o644 });
-    crash::point(format_args!("before write {}", file.path));
-    let mut handle = dir.open_with(&temporary, &options)?;
-    handle.write_all(file.bytes.as_deref().unwrap_or_default())?;
-    handle.sync_all()?;
-    dir.rename(&temporary, &dir, path)?;
-    crash::point(format_args!("after write {}", file.path));
-    Ok(true)
-}
-
-/// The path from a link's own folder to `target`.
-fn relative_target(file: &OutputFile, target: &str) -> PathBuf {
-    let depth = file.path.matches('/').count();
-    Path::new(&"../".repeat(depth)).join(target)
+fn is_large(file: &File) -> bool {
+    matches!(&file.content, Content::Bytes(bytes) if bytes.len() > MAX_COPIED_BYTES)
 }
 
 /// The rendered files of each subject, with those of other subjects that its pod mounts, so that a node's folder has all that its
@@ -239,13 +144,17 @@ pub fn rendered_files(outcome: &Outcome) -> Vec<(String, Vec<File>)> {
             &*place.instance,
             &*place.name,
         );
-        made.get(&key).map(|file| (*file).clone()).or_else(|| {
-            Some(File {
-                name: from.name.clone(),
-                content: Content::Bytes(outcome.configured.get(&place)?.clone()),
-                mode: 0o644,
-                secret: false,
-            })
+        let (content, permissions) = match made.get(&key) {
+            Some(file) if is_large(file) => (Content::Kept(from.clone()), file.mode),
+            Some(file) => (file.content.clone(), file.mode),
+            None if outcome.configured.contains_key(&place) => (Content::Kept(from.clone()), 0o644),
+            None => return None,
+        };
+        Some(File {
+            name: from.name.clone(),
+            content,
+            mode: permissions,
+            secret: false,
         })
     };
     outcome
@@ -264,7 +173,7 @@ pub fn rendered_files(outcome: &Outcome) -> Vec<(String, Vec<File>)> {
 }
 
 /// What a rendered file says that is a kept item or a configured file, and whether it is a secret. None for the secret of
-/// another subject, which is in that one's own folder only.
+/// another subject, which is in that one's own folder only. `vaults` are those of `subject`.
 fn kept_bytes(
     prepared: &Prepared,
     vaults: &[&Vault],
@@ -280,12 +189,25 @@ fn kept_bytes(
         return Some((item.bytes.clone()?, false));
     }
     // A later vault has what was renewed.
-    let mut own = vaults
-        .iter()
-        .rev()
-        .filter(|vault| vault.subject == subject && place.subject == subject);
+    let mut own = vaults.iter().rev().filter(|_| place.subject == subject);
     let found = own.find_map(|vault| vault.items.get(&place.key()))?;
     Some((found.bytes.clone(), true))
+}
+
+/// Returns the subject and name of each public file that is too large to copy.
+fn large_files<'a>(
+    outcome: &'a Outcome,
+    rendered: &'a [(String, Vec<File>)],
+) -> HashSet<(&'a str, &'a str)> {
+    let configured = outcome.configured.iter();
+    let configured = configured
+        .filter(|(_, bytes)| bytes.len() > MAX_COPIED_BYTES)
+        .map(|(address, _)| (&*address.subject, &*address.name));
+    let rendered = rendered.iter().flat_map(|(subject, files)| {
+        let large = files.iter().filter(|file| !file.secret && is_large(file));
+        large.map(move |file| (&**subject, &*file.name))
+    });
+    configured.chain(rendered).collect()
 }
 
 /// The files of each subject: rendered, configured, kept. `vaults` are all of the chain.
@@ -303,8 +225,14 @@ pub fn subject_files<'a>(
         .collect();
     let folder = |subject: &str| folders.get(subject).copied();
     let vaults: Vec<&Vault> = vaults.collect();
+    let mut by_subject: HashMap<&str, Vec<&Vault>> = HashMap::new();
+    for vault in &vaults {
+        by_subject.entry(&vault.subject).or_default().push(vault);
+    }
+    let large = large_files(&prepared.outcome, rendered);
     let mut files = Vec::new();
     for (subject, all) in rendered {
+        let own_vaults = by_subject.get(&**subject).map_or(&[][..], Vec::as_slice);
         let Some(folder) = folder(subject) else {
             continue;
         };
@@ -326,7 +254,17 @@ pub fn subject_files<'a>(
                     ..OutputFile::default()
                 }),
                 Content::Kept(from) => {
-                    if let Some((bytes, secret)) = kept_bytes(prepared, &vaults, subject, from) {
+                    let is_shared = large.contains(&(&*from.subject, &*from.name)) && !file.secret;
+                    if let Some(home) = folders.get(&*from.subject).filter(|_| is_shared) {
+                        let target = format!("{home}/{}", from.name);
+                        files.extend((target != path).then(|| OutputFile {
+                            path,
+                            link: Some(Link::Hard(target)),
+                            ..OutputFile::default()
+                        }));
+                    } else if let Some((bytes, secret)) =
+                        kept_bytes(prepared, own_vaults, subject, from)
+                    {
                         files.push(OutputFile {
                             path,
                             bytes: Some(bytes),
@@ -338,6 +276,21 @@ pub fn subject_files<'a>(
             }
         }
     }
+    files.extend(stored_files(prepared, &folders, &vaults));
+    files.sort_by(|a, b| a.path.cmp(&b.path));
+    // Two services of a node may read one file of the chain.
+    files.dedup_by(|a, b| a.path == b.path);
+    files
+}
+
+/// The configured files and kept items of each subject, in the subject's folder.
+fn stored_files(
+    prepared: &Prepared,
+    folders: &HashMap<&str, &str>,
+    vaults: &[&Vault],
+) -> Vec<OutputFile> {
+    let folder = |subject: &str| folders.get(subject).copied();
+    let mut files = Vec::new();
     for (ItemAddress { subject, name, .. }, bytes) in &prepared.outcome.configured {
         let Some(folder) = folder(subject) else {
             continue;
@@ -360,7 +313,7 @@ pub fn subject_files<'a>(
             });
         }
     }
-    for vault in &vaults {
+    for vault in vaults {
         let Some(folder) = folder(&vault.subject) else {
             continue;
         };
@@ -374,8 +327,5 @@ pub fn subject_files<'a>(
             });
         }
     }
-    files.sort_by(|a, b| a.path.cmp(&b.path));
-    // Two services of a node may read one file of the chain.
-    files.dedup_by(|a, b| a.path == b.path);
     files
 }

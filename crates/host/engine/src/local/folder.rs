@@ -10,7 +10,7 @@ use chain_render::Resolved;
 use chain_render::chain_update::{self, Prepared, Verb};
 use chain_render::gitops::vault_files;
 use chain_render::manifest::{Finished, Object, yaml};
-use chain_render::output_dir::{OutputDir, OutputFile, manifests_of, subject_files};
+use chain_render::output_dir::{Link, OutputDir, OutputFile, manifests_of, subject_files};
 use chain_render::quorum::broken_quorums;
 use serde_json::json;
 
@@ -197,7 +197,7 @@ fn manifests(
         files.push(OutputFile {
             path: format!("{}/{name}", manifests_of(cluster)),
             secret,
-            link: Some(name.clone()),
+            link: Some(Link::Symbolic(name.clone())),
             ..OutputFile::default()
         });
         files.push(OutputFile {

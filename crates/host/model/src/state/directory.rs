@@ -14,7 +14,7 @@ use serde::{Deserialize, Serialize};
 use super::head::{ClusterNamespace, Head, VaultRef};
 use super::revision::{PublicData, Revision, obsolete};
 use super::store::{
-    HeadCreation, HeadPut, HeadVersion, KEPT_REVISIONS, Store, StoreError, StoredHead,
+    HeadCreation, HeadPut, HeadVersion, KEPT_REVISIONS, NewVault, Store, StoreError, StoredHead,
     VaultCreation, check_vault, digest_of, from_json, public_digest, to_json, verified,
 };
 use super::vault::{KeptItem, Vault};
@@ -95,6 +95,19 @@ impl DirectoryStore {
         StoreError::Missing {
             what,
             chain: self.chain.clone(),
+        }
+    }
+
+    fn vault_creation(&self, name: &str, is_new: bool) -> Result<VaultCreation, StoreError> {
+        if is_new {
+            return Ok(VaultCreation::Created);
+        }
+        match self.load_vault(name)? {
+            Some(found) => Ok(VaultCreation::Exists(Box::new(found))),
+            None => Err(StoreError::Busy {
+                chain: self.chain.clone(),
+                attempts: 1,
+            }),
         }
     }
 
@@ -278,19 +291,33 @@ impl Store for DirectoryStore {
     ) -> Result<VaultCreation, StoreError> {
         let file = vault_file(name)?;
         let bytes = pretty("a vault", &VaultFile::from_vault(vault))?;
-        if self
+        let is_new = self
             .folder
-            .write(VAULTS, &file, SECRET_MODE, &bytes, Existing::Keep)?
-        {
-            return Ok(VaultCreation::Created);
+            .write(VAULTS, &file, SECRET_MODE, &bytes, Existing::Keep)?;
+        self.vault_creation(name, is_new)
+    }
+
+    async fn create_vaults(
+        &self,
+        vaults: &[NewVault<'_>],
+    ) -> Result<Vec<VaultCreation>, StoreError> {
+        if vaults.is_empty() {
+            return Ok(Vec::new());
         }
-        match self.load_vault(name)? {
-            Some(found) => Ok(VaultCreation::Exists(Box::new(found))),
-            None => Err(StoreError::Busy {
-                chain: self.chain.clone(),
-                attempts: 1,
-            }),
+        let mut encoded = Vec::new();
+        for new in vaults {
+            let bytes = pretty("a vault", &VaultFile::from_vault(new.vault))?;
+            encoded.push((vault_file(&new.name)?, bytes));
         }
+        let files = encoded.iter().map(|(name, bytes)| (&**name, &**bytes));
+        let files: Vec<(&str, &[u8])> = files.collect();
+        let written = self
+            .folder
+            .write_all(VAULTS, SECRET_MODE, &files, Existing::Keep)?;
+        let results = vaults.iter().zip(written);
+        results
+            .map(|(new, is_new)| self.vault_creation(&new.name, is_new))
+            .collect()
     }
 
     async fn read_public(&self, digest: &str) -> Result<PublicData, StoreError> {

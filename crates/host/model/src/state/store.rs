@@ -10,6 +10,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::future::Future;
 use std::sync::Arc;
 
+use futures::{FutureExt as _, StreamExt as _, stream};
 use serde_json::Value;
 use sha2::{Digest, Sha256};
 
@@ -22,6 +23,19 @@ pub use error::StoreError;
 
 /// How many revisions are kept.
 pub const KEPT_REVISIONS: u32 = 10;
+
+/// How many vaults are written at the same time.
+const MAX_CONCURRENT: usize = 64;
+
+/// A vault to create.
+pub struct NewVault<'a> {
+    /// Where it is stored.
+    pub location: ClusterNamespace<'a>,
+    /// Its name.
+    pub name: String,
+    /// Its content.
+    pub vault: &'a Vault,
+}
 
 /// What identifies one state of the head: opaque, from the store that gave it. It remembers whether this host may write
 /// over that state, so that no caller can forget to ask.
@@ -200,6 +214,19 @@ pub trait Store: Send + Sync {
         name: &str,
         vault: &Vault,
     ) -> impl Future<Output = Result<VaultCreation, StoreError>> + Send;
+
+    /// Like [`Store::create_vault`] for several vaults. The results are in the order of `vaults`.
+    fn create_vaults(
+        &self,
+        vaults: &[NewVault<'_>],
+    ) -> impl Future<Output = Result<Vec<VaultCreation>, StoreError>> + Send {
+        let writes: Vec<_> = vaults
+            .iter()
+            .map(|new| self.create_vault(new.location, &new.name, new.vault))
+            .collect();
+        let results = stream::iter(writes).buffered(MAX_CONCURRENT);
+        results.collect::<Vec<_>>().map(Result::from_iter)
+    }
 
     /// Reads a public part by its digest (64 hex digits), and checks it.
     fn read_public(

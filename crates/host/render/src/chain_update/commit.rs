@@ -4,10 +4,9 @@
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 
 use futures::future::try_join3;
-use futures::stream::{self, StreamExt as _};
 
 use super::lock::{LOCK_MS, acquire};
-use super::{ChainUpdateError, MAX_CONCURRENT, Prepared};
+use super::{ChainUpdateError, Prepared};
 use crate::exclusive::is_node_port;
 use crate::expand::site_of;
 use crate::holder::is_gone;
@@ -15,6 +14,7 @@ use crate::resolve::Resolved;
 use crate::shape::vault_name;
 use chain_model::state::home_reference::kinds_by_namespace;
 use chain_model::state::lock::{self, LockRequest};
+use chain_model::state::store::NewVault;
 use chain_model::state::{
     ClusterNamespace, CurrentHolder, Head, HeadCreation, HeadPut, Lock, ObjectId, Phase, Revision,
     Store, StoreError, StoredHead, Vault, VaultCreation, VaultRef,
@@ -229,33 +229,31 @@ impl Prepared {
         resolved: &Resolved,
     ) -> Result<(), ChainUpdateError> {
         let locations = self.locations();
-        let work = self.outcome.vaults.iter().map(|vault| {
-            let location = locations
+        let vaults = self.outcome.vaults.iter().map(|vault| NewVault {
+            location: locations
                 .get(vault.subject.as_str())
                 .copied()
-                .unwrap_or(ClusterNamespace::home(&resolved.namespace));
-            async move {
-                let name = vault_name(&resolved.chain, &vault.subject, vault.version);
-                match store.create_vault(location, &name, vault).await? {
-                    VaultCreation::Created => Ok(()),
-                    VaultCreation::Exists(there) if there.digest() == vault.digest() => Ok(()),
-                    VaultCreation::Exists(there) if there.chain_uid == vault.chain_uid => {
-                        Err(ChainUpdateError::HeadConflict {
-                            chain: resolved.chain.clone(),
-                        })
-                    }
-                    VaultCreation::Exists(_) => Err(ChainUpdateError::ForeignVault {
-                        name,
-                        subject: vault.subject.clone(),
-                    }),
+                .unwrap_or(ClusterNamespace::home(&resolved.namespace)),
+            name: vault_name(&resolved.chain, &vault.subject, vault.version),
+            vault,
+        });
+        let vaults: Vec<NewVault<'_>> = vaults.collect();
+        let results = store.create_vaults(&vaults).await?;
+        for (NewVault { name, vault, .. }, result) in vaults.into_iter().zip(results) {
+            match result {
+                VaultCreation::Created => {}
+                VaultCreation::Exists(there) if there.digest() == vault.digest() => {}
+                VaultCreation::Exists(there) if there.chain_uid == vault.chain_uid => {
+                    let chain = resolved.chain.clone();
+                    return Err(ChainUpdateError::HeadConflict { chain });
+                }
+                VaultCreation::Exists(_) => {
+                    let subject = vault.subject.clone();
+                    return Err(ChainUpdateError::ForeignVault { name, subject });
                 }
             }
-        });
-        let all: Vec<Result<(), ChainUpdateError>> = stream::iter(work)
-            .buffer_unordered(MAX_CONCURRENT)
-            .collect()
-            .await;
-        all.into_iter().collect()
+        }
+        Ok(())
     }
 }
 

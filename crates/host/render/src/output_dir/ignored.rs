@@ -5,7 +5,8 @@
 use std::collections::BTreeSet;
 use std::path::PathBuf;
 
-use super::{OutputDir, OutputError, OutputFile, put};
+use super::write::write;
+use super::{OutputDir, OutputError, OutputFile};
 use crate::gitops::VAULTS;
 
 /// The name of the file.
@@ -48,10 +49,7 @@ impl OutputDir {
             bytes: Some(text.into_bytes()),
             ..OutputFile::default()
         };
-        put(&self.secrets, &file).map_err(|source| OutputError {
-            path: path.clone(),
-            source,
-        })?;
+        write(&self.secrets, &[&file])?;
         Ok(Some(path))
     }
 }
@@ -77,8 +75,9 @@ fn patterns(files: &[OutputFile]) -> BTreeSet<String> {
             escaped(&name)
         }
     });
-    let folders = ["/state/".to_owned(), format!("/{vaults}")];
-    secret.chain(folders).collect()
+    // An interrupted run leaves keys in temporary files.
+    let fixed = ["/state/", &format!("/{vaults}"), ".*.tmp"].map(str::to_owned);
+    secret.chain(fixed).collect()
 }
 
 /// A path as a pattern that means it alone.
@@ -124,7 +123,7 @@ mod tests {
         ];
         let text = |path: &Path| std::fs::read_to_string(path).unwrap();
         assert_eq!(output.ignore_secrets(&files).unwrap().as_ref(), Some(&path));
-        let all = "*.log\n/a/token\n/state/\n/vaults/\nconfig\\ \\#1\nkey\n";
+        let all = "*.log\n.*.tmp\n/a/token\n/state/\n/vaults/\nconfig\\ \\#1\nkey\n";
         assert_eq!(text(&path), all);
         assert_eq!(output.ignore_secrets(&files[..1]).unwrap(), None);
         assert_eq!(

@@ -11,7 +11,8 @@ use cap_std::ambient_authority;
 use cap_std::fs::{Dir, OpenOptions};
 
 use crate::state::store::StoreError;
-use chain_process::crash;
+use chain_process::durable::Batch;
+use chain_process::{crash, parallel};
 
 const LOCK_FILE: &str = ".lock";
 
@@ -230,7 +231,18 @@ impl Folder {
         bytes: &[u8],
         existing: Existing,
     ) -> Result<bool, StoreError> {
-        let relative = Path::new(folder).join(name);
+        let written = self.write_all(folder, mode, &[(name, bytes)], existing)?;
+        Ok(written.contains(&true))
+    }
+
+    /// Like [`Folder::write`] for several files, which are synced together. No file gets its name before its content is durable.
+    pub fn write_all(
+        &self,
+        folder: &str,
+        mode: u32,
+        files: &[(&str, &[u8])],
+        existing: Existing,
+    ) -> Result<Vec<bool>, StoreError> {
         let sub_folder = if folder.is_empty() {
             None
         } else {
@@ -240,10 +252,34 @@ impl Folder {
             )?
         };
         let dir = sub_folder.as_ref().unwrap_or(&self.root);
-        crash::point(format_args!("before write {}", relative.display()));
-        let written = write_in(dir, name, mode, bytes, existing)
-            .map_err(self.file_error("write", &relative))?;
-        crash::point(format_args!("after write {}", relative.display()));
+        let folder = Path::new(folder);
+        let batch = Batch::new(dir, files.len());
+        let staged = parallel::map(files, 16, |(name, bytes)| {
+            let relative = folder.join(name);
+            crash::point(format_args!("before write {}", relative.display()));
+            stage(dir, name, mode, bytes, &batch).map_err(self.file_error("write", &relative))
+        });
+        let place_all = || -> Result<Vec<bool>, StoreError> {
+            staged.into_iter().collect::<Result<(), _>>()?;
+            batch.sync().map_err(self.file_error("write", folder))?;
+            let placed = files.iter().map(|(name, _)| {
+                place(dir, name, existing).map_err(self.file_error("write", &folder.join(name)))
+            });
+            placed.collect()
+        };
+        let written = place_all().inspect_err(|_| {
+            for (name, _) in files {
+                let _ = dir.remove_file(temporary_name(name));
+            }
+        })?;
+        // The names are durable only when the folder is on the disk too.
+        #[cfg(unix)]
+        dir.open(".")
+            .and_then(|handle| handle.sync_all())
+            .map_err(self.file_error("write", folder))?;
+        for (name, _) in files {
+            crash::point(format_args!("after write {}", folder.join(name).display()));
+        }
         Ok(written)
     }
 
@@ -297,15 +333,13 @@ impl Folder {
     }
 }
 
-/// Writes `bytes` under a temporary name, syncs, and gives it its name.
-fn write_in(
-    dir: &Dir,
-    name: &str,
-    mode: u32,
-    bytes: &[u8],
-    existing: Existing,
-) -> io::Result<bool> {
-    let temporary = format!(".{name}.{}.tmp", std::process::id());
+fn temporary_name(name: &str) -> String {
+    format!(".{name}.{}.tmp", std::process::id())
+}
+
+/// Writes `bytes` under a temporary name.
+fn stage(dir: &Dir, name: &str, mode: u32, bytes: &[u8], batch: &Batch) -> io::Result<()> {
+    let temporary = temporary_name(name);
     match dir.remove_file(&temporary) {
         Err(error) if error.kind() != io::ErrorKind::NotFound => return Err(error),
         _ => {}
@@ -318,10 +352,14 @@ fn write_in(
     let _ = mode;
     let mut file = dir.open_with(&temporary, &options)?;
     file.write_all(bytes)?;
-    file.sync_all()?;
-    drop(file);
+    batch.add(&file)
+}
+
+/// Gives a staged file its name. Returns false if an existing file is kept.
+fn place(dir: &Dir, name: &str, existing: Existing) -> io::Result<bool> {
+    let temporary = temporary_name(name);
     crash::point(format_args!("between temporary file and {name}"));
-    let placed = match existing {
+    match existing {
         Existing::Replace => dir.rename(&temporary, dir, name).map(|()| true),
         Existing::Keep => {
             let linked = match dir.hard_link(&temporary, dir, name) {
@@ -332,9 +370,5 @@ fn write_in(
             dir.remove_file(&temporary)?;
             linked
         }
-    }?;
-    // The name is only safe once the folder is on the disk too.
-    #[cfg(unix)]
-    dir.open(".")?.sync_all()?;
-    Ok(placed)
+    }
 }

@@ -1,0 +1,107 @@
+//! Makes many new files durable with one wait for the disk, where the system allows that.
+//!
+//! | System | For each file | For the batch |
+//! | --- | --- | --- |
+//! | Linux, on a local file system | Nothing | `syncfs` |
+//! | macOS | `fsync`, which does not flush the drive's cache | `F_FULLFSYNC` |
+//! | Windows, other file systems, and small batches | A full sync | Nothing |
+
+use std::io;
+
+use cap_std::fs::{Dir, File};
+
+/// `syncfs` also waits for the writes of other programs, so fewer files than this are synced one by one.
+const MIN_FILES: usize = 32;
+
+/// Files below one directory. Their content is durable once [`Batch::sync`] returns.
+pub struct Batch {
+    /// The directory and its device, if syncing it completes the batch.
+    deferred: Option<(File, u64)>,
+}
+
+impl Batch {
+    /// Starts a batch of `count` files. Call it before the first write: `syncfs` reports only errors that occur later.
+    pub fn new(root: &Dir, count: usize) -> Self {
+        let directory = (count >= MIN_FILES).then(|| root.open(".").ok()).flatten();
+        let deferred = directory.and_then(|directory| {
+            let device = system::batch_device(&directory)?;
+            Some((directory, device))
+        });
+        Self { deferred }
+    }
+
+    /// Adds a file that has all its content. Several threads may call this.
+    ///
+    /// # Errors
+    /// The file cannot be written to the disk.
+    pub fn add(&self, file: &File) -> io::Result<()> {
+        match &self.deferred {
+            Some((_, device)) if system::device(file) == Some(*device) => system::add(file),
+            _ => file.sync_all(),
+        }
+    }
+
+    /// Waits until all added files are on the disk.
+    ///
+    /// # Errors
+    /// A file cannot be written to the disk.
+    pub fn sync(self) -> io::Result<()> {
+        self.deferred
+            .map_or(Ok(()), |(directory, _)| system::sync(&directory))
+    }
+}
+
+#[cfg(any(target_os = "linux", target_os = "macos"))]
+mod system {
+    use std::io;
+
+    use cap_std::fs::{File, MetadataExt as _};
+
+    pub fn device(file: &File) -> Option<u64> {
+        file.metadata().ok().map(|metadata| metadata.dev())
+    }
+
+    /// On FUSE and on network file systems, `syncfs` may return before the data is durable.
+    #[cfg(target_os = "linux")]
+    pub fn batch_device(directory: &File) -> Option<u64> {
+        /// The magic numbers of ext4, XFS, Btrfs and F2FS.
+        const LOCAL: [i128; 4] = [0xEF53, 0x5846_5342, 0x9123_683E, 0xF2F5_2010];
+        let kind = rustix::fs::fstatfs(directory).ok()?.f_type;
+        device(directory).filter(|_| LOCAL.contains(&i128::from(kind)))
+    }
+
+    #[cfg(target_os = "macos")]
+    pub fn batch_device(directory: &File) -> Option<u64> {
+        // Not every file system supports `F_FULLFSYNC` on a directory.
+        directory.sync_all().ok().and_then(|()| device(directory))
+    }
+
+    pub fn add(file: &File) -> io::Result<()> {
+        if cfg!(target_os = "macos") {
+            rustix::fs::fsync(file)?;
+        }
+        Ok(())
+    }
+
+    pub fn sync(directory: &File) -> io::Result<()> {
+        #[cfg(target_os = "linux")]
+        rustix::fs::syncfs(directory)?;
+        // This flushes the drive's cache: on macOS, it is `F_FULLFSYNC`.
+        directory.sync_all()
+    }
+}
+
+#[cfg(not(any(target_os = "linux", target_os = "macos")))]
+mod system {
+    use cap_std::fs::File;
+
+    pub use self::{device as batch_device, sync as add};
+
+    pub fn device(_file: &File) -> Option<u64> {
+        None
+    }
+
+    pub fn sync(file: &File) -> std::io::Result<()> {
+        file.sync_all()
+    }
+}
