@@ -155,6 +155,10 @@ func askFounder[T any](r *run, f *founder, method string, params ...any) (result
 func (f *founder) admit(r *run) {
 	f.expectSameBlocks(r)
 	r.verify()
+	// The bootnode is also a static peer, so the blocks alone do not show that the client uses it for discovery.
+	if logs := r.try("logs", "node0", "--chain", chainName); logs.err != nil || strings.Contains(logs.output, "cannot resolve bootnode") {
+		r.errorf("node0 does not use its bootnode for discovery: %s", logs)
+	}
 	// This operation compares the node's genesis hash with the hash that the product computed.
 	r.must("run", "accept", "--chain", chainName)
 	r.must("restart", "node0", "--chain", chainName, timeoutFlag())

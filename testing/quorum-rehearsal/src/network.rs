@@ -92,7 +92,7 @@ impl Network {
             "gasLimit": "0xe0000000", "alloc": {},
         });
         let bootnode = format!("enode://{}@192.0.2.1:30303", fixture::key(8).id());
-        let options = json!({"genesis": genesis.to_string(), "bootnodes": [bootnode]});
+        let options = json!({"genesis": format!("{genesis:#}"), "bootnodes": [bootnode]});
         let services = json!({CLIENT: {"plugin": "goquorum", "options": options}, "consensus": {"plugin": "qbft"}});
         let definition = Definition {
             namespace: "ns",
