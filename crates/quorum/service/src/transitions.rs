@@ -23,6 +23,9 @@ pub const FILE: &str = "genesis-with-transitions.json";
 /// The earliest time that options accept, in seconds since 1970. Besu would read a small number as a block number.
 pub const FIRST_TIME: u64 = 1_500_000_000;
 
+/// A larger genesis file is rewritten without indentation, which could make it exceed the size limit of a rendered file.
+const MAX_INDENTED_BYTES: usize = 4 << 20;
+
 /// When a transition activates.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Start {
@@ -199,7 +202,11 @@ pub fn with_config(
         return Err(refuse("genesis", PATH, "the genesis file has no `config`"));
     };
     change(config)?;
-    let changed = format!("{file:#}\n");
+    let changed = if text.len() > MAX_INDENTED_BYTES {
+        format!("{file}\n")
+    } else {
+        format!("{file:#}\n")
+    };
     drop(file);
     let block = |text: &str| {
         let block = besu::parse(text).or_else(|_| Block::parse(text));
