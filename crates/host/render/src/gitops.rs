@@ -21,6 +21,7 @@ use super::disruption::members;
 use super::output_dir::OutputFile;
 use crate::manifest::names::short_hash;
 use crate::manifest::{Object, yaml};
+use chain_model::addon::is_addon_kind;
 use chain_model::gitops_annotations::{FOLDER_ANNOTATION, KEEP_ANNOTATIONS};
 use chain_model::object::{list, set, text};
 use chain_model::state::labels::{HEAD, RECORD};
@@ -107,8 +108,8 @@ impl GitOpsSource<'_> {
                 self.set_wave(&mut object, step.wave);
                 step.objects.push(object);
             } else {
-                // Where nothing gives it an address it is never healthy, and would hold up the others.
-                if object.kind() == "Ingress" {
+                // An Ingress without an address, or a failing add-on, is never healthy and would block the nodes.
+                if object.kind() == "Ingress" || self.is_addon_health(&object) {
                     self.set_wave(&mut object, last);
                 }
                 common.push(object);
@@ -167,6 +168,19 @@ impl GitOpsSource<'_> {
             }
         }
         steps
+    }
+
+    /// Whether an object's health depends on an add-on: its workload, its claims, or its external Service.
+    fn is_addon_health(&self, object: &Object) -> bool {
+        let addons = self.subjects.iter().filter(|it| is_addon_kind(&it.kind));
+        let mut workloads = addons.filter_map(|it| it.workload.as_deref()?.split_once('/'));
+        workloads.any(
+            |(_, name)| match (object.kind(), object.name().strip_prefix(name)) {
+                ("StatefulSet" | "Deployment", Some("")) | ("Service", Some("-outside")) => true,
+                ("PersistentVolumeClaim", Some(rest)) => rest.starts_with('-'),
+                _ => false,
+            },
+        )
     }
 
     /// Has Argo CD apply an object in this wave.

@@ -84,6 +84,8 @@ pub struct Outcome {
     pub notes: Vec<(String, Diagnostic)>,
     /// Fingerprint of the chain.
     pub fingerprint: Option<String>,
+    /// The connection settings that add-ons received in `render`, by the add-on's name.
+    pub connect: BTreeMap<String, Value>,
 }
 
 /// Why a run failed.
@@ -197,7 +199,7 @@ pub fn run(
         known.vaults.iter().chain(&vaults),
     ));
     public.folders = super::local_folder::in_use(resolved, &parts);
-    let items = run_state.take_items();
+    let (items, connect) = (run_state.take_items(), run.connect);
     Ok(Outcome {
         subjects,
         services,
@@ -210,6 +212,7 @@ pub fn run(
         files: Vec::new(),
         notes,
         fingerprint,
+        connect,
     })
 }
 

@@ -177,7 +177,10 @@ impl<'a> Rollout<'a> {
     /// With `wait`, makes the hook `after-ready` due for draining subjects. An earlier rollout may have kept them because it was
     /// waiting for other parties. The hook needs all nodes, so nothing is due while a node is stopped.
     fn recheck_draining(&mut self) {
-        if !self.plan.request.options.wait || !self.plan.prepared.changes.stopped.is_empty() {
+        let mut stopped = self.plan.prepared.changes.stopped.iter();
+        if !self.plan.request.options.wait
+            || stopped.any(|id| chain_model::addon::owner_of_id(id).is_none())
+        {
             return;
         }
         let records = self.plan.prepared.head.subjects.values_mut();
@@ -195,12 +198,16 @@ impl<'a> Rollout<'a> {
         }
         tracing::info!(target: STEP, "waiting for the nodes to become ready");
         let waiting = async {
-            plan.wait_for_workloads(self.progress).await?;
+            plan.wait_for_nodes(self.progress).await?;
             if has_due_hooks {
                 hooks.run("after-ready").await?;
             }
             if plan.request.options.wait {
                 hooks.wait_until_working().await?;
+            }
+            // An add-on may need what the hooks create, such as a channel, so it must not delay them.
+            if plan.request.options.wait && !plan.request.options.skip_health_check {
+                plan.wait_for_addons(self.progress).await?;
             }
             Result::<()>::Ok(())
         };

@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 
 use chain_cluster::watch;
+use chain_model::addon::is_addon_kind;
 use chain_model::state::ObjectId;
 use chain_render::chain_update::draining::is_draining;
 use chain_runtime::contract::Subject;
@@ -24,8 +25,36 @@ impl Drop for WaitGuard<'_> {
 }
 
 impl Plan {
-    /// Waits until all workloads of the chain are ready. Fails after the timeout of the request.
-    pub(super) async fn wait_for_workloads(&self, progress: &Progress) -> Result<()> {
+    /// Waits until the workloads of the stack are ready. Fails after the timeout of the request.
+    pub(super) async fn wait_for_nodes(&self, progress: &Progress) -> Result<()> {
+        let addons = self.addon_workloads();
+        self.wait_for_workloads(&|id| !addons.contains(id), progress)
+            .await
+    }
+
+    /// Waits until the workloads of add-ons are ready. Fails after the timeout of the request.
+    pub(super) async fn wait_for_addons(&self, progress: &Progress) -> Result<()> {
+        let addons = self.addon_workloads();
+        if addons.is_empty() {
+            return Ok(());
+        }
+        self.wait_for_workloads(&|id| addons.contains(id), progress)
+            .await
+    }
+
+    fn addon_workloads(&self) -> BTreeSet<ObjectId> {
+        let subjects = self.prepared.outcome.subjects.iter();
+        subjects
+            .filter(|it| is_addon_kind(&it.kind))
+            .filter_map(workload)
+            .collect()
+    }
+
+    async fn wait_for_workloads(
+        &self,
+        is_wanted: &dyn Fn(&ObjectId) -> bool,
+        progress: &Progress,
+    ) -> Result<()> {
         let (head, outcome) = (&self.prepared.head, &self.prepared.outcome);
         let subjects = &outcome.subjects;
         // A draining workload that cannot start must not block the hook that removes it.
@@ -35,7 +64,8 @@ impl Plan {
             .filter_map(workload)
             .collect();
         let inventory = self.prepared.revision.inventory.iter();
-        let expected = inventory.filter(|id| id.group == "apps" && !draining.contains(*id));
+        let expected =
+            inventory.filter(|id| id.group == "apps" && !draining.contains(*id) && is_wanted(id));
         let names: Vec<String> = expected.clone().map(|id| name_of(subjects, id)).collect();
         progress.emit(ChangeEvent::WaitStarted(&names));
         let guard = WaitGuard(progress);

@@ -22,7 +22,7 @@ use crate::resolve::{Resolved, ResolvedService};
 use crate::run::Outcome;
 
 /// Where a pod must mount `connect/files/`, so that the paths in variables are correct.
-const DIR: &str = "/var/run/secrets/chain/connect";
+const DIR: &str = "/etc/chain-connect";
 
 /// An add-on cannot get the connection settings that it requests.
 #[derive(Debug, thiserror::Error)]
