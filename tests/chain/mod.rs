@@ -1,5 +1,6 @@
 //! A chain from `create` to `delete --purge`, through the command, on a real control plane: what is promised to a user.
 
+mod addons;
 mod completion;
 mod connect;
 mod connections;
