@@ -21,7 +21,15 @@ pub fn read_kubeconfig_file(path: &Path) -> Result<Kubeconfig, KubeconfigError> 
     match parse(&text, path.parent().unwrap_or(Path::new(""))) {
         Some(kubeconfig) => Ok(kubeconfig),
         // kube reports the line of an error, and accepts a number as a name.
-        None => Kubeconfig::read_from(path),
+        None => Kubeconfig::read_from(path).map_err(|error| match error {
+            // After its first line, the message quotes the file, which contains credentials.
+            KubeconfigError::Parse(cause) => {
+                let message = cause.to_string();
+                let line = message.lines().next().unwrap_or_default();
+                unreadable(io::Error::other(line.trim_start_matches("error: ")))
+            }
+            other => other,
+        }),
     }
 }
 

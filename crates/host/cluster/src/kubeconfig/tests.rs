@@ -95,3 +95,12 @@ fn credentials_have_the_precedence_of_client_go() {
     let error = refusal(SERVER, "token: \"very\\nsecret\"");
     assert!(error.contains("line break") && !error.contains("secret"));
 }
+
+#[test]
+fn a_syntax_error_does_not_quote_credentials() {
+    let folder = tempfile::tempdir().unwrap();
+    let path = folder.path().join("config");
+    std::fs::write(&path, "users:\n- user:\n    token: hush\n   bad: [\n").unwrap();
+    let error = read_kubeconfig_file(&path).unwrap_err().to_string();
+    assert!(error.contains("line 4") && !error.contains("hush"));
+}
