@@ -2,6 +2,7 @@ package main
 
 import (
 	"fmt"
+	"os/exec"
 	"strconv"
 	"strings"
 )
@@ -25,6 +26,21 @@ type figure struct {
 	peerValue float64
 	// Of a figure that varies too much for the tolerance: the most that is allowed.
 	limit float64
+	// What the row needs and this computer lacks. Such a row is not measured, and does not fail the run.
+	missing string
+}
+
+// skipped is a row that cannot be measured, for example because "`age` is not installed".
+func skipped(work, missing string) figure { return figure{work: work, missing: missing} }
+
+// notInstalled names the first of the programs that is not on PATH, as a reason for skipped. It returns "" if all are.
+func notInstalled(programs ...string) string {
+	for _, program := range programs {
+		if _, err := exec.LookPath(program); err != nil {
+			return fmt.Sprintf("`%s` is not installed", program)
+		}
+	}
+	return ""
 }
 
 func timed(work string, ours sample, peer string, theirs sample) figure {
@@ -40,6 +56,9 @@ func (f figure) score() float64 {
 }
 
 func (f figure) row() string {
+	if f.missing != "" {
+		return fmt.Sprintf("| %s | skipped | %s |  |", f.work, f.missing)
+	}
 	beside, ratio := "", ""
 	if f.peer != "" {
 		beside, ratio = fmt.Sprintf("%s: %s %s", f.peer, rounded(f.peerValue), f.unit), rounded(f.score())
@@ -95,6 +114,8 @@ func (kept scores) isWorse(f figure) bool {
 func (kept scores) complaint(f figure) string {
 	most, known := kept.most(f)
 	switch {
+	case f.missing != "":
+		return ""
 	case !known:
 		return fmt.Sprintf("%s: %s has no such row", f.work, page)
 	case kept.isWorse(f):

@@ -22,3 +22,18 @@ func TestAFigureIsHeldAgainstTheRowThatWasPrintedForIt(t *testing.T) {
 		}
 	}
 }
+
+func TestARowWithoutItsPeerIsSkipped(t *testing.T) {
+	if missing := notInstalled("go"); missing != "" {
+		t.Fatal(missing)
+	}
+	row := skipped("render", notInstalled("go", "no-such-peer"))
+	if got, want := row.row(), "| render | skipped | `no-such-peer` is not installed |  |"; got != want {
+		t.Errorf("%q, not %q", got, want)
+	}
+	for _, kept := range []scores{{}, {"render": 0.5}} {
+		if kept.isWorse(row) || kept.complaint(row) != "" {
+			t.Errorf("a skipped row fails the run: %q", kept.complaint(row))
+		}
+	}
+}
