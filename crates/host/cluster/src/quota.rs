@@ -14,6 +14,7 @@ use super::error::ClusterError;
 use super::object_api::{ApiKind, split_api_version};
 use super::preflight::Finding;
 use super::request::ListQuery;
+use chain_model::object::is_sidecar;
 use chain_model::state::ObjectId;
 
 /// Amounts by the names that quotas use, e.g. `requests.cpu`; CPU in cores, memory and storage in bytes.
@@ -178,9 +179,16 @@ pub(super) fn pod_amounts(spec: &Value) -> Amounts {
                     .into_iter()
                     .flatten()
             };
+            // A native sidecar runs beside all later init containers, and beside the containers.
+            let (mut sidecars, mut starting) = (0.0, 0.0_f64);
+            for init in list("initContainers") {
+                starting = starting.max(sidecars + of(init));
+                if is_sidecar(init) {
+                    sidecars += of(init);
+                }
+            }
             let running: f64 = list("containers").map(of).sum();
-            let starting = list("initContainers").map(of).fold(0.0, f64::max);
-            let amount = running.max(starting);
+            let amount = starting.max(running + sidecars);
             amounts.insert(format!("{sort}.{resource}"), amount);
             if sort == "requests" {
                 amounts.insert(resource.to_owned(), amount);
@@ -292,6 +300,19 @@ mod tests {
             found[0].message,
             "namespace \"n\": quota \"q\" limits requests.cpu to 2, with 0.9 in use, but the chain needs 1.5 more"
         );
+    }
+
+    #[test]
+    fn native_sidecars_add_to_the_containers_and_to_later_init_containers() {
+        let cpu = |init: u32| {
+            let requests = |cpu: u32| json!({"requests": {"cpu": cpu}});
+            pod_amounts(&json!({
+                "initContainers": [{"restartPolicy": "Always", "resources": requests(1)}, {"resources": requests(init)}],
+                "containers": [{"resources": requests(4)}],
+            }))["cpu"]
+                .to_string()
+        };
+        assert_eq!([cpu(2), cpu(8)], ["5", "9"]);
     }
 
     #[test]

@@ -111,6 +111,11 @@ pub fn list<'a>(value: &'a Value, path: &[&str]) -> &'a [Value] {
         .map_or(&[], Vec::as_slice)
 }
 
+/// Whether an init container is a native sidecar, which keeps running beside the pod's containers.
+pub fn is_sidecar(init_container: &Value) -> bool {
+    text(init_container, &["restartPolicy"]) == "Always"
+}
+
 /// The map at a path; made, with its parents, where something else or nothing stands. It is always there.
 pub fn map_mut<'a>(value: &'a mut Value, path: &[&str]) -> Option<&'a mut Map<String, Value>> {
     if !value.is_object() {

@@ -10,6 +10,7 @@ use super::namespace_objects::NamespaceObjects;
 use super::{entries, text};
 use crate::labels::{CHAIN, KIND, NODE, WORKLOAD, label};
 use crate::readiness;
+use chain_model::object::is_sidecar;
 
 /// A node of a chain.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize)]
@@ -236,15 +237,21 @@ fn status(pod: Option<&Value>, is_stopped: bool, why: Option<&str>) -> String {
     first_non_empty(&[reason, phase, "Unknown"]).to_owned()
 }
 
-/// The containers of the pod, or of the template if there is no pod.
+/// The containers and native sidecars of the pod, or of the template if there is no pod.
 fn containers(pod: Option<&Value>, template: Option<&Value>) -> Vec<ContainerStatus> {
     let statuses: Vec<&Value> = pod
         .into_iter()
-        .flat_map(|pod| entries(pod, "/status/containerStatuses"))
+        .flat_map(|pod| {
+            let init = entries(pod, "/status/initContainerStatuses");
+            entries(pod, "/status/containerStatuses").chain(init)
+        })
         .collect();
     pod.or(template)
         .into_iter()
-        .flat_map(|source| entries(source, "/spec/containers"))
+        .flat_map(|source| {
+            let sidecars = entries(source, "/spec/initContainers").filter(|it| is_sidecar(it));
+            entries(source, "/spec/containers").chain(sidecars)
+        })
         .map(|container| {
             let name = text(container, "/name");
             let status = statuses
@@ -279,5 +286,29 @@ fn container_state(status: &Value) -> String {
         reason.to_owned()
     } else {
         "waiting".to_owned()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::containers;
+
+    #[test]
+    fn native_sidecars_count_as_containers() {
+        let pod = json!({
+            "spec": {
+                "initContainers": [{"name": "seed"}, {"name": "proxy", "restartPolicy": "Always"}],
+                "containers": [{"name": "main"}],
+            },
+            "status": {
+                "initContainerStatuses": [{"name": "proxy", "restartCount": 3}],
+                "containerStatuses": [{"name": "main", "ready": true}],
+            },
+        });
+        let found = containers(Some(&pod), None);
+        let found = found.iter().map(|it| (&*it.name, it.is_ready, it.restarts));
+        assert!(found.eq([("main", true, 0), ("proxy", false, 3)]));
     }
 }

@@ -2,7 +2,7 @@
 
 use serde_json::Value;
 
-use chain_model::object::{get, list, map_mut};
+use chain_model::object::{get, is_sidecar, list, map_mut};
 use chain_model::spec::names::quantity;
 
 /// Sets each missing limit of the init containers to the largest limit of the pod's containers, if all of them have one. Init
@@ -18,9 +18,8 @@ pub(super) fn inherit(workload: &mut Value) {
         let containers = spec.get_mut("initContainers").and_then(Value::as_array_mut);
         for container in containers.into_iter().flatten() {
             // A sidecar runs beside the containers, so its limit would add to theirs.
-            let is_sidecar = container.get("restartPolicy").is_some();
             let request = get(container, &["resources", "requests", resource]).and_then(amount);
-            if !is_sidecar
+            if !is_sidecar(container)
                 && request.is_none_or(|request| request <= largest)
                 && let Some(limits) = map_mut(container, &["resources", "limits"])
             {
