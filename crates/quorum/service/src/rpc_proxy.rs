@@ -1,4 +1,4 @@
-//! The RPC proxy: a container next to the client that serves JSON-RPC to applications.
+//! The RPC proxy: a native sidecar of the client that serves JSON-RPC to applications.
 //!
 //! Besu and GoQuorum have one HTTP listener each, with one set of APIs, and operations need the administrative APIs. So the
 //! stack publishes the port of this proxy instead, which forwards only the application APIs. The proxy also keeps the pod
@@ -27,8 +27,8 @@ const FILES: [(&str, &str); 4] = [
     ("start.sh", include_str!("rpc_proxy/start.sh")),
 ];
 
-/// Seconds that the proxy keeps serving in a terminating pod: until Services have dropped the pod, and open connections have
-/// reached their `keepalive_time`.
+/// Seconds that the client keeps serving in a terminating pod: until Services have dropped the pod, and open connections have
+/// reached their `keepalive_time`. The kubelet stops the proxy after the client.
 const DRAIN_SECONDS: u32 = 6;
 
 /// The entry for the `images` of a client. The image must include the njs module, which the `slim` tags do not.
@@ -67,7 +67,7 @@ pub fn add_files(builder: RenderedBuilder, nodes: &Nodes) -> RenderedBuilder {
     })
 }
 
-/// Adds the container `client` to the pod of a node, followed by the proxy if it is enabled.
+/// Adds the container `client` to the pod of a node, and the proxy if it is enabled.
 pub fn add_containers(
     builder: RenderedBuilder,
     mut client: Value,
@@ -78,9 +78,13 @@ pub fn add_containers(
     let Some(apis) = apis(&nodes.extra) else {
         return builder.container(&client);
     };
-    let stop_after = |seconds: u32| json!({"preStop": {"sleep": {"seconds": seconds}}});
     if let Some(fields) = client.as_object_mut() {
-        fields.insert("lifecycle".to_owned(), stop_after(DRAIN_SECONDS + 1));
+        let drain = json!({"preStop": {"sleep": {"seconds": DRAIN_SECONDS}}});
+        fields.insert("lifecycle".to_owned(), drain);
+        // The client declares the proxy's port: Services resolve the port names of sidecars only from Kubernetes 1.33.
+        if let Value::Array(ports) = fields.entry("ports").or_insert_with(|| json!([])) {
+            ports.extend(container::ports(&[port()]));
+        }
     }
     // A node that joins a network is not in sync before it has a peer, even if it is the chain's only node.
     let joins = crate::bootnodes::Peering::of(at.host, node).joins_network;
@@ -88,30 +92,29 @@ pub fn add_containers(
     let proxy = json!({
         "name": NAME,
         "image": at.image(NAME),
+        "restartPolicy": "Always",
         "command": ["sh", format!("{FOLDER}/start.sh")],
         "env": [
             {"name": "PORT", "value": port().number.to_string()},
             {"name": "RPC_APIS", "value": apis},
             {"name": "MIN_PEERS", "value": peers.to_string()},
         ],
-        "ports": container::ports(&[port()]),
         "resources": {
             "requests": {"cpu": "10m", "memory": "32Mi"},
             "limits": {"cpu": "500m", "memory": "256Mi"},
         },
         "readinessProbe": {
-            "httpGet": {"path": "/rpc-proxy/ready", "port": NAME},
+            "httpGet": {"path": "/rpc-proxy/ready", "port": port().number},
             "periodSeconds": 2,
             "timeoutSeconds": 5,
             "failureThreshold": 3,
         },
-        "lifecycle": stop_after(DRAIN_SECONDS),
         "volumeMounts": [{"name": NAME, "mountPath": "/tmp"}],
     });
-    let builder = builder
-        .container(&client)
-        .container(&proxy)
-        .pod(&json!({"spec": {"volumes": [{"name": NAME, "emptyDir": {}}]}}));
+    let builder = builder.container(&client).pod(&json!({"spec": {
+        "initContainers": [proxy],
+        "volumes": [{"name": NAME, "emptyDir": {}}],
+    }}));
     FILES.iter().fold(builder, |builder, (name, _)| {
         let file = at.own_of(CHAIN, &format!("{NAME}-{name}"));
         let path = format!("{FOLDER}/{name}");
@@ -142,8 +145,11 @@ mod tests {
         );
         let fragments = builder.build().fragments.into_iter();
         let pods = fragments.map(|fragment| serde_json::from_str::<Value>(&fragment.body).unwrap());
-        pods.filter_map(|pod| pod.pointer("/spec/containers/0").cloned())
-            .collect()
+        let first = |pod: Value| {
+            let container = pod.pointer("/spec/containers/0");
+            container.or(pod.pointer("/spec/initContainers/0")).cloned()
+        };
+        pods.filter_map(first).collect()
     }
 
     #[test]
@@ -154,11 +160,12 @@ mod tests {
     }
 
     #[test]
-    fn the_proxy_gets_the_apis_and_stops_before_the_client() {
+    fn the_proxy_gets_the_apis_and_serves_until_the_client_stops() {
         let both = containers(&json!({"rpcProxy": true, "rpcApis": ["eth", "debug"]}));
         assert_eq!(both[1]["env"][1]["value"], "eth,debug");
-        let delay =
-            |container: &Value| container["lifecycle"]["preStop"]["sleep"]["seconds"].as_u64();
-        assert_eq!((delay(&both[1]), delay(&both[0])), (Some(6), Some(7)));
+        assert_eq!(both[1]["restartPolicy"], "Always");
+        assert_eq!(both[0]["lifecycle"]["preStop"]["sleep"]["seconds"], 6);
+        let port = json!({"name": "rpc-proxy", "containerPort": 8555, "protocol": "TCP"});
+        assert_eq!(both[0]["ports"], json!([port]));
     }
 }
