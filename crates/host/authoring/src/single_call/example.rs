@@ -11,6 +11,7 @@ use super::{Arguments, CallInput, Function};
 use crate::check::rehearsal::CREATED_MS;
 use crate::role_example;
 use crate::sample_chain::{SEED, SampleChain, SampleChainError};
+use chain_render::addons::view::topology_for;
 use chain_render::expand::{spec_for_stack, topology};
 use chain_render::resolve::{ResolvedService, service_key, split_key};
 use chain_render::run_state::covers;
@@ -81,9 +82,11 @@ pub fn example(
         chain: &chain,
         service,
     };
+    let whole = topology(&chain.resolved, chain.outcome.subjects.clone());
+    let connect = chain.outcome.connect.get(&service.instance);
     let mut input = CallInput {
         arguments: Arguments {
-            topology: Some(topology(&chain.resolved, chain.outcome.subjects.clone())),
+            topology: Some(topology_for(service, &whole, connect).into_owned()),
             ..Arguments::default()
         },
         ..CallInput::default()
