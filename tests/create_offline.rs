@@ -2,8 +2,8 @@
 
 mod commands_page;
 mod converted;
-mod fabric_inputs;
 mod evm_files;
+mod fabric_inputs;
 #[path = "create_offline/files.rs"]
 mod file_forms;
 #[cfg(unix)]

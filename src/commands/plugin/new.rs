@@ -20,8 +20,7 @@ use crate::ui::{Level, Message};
   kubectl chain plugin new hello --language template
 
   # Create templates for one role of a stack
-  kubectl chain plugin new my_storage --stack cita-cloud --role storage \\
-    --language template
+  kubectl chain plugin new geth --language template --stack evm --role client
 
   # Create a stack that runs CometBFT
   kubectl chain plugin new brook --kind stack --sdk ../chain

@@ -62,10 +62,10 @@ pub mod watch;
 pub use chain_model::reasons;
 pub use clusters::Clusters;
 pub use connect::{ConnectFlags, Connection, namespace_of};
-pub use kubeconfig::read_kubeconfig_file;
 pub use error::ClusterError;
 pub use heads::{OtherNamespace, OtherNamespaces, Records, heads, list_other_namespaces, records};
 pub use home_references::{KindsByNamespace, home_of};
+pub use kubeconfig::read_kubeconfig_file;
 pub use record_manifests::record_manifests;
 pub use store::ClusterStore;
 
