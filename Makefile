@@ -147,6 +147,16 @@ install: build
 dist: setup-quietly
 	@packaging/dist $(TARGETS)
 
+## image               Build the OCI image in dist/ without Docker; options: IMAGE=NAME:TAG, PROGRAM="BINARY..."
+.PHONY: image
+image: $(if $(PROGRAM),,build)
+	@packaging/image.py $(if $(IMAGE),--name "$(IMAGE)") $(or $(PROGRAM),$(TARGET)/release/kubectl-chain)
+
+## test-image          Test that the OCI image is reproducible and runs (requires skopeo and root or sudo)
+.PHONY: test-image
+test-image: $(if $(PROGRAM),,build)
+	@packaging/test-image $(or $(PROGRAM),$(TARGET)/release/kubectl-chain)
+
 ## test-krew           Test installation, upgrade and removal with krew
 .PHONY: test-krew
 test-krew: setup-quietly

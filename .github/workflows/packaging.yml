@@ -35,4 +35,5 @@ jobs:
           # cargo clones this clone, which must be whole for that.
           fetch-depth: 0
       - run: rustup toolchain install "$RUSTUP_TOOLCHAIN" --profile minimal
-      - run: make test-install test-krew
+      - run: sudo apt-get update && sudo apt-get install --yes skopeo
+      - run: make test-install test-krew test-image

@@ -23,6 +23,8 @@ jobs:
         with:
           persist-credentials: false
       - run: packaging/version "$GITHUB_REF_NAME"
+      - name: Set the name of the image
+        run: echo "CHAIN_IMAGE=ghcr.io/$(tr '[:upper:]' '[:lower:]' <<<"$GITHUB_REPOSITORY")" >>"$GITHUB_ENV"
       - name: Install the compilers
         run: |
           rustup toolchain install "$RUSTUP_TOOLCHAIN" --profile minimal \
@@ -35,6 +37,18 @@ jobs:
           # Debian 10, RHEL 8, Ubuntu 20.04, and what came after them.
           CHAIN_GLIBC: '2.28'
       - run: packaging/test-krew dist
+      - name: Build the image
+        run: |
+          sudo apt-get update
+          sudo apt-get install --yes libc6 libgcc-s1 ca-certificates libc6-arm64-cross libgcc-s1-arm64-cross skopeo
+          packaging/test-image target/x86_64-unknown-linux-gnu/release/kubectl-chain
+          packaging/image.py target/{x86_64,aarch64}-unknown-linux-gnu/release/kubectl-chain
+      - uses: actions/upload-artifact@v7
+        with:
+          name: image
+          path: dist/kubectl-chain.oci.tar
+          if-no-files-found: error
+          compression-level: 0
       - uses: actions/upload-artifact@v7
         with:
           name: archives-linux
@@ -49,6 +63,8 @@ jobs:
       - uses: actions/checkout@v7
         with:
           persist-credentials: false
+      - name: Set the name of the image
+        run: echo "CHAIN_IMAGE=ghcr.io/$(tr '[:upper:]' '[:lower:]' <<<"$GITHUB_REPOSITORY")" >>"$GITHUB_ENV"
       - name: Install the compilers
         run: |
           rustup toolchain install "$RUSTUP_TOOLCHAIN" --profile minimal \
@@ -64,8 +80,40 @@ jobs:
           if-no-files-found: error
           compression-level: 0
 
-  publish:
+  # Before the release, because the released program refers to this image.
+  image:
     needs: [linux, macos]
+    runs-on: ubuntu-latest
+    timeout-minutes: 10
+    permissions:
+      packages: write # the image
+      id-token: write # who signs the provenance
+      attestations: write # where it is kept
+    steps:
+      - uses: actions/download-artifact@v8
+        with:
+          name: image
+      - name: Set the name of the image
+        run: echo "CHAIN_IMAGE=ghcr.io/$(tr '[:upper:]' '[:lower:]' <<<"$GITHUB_REPOSITORY")" >>"$GITHUB_ENV"
+      - name: Push the image
+        id: push
+        env:
+          GH_TOKEN: ${{ github.token }}
+        run: |
+          sudo apt-get update
+          sudo apt-get install --yes skopeo
+          export REGISTRY_AUTH_FILE=$RUNNER_TEMP/auth.json
+          skopeo login ghcr.io --username "$GITHUB_ACTOR" --password-stdin <<<"$GH_TOKEN"
+          skopeo copy --all --preserve-digests --digestfile digest \
+            oci-archive:kubectl-chain.oci.tar "docker://$CHAIN_IMAGE:$GITHUB_REF_NAME"
+          echo "digest=$(cat digest)" >>"$GITHUB_OUTPUT"
+      - uses: actions/attest-build-provenance@v4
+        with:
+          subject-name: ${{ env.CHAIN_IMAGE }}
+          subject-digest: ${{ steps.push.outputs.digest }}
+
+  publish:
+    needs: [linux, macos, image]
     runs-on: ubuntu-latest
     timeout-minutes: 10
     permissions:
