@@ -9,7 +9,7 @@ use serde_json::{Map, Value};
 use super::input::Patch;
 use super::lists::{ListKind, entry_key, list_kind_at};
 use super::problem::Problem;
-use chain_model::object::get;
+use chain_model::object::{get, is_sidecar, list, push, text};
 use chain_model::state::ObjectId;
 
 /// The patches that can be applied, each with its place in the user's list.
@@ -43,7 +43,8 @@ impl<'a> Patches<'a> {
     /// Applies those that fit an object, in their order.
     pub fn apply(&self, id: &ObjectId, object: &mut Value, problems: &mut Vec<Problem>) {
         for (index, patch) in self.0.iter().filter(|(_, patch)| fits(patch, id)) {
-            if let Err(why) = merge(&patch.kind, object, &patch.patch, &mut Vec::new()) {
+            let changes = redirect_to_sidecars(object, patch.patch.clone());
+            if let Err(why) = merge(&patch.kind, object, &changes, &mut Vec::new()) {
                 problems.push(problem(*index, patch, why));
             }
             one_limit(object, &patch.patch);
@@ -58,6 +59,25 @@ fn fits(patch: &Patch, id: &ObjectId) -> bool {
 fn problem(index: usize, patch: &Patch, why: String) -> Problem {
     let target = format!("{}/{}", patch.kind, patch.name);
     Problem::Patch { index, target, why }
+}
+
+/// Moves the patch's `containers` entries that name a native sidecar of the workload to `initContainers`. A stored patch then
+/// keeps working when a plugin turns a container into a sidecar.
+fn redirect_to_sidecars(workload: &Value, mut patch: Value) -> Value {
+    let names_sidecar = |entry: &mut Value| {
+        list(workload, &["spec", "template", "spec", "initContainers"])
+            .iter()
+            .any(|init| is_sidecar(init) && text(init, &["name"]) == text(entry, &["name"]))
+    };
+    if let Some(pod) = patch.pointer_mut("/spec/template/spec")
+        && let Some(Value::Array(entries)) = pod.get_mut("containers")
+    {
+        let sidecars: Vec<Value> = entries.extract_if(.., names_sidecar).collect();
+        for sidecar in sidecars {
+            push(pod, &[], "initContainers", sidecar);
+        }
+    }
+    patch
 }
 
 /// A disruption budget may have only one of two limits: a patch that sets one removes the other.
@@ -220,6 +240,20 @@ mod tests {
             value,
             json!({"spec": {"b": 2, "template": {"spec": {"containers": [{"name": "b", "args": ["3"]}]}}}})
         );
+    }
+
+    #[test]
+    fn a_native_sidecar_can_be_patched_as_a_container() {
+        let workload = |pod: Value| json!({"spec": {"template": {"spec": pod}}});
+        let with_proxy = |image: &str| {
+            workload(json!({
+                "initContainers": [{"name": "proxy", "restartPolicy": "Always", "image": image}],
+                "containers": [{"name": "main"}],
+            }))
+        };
+        let patch = workload(json!({"containers": [{"name": "proxy", "image": "new"}]}));
+        let result = patched("StatefulSet", with_proxy("old"), patch);
+        assert_eq!(result, (with_proxy("new"), Vec::new()));
     }
 
     #[test]
