@@ -52,6 +52,10 @@ pub struct Descriptor {
     /// The container images. Users can override each image.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub images: Vec<Image>,
+    /// The CPU architectures of images, as in the label `kubernetes.io/arch`. The host schedules pods accordingly. A key is
+    /// the start of an image reference, such as `example/node:` or `example/`, and also matches mirrors of the image.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub architectures: BTreeMap<String, Vec<String>>,
     /// The ports that the plugin's containers listen on.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub ports: Vec<Port>,

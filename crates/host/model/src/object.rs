@@ -74,7 +74,7 @@ pub fn apply_wave(kind: &str) -> u8 {
         "Role" | "ClusterRole" => 1,
         "RoleBinding" | "ClusterRoleBinding" => 2,
         "StatefulSet" | "Deployment" => 5,
-        "Ingress" => 6,
+        "Ingress" | "HTTPRoute" | "TLSRoute" | "Route" => 6,
         "Service" => 3,
         _ => 4,
     }
@@ -109,6 +109,23 @@ pub fn list<'a>(value: &'a Value, path: &[&str]) -> &'a [Value] {
     get(value, path)
         .and_then(Value::as_array)
         .map_or(&[], Vec::as_slice)
+}
+
+/// Returns the JSON pointer of the pod spec in an object of this kind, if the kind has pods.
+pub fn pod_spec_pointer(kind: &str) -> Option<&'static str> {
+    match kind {
+        "Pod" => Some("/spec"),
+        "StatefulSet" | "Deployment" | "DaemonSet" | "Job" => Some("/spec/template/spec"),
+        "CronJob" => Some("/spec/jobTemplate/spec/template/spec"),
+        _ => None,
+    }
+}
+
+/// Returns the images of all containers in a pod spec, starting with the init containers.
+pub fn pod_images(pod: &Value) -> impl Iterator<Item = &str> {
+    let containers = list(pod, &["initContainers"]).iter();
+    let containers = containers.chain(list(pod, &["containers"]));
+    containers.map(|container| text(container, &["image"]))
 }
 
 /// Whether an init container is a native sidecar, which keeps running beside the pod's containers.

@@ -29,7 +29,7 @@ pub use selected::SELECTS;
 pub use service::{ResolvedService, service_key, split_key};
 
 /// Keys under `spec` that the host defines. All others are those of the stack's kinds.
-pub const HOST_KEYS: [&str; 15] = [
+pub const HOST_KEYS: [&str; 17] = [
     "stack",
     "release",
     "nodes",
@@ -39,6 +39,8 @@ pub const HOST_KEYS: [&str; 15] = [
     "plugins",
     "storage",
     "expose",
+    "routes",
+    "platform",
     "images",
     "placement",
     "clusters",

@@ -252,6 +252,7 @@ impl Run<'_> {
             sealed: known.public.sealed.clone(),
             parties: known.public.parties.clone(),
             init_limits: known.public.init_limits,
+            architecture_affinity: known.public.architecture_affinity,
             ..PublicData::default()
         };
         for vault in known.vaults.iter().chain(vaults) {

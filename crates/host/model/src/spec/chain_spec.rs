@@ -6,6 +6,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value};
 
 use super::Addon;
+use super::platform::{Platform, Routes};
 
 /// `apiVersion` of the file.
 pub const API_VERSION: &str = "chain.dev/v1alpha1";
@@ -98,6 +99,12 @@ pub struct ChainSpec {
     /// How the chain is reached from outside.
     #[serde(default, skip_serializing_if = "is_default")]
     pub expose: Expose,
+    /// Which objects route external traffic.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub routes: Routes,
+    /// The type of the primary cluster; detected for a new chain, and otherwise unchanged, when absent.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub platform: Option<Platform>,
     /// Where images come from.
     #[serde(default, skip_serializing_if = "is_default")]
     pub images: Images,
@@ -173,6 +180,9 @@ pub struct ClusterEntry {
     /// Address at which others reach its nodes from outside, where a node names none itself.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub host: Option<String>,
+    /// Like [`ChainSpec::platform`], for this cluster.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub platform: Option<Platform>,
     /// The stack's own options for this cluster.
     #[serde(default, skip_serializing_if = "Map::is_empty")]
     pub options: Map<String, Value>,

@@ -3,7 +3,7 @@
 use plugin_yaml::DeserializeError;
 
 /// Fields of `spec` with an example of each.
-const EXAMPLES: [(&str, &str); 17] = [
+const EXAMPLES: [(&str, &str); 19] = [
     ("stack", "stack: NAME"),
     ("release", "release: NAME"),
     (
@@ -22,6 +22,8 @@ const EXAMPLES: [(&str, &str); 17] = [
         "images",
         "images: {prefix: mirror.example/, pullSecrets: [regcred]}",
     ),
+    ("routes", "routes: {gateway: infra/public}"),
+    ("platform", "platform: openshift"),
     ("placement", "placement: {nodeSelector: {disk: fast}}"),
     ("clusters", "clusters: {west: {context: west}}"),
     ("addons", "addons: [{plugin: gateway, options: {rate: 50}}]"),

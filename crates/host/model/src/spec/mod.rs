@@ -16,6 +16,7 @@ pub mod labels;
 pub mod load;
 pub mod locate;
 pub mod names;
+mod platform;
 mod raw;
 pub mod redact;
 mod scalars;
@@ -31,4 +32,5 @@ pub use chain_spec::{
 };
 pub use load::{LoadedSpec, SpecError};
 pub use locate::Source;
+pub use platform::{Platform, RouteType, Routes};
 pub use raw::RawFile;

@@ -75,6 +75,8 @@ fn spec() -> Value {
         "storage": key("storage settings for all nodes", json!({"class": "fast", "size": "20Gi"}), by_kind(json!({"node": {"class": "fast"}}), storage())),
         "expose": key("access to the chain from outside the cluster", json!({"type": "NodePort", "port": 30004}),
             map(expose())),
+        "routes": key("objects that replace the Ingresses of the chain", json!({"gateway": "infra/public"}), map(routes())),
+        "platform": platform("primary cluster"),
         "images": key("image registry and pull settings", json!({"prefix": "mirror.example/", "pullSecrets": ["regcred"]}), map(images())),
         "placement": key("scheduling constraints for all pods", json!({"nodeSelector": {"disk": "fast"}}),
             by_kind(json!({"node": {"nodeSelector": {"disk": "fast"}}}), placement())),
@@ -218,6 +220,23 @@ fn expose() -> Value {
     })
 }
 
+fn routes() -> Value {
+    json!({
+        "type": key("`Gateway` creates HTTPRoutes and TLSRoutes, and `Route` creates OpenShift Routes; defaults to `Gateway` if `gateway` is set, otherwise to `Ingress`",
+            json!("Route"), json!({"enum": ["Ingress", "Gateway", "Route"]})),
+        "gateway": key("existing Gateway that the routes attach to, as NAME or NAMESPACE/NAME", json!("infra/public"), text()),
+        "listener": key("listener of the Gateway; defaults to all matching listeners", json!("https"), text()),
+    })
+}
+
+fn platform(cluster: &str) -> Value {
+    let changes = format!(
+        "type of the {cluster}; with `openshift`, pods set no user or group ID; if omitted, it is detected once and then kept"
+    );
+    let schema = json!({"enum": ["kubernetes", "openshift"]});
+    key(&changes, json!("openshift"), schema)
+}
+
 fn images() -> Value {
     json!({
         "prefix": key("prefix for every image that is not set explicitly, such as a registry mirror", json!("mirror.example/"), text()),
@@ -251,6 +270,7 @@ fn cluster() -> Value {
             "context": key("kubeconfig context of the cluster", json!("west"), text()),
             "namespace": key("namespace in this cluster; defaults to the chain's namespace", json!("team"), text()),
             "host": key("external address of the nodes in this cluster that do not set their own `host`", json!("west.example.com"), text()),
+            "platform": platform("cluster"),
             "options": key("stack options for this cluster", json!({"NAME": "value"}), json!({"type": "object"})),
         })),
     )

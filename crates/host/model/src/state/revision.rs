@@ -81,6 +81,9 @@ pub struct PublicData {
     /// Whether init containers get the limits of their pod. It is off in chains from earlier releases, whose pods would restart.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub init_limits: bool,
+    /// Whether pods require the CPU architectures of their images. It is off in chains from earlier releases, whose pods would restart.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub architecture_affinity: bool,
     /// The digests of the packed folders that the spec names or a pod mounts.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     pub folders: BTreeSet<String>,

@@ -72,6 +72,7 @@ fn full() -> ChainFile {
         storage: full_storage(BTreeMap::new()),
     };
     let cluster = ClusterEntry {
+        platform: Some(crate::spec::Platform::OpenShift),
         context: "word".to_owned(),
         namespace: word(),
         host: word(),
@@ -108,6 +109,12 @@ fn full() -> ChainFile {
     };
     let spec = ChainSpec {
         addons: vec![addon],
+        platform: cluster.platform,
+        routes: crate::spec::Routes {
+            kind: Some(crate::spec::RouteType::Gateway),
+            gateway: word(),
+            listener: word(),
+        },
         connect_secrets: Some([("app".to_owned(), crate::spec::ConnectSecret { user })].into()),
         stack: word(),
         release: word(),
