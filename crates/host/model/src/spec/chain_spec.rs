@@ -120,6 +120,9 @@ pub struct ChainSpec {
     /// Secrets with connection settings for applications, by name; unchanged when absent.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub connect_secrets: Option<BTreeMap<String, ConnectSecret>>,
+    /// Backups and certificate renewals that run in the cluster, by name.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub schedules: super::schedule::Schedules,
     /// Patches of the rendered objects, which win over everything else.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub patches: Vec<Patch>,

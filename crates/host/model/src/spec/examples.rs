@@ -3,7 +3,7 @@
 use plugin_yaml::DeserializeError;
 
 /// Fields of `spec` with an example of each.
-const EXAMPLES: [(&str, &str); 19] = [
+const EXAMPLES: [(&str, &str); 20] = [
     ("stack", "stack: NAME"),
     ("release", "release: NAME"),
     (
@@ -27,6 +27,10 @@ const EXAMPLES: [(&str, &str); 19] = [
     ("placement", "placement: {nodeSelector: {disk: fast}}"),
     ("clusters", "clusters: {west: {context: west}}"),
     ("addons", "addons: [{plugin: gateway, options: {rate: 50}}]"),
+    (
+        "schedules",
+        "schedules: {renew: {cron: '0 4 * * *', renew: {daysBefore: 45}}}",
+    ),
     ("stopped", "stopped: [node0]"),
     ("connectSecrets", "connectSecrets: {app: {}}"),
     (

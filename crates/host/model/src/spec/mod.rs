@@ -20,6 +20,7 @@ mod platform;
 mod raw;
 pub mod redact;
 mod scalars;
+pub mod schedule;
 pub mod schema;
 #[cfg(test)]
 mod spellings;

@@ -88,6 +88,8 @@ fn spec() -> Value {
             json!({"app": {}}), json!({"type": "object", "additionalProperties": map(json!({
                 "user": key("identity whose credentials the Secret holds; defaults to an ordinary user or account", json!("NAME"), text()),
             }))})),
+        "schedules": key("backups and certificate renewals that run in the cluster, each as a CronJob named CHAIN-KEY",
+            json!({"nightly": {"cron": "0 2 * * *", "backup": backup_example()}}), json!({"type": "object", "additionalProperties": schedule()})),
         "patches": key("patches for object fields that have no chain.yaml key; patches are applied last, and `null` deletes a field",
             json!([{"target": {"kind": "StatefulSet"}, "patch": {"metadata": {"annotations": {"example.com/tier": "gold"}}}}]),
             list(patch())),
@@ -166,6 +168,41 @@ fn addon() -> Value {
         set(&mut schema, &["properties"], name, value.clone());
     }
     schema
+}
+
+fn backup_example() -> Value {
+    json!({"claim": "backups", "recipients": ["age1…"]})
+}
+
+/// One of the entries of `schedules`.
+fn schedule() -> Value {
+    let count = |default: u32| json!({"type": "integer", "minimum": 1, "default": default});
+    let flag = |default: bool| json!({"type": "boolean", "default": default});
+    let backup = map(json!({
+        "url": key("S3 bucket and folder that store the backups", json!("s3://backups/demo"), text()),
+        "secret": key("existing Secret with the `AWS_*` variables for `url`", json!("s3-credentials"), text()),
+        "claim": key("existing PVC that stores the backups, instead of `url`", json!("backups"), text()),
+        "recipients": key("age or SSH public keys for which the backups are encrypted", json!(["age1…"]), list(text())),
+        "keep": key("number of backups to keep", json!(30), count(7)),
+        "volumes": key("include volume data; `false` saves only the state and keys", json!(false), flag(true)),
+        "snapshotClass": key("VolumeSnapshotClass for nodes with one volume; by default, nodes are stopped in turn", json!("csi-snapshots"), text()),
+        "copyImage": key("image with `sh` and `tar` for copying volumes; defaults to each node's image", json!("debian:13"), text()),
+        "allowQuorumLoss": key("stop nodes even if the chain loses quorum", json!(true), flag(false)),
+    }));
+    let renew = map(json!({
+        "daysBefore": key("renew the certificates that expire within this number of days", json!(45), json!({"type": "integer", "minimum": 1})),
+    }));
+    let keys = json!({
+        "cron": key("cron expression, in UTC", json!("0 2 * * *"), text()),
+        "suspend": key("start no new runs", json!(true), flag(false)),
+        "deadlineMinutes": key("minutes after which Kubernetes ends a run", json!(60), count(360)),
+        "image": key("image of this program; defaults to the image of its release", json!("mirror.example/kubectl-chain:v0.1.0"), text()),
+        "resources": key("resource requests and limits of the container", json!({"limits": {"memory": "1Gi"}}),
+            map(json!({"requests": amounts(), "limits": amounts(), "claims": list(json!({"type": "object"}))}))),
+        "backup": key("back up the chain", backup_example(), needs(&["recipients"], backup)),
+        "renew": key("renew certificates, instead of `backup`", json!({"daysBefore": 45}), needs(&["daysBefore"], renew)),
+    });
+    needs(&["cron"], map(keys))
 }
 
 fn plugin() -> Value {

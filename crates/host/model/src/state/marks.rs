@@ -23,6 +23,8 @@ const COPIES: &str = "chain.dev/copies";
 const LOST_VOLUMES: &str = "chain.dev/lost-volumes";
 /// Of the chain: the revisions whose nodes failed, each with the revision to return to.
 const FAILURES: &str = "chain.dev/failed-revisions";
+/// Of the chain: the pod of the latest scheduled run.
+const SCHEDULED_POD: &str = "chain.dev/scheduled-pod";
 /// The id of the chain as a subject.
 const CHAIN: &str = "chain";
 
@@ -67,6 +69,16 @@ impl Head {
     /// Records that `restore` is starting the nodes of a backup, or has finished.
     pub fn mark_starting(&mut self, backup: Option<&str>) {
         self.set_mark(CHAIN, RESTORE_START, backup.map(Value::from));
+    }
+
+    /// The pod of the latest scheduled run. Other runs wait while that pod is running.
+    pub fn scheduled_pod(&self) -> Option<&str> {
+        self.mark(CHAIN, SCHEDULED_POD)?.as_str()
+    }
+
+    /// Records the pod of a scheduled run that begins.
+    pub fn mark_scheduled_pod(&mut self, pod: &str) {
+        self.set_mark(CHAIN, SCHEDULED_POD, Some(pod.into()));
     }
 
     /// The recorded copies of the chain.

@@ -107,7 +107,27 @@ fn full() -> ChainFile {
             annotations: words(),
         },
     };
+    let schedule = crate::spec::schedule::Schedule {
+        cron: "@daily".to_owned(),
+        suspend: true,
+        deadline_minutes: 1,
+        image: word(),
+        resources: full_service().resources,
+        backup: Some(crate::spec::schedule::BackupTask {
+            url: word(),
+            secret: word(),
+            claim: word(),
+            recipients: vec!["word".to_owned()],
+            keep: 1,
+            volumes: true,
+            snapshot_class: word(),
+            copy_image: word(),
+            allow_quorum_loss: true,
+        }),
+        renew: Some(crate::spec::schedule::RenewTask { days_before: 1 }),
+    };
     let spec = ChainSpec {
+        schedules: one(schedule),
         addons: vec![addon],
         platform: cluster.platform,
         routes: crate::spec::Routes {

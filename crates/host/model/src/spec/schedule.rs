@@ -1,0 +1,210 @@
+//! An entry of `spec.schedules`: a task that a `CronJob` runs with this program.
+
+use std::collections::BTreeMap;
+
+use croner::Cron;
+use croner::parser::{CronParser, Seconds, Year};
+use jiff::Timestamp;
+use serde::{Deserialize, Serialize};
+use serde_json::Value;
+
+/// The label with the name of a schedule, on its `CronJob`, Jobs and pods.
+pub const LABEL: &str = "chain.dev/schedule";
+/// The operation that a renewal schedule runs.
+pub const RENEW_OPERATION: &str = "cert-renew";
+/// The argument that limits [`RENEW_OPERATION`] to the certificates that expire within a number of days.
+pub const RENEW_ARGUMENT: &str = "withinDays";
+/// Where the pod of a backup mounts [`BackupTask::claim`].
+pub const BACKUP_MOUNT: &str = "/backups";
+/// The kinds that a scheduled run applies. Its Role cannot write the chain's other objects.
+pub const APPLIED_KINDS: [&str; 5] = [
+    "ConfigMap",
+    "Secret",
+    "StatefulSet",
+    "Deployment",
+    "PodDisruptionBudget",
+];
+
+/// A task and the times at which it runs. Exactly one of `backup` and `renew` is set.
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase", default, deny_unknown_fields)]
+pub struct Schedule {
+    /// A cron expression, in UTC.
+    pub cron: String,
+    /// Starts no new runs.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub suspend: bool,
+    /// The time after which Kubernetes ends a run.
+    pub deadline_minutes: u32,
+    /// Replaces the image of this program.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub image: Option<String>,
+    /// Kubernetes `resources` of the container.
+    #[serde(skip_serializing_if = "Value::is_null")]
+    pub resources: Value,
+    /// Backs up the chain.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub backup: Option<BackupTask>,
+    /// Renews certificates.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub renew: Option<RenewTask>,
+}
+
+impl Default for Schedule {
+    fn default() -> Self {
+        Self {
+            cron: String::new(),
+            suspend: false,
+            deadline_minutes: 360,
+            image: None,
+            resources: Value::Null,
+            backup: None,
+            renew: None,
+        }
+    }
+}
+
+/// A scheduled backup. Exactly one of `url` and `claim` is set.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase", default, deny_unknown_fields)]
+pub struct BackupTask {
+    /// `s3://BUCKET` or `s3://BUCKET/FOLDER`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub url: Option<String>,
+    /// An existing Secret with the `AWS_*` variables for `url`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub secret: Option<String>,
+    /// An existing PVC that stores the backups.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub claim: Option<String>,
+    /// The public keys for which backups are encrypted.
+    pub recipients: Vec<String>,
+    /// The number of backups to keep.
+    pub keep: u32,
+    /// Whether backups include volume data.
+    pub volumes: bool,
+    /// The `VolumeSnapshotClass`. A Role cannot grant the permissions to look it up.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub snapshot_class: Option<String>,
+    /// An image with `sh` and `tar` to use instead of each node's image.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub copy_image: Option<String>,
+    /// Stops nodes even if the chain loses quorum.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub allow_quorum_loss: bool,
+}
+
+impl Default for BackupTask {
+    fn default() -> Self {
+        Self {
+            url: None,
+            secret: None,
+            claim: None,
+            recipients: Vec::new(),
+            keep: 7,
+            volumes: true,
+            snapshot_class: None,
+            copy_image: None,
+            allow_quorum_loss: false,
+        }
+    }
+}
+
+/// A scheduled renewal of certificates.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase", deny_unknown_fields)]
+pub struct RenewTask {
+    /// A certificate is renewed when it expires within this number of days.
+    pub days_before: u32,
+}
+
+/// Schedules by name.
+pub type Schedules = BTreeMap<String, Schedule>;
+
+/// Returns the name of a schedule's `CronJob`, ServiceAccount, Roles and `RoleBinding` objects.
+pub fn object_name(chain: &str, schedule: &str) -> String {
+    format!("{chain}-{schedule}")
+}
+
+/// Returns the first time after `after` that matches a cron expression in UTC. Returns `None` if the expression is invalid in
+/// Kubernetes, or never matches.
+pub fn next_run(cron: &str, after: Timestamp) -> Option<Timestamp> {
+    let after = chrono::DateTime::from_timestamp(after.as_second(), 0)?;
+    let next = parse_cron(cron)?.find_next_occurrence(&after, false).ok()?;
+    Timestamp::from_second(next.timestamp()).ok()
+}
+
+fn parse_cron(cron: &str) -> Option<Cron> {
+    // Kubernetes lacks the parser's extensions, such as `L` for the last day and 7 for Sunday.
+    let plain = cron
+        .to_ascii_uppercase()
+        .replace("JUL", "7")
+        .replace("WED", "3");
+    let weekdays = plain.split_whitespace().nth(4).unwrap_or_default();
+    let is_extended = plain.contains(['L', 'W', '#', '+']) || weekdays.contains('7');
+    if !cron.is_ascii() || (is_extended && !cron.starts_with('@')) {
+        return None;
+    }
+    let parser = CronParser::builder()
+        .seconds(Seconds::Disallowed)
+        .year(Year::Disallowed);
+    parser.sloppy_ranges(true).build().parse(cron).ok()
+}
+
+/// Splits `s3://BUCKET/KEY` into the bucket and the key, which may be empty. Returns `None` for any other text.
+pub fn split_s3_url(url: &str) -> Option<(&str, &str)> {
+    let rest = url.strip_prefix("s3://")?;
+    let (bucket, key) = rest.split_once('/').unwrap_or((rest, ""));
+    let is_bucket = bucket.starts_with(|c: char| c.is_ascii_alphanumeric())
+        && bucket
+            .chars()
+            .all(|c| c.is_ascii_alphanumeric() || "-._".contains(c));
+    let is_segment =
+        |segment: &str| !["", ".", ".."].contains(&segment) && !segment.contains(char::is_control);
+    (is_bucket && key.split_terminator('/').all(is_segment)).then_some((bucket, key))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn cron_expressions_match_as_in_kubernetes() {
+        let tuesday = "2030-01-01T02:00:00Z".parse().unwrap();
+        for (cron, next) in [
+            ("0 2 * * *", "2030-01-02T02:00:00Z"),
+            ("5/20 * * * *", "2030-01-01T02:05:00Z"),
+            ("@weekly", "2030-01-06T00:00:00Z"),
+            ("0 0 20 * wed", "2030-01-02T00:00:00Z"),
+            ("0 0 1 JUL *", "2030-07-01T00:00:00Z"),
+        ] {
+            assert_eq!(next_run(cron, tuesday), next.parse().ok(), "{cron}");
+        }
+        for cron in [
+            "",
+            "daily",
+            "* * * * * *",
+            "60 * * * *",
+            "0 0 L * *",
+            "0 0 * * 7",
+            "0 0 30 2 *",
+        ] {
+            assert_eq!(next_run(cron, tuesday), None, "{cron}");
+        }
+    }
+
+    #[test]
+    fn s3_urls_have_a_bucket_and_a_normalized_key() {
+        assert_eq!(split_s3_url("s3://b"), Some(("b", "")));
+        assert_eq!(split_s3_url("s3://b/a b/c/"), Some(("b", "a b/c/")));
+        for url in [
+            "b/a",
+            "s3://",
+            "s3://id:key@b/a",
+            "s3://b//a",
+            "s3://b/../a",
+        ] {
+            assert_eq!(split_s3_url(url), None, "{url}");
+        }
+    }
+}
