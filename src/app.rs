@@ -18,9 +18,9 @@ use crate::cli::connect::ConnectArgs;
 use crate::cli::{positionals, spec_flags};
 use crate::commands::{
     apply, backup, completion, connect, convert, cp, create, dashboard, delete, describe, diff,
-    doctor, events, exec, explain, export, get, graph, history, join, logs, manual, metrics,
-    options, plugin, port_forward, repair, report, restart, restore, rollback, run, scale, schema,
-    set, status, stop, take_over, version, wait,
+    doctor, events, exec, explain, export, get, graph, history, images, join, logs, manual,
+    metrics, options, plugin, port_forward, repair, report, restart, restore, rollback, run, scale,
+    schema, set, status, stop, take_over, version, wait,
 };
 use crate::ui::{ColorChoice, program};
 use chain_runtime::flags::RESERVED;
@@ -73,6 +73,7 @@ pub enum Command {
     Create(create::Create),
     Apply(apply::Apply),
     Diff(diff::Diff),
+    Images(images::Images),
     #[command(subcommand)]
     Set(set::Set),
     Scale(scale::Scale),

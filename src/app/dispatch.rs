@@ -116,6 +116,7 @@ async fn dispatch(command: Command, mut context: Context, failure: ExitCode) -> 
     let result = match command {
         Command::Create(command) => Box::pin(command.run(&mut context)).await,
         Command::Apply(command) => Box::pin(command.run(&mut context)).await,
+        Command::Images(command) => Box::pin(command.run(&mut context)).await,
         Command::Diff(command) => Box::pin(command.run(&mut context)).await,
         Command::Set(command) => Box::pin(command.run(&mut context)).await,
         Command::Scale(command) => Box::pin(command.run(&mut context)).await,

@@ -23,7 +23,7 @@ const OPTIONS_HINT: &str =
     "Run `kubectl chain options` for global flags, such as -n and --context.";
 
 /// Flags that the short help of `create`, `apply`, `diff` and `join` only names.
-const ADVANCED_FLAGS: [&str; 13] = [
+const ADVANCED_FLAGS: [&str; 17] = [
     "accept-plugin",
     "adopt",
     "allow-quorum-loss",
@@ -35,6 +35,10 @@ const ADVANCED_FLAGS: [&str; 13] = [
     "locked",
     "no-prune",
     "no-secrets",
+    "platform",
+    "routes-gateway",
+    "routes-listener",
+    "routes-type",
     "seed-image",
     "storage-claim",
 ];

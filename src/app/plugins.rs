@@ -82,6 +82,7 @@ fn needs_plugins(command: &Command) -> bool {
         Command::Create(_)
         | Command::Apply(_)
         | Command::Diff(_)
+        | Command::Images(_)
         | Command::Set(_)
         | Command::Scale(_)
         | Command::Doctor(_)

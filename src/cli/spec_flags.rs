@@ -8,6 +8,7 @@ mod addons;
 mod chosen;
 mod counted;
 mod environment;
+mod platform;
 mod plugin_flag;
 mod selected;
 mod unused;
@@ -69,6 +70,8 @@ pub struct SpecFlags {
     /// Image of the init container that seeds volumes
     #[arg(long, value_name = "IMAGE")]
     pub seed_image: Option<String>,
+    #[command(flatten)]
+    platform: platform::PlatformFlags,
     #[command(flatten)]
     addons: addons::AddonFlags,
 }
@@ -232,6 +235,7 @@ impl SpecFlags {
             warnings.extend(removal_warning("nodes", count, &removed));
         }
         warnings.extend(typed.overlay_flags(spec, &stack, catalog, &mut note)?);
+        self.platform.set(loaded);
         warnings.extend(self.addons.set(loaded, catalog)?);
         Ok(warnings)
     }

@@ -22,6 +22,7 @@ pub mod get;
 pub mod graph;
 mod hint;
 pub mod history;
+pub mod images;
 pub mod join;
 pub mod logs;
 pub mod manual;

@@ -4,6 +4,7 @@
 use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
 
+use chain_model::spec::RouteType;
 use serde_json::Value;
 
 use super::connect::Connection;
@@ -11,6 +12,7 @@ use super::error::ClusterError;
 use super::labels::{CHAIN, meta};
 use super::object_api::ApiKind;
 use super::request::ListQuery;
+use super::routes::{as_ingress, http_kind};
 
 /// From where others reach the chain: `--reach`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -54,11 +56,11 @@ impl Addresses {
         connection: &Connection,
         namespaces: &BTreeSet<String>,
         chain: &str,
+        route_type: RouteType,
     ) -> Result<Self, ClusterError> {
-        let (Some(services), Some(ingresses)) = (
-            ApiKind::known("", "Service"),
-            ApiKind::known("networking.k8s.io", "Ingress"),
-        ) else {
+        let (Some(services), Some(ingresses)) =
+            (ApiKind::known("", "Service"), http_kind(route_type))
+        else {
             return Ok(Self::default());
         };
         let labels = format!("{CHAIN}={chain}");
@@ -76,8 +78,9 @@ impl Addresses {
                 all.services.insert((namespace.clone(), name), service);
             }
             match connection.list(&ingresses, namespace, query).await {
-                Err(error) if error.is_forbidden() => {}
-                found => all.ingresses.extend(found?),
+                Err(error) if error.is_forbidden() || error.is_not_found() => {}
+                found if route_type == RouteType::Ingress => all.ingresses.extend(found?),
+                found => all.ingresses.extend(found?.iter().filter_map(as_ingress)),
             }
         }
         Ok(all)

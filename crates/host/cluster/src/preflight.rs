@@ -95,6 +95,9 @@ pub async fn before_apply(
     plan: &ApplyPlan<'_>,
     states: &BTreeMap<String, NamespaceState>,
 ) -> Result<Vec<Finding>, ClusterError> {
+    if let Some(finding) = super::routes::check_installed(connection, plan.objects).await? {
+        return Ok(vec![finding]);
+    }
     let missing = |namespace: &str| states.get(namespace) == Some(&NamespaceState::Missing);
     let there = states.keys().filter(|namespace| !missing(namespace));
     let quotas = there.map(|namespace| async move {

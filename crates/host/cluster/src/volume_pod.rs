@@ -276,10 +276,19 @@ fn manifest(name: &str, namespace: &str, volumes: VolumePod<'_>) -> Value {
     for (key, value) in [(MANAGED_BY, MANAGER), (UID, uid), (RECORD, VOLUMES)] {
         labels.insert(key.to_owned(), value.into());
     }
+    let mut metadata = json!({"name": name, "namespace": namespace, "labels": labels});
+    if [&spec, &container]
+        .iter()
+        .all(|part| part.pointer("/securityContext/runAsUser").is_none())
+    {
+        // OpenShift would admit an administrator's pod under `anyuid`, which does not assign the node's user ID.
+        let required = json!({"openshift.io/required-scc": "restricted-v2"});
+        add(&mut metadata, "annotations", Some(required));
+    }
     json!({
         "apiVersion": "v1",
         "kind": "Pod",
-        "metadata": {"name": name, "namespace": namespace, "labels": labels},
+        "metadata": metadata,
         "spec": spec,
     })
 }

@@ -49,14 +49,19 @@ pub async fn validate(request: &ResolvedRequest) -> Result<()> {
     if verb == Verb::Apply && resolved.source.path.is_none() {
         return Ok(());
     }
+    render_without_addresses(request).await.map(drop)
+}
+
+/// Renders a new chain in memory, with placeholders for the addresses between clusters.
+pub async fn render_without_addresses(request: &ResolvedRequest) -> Result<Prepared> {
+    let (resolved, verb) = (&request.resolved, request.options.verb);
     let clusters = resolved.clusters();
     let options = PrepareOptions {
         placeholder_addresses: true,
         ..request.prepare_options(&clusters)
     };
     let store = MemoryStore::new(&resolved.chain);
-    request.prepare(&store, verb, &options).await?;
-    Ok(())
+    Ok(request.prepare(&store, verb, &options).await?)
 }
 
 /// Renders a new chain in memory.

@@ -136,6 +136,7 @@ pub async fn plan(engine: &Engine, request: Request) -> Result<Plan> {
     if let Some(class) = &request.storage_class {
         moving::set_storage_class(&mut file.spec, class);
     }
+    crate::platform::detect_all(&mut file.spec, &clusters).await?;
     checks::storage_classes(&clusters, &file.spec).await?;
     Ok(Plan {
         request,

@@ -147,6 +147,9 @@ pub async fn prepare_from<S: Store>(
         .unwrap_or_else(|| new_head(resolved, settings));
     let (last, mut public) = load_last_revision(store, &head).await?;
     public.init_limits |= super::init_limits::can_enable(&resolved.spec, last.as_ref());
+    public.architecture_affinity |= last.is_none();
+    let with_platforms = crate::platform::with_recorded(resolved, last.as_ref());
+    let resolved = with_platforms.as_ref().unwrap_or(resolved);
     let with_defaults = last
         .as_ref()
         .and_then(|last| defaults::keep_previous(resolved, last));
@@ -279,6 +282,9 @@ pub async fn prepare_from<S: Store>(
     let (subjects, objects) = (&outcome.subjects, &assembled.objects);
     let unused = crate::unused::warnings(resolved, &head, subjects, objects, settings.runtime);
     outcome.notes.extend(unused);
+    outcome
+        .notes
+        .extend(crate::platform::unused_routes(resolved, objects));
     let mut claims = assembled.claims;
     claims.extend(node_port_claims(&assembled.objects));
     let mut inventory: Inventory = assembled.objects.iter().map(Finished::id).collect();

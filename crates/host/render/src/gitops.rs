@@ -109,7 +109,11 @@ impl GitOpsSource<'_> {
                 step.objects.push(object);
             } else {
                 // An Ingress without an address, or a failing add-on, is never healthy and would block the nodes.
-                if object.kind() == "Ingress" || self.is_addon_health(&object) {
+                if matches!(
+                    object.kind(),
+                    "Ingress" | "HTTPRoute" | "TLSRoute" | "Route"
+                ) || self.is_addon_health(&object)
+                {
                     self.set_wave(&mut object, last);
                 }
                 common.push(object);

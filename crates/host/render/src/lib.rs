@@ -34,6 +34,7 @@ pub mod operate;
 pub mod options;
 pub mod output_dir;
 pub mod parties;
+pub mod platform;
 pub mod quorum;
 mod refusing;
 pub mod resolve;

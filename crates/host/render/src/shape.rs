@@ -118,6 +118,7 @@ pub fn shape(
         init_limits: outcome.public.init_limits,
         ..ChainLayout::default()
     };
+    crate::platform::add_to_layout(&mut shape, resolved, &outcome.public);
     for (address, item) in &outcome.items {
         let ItemAddress {
             subject,

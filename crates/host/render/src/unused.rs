@@ -118,7 +118,11 @@ fn expose_settings(spec: &ExpandSpec, objects: &[Value]) -> Vec<Setting> {
         let annotations = object.pointer("/metadata/annotations");
         annotations.is_some_and(|all| all.get(labels::EXPOSE).is_some())
             || text(object, "/spec/type", &["NodePort", "LoadBalancer"])
-            || text(object, "/kind", &["Ingress"])
+            || text(
+                object,
+                "/kind",
+                &["Ingress", "HTTPRoute", "TLSRoute", "Route"],
+            )
     });
     let ports = objects.iter();
     let mut ports = ports

@@ -9,7 +9,7 @@ use serde_json::Value;
 use super::addon::is_addon;
 
 /// Long flags of the commands that take flags of plugins, and words that the host keeps for itself.
-pub const RESERVED: [&str; 57] = [
+pub const RESERVED: [&str; 61] = [
     "adopt",
     "all",
     "as",
@@ -46,11 +46,15 @@ pub const RESERVED: [&str; 57] = [
     "output-dir",
     "party",
     "password",
+    "platform",
     "plugin",
     "purge",
     "release",
     "remove",
     "request-timeout",
+    "routes-gateway",
+    "routes-listener",
+    "routes-type",
     "seed-image",
     "selector",
     "server",

@@ -41,7 +41,11 @@ pub fn policy(nodes: &Nodes, host: &dyn Host) -> Value {
     }
     let mut egress = vec![
         json!({"to": [of_chain], "ports": among}),
-        json!({"ports": [{"port": 53, "protocol": "UDP"}, {"port": 53, "protocol": "TCP"}]}),
+        // The DNS pods of OpenShift listen on port 5353.
+        json!({"ports": [
+            {"port": 53, "protocol": "UDP"}, {"port": 53, "protocol": "TCP"},
+            {"port": 5353, "protocol": "UDP"}, {"port": 5353, "protocol": "TCP"},
+        ]}),
     ];
     // Pods of other parties, clusters and namespaces, and those reached by outside addresses, cannot be selected, and may
     // listen on any port.

@@ -323,7 +323,7 @@ fn the_policy_lets_dns_out_and_only_clients_ports_in_from_anywhere() {
         .collect();
     assert_eq!(open.len(), 1);
     assert_eq!(ports(open[0]), [8545, 8546]);
-    assert_eq!(ports(&spec["egress"][1]), [53, 53]);
+    assert_eq!(ports(&spec["egress"][1]), [53, 53, 5353, 5353]);
     assert!(
         spec["egress"].as_array().unwrap().len() == 2,
         "nothing else leaves"

@@ -68,6 +68,9 @@ pub fn descriptor() -> Descriptor {
         .into_iter()
         .chain(tools::images())
         .collect(),
+        architectures: ["citacloud", cita_cloud_service::v6::REPOSITORY]
+            .map(|repository| (format!("{repository}/"), vec!["amd64".to_owned()]))
+            .into(),
         ports: vec![container::port(sync::PORT, SYNC_PORT, "peers", "p2p")],
         volumes: vec![
             Volume {

@@ -89,6 +89,20 @@ pub fn descriptor() -> Descriptor {
             .map(|release| (release.name().to_owned(), roles(release)))
             .collect(),
         default_release: Release::V2_5.name().to_owned(),
+        architectures: [
+            "orderer:1.4",
+            "peer:1.4",
+            "tools:1.4",
+            "kafka:",
+            "zookeeper:",
+        ]
+        .map(|image| {
+            (
+                format!("hyperledger/fabric-{image}"),
+                vec!["amd64".to_owned()],
+            )
+        })
+        .into(),
         upgrades: operations::upgrade::STEPS
             .map(|(from, to)| (from.name().to_owned(), vec![to.name().to_owned()]))
             .into(),

@@ -36,6 +36,8 @@ pub enum Ingress {
     /// The community's controller, `haproxy-ingress`.
     #[serde(rename = "haproxy-ingress")]
     HaproxyCommunity,
+    /// No controller: the host replaces the Ingresses as `spec.routes` asks.
+    Routes,
 }
 
 impl Ingress {
@@ -43,6 +45,7 @@ impl Ingress {
     pub fn passthrough(self) -> Option<(&'static str, &'static str)> {
         match self {
             Self::None => None,
+            Self::Routes => Some(("chain.dev/tls-passthrough", "none")),
             Self::Nginx => Some(("nginx.ingress.kubernetes.io/ssl-passthrough", "nginx")),
             Self::Haproxy => Some(("haproxy.org/ssl-passthrough", "haproxy")),
             Self::HaproxyCommunity => {
@@ -95,7 +98,8 @@ pub struct Options {
     /// add each organization's revocation list to the local MSP of its peers, which read it at startup
     #[schemars(extend("default" = null))]
     pub revocation_lists: bool,
-    /// ingress controller for which to create a TLS passthrough Ingress for each orderer and peer with a `host`
+    /// ingress controller for which to create a TLS passthrough Ingress for each orderer and peer with a `host`; `routes`
+    /// creates the objects that `spec.routes` selects
     #[schemars(extend("type" = null))]
     pub ingress: Ingress,
     /// class of the Ingresses (default: the controller's standard class)

@@ -171,6 +171,13 @@ impl Plugin for Peer {
             let variable = "CORE_LEDGER_STATE_COUCHDBCONFIG_PASSWORD";
             builder = builder.env(CONTAINER, variable, password);
         }
+        if runtime.uses_docker() {
+            let images = options.docker_images(network.release).join(" ");
+            builder = builder.object(&json!({
+                "apiVersion": "v1", "kind": "ServiceAccount",
+                "metadata": {"name": fabric_service::names::workload_of(peer), "annotations": {"chain.dev/images": images}},
+            }));
+        }
         if options.names_images() && !runtime.uses_docker() {
             let why = "options `chaincodeBuilder`, `chaincodeGo`, `chaincodeJava` and `chaincodeNode` have no effect: this chain \
              does not build chaincode with a Docker daemon";

@@ -1,6 +1,7 @@
 //! The options of peers.
 
 use chain_plugin_sdk::schema::{JsonSchema, schemars};
+use fabric_service::Release;
 use serde::Deserialize;
 
 /// The options.
@@ -37,6 +38,31 @@ impl Options {
         ]
         .into_iter()
         .filter_map(|(name, image)| Some((name, image.as_ref()?)))
+    }
+
+    /// The images that a Docker daemon pulls for chaincode. The defaults are those in the `core.yaml` of the release.
+    pub fn docker_images(&self, release: Release) -> [String; 4] {
+        let [builder, go, java, node] = match release {
+            Release::V1_4 => [
+                "ccenv:1.4",
+                "baseos:amd64-0.4.22",
+                "javaenv:1.4",
+                "baseimage:amd64-0.4.22",
+            ],
+            Release::V2_5 => ["ccenv:2.5", "baseos:2.5", "javaenv:2.5", "nodeenv:2.5"],
+            Release::V3_1 => ["ccenv:3.1", "baseos:3.1", "javaenv:2.5", "nodeenv:2.5"],
+        };
+        [
+            (&self.chaincode_builder, builder),
+            (&self.chaincode_go, go),
+            (&self.chaincode_java, java),
+            (&self.chaincode_node, node),
+        ]
+        .map(|(given, default)| {
+            given
+                .clone()
+                .unwrap_or_else(|| format!("hyperledger/fabric-{default}"))
+        })
     }
 
     /// Whether some image for chaincode is named.

@@ -111,10 +111,18 @@ impl Plugin for K8sBuilder {
         let peer = self.network.subject(&at.call.subject)?;
         let name = workload(peer)?;
         let rights = format!("{name}-chaincode");
+        let mut images = Vec::new();
+        for chaincode in self
+            .network
+            .of_kind(kind::CHAINCODE)
+            .filter(|subject| !subject.foreign)
+        {
+            images.push(extra::of::<Chaincode>(chaincode)?.image);
+        }
         let mut account = json!({
             "apiVersion": "v1",
             "kind": "ServiceAccount",
-            "metadata": {"name": self.account()},
+            "metadata": {"name": self.account(), "annotations": {"chain.dev/images": images.join(" ")}},
             "automountServiceAccountToken": false,
         });
         if let (Some(secret), Some(map)) = (options.pull_secret, account.as_object_mut()) {

@@ -73,6 +73,11 @@ impl Plugin for Tessera {
     fn descriptor() -> Descriptor {
         let mut descriptor = Descriptor {
             options: options::schema(),
+            architectures: [(
+                "quorumengineering/tessera:".to_owned(),
+                vec!["amd64".to_owned()],
+            )]
+            .into(),
             ..privacy::descriptor(
                 "tessera",
                 "privacy manager: Tessera, which shares private payloads only with the recipients that the sender names",

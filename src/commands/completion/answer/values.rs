@@ -81,7 +81,7 @@ fn named(
         |group: &str, kind: &str| flags().map(|flags| live::object_names(flags, group, kind));
     let config = || flags().map(kubeconfig::read).unwrap_or_default();
     Some(match (command, id) {
-        ("create" | "apply" | "backup" | "delete" | "diff" | "rollback", "name")
+        ("create" | "apply" | "backup" | "delete" | "diff" | "images" | "rollback", "name")
         | (_, "chain" | CHAIN_FLAG) => flags().map(live::chain_names).unwrap_or_default(),
         ("logs" | "start" | "stop" | "restart" | "repair" | "events" | "take-over", "nodes") => {
             let chains = chains();

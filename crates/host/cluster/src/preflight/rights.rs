@@ -7,6 +7,7 @@ use crate::connect::Connection;
 use crate::error::ClusterError;
 use crate::object_api::ApiKind;
 use crate::rights::{Right, Rights, role_yaml};
+use crate::routes;
 
 /// The rights that applying these kinds needs in a namespace.
 pub fn needed_rights(checks: &ClaimChecks<'_>) -> BTreeSet<Right> {
@@ -22,7 +23,8 @@ pub fn needed_rights(checks: &ClaimChecks<'_>) -> BTreeSet<Right> {
         needed.extend(Right::each("", "secrets", &["get", "create"]));
     }
     for (group, kind) in checks.kinds {
-        let Some(kind) = ApiKind::known(group, kind).filter(|kind| kind.namespaced) else {
+        let known = ApiKind::known(group, kind).or_else(|| routes::api_kind(group, kind));
+        let Some(kind) = known.filter(|kind| kind.namespaced) else {
             continue;
         };
         // Applying an object that is not there needs `create` too.
@@ -33,6 +35,9 @@ pub fn needed_rights(checks: &ClaimChecks<'_>) -> BTreeSet<Right> {
         ));
         if kind.kind != "PersistentVolumeClaim" {
             needed.extend(Right::each(&kind.group, &kind.plural, &["delete"]));
+        }
+        if kind.group == routes::OPENSHIFT {
+            needed.extend(Right::each(&kind.group, "routes/custom-host", &["create"]));
         }
         if kind.group == "apps" {
             needed.extend(Right::each(&kind.group, &kind.plural, &["watch"]));

@@ -9,6 +9,7 @@ use super::namespace_objects::NamespaceObjects;
 use super::{entries, text};
 use crate::addresses::{ServicePort, url_by_ingress};
 use crate::labels::{WORKLOAD, label};
+use crate::routes;
 
 /// One port of one Service.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
@@ -38,7 +39,14 @@ pub(super) fn endpoints(
             by_label.entry(label).or_default().push(at);
         }
     }
-    let ingresses: Vec<&Value> = place.all("networking.k8s.io", "Ingress").collect();
+    let replaced = routes::KINDS
+        .iter()
+        .flat_map(|(group, kind)| place.all(group, kind));
+    let replaced: Vec<Value> = replaced.filter_map(routes::as_ingress).collect();
+    let ingresses: Vec<&Value> = place
+        .all("networking.k8s.io", "Ingress")
+        .chain(&replaced)
+        .collect();
     let mut found: BTreeMap<usize, Vec<EndpointStatus>> = BTreeMap::new();
     for service in place.all("", "Service") {
         let leads_to = selected(service, &by_label);

@@ -4,11 +4,11 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 
 use chain_cluster::preflight::{self, ClaimChecks, Finding, NamespaceState, Severity};
-use chain_cluster::{ClusterError, Connection};
+use chain_cluster::{ClusterError, Connection, platform};
 use chain_model::state::{Head, Phase};
 use chain_render::chain_update::Prepared;
 use chain_render::exclusive::is_node_port;
-use futures::future::{join, try_join_all};
+use futures::future::{join3, try_join, try_join_all};
 use tokio::task::JoinHandle;
 
 use super::free_values::Replacement;
@@ -97,7 +97,8 @@ impl<'a> ClusterChecks<'a> {
             let findings = preflight::before_apply(connection, &plan, &states).await?;
             Result::<_>::Ok((states, findings))
         };
-        let (first, second) = join(first, second).await;
+        let (first, second, of_platform) =
+            join3(first, second, Box::pin(check_platform(prepared, part))).await;
         let first = first.map_err(|error| error.of_cluster(&part.cluster))?;
         // If the second round finds the Service that uses a taken node port, its finding replaces the one about the claim.
         let (ports, first): (Vec<Finding>, Vec<Finding>) = first
@@ -105,6 +106,7 @@ impl<'a> ClusterChecks<'a> {
             .partition(|finding| finding.claim.as_deref().is_some_and(is_node_port));
         self.report(&part.cluster, first).await?;
         let (states, mut findings) = second?;
+        findings.extend(of_platform?);
         if findings.iter().all(|finding| finding.claim.is_none()) {
             findings.extend(ports);
         }
@@ -145,6 +147,23 @@ impl<'a> ClusterChecks<'a> {
         }
         Err(ChangeError::Preflight { problems, hints }.into())
     }
+}
+
+/// Checks the platform and the CPU architectures of one cluster.
+async fn check_platform(prepared: &Prepared, part: &Part) -> Result<Vec<Finding>, ClusterError> {
+    let configured = chain_render::platform::recorded(&prepared.revision, &part.cluster);
+    let has_affinity = prepared.outcome.public.architecture_affinity;
+    let objects = if has_affinity {
+        part.objects.as_slice()
+    } else {
+        &[]
+    };
+    let (mismatch, unschedulable) = try_join(
+        platform::check(&part.connection, configured),
+        platform::check_architectures(&part.connection, objects),
+    )
+    .await?;
+    Ok(mismatch.into_iter().chain(unschedulable).collect())
 }
 
 /// Reads the state of namespaces concurrently.

@@ -105,13 +105,15 @@ impl ResolvedRequest {
         }
         let clusters = Clusters::open(&engine.connect, primary.clone(), &records).await?;
         clusters.identify(&mut records).await?;
+        let spec = &mut self.resolved.spec;
+        let has_new_platform = crate::platform::detect_new(spec, &clusters, head.as_ref()).await?;
         let listing = async {
             match &head {
                 Some(head) => KnownSecrets::list(&clusters, head).await,
                 None => Ok(KnownSecrets::default()),
             }
         };
-        let speculative = speculative.filter(|_| stored.is_none());
+        let speculative = speculative.filter(|_| stored.is_none() && !has_new_platform);
         let rendering = async {
             let store = store.clone().reaching(&clusters);
             let existing = stored.clone().filter(|_| verb == Verb::Create);

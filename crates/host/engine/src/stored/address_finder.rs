@@ -48,7 +48,8 @@ impl<'a> AddressFinder<'a> {
                 .filter(|subject| !subject.foreign && subject.cluster == name);
             let namespaces: BTreeSet<String> =
                 own.map(|subject| subject.namespace.clone()).collect();
-            let found = Addresses::read(connection, &namespaces, &resolved.chain).await;
+            let route_type = resolved.spec.routes.route_type();
+            let found = Addresses::read(connection, &namespaces, &resolved.chain, route_type).await;
             addresses.insert(
                 name.to_owned(),
                 found.map_err(|error| error.of_cluster(name))?,

@@ -38,6 +38,14 @@ pub const PUBLIC: &str = "chain.dev/public";
 pub const COMMAND: &str = "chain.dev/command";
 /// Annotation of a revision: the digest of its configuration.
 pub const CONFIGURATION: &str = "chain.dev/configuration";
+/// Annotation of any object: the images, separated by spaces, of containers that the chain's programs start themselves.
+pub const IMAGES: &str = "chain.dev/images";
+/// Annotation of an Ingress that must become a route with TLS passthrough.
+pub const TLS_PASSTHROUGH: &str = "chain.dev/tls-passthrough";
+/// Annotation of a route: the equivalent Ingress spec as JSON, from which commands derive the route's URL.
+pub const INGRESS_SPEC: &str = "chain.dev/ingress-spec";
+/// Label of a Kubernetes node: its CPU architecture.
+pub const ARCHITECTURE: &str = "kubernetes.io/arch";
 /// Annotation `true`: prune and delete leave the object where it is.
 pub const KEEP: &str = "chain.dev/keep";
 /// Annotation `true` of a head: a tool such as Argo CD or Flux applies the chain from Git.

@@ -177,7 +177,9 @@ fn differences(was: &Value, asked: &Value) -> Vec<Difference> {
             .keys()
             .chain(asked.keys().filter(|key| !was.contains_key(*key)));
         for key in rest.filter(|key| !IMMUTABLE.contains(&key.as_str())) {
-            if !["stopped", "connectSecrets"].contains(&key.as_str()) || asked.contains_key(key) {
+            if !["stopped", "platform", "connectSecrets"].contains(&key.as_str())
+                || asked.contains_key(key)
+            {
                 compare(key, &of(was, key), &of(asked, key), &mut all);
             }
         }

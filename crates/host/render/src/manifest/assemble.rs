@@ -101,6 +101,12 @@ pub fn assemble(
         &mut objects,
         &mut assembler.problems,
     );
+    super::routes::replace_ingresses(
+        &layout.routes,
+        &mut objects,
+        &mut assembler.origin,
+        &mut assembler.problems,
+    );
     objects.extend(layout.connect_secrets.iter().cloned());
     let objects = assembler.finish(objects, secrets);
     let mut problems = assembler.problems;

@@ -2,12 +2,12 @@
 
 use super::allow_list::{self, FinalCheck, Origin};
 use super::finished::Finished;
-use super::init_limits;
 use super::input::ChainLayout;
 use super::labels::OwnershipLabels;
 use super::leak::Scanner;
 use super::patch::Patches;
 use super::problem::Problem;
+use super::{architecture, init_limits, openshift};
 use chain_model::object::Object;
 use chain_model::state::ObjectId;
 
@@ -17,7 +17,7 @@ pub struct Finisher<'a> {
     ownership: OwnershipLabels<'a>,
     allow_list: FinalCheck<'a>,
     secrets: &'a Scanner<'a>,
-    init_limits: bool,
+    layout: &'a ChainLayout,
 }
 
 impl<'a> Finisher<'a> {
@@ -42,7 +42,7 @@ impl<'a> Finisher<'a> {
             ownership: OwnershipLabels::new(layout, objects),
             allow_list: FinalCheck::new(layout, objects, origin, problems),
             secrets,
-            init_limits: layout.init_limits,
+            layout,
         }
     }
 
@@ -53,6 +53,10 @@ impl<'a> Finisher<'a> {
         mut object: Object,
         problems: &mut Vec<Problem>,
     ) -> Finished {
+        // Before the patches, so that a patch can set an ID.
+        if self.layout.openshift.contains(&object.cluster) {
+            openshift::adapt(&mut object);
+        }
         let unpatched = self.patches.has_one_for(id).then(|| {
             let mut required = Vec::new();
             allow_list::requirements(&id.kind, &object.value, &mut required);
@@ -60,9 +64,10 @@ impl<'a> Finisher<'a> {
         });
         self.patches.apply(id, &mut object.value, problems);
         // After the patches, which may set the limits of any container.
-        if self.init_limits {
+        if self.layout.init_limits {
             init_limits::inherit(&mut object.value);
         }
+        problems.extend(architecture::require(&self.layout.architectures, &mut object).err());
         self.ownership.apply(&mut object);
         self.allow_list
             .check(id, &object, unpatched.as_deref(), problems);

@@ -266,4 +266,10 @@ pub struct ChainLayout {
     pub connect_secrets: Vec<chain_model::object::Object>,
     /// Whether init containers get the resource limits of their pod.
     pub init_limits: bool,
+    /// The clusters that run OpenShift; "" is the primary cluster.
+    pub openshift: BTreeSet<String>,
+    /// The CPU architectures of images, by the start of the image reference.
+    pub architectures: Vec<(String, Vec<String>)>,
+    /// Which objects replace Ingresses.
+    pub routes: chain_model::spec::Routes,
 }

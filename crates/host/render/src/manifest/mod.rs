@@ -8,6 +8,7 @@
 
 mod addons;
 mod allow_list;
+mod architecture;
 mod archive;
 mod assemble;
 mod bind;
@@ -25,10 +26,12 @@ mod lists;
 mod merge;
 mod mounts;
 pub mod names;
+mod openshift;
 mod parsed;
 mod patch;
 mod pod;
 mod problem;
+mod routes;
 pub mod schema;
 pub mod seed;
 mod sources;

@@ -5,6 +5,7 @@
 
 mod placement;
 mod resources;
+mod routes;
 mod shape;
 
 use std::collections::BTreeMap;
@@ -38,6 +39,7 @@ pub(super) fn check(loaded: &LoadedSpec) -> Result<(), SpecError> {
             invalid_image_reference(image)
         })?;
     }
+    explicit.routes(&spec.routes)?;
     explicit.annotations("/spec/expose/annotations", &spec.expose.annotations)?;
     explicit.refuse_if("/spec/expose/port", || {
         (spec.expose.port == Some(0)).then(|| "`0`: expected a port, such as 30004".to_owned())

@@ -48,6 +48,7 @@ struct Fields {
     on: BTreeMap<String, Vec<String>>,
     container: String,
     images: BTreeMap<String, String>,
+    architectures: BTreeMap<String, Vec<String>>,
     ports: Vec<Port>,
     volumes: Vec<Volume>,
     resources: Value,
@@ -164,6 +165,7 @@ pub fn parse(text: &str, templates: &Templates) -> Result<Manifest, ManifestErro
     let descriptor = Descriptor {
         name: fields.name,
         aliases: fields.aliases,
+        architectures: fields.architectures,
         version: fields.version,
         summary: fields.summary,
         license: fields.license,

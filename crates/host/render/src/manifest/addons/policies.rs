@@ -104,7 +104,11 @@ pub(super) fn of_pod(
         push(&mut policy, &["spec"], "ingress", rule);
     }
     if limits_egress {
-        let dns = json!([{"port": 53, "protocol": "UDP"}, {"port": 53, "protocol": "TCP"}]);
+        // The DNS pods of OpenShift listen on port 5353.
+        let dns = json!([
+            {"port": 53, "protocol": "UDP"}, {"port": 53, "protocol": "TCP"},
+            {"port": 5353, "protocol": "UDP"}, {"port": 5353, "protocol": "TCP"},
+        ]);
         push(&mut policy, &["spec"], "policyTypes", json!("Egress"));
         let rules = json!([{"to": [chain_pods(layout)]}, {"ports": dns}]);
         set(&mut policy, &["spec"], "egress", rules);

@@ -54,6 +54,8 @@ pub struct Origin<'a> {
     pub containers: HashMap<ObjectId, Vec<(String, &'a str)>>,
     /// Workloads that the host made from bindings; these may refer to everything of the chain.
     pub from_bindings: HashSet<ObjectId>,
+    /// Routes that the host made from Ingresses. Their kinds need no permission.
+    pub routes: HashSet<ObjectId>,
     /// Vaults: cluster, namespace, name.
     pub vaults: HashSet<(&'a str, &'a str, &'a str)>,
 }
@@ -119,6 +121,9 @@ impl<'a> FinalCheck<'a> {
         let from_bindings = origin.from_bindings.contains(id);
         objects::check_isolation(layout, object, from_bindings, &mut found);
         requirements(object.kind(), &object.value, &mut found);
+        if origin.routes.contains(id) {
+            found.retain(|requirement| requirement.path != "kind");
+        }
         self.references.check(object, id, origin, &mut found);
         for one in found {
             let display = id.to_string();

@@ -158,6 +158,24 @@ fn in_ingress<'a>(value: &'a Value, out: &mut Vec<Reference<'a>>) {
     }
 }
 
+/// Adds the Services and Secrets that a part of a route's spec refers to, at any depth.
+fn in_route<'a>(field: &str, value: &'a Value, out: &mut Vec<Reference<'a>>) {
+    let name = text(value, &["name"]);
+    match field {
+        "backendRef" | "backendRefs" | "to" | "alternateBackends" => {
+            add(out, "Service", name, field.to_owned())
+        }
+        "externalCertificate" => add(out, "Secret", name, "spec.tls".to_owned()),
+        _ => {}
+    }
+    for entry in list(value, &[]) {
+        in_route(field, entry, out);
+    }
+    for (field, inner) in value.as_object().into_iter().flatten() {
+        in_route(field, inner, out);
+    }
+}
+
 /// Everything that may be referred to.
 pub struct AllowedReferences<'a> {
     layout: &'a ChainLayout,
@@ -198,14 +216,20 @@ impl<'a> AllowedReferences<'a> {
         out: &mut Vec<Requirement>,
     ) {
         let from_bindings = origin.from_bindings.contains(id);
-        for one in references(object) {
+        let mut found = references(object);
+        let is_route = origin.routes.contains(id);
+        if is_route {
+            in_route("", &object.value, &mut found);
+        }
+        let is_ingress = is_route || object.kind() == "Ingress";
+        for one in found {
             let at = (&*object.cluster, object.namespace(), one.kind, one.name);
             let own = self.objects.contains(&at);
             let pulled =
                 one.path.ends_with("imagePullSecrets") && self.pull_secrets.contains(one.name);
             let fine = match one.kind {
                 "Secret" if pulled => true,
-                "Secret" if object.kind() == "Ingress" => {
+                "Secret" if is_ingress => {
                     own || self
                         .layout
                         .secrets
@@ -218,7 +242,7 @@ impl<'a> AllowedReferences<'a> {
                 }
                 "PersistentVolumeClaim" if from_bindings => own || self.claims.contains(one.name),
                 "ServiceAccount" if from_bindings => one.name == object.name(),
-                _ if from_bindings || matches!(object.kind(), "Ingress" | "RoleBinding") => own,
+                _ if from_bindings || is_ingress || object.kind() == "RoleBinding" => own,
                 _ => own && shares_plugin(object, &one, id, origin),
             };
             if !fine {

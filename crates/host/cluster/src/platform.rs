@@ -1,0 +1,118 @@
+//! Detects OpenShift, and checks that a cluster fits the platform and the CPU architectures of a chain.
+
+use std::collections::BTreeSet;
+
+use chain_model::object::{list, pod_spec_pointer, text};
+use chain_model::spec::Platform;
+use chain_model::state::labels::ARCHITECTURE;
+use serde_json::{Value, json};
+
+use crate::labels::{label, meta};
+use crate::object_api::ApiKind;
+use crate::preflight::Finding;
+use crate::request::ListQuery;
+use crate::{ClusterError, Connection};
+
+/// Detects the type of a cluster through API discovery, which every user may read by default.
+///
+/// # Errors
+/// The API server does not respond.
+pub async fn detect(connection: &Connection) -> Result<Platform, ClusterError> {
+    match connection
+        .kind_of("security.openshift.io/v1", "SecurityContextConstraints")
+        .await
+    {
+        Ok(_) => Ok(Platform::OpenShift),
+        Err(ClusterError::UnknownKind { .. }) => Ok(Platform::Kubernetes),
+        Err(error) if error.is_forbidden() => Ok(Platform::Kubernetes),
+        Err(error) => Err(error),
+    }
+}
+
+/// Warns if pods are unlikely to start with the `configured` platform. A dry run does not show this, because OpenShift admits
+/// an administrator's pod with any user ID.
+///
+/// # Errors
+/// The credentials are refused, or the API server does not respond.
+pub async fn check(
+    connection: &Connection,
+    configured: Option<Platform>,
+) -> Result<Option<Finding>, ClusterError> {
+    let (message, hint) = match (configured, detect(connection).await) {
+        (None, Ok(Platform::OpenShift)) => (
+            "the cluster runs OpenShift, which by default rejects the fixed user ID of the chain's pods",
+            "set `platform: openshift`; to keep the fixed IDs, set `platform: kubernetes`",
+        ),
+        (Some(Platform::OpenShift), Ok(Platform::Kubernetes)) => (
+            "the platform is `openshift`, but the cluster does not run OpenShift; pods without a user ID may not start",
+            "set `platform: kubernetes`, unless a patch or an admission policy assigns the IDs",
+        ),
+        (_, Err(error)) if error.is_fatal() => return Err(error),
+        _ => return Ok(None),
+    };
+    Ok(Some(Finding::warning(message.to_owned(), hint.to_owned())))
+}
+
+/// Reports the first workload whose node affinity requires an architecture that no Kubernetes node has. Reports nothing if the
+/// user may not list nodes.
+///
+/// # Errors
+/// The API server does not respond.
+pub async fn check_architectures(
+    connection: &Connection,
+    objects: &[Value],
+) -> Result<Option<Finding>, ClusterError> {
+    let running = objects
+        .iter()
+        .filter(|object| object.pointer("/spec/replicas") != Some(&json!(0)));
+    let workloads: Vec<_> = running
+        .filter_map(|object| Some((object, required_architectures(object)?)))
+        .collect();
+    let Some(kind) = ApiKind::known("", "Node").filter(|_| !workloads.is_empty()) else {
+        return Ok(None);
+    };
+    let query = ListQuery {
+        metadata_only: true,
+        ..ListQuery::default()
+    };
+    let nodes = match connection.list(&kind, "", query).await {
+        Err(error) if error.is_forbidden() => return Ok(None),
+        nodes => nodes?,
+    };
+    let available: BTreeSet<&str> = nodes.iter().map(|node| label(node, ARCHITECTURE)).collect();
+    // A cluster without nodes may scale up for the pods.
+    let unschedulable = workloads
+        .into_iter()
+        .find(|(_, required)| !nodes.is_empty() && required.is_disjoint(&available));
+    Ok(unschedulable.map(|(workload, required)| {
+        let message = format!(
+            "{} requires the CPU architecture {}, but the Kubernetes nodes have only {}",
+            meta(workload, "name"),
+            Vec::from_iter(required).join(" or "),
+            Vec::from_iter(available).join(" and "),
+        );
+        let hint = format!(
+            "add such a Kubernetes node, or use other images; with emulation or an autoscaler, set `placement: {{nodeSelector: {{{ARCHITECTURE}: ARCHITECTURE}}}}`"
+        );
+        Finding::error(message, hint)
+    }))
+}
+
+/// Returns the architectures that a workload's node affinity allows, or `None` if it allows all.
+fn required_architectures(workload: &Value) -> Option<BTreeSet<&str>> {
+    let pod = workload.pointer(pod_spec_pointer(text(workload, &["kind"]))?)?;
+    let required =
+        pod.pointer("/affinity/nodeAffinity/requiredDuringSchedulingIgnoredDuringExecution")?;
+    let mut allowed = BTreeSet::new();
+    for term in list(required, &["nodeSelectorTerms"]) {
+        let condition = list(term, &["matchExpressions"]).iter().find(|condition| {
+            text(condition, &["key"]) == ARCHITECTURE && text(condition, &["operator"]) == "In"
+        })?;
+        allowed.extend(
+            list(condition, &["values"])
+                .iter()
+                .filter_map(Value::as_str),
+        );
+    }
+    (!allowed.is_empty()).then_some(allowed)
+}

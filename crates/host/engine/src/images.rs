@@ -1,0 +1,31 @@
+//! Lists the container images that a chain needs.
+
+use std::collections::BTreeSet;
+
+use chain_model::object::{pod_images, pod_spec_pointer, text};
+use chain_model::spec::ChainSpec;
+use chain_model::state::labels::IMAGES;
+use chain_render::chain_update::Prepared;
+
+/// Returns the images of all pods. The pods that copy volumes use an image of their node, unless a schedule names another one.
+pub fn list(spec: &ChainSpec, prepared: &Prepared) -> BTreeSet<String> {
+    let backups = spec
+        .schedules
+        .values()
+        .filter_map(|schedule| schedule.backup.as_ref());
+    let mut images: BTreeSet<String> = backups
+        .filter_map(|backup| backup.copy_image.clone())
+        .collect();
+    for finished in &prepared.objects {
+        let object = finished.object();
+        let pod = pod_spec_pointer(object.kind()).and_then(|pointer| object.value.pointer(pointer));
+        let indirect = text(&object.value, &["metadata", "annotations", IMAGES]).split_whitespace();
+        images.extend(
+            pod.into_iter()
+                .flat_map(pod_images)
+                .chain(indirect)
+                .map(str::to_owned),
+        );
+    }
+    images
+}

@@ -1,0 +1,61 @@
+//! Adapts objects to OpenShift, whichever plugin rendered them.
+
+use chain_model::object::{Object, pod_spec_pointer};
+use serde_json::{Value, json};
+
+use super::allow_list;
+
+/// A policy matches the port of the DNS pods, not port 53 of their Service.
+const DNS_POD_PORT: u16 = 5353;
+/// Pods with these permissions need a security context constraint that assigns no IDs, so they keep their IDs.
+const UNRESTRICTED: [&str; 3] = ["root", "privileged", "hostPath"];
+
+/// Removes the IDs that OpenShift assigns from a workload, or lets a network policy reach OpenShift's DNS pods.
+pub fn adapt(object: &mut Object) {
+    if object.kind() == "NetworkPolicy" {
+        entries(&mut object.value, "/spec/egress").for_each(allow_dns_pods);
+    } else if let Some(pointer) = pod_spec_pointer(object.kind())
+        && is_restricted(object)
+        && let Some(pod) = object.value.pointer_mut(pointer)
+    {
+        remove_ids(pod);
+        entries(pod, "/initContainers").for_each(remove_ids);
+        entries(pod, "/containers").for_each(remove_ids);
+    }
+}
+
+fn entries<'a>(value: &'a mut Value, pointer: &str) -> impl Iterator<Item = &'a mut Value> {
+    let list = value.pointer_mut(pointer).and_then(Value::as_array_mut);
+    list.into_iter().flatten()
+}
+
+fn is_restricted(workload: &Object) -> bool {
+    let mut required = Vec::new();
+    allow_list::requirements(workload.kind(), &workload.value, &mut required);
+    let mut permissions = required.into_iter().filter_map(|entry| entry.permission);
+    !permissions.any(|permission| UNRESTRICTED.contains(&permission.as_str()))
+}
+
+fn remove_ids(pod_or_container: &mut Value) {
+    if let Some(Value::Object(context)) = pod_or_container.get_mut("securityContext") {
+        for field in ["runAsUser", "runAsGroup", "fsGroup"] {
+            context.remove(field);
+        }
+    }
+}
+
+fn allow_dns_pods(rule: &mut Value) {
+    let Some(Value::Array(ports)) = rule.get_mut("ports") else {
+        return;
+    };
+    let has = |number: u16| {
+        ports
+            .iter()
+            .any(|port| port.get("port") == Some(&json!(number)))
+    };
+    if has(53) && !has(DNS_POD_PORT) {
+        ports.extend(
+            ["UDP", "TCP"].map(|protocol| json!({"port": DNS_POD_PORT, "protocol": protocol})),
+        );
+    }
+}

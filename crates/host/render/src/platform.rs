@@ -1,0 +1,68 @@
+//! Applies `spec.platform`, `spec.routes` and the architectures of images to a chain.
+
+use chain_model::object::get;
+use chain_model::spec::{Platform, RouteType};
+use chain_model::state::{PublicData, Revision};
+use chain_runtime::contract::{Diagnostic, Severity};
+use serde::Deserialize as _;
+
+use crate::Resolved;
+use crate::manifest::{ChainLayout, Finished};
+
+/// Returns the platform that a revision records for a cluster.
+pub fn recorded(revision: &Revision, cluster: &str) -> Option<Platform> {
+    let settings = match cluster {
+        "" => &revision.spec,
+        name => get(&revision.spec, &["clusters", name])?,
+    };
+    Platform::deserialize(settings.get("platform")?).ok()
+}
+
+/// Returns the spec with the recorded platforms, if it omits one of them.
+pub(crate) fn with_recorded(resolved: &Resolved, last: Option<&Revision>) -> Option<Resolved> {
+    let last = last?;
+    let mut platforms = resolved.spec.platforms();
+    platforms.find(|(cluster, given)| given.is_none() && recorded(last, cluster).is_some())?;
+    let mut resolved = resolved.clone();
+    for (cluster, platform) in resolved.spec.platforms_mut() {
+        *platform = platform.or(recorded(last, cluster));
+    }
+    Some(resolved)
+}
+
+/// Adds the settings to the input of the manifest layer.
+pub(crate) fn add_to_layout(layout: &mut ChainLayout, resolved: &Resolved, public: &PublicData) {
+    layout.routes = resolved.spec.routes.clone();
+    for (cluster, platform) in resolved.spec.platforms() {
+        if platform == Some(Platform::OpenShift) {
+            layout.openshift.insert(cluster.to_owned());
+        }
+    }
+    if public.architecture_affinity {
+        let services = resolved.all().chain(resolved.overrides.values());
+        layout.architectures = services
+            .flat_map(|service| service.plugin.descriptor.architectures.clone())
+            .collect();
+        layout.architectures.sort();
+        layout.architectures.dedup();
+    }
+}
+
+/// Returns a warning, with the stack's name, if `spec.routes` asks for routes and the chain has none.
+pub(crate) fn unused_routes(
+    resolved: &Resolved,
+    objects: &[Finished],
+) -> Option<(String, Diagnostic)> {
+    let is_route = |object: &Finished| object.id().kind.ends_with("Route");
+    if resolved.spec.routes.route_type() == RouteType::Ingress || objects.iter().any(is_route) {
+        return None;
+    }
+    let warning = Diagnostic {
+        severity: Severity::Warning,
+        code: "unused".to_owned(),
+        path: resolved.source.place("/spec/routes").unwrap_or_default(),
+        message: "`routes` has no effect, because the chain has no Ingress to replace".to_owned(),
+        hint: Some("enable the Ingresses of the stack or of an add-on".to_owned()),
+    };
+    Some((resolved.stack.plugin.name().to_owned(), warning))
+}
