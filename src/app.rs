@@ -19,8 +19,8 @@ use crate::cli::{positionals, spec_flags};
 use crate::commands::{
     apply, backup, completion, connect, convert, cp, create, dashboard, delete, describe, diff,
     doctor, events, exec, explain, export, get, graph, history, images, join, logs, manual,
-    metrics, options, plugin, port_forward, repair, report, restart, restore, rollback, run, scale,
-    schema, set, status, stop, take_over, version, wait,
+    metrics, options, plugin, port_forward, repair, report, restart, restore, rollback, run,
+    run_schedule, scale, schema, set, status, stop, take_over, version, wait,
 };
 use crate::ui::{ColorChoice, program};
 use chain_runtime::flags::RESERVED;
@@ -93,6 +93,8 @@ pub enum Command {
     Rollback(rollback::Rollback),
     Connect(connect::Connect),
     Run(run::Run),
+    #[command(hide = true)]
+    RunSchedule(run_schedule::RunSchedule),
     Stop(stop::Stop),
     Start(stop::Start),
     Restart(restart::Restart),

@@ -12,6 +12,7 @@ pub(crate) mod positionals;
 pub mod selector;
 pub mod signal;
 pub mod spec_flags;
+pub mod unlock;
 
 pub(crate) use self::positionals::CHAIN_FLAG;
 // The former paths of the top-level parser.

@@ -147,6 +147,7 @@ async fn dispatch(command: Command, mut context: Context, failure: ExitCode) -> 
             Err(error) => Err(error.into()),
         },
         Command::Run(command) => command.run(&mut context).await,
+        Command::RunSchedule(command) => Box::pin(command.run(&mut context)).await,
         Command::Stop(command) => command.run(&mut context).await,
         Command::Start(command) => command.run(&mut context).await,
         Command::TakeOver(command) => Box::pin(command.run(&mut context)).await,

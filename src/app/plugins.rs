@@ -91,6 +91,7 @@ fn needs_plugins(command: &Command) -> bool {
         | Command::Repair(_)
         | Command::Connect(_)
         | Command::Run(_)
+        | Command::RunSchedule(_)
         | Command::Stop(_)
         | Command::Start(_)
         | Command::TakeOver(_)

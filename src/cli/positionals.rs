@@ -78,8 +78,23 @@ pub(crate) fn get_matches(
         Err(error) if error.kind() == ErrorKind::TooFewValues => {
             across_flags(command, rebuild(), args).unwrap_or(Err(error))
         }
+        Err(error) if error.use_stderr() => chain_named_as_subcommand(rebuild(), args).ok_or(error),
         Err(error) => Err(error),
     }
+}
+
+/// Parses a command whose chain has the name of a subcommand, as in `backup verify -o FILE`.
+fn chain_named_as_subcommand(command: Command, args: &[OsString]) -> Option<ArgMatches> {
+    let verbs = command
+        .get_subcommands()
+        .filter(|verb| args.contains(&verb.get_name().into()) && positional_chain(verb).is_some());
+    let name = verbs
+        .flat_map(Command::get_subcommands)
+        .map(Command::get_name)
+        .find(|name| args.contains(&name.into()))?;
+    let mut args = args.to_vec();
+    *args.iter_mut().find(|word| *word == name)? = format!("chain/{name}").into();
+    command.try_get_matches_from(args).ok()
 }
 
 /// Gives the positional chain the value of `--chain`.

@@ -1,13 +1,16 @@
 //! `kubectl chain backup`: writes a chain's state, keys and data to one encrypted file.
 
+mod verify;
+
 use std::path::PathBuf;
 use std::time::Duration;
 
 use anyhow::{Context as _, bail};
 use chain_cluster::Connection;
+use chain_engine::Interrupt;
 use chain_engine::backup::age::{Recipient, parse_recipient, parse_recipients};
 use chain_engine::backup::{self, Lock, Request, VolumeMethod};
-use clap::{Args, ValueEnum};
+use clap::{Args, Subcommand, ValueEnum};
 
 use super::Context;
 use crate::cli::passphrase::{self, KeyPrompts};
@@ -27,19 +30,25 @@ use crate::ui::events::backup::size;
 /// The file uses the age format. It is encrypted with a passphrase, or with
 /// public keys from age-keygen, ssh-keygen or an age plugin.
 #[derive(Debug, Clone, Args)]
+#[command(subcommand_negates_reqs = true, disable_help_subcommand = true)]
 #[command(after_help = "Examples:
   # Encrypt with a passphrase that you type at a prompt
   kubectl chain backup test-chain -o test-chain.age
 
   # Encrypt with a public key
-  kubectl chain backup test-chain -o test-chain.age -R backup.pub")]
+  kubectl chain backup test-chain -o test-chain.age -R backup.pub
+
+  # Upload to S3, with the credentials in the AWS_* variables
+  kubectl chain backup test-chain -o s3://backups/test-chain.age -R backup.pub")]
 pub struct Backup {
+    #[command(subcommand)]
+    command: Option<BackupCommand>,
     /// Name of the chain
-    #[arg(value_name = "NAME")]
-    pub name: String,
-    /// File to write; an existing file is replaced once the backup is complete
-    #[arg(short, long, value_name = "FILE")]
-    pub output: PathBuf,
+    #[arg(value_name = "NAME", required = true)]
+    pub name: Option<String>,
+    /// File or s3://BUCKET/KEY to write; an existing file is replaced once the backup is complete
+    #[arg(short, long, value_name = "FILE", required = true)]
+    pub output: Option<PathBuf>,
     /// Encrypt with this age or SSH public key; may be repeated
     #[arg(short, long, value_name = "KEY")]
     pub recipient: Vec<String>,
@@ -69,6 +78,11 @@ pub struct Backup {
     pub plugins: Vec<PathBuf>,
 }
 
+#[derive(Debug, Clone, Subcommand)]
+enum BackupCommand {
+    Verify(verify::Verify),
+}
+
 /// `--volumes`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
 pub enum Volumes {
@@ -83,17 +97,32 @@ pub enum Volumes {
     None,
 }
 
+/// Lets a backup start its stopped node after Ctrl-C or SIGTERM.
+pub(super) fn listen_for_interrupt(printer: &Printer) -> Interrupt {
+    signal::listen(
+        printer,
+        "restarting the stopped nodes before exiting",
+        "a node may remain stopped; the next backup starts it again",
+    )
+}
+
 impl Backup {
     /// Writes the backup.
     pub async fn run(self, context: &mut Context) -> anyhow::Result<bool> {
+        if let Some(BackupCommand::Verify(command)) = self.command {
+            return command.run(&context.printer);
+        }
         context.engine.catalog.add_files(&self.plugins)?;
         let recipients = self.recipients(&context.printer)?;
         let connection = Connection::open(&context.engine.connect).await?;
-        let chain = context.read_chain(&connection, Some(&self.name)).await?;
+        let chain = context
+            .read_chain(&connection, self.name.as_deref())
+            .await?;
+        let name = chain.head.chain.clone();
         backup::check(&chain)?;
         let request = Request {
             lock: self.lock(recipients)?,
-            output: self.output,
+            output: self.output.context("--output is required")?,
             armor: self.armor,
             volumes: match self.volumes {
                 Volumes::Auto => VolumeMethod::Auto,
@@ -101,22 +130,19 @@ impl Backup {
                 Volumes::Stop => VolumeMethod::Stop,
                 Volumes::None => VolumeMethod::None,
             },
+            snapshot_class: None,
             image: self.image,
             timeout: self.timeout,
             allow_quorum_loss: self.allow_quorum_loss,
         };
-        let interrupt = signal::listen(
-            &context.printer,
-            "restarting the stopped nodes before exiting",
-            "a node may remain stopped; the next backup starts it again",
-        );
+        let interrupt = listen_for_interrupt(&context.printer);
         let (engine, progress) = (&mut context.engine, &context.progress);
         let saving = backup::create(engine, &connection, chain, &request, &interrupt, progress);
         let (size, file) = (
             size(Box::pin(saving).await?.bytes),
             request.output.display(),
         );
-        let line = format!("chain/{} saved in {file} ({size})", self.name);
+        let line = format!("chain/{name} saved in {file} ({size})");
         context.printer.line(&line)?;
         Ok(true)
     }

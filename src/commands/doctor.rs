@@ -3,6 +3,7 @@
 mod certificates;
 mod clocks;
 mod identities;
+mod schedules;
 
 use std::collections::BTreeSet;
 use std::fmt::Write as _;
@@ -28,8 +29,8 @@ use chain_render::manifest::yaml;
 /// The command asks the nodes whether the network can commit transactions. It
 /// also checks your permissions, the Kubernetes version, quotas, storage
 /// classes, Kubernetes nodes, port and name conflicts, keys, certificates,
-/// clocks, and drift from the applied state. Each finding includes a suggested
-/// fix.
+/// clocks, schedules, and drift from the applied state. Each finding includes a
+/// suggested fix.
 ///
 /// The exit code is 1 if the command finds an error. Potential problems are
 /// reported as warnings.
@@ -145,6 +146,7 @@ async fn examine(
     let mut is_fixable = false;
     for status in &chains {
         findings.extend(of_status(status));
+        findings.extend(schedules::of_status(status));
         is_fixable |= can_be_applied(status);
     }
     findings.extend(identities::check(&home, &head, &chains).await?);
@@ -155,6 +157,9 @@ async fn examine(
                     findings.extend(of_probe(probe(&stored, status, &context.printer).await?));
                 }
                 findings.extend(certificates::check(&stored));
+                findings.extend(
+                    schedules::missing_objects(&home, &stored.resolved.spec.schedules).await,
+                );
                 findings.extend(clocks::check(&stored, &chains).await);
                 let mut differences = of_change(context, &stored).await;
                 // Nodes that a failed rollout did not reach differ from the revision, and must not be updated.

@@ -37,6 +37,7 @@ pub mod restart;
 pub mod restore;
 pub mod rollback;
 pub mod run;
+pub mod run_schedule;
 pub mod scale;
 pub mod schema;
 pub mod set;

@@ -3,17 +3,13 @@
 use std::path::PathBuf;
 use std::time::Duration;
 
-use anyhow::Context as _;
-use chain_engine::backup::Unlock;
-use chain_engine::backup::age::parse_identities;
 use chain_engine::restore::{self, Request};
 use chain_process::suggestion::suggest;
 use clap::Args;
 
 use super::Context;
-use crate::cli::passphrase::{self, KeyPrompts};
 use crate::cli::signal;
-use crate::ui::Printer;
+use crate::cli::unlock::UnlockArgs;
 
 /// Restore a chain from a backup
 ///
@@ -33,18 +29,15 @@ use crate::ui::Printer;
   # Restore to another cluster, using a private key from age-keygen
   kubectl chain restore test-chain.age -i key.txt --context west -n blocks")]
 pub struct Restore {
-    /// The backup file
+    /// The backup file, or s3://BUCKET/KEY
     #[arg(value_name = "FILE")]
     pub file: PathBuf,
     /// Fail unless the file is a backup of this chain
     #[arg(long, value_name = "NAME")]
     pub chain: Option<String>,
-    /// An age identity file or SSH private key that decrypts the backup; may be repeated
-    #[arg(short, long, value_name = "FILE")]
-    pub identity: Vec<PathBuf>,
-    /// Read the passphrase from the first line of this file
-    #[arg(long, value_name = "FILE", conflicts_with = "identity")]
-    pub passphrase_file: Option<PathBuf>,
+    #[command(flatten)]
+    #[allow(missing_docs)]
+    pub unlock: UnlockArgs,
     /// StorageClass for all volumes (default: their original classes)
     #[arg(long, value_name = "NAME")]
     pub storage_class: Option<String>,
@@ -74,7 +67,7 @@ impl Restore {
         context.engine.catalog.add_files(&self.plugins)?;
         let printer = &context.printer;
         let request = Request {
-            unlock: self.unlock(printer)?,
+            unlock: self.unlock.read(&self.file, printer)?,
             file: self.file,
             chain: self.chain,
             storage_class: self.storage_class,
@@ -101,21 +94,5 @@ impl Restore {
             ));
         }
         Ok(true)
-    }
-
-    /// Returns the identities from `-i`, or else a passphrase. Asks for a passphrase only if the backup has one.
-    fn unlock(&self, printer: &Printer) -> anyhow::Result<Unlock> {
-        let prompts = KeyPrompts(printer.clone());
-        let mut keys = Vec::new();
-        for path in &self.identity {
-            let name = path.display().to_string();
-            let content = std::fs::read(path).with_context(|| format!("cannot read {name}"))?;
-            keys.extend(parse_identities(&content, &name, &prompts).context(name)?);
-        }
-        if let Some(unlock) = restore::unlock(&self.file, keys)? {
-            return Ok(unlock);
-        }
-        let hint = "read the passphrase from a file with --passphrase-file FILE";
-        passphrase::read(self.passphrase_file.as_deref(), false, hint).map(Unlock::passphrase)
     }
 }

@@ -33,8 +33,36 @@ pub fn render(
         for line in fault_lines(chain) {
             let _ = writeln!(out, "{}", program::localized(&sanitize::one_line(&line)));
         }
+        if !chain.schedules.is_empty() {
+            out.push('\n');
+            out.push_str(&schedules(chain, now).render(wide, headers));
+        }
     }
     out
+}
+
+fn schedules(chain: &ChainStatus, now: Timestamp) -> Table {
+    let relative = |time: Timestamp| {
+        let distance = age(now.duration_since(time).unsigned_abs());
+        if time > now {
+            format!("in {distance}")
+        } else {
+            format!("{distance} ago")
+        }
+    };
+    let mut table = Table::new(["schedule", "cron", "status", "last success", "due"]);
+    for schedule in &chain.schedules {
+        table.row([
+            schedule.name.clone(),
+            schedule.cron.clone(),
+            format!("{:?}", schedule.status),
+            schedule
+                .last_success
+                .map_or_else(|| "never".to_owned(), relative),
+            schedule.due.map(relative).unwrap_or_default(),
+        ]);
+    }
+    table
 }
 
 /// The lines below the table: what is wrong, each thing once with the nodes that have it; then the hints.

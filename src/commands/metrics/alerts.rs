@@ -5,6 +5,7 @@ use serde_json::{Value, json};
 
 use super::scraping::set;
 use super::{OPERATOR, Scrape, Watched};
+use chain_model::spec::schedule::{Schedule, object_name};
 use chain_render::manifest::yaml;
 
 /// The rules: an object of the operator, or a `ConfigMap` with a file of rules.
@@ -47,6 +48,45 @@ fn rule(chain: &Watched<'_>, alert: &Alert, query: &str) -> Value {
         "labels": {"severity": severity, "chain": chain.name},
         "annotations": {"summary": format!("{}: {}", chain.name, alert.summary)},
     })
+}
+
+/// The alerts of a schedule, from kube-state-metrics. A `CronJob` that has never succeeded has no series for its last success.
+pub fn of_schedule(chain: &str, home: &str, name: &str, schedule: &Schedule) -> [Alert; 2] {
+    let selector = format!(
+        "namespace=\"{home}\",cronjob=\"{}\"",
+        object_name(chain, name)
+    );
+    let [started, succeeded, next, active, suspended] = [
+        "status_last_schedule_time",
+        "status_last_successful_time",
+        "next_schedule_time",
+        "status_active",
+        "spec_suspend",
+    ]
+    .map(|metric| format!("max by (namespace, cronjob) (kube_cronjob_{metric}{{{selector}}})"));
+    let incomplete = format!("({started} unless {started} <= {succeeded})");
+    [
+        Alert {
+            name: "ChainScheduleFailed".to_owned(),
+            query: format!("{incomplete} and {active} == 0 unless {suspended} == 1"),
+            seconds: 300,
+            summary: format!("the last run of schedule {name} failed"),
+            can_wait: true,
+        },
+        Alert {
+            name: "ChainScheduleOverdue".to_owned(),
+            // A recent success resets the alert, even if the next run has already started.
+            query: format!(
+                "({incomplete} or {next} < time()) unless time() - {succeeded} < 300 unless {suspended} == 1"
+            ),
+            seconds: schedule
+                .deadline_minutes
+                .saturating_add(5)
+                .saturating_mul(60),
+            summary: format!("schedule {name} is overdue"),
+            can_wait: false,
+        },
+    ]
 }
 
 /// What kube-state-metrics and the kubelets tell of any chain.

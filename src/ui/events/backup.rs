@@ -11,6 +11,7 @@ pub(super) fn show(event: BackupEvent<'_>, printer: &Printer) {
             "starting {}, which an interrupted backup left stopped",
             nodes.join(", ")
         )),
+        BackupEvent::WaitingForTurn(other) => printer.note(&format!("waiting for {other} to finish")),
         BackupEvent::UnmanagedClaim { node, claim } => printer.warning(&format!(
             "PVC {claim} of {node} is not managed by the chain; back up its data separately"
         )),

@@ -48,6 +48,7 @@ const KNOWN_KINDS: &[(&str, &str, &str, &str, bool)] = &[
     ("", "v1", "ServiceAccount", "serviceaccounts", true),
     ("apps", "v1", "Deployment", "deployments", true),
     ("apps", "v1", "StatefulSet", "statefulsets", true),
+    ("batch", "v1", "CronJob", "cronjobs", true),
     (
         "discovery.k8s.io",
         "v1",

@@ -9,6 +9,7 @@ mod endpoint;
 mod namespace_objects;
 mod node;
 mod record;
+mod schedule;
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -27,6 +28,7 @@ use chain_model::state::{Head, ObjectId, Store as _};
 pub use endpoint::EndpointStatus;
 pub use namespace_objects::NamespaceObjects;
 pub use node::{ContainerStatus, NodeStatus};
+pub use schedule::{ScheduleState, ScheduleStatus};
 
 /// A chain in one namespace.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize)]
@@ -67,6 +69,9 @@ pub struct ChainStatus {
     pub ready: usize,
     /// Nodes, sorted as people count: node2 before node10. The pods of add-ons come last.
     pub nodes: Vec<NodeStatus>,
+    /// The schedules, by name. They do not affect [`is_ready`](Self::is_ready).
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub schedules: Vec<ScheduleStatus>,
 }
 
 /// Something that is wrong with a chain.
@@ -244,6 +249,7 @@ impl StatusReader<'_> {
             }
             if let Some(recorded) = recorded.get(name) {
                 recorded.compare(chain, &places);
+                chain.schedules = schedule::schedules(&here, name, self.now_ms);
             }
             chain.finish();
         }

@@ -174,8 +174,12 @@ pub async fn amend(
             let before = spec.clone();
             json_patch::merge(&mut spec, patch);
             crate::stored::local_folders::complete(&mut spec, &before);
-            file.spec = serde_json::from_value(spec)
+            let changed = serde_json::from_value(spec)
                 .context("this change makes the chain's spec invalid")?;
+            if chain_render::schedules::is_affected(&file.spec, &changed) {
+                return Err(crate::schedule::ScheduleError::ChangedByPlugin.into());
+            }
+            file.spec = changed;
         }
         Amendment::Renew(renewal) => options.renew.clone_from(renewal),
         Amendment::Node { subject, .. } => {

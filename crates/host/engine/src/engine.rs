@@ -19,6 +19,8 @@ pub struct Engine {
     pub command: String,
     /// Replaces the timeouts that hooks declare.
     pub hook_timeout: Option<Duration>,
+    /// Whether the engine runs a schedule, with only the permissions of the schedule's Role.
+    pub(crate) is_scheduled: bool,
     runtime: OnceLock<Runtime>,
     change_id: OnceLock<String>,
 }
@@ -31,6 +33,7 @@ impl Engine {
             catalog,
             command: "apply".to_owned(),
             hook_timeout: None,
+            is_scheduled: false,
             runtime: OnceLock::new(),
             change_id: OnceLock::new(),
         }

@@ -62,6 +62,8 @@ pub enum Error {
     #[error("{0}")]
     Restore(#[from] crate::restore::RestoreError),
     #[error("{0}")]
+    Schedule(#[from] crate::schedule::ScheduleError),
+    #[error("{0}")]
     Repair(#[from] crate::repair::RepairError),
     #[error("{0}")]
     TakeOver(#[from] crate::take_over::TakeOverError),

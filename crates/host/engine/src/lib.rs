@@ -24,6 +24,7 @@ pub mod repair;
 pub mod restore;
 pub mod revision;
 pub mod run_inputs;
+pub mod schedule;
 pub mod stop;
 pub mod stored;
 pub mod take_over;

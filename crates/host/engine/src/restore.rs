@@ -21,7 +21,7 @@ use chain_process::log_target::STEP;
 use self::checks::Stage;
 pub use self::error::RestoreError;
 use self::opening::Saved;
-pub use self::opening::unlock;
+pub use self::opening::{Verified, unlock, verify};
 use self::starting::Starter;
 use crate::backup::{BackupEvent, Unlock};
 use crate::change::{self, Options};
@@ -34,7 +34,7 @@ use crate::{Engine, Interrupt, Progress, Result};
 
 /// What to restore. The chain returns to its original namespace unless the engine's connection names another one.
 pub struct Request {
-    /// The backup file.
+    /// The backup file, or its `s3://` URL.
     pub file: PathBuf,
     /// Decrypts the file.
     pub unlock: Unlock,

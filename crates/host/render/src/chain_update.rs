@@ -271,6 +271,7 @@ pub async fn prepare_from<S: Store>(
     let (mut shape, mut parts) = shape(resolved, &mut outcome, &identity);
     addons::layout::add(&mut shape, &mut parts, resolved, &for_addons);
     shape.connect_secrets = connect_secrets.objects;
+    shape.schedules = crate::schedules::objects(&resolved.spec, &shape, phase == Phase::Stopped);
     super::local_folder::load_stored(store, resolved, &head, &outcome.public, &mut shape).await?;
     let assembled =
         manifest::assemble(&shape, parts, &new_secrets(&outcome)).map_err(|problems| {

@@ -212,6 +212,11 @@ pub fn convert(
             ..LoadedSpec::default()
         }))
     };
+    if matches!(&made, ConvertedFile::Chain(chain) if !chain.file.spec.schedules.is_empty()) {
+        return Err(no_chain(serde::de::Error::custom(
+            "plugins cannot set `schedules`",
+        )));
+    }
     Ok(Converted {
         made,
         notes,

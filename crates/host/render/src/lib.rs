@@ -41,6 +41,7 @@ pub mod resolve;
 pub mod restore_state;
 pub mod run;
 pub mod run_state;
+pub mod schedules;
 pub mod secrets;
 pub mod shape;
 pub mod stopped;

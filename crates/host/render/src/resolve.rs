@@ -29,7 +29,7 @@ pub use selected::SELECTS;
 pub use service::{ResolvedService, service_key, split_key};
 
 /// Keys under `spec` that the host defines. All others are those of the stack's kinds.
-pub const HOST_KEYS: [&str; 17] = [
+pub const HOST_KEYS: [&str; 18] = [
     "stack",
     "release",
     "nodes",
@@ -46,6 +46,7 @@ pub const HOST_KEYS: [&str; 17] = [
     "clusters",
     "stopped",
     "connectSecrets",
+    "schedules",
     "patches",
 ];
 
@@ -317,6 +318,7 @@ pub fn resolve(inputs: Inputs, catalog: &mut Catalog) -> Result<Resolved, Resolv
         .chain(&services)
         .chain(overrides.values());
     spec.plugins = outside::in_use(in_use, &spec.plugins);
+    values::schedules::check(&loaded, &spec, services.iter().chain([&stack_service]))?;
     let given = spec.options.keys().cloned().collect();
     fill_in(
         &mut spec,

@@ -277,7 +277,7 @@ fn apply_addon_settings(
 }
 
 /// Merges the placement of the chain, of the kind and of the node: a later value replaces an earlier one, node selectors add up.
-fn placement(said: &[&Placement]) -> Value {
+pub(crate) fn placement(said: &[&Placement]) -> Value {
     let mut out = Map::new();
     let mut selector = BTreeMap::new();
     for one in said {

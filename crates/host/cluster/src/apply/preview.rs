@@ -271,6 +271,10 @@ impl<H: Hooks> Applier<'_, H> {
                             Err(error) => break Err(error),
                         }
                     }
+                    // The server looks up the Role of a binding, and a dry run has not created that Role.
+                    Err(error) if item.id.kind == "RoleBinding" && error.is_not_found() => {
+                        break Ok(item.object.clone());
+                    }
                     result => break result,
                 },
             }

@@ -28,7 +28,8 @@ pub struct Finding {
 }
 
 impl Finding {
-    pub(crate) fn error(message: String, hint: impl Into<Option<String>>) -> Self {
+    /// Creates a finding with the severity of an error.
+    pub fn error(message: String, hint: impl Into<Option<String>>) -> Self {
         Self {
             severity: Severity::Error,
             message,

@@ -1,6 +1,5 @@
 //! The archive in a backup. It is written and read in one pass, with a few megabytes in memory, however large a volume is.
 
-use std::fs::File;
 use std::io::{self, Read as _, Write};
 use std::path::Path;
 
@@ -119,12 +118,12 @@ pub struct ArchiveReader {
 }
 
 impl ArchiveReader {
-    /// Opens a file.
+    /// Opens a file or an `s3://` URL.
     ///
     /// # Errors
     /// It cannot be read, is no backup, or what was given does not open it.
     pub fn open(path: &Path, unlock: &Unlock) -> Result<Self, AgeError> {
-        let file = File::open(path).map_err(AgeError::File)?;
+        let file = super::storage::open(path).map_err(AgeError::File)?;
         let from = decrypt(file, unlock)?;
         Ok(Self { from, left: 0 })
     }

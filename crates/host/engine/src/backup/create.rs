@@ -18,7 +18,8 @@ use self::order::CopyOrder;
 use self::pauses::Pauses;
 use super::age::encrypt;
 use super::contents::{FORMAT, HEIGHTS};
-use super::{AgeError, ArchiveWriter, BackupError, Contents, Lock, Records, TargetFile};
+use super::storage::Target;
+use super::{AgeError, ArchiveWriter, BackupError, Contents, Lock, Records};
 use crate::run_inputs::draw;
 use crate::stored::ChainContext;
 use crate::stored::other_copies::place_of;
@@ -26,7 +27,7 @@ use crate::{Engine, ErrorContext as _, Interrupt, Progress, Result};
 
 /// How to back up a chain.
 pub struct Request {
-    /// The file to write. An existing file is replaced once the backup is complete.
+    /// The file or `s3://` URL to write. An existing file is replaced once the backup is complete.
     pub output: PathBuf,
     /// How the file is encrypted.
     pub lock: Lock,
@@ -34,6 +35,8 @@ pub struct Request {
     pub armor: bool,
     /// How volumes are copied.
     pub volumes: VolumeMethod,
+    /// The class of all snapshots. By default, the class is looked up for each volume.
+    pub snapshot_class: Option<String>,
     /// An image with `sh` and `tar` to use instead of each node's image.
     pub image: Option<String>,
     /// How long a node may take to stop, start or send data.
@@ -86,7 +89,7 @@ pub async fn create(
 ) -> Result<Outcome> {
     check(&chain)?;
     // An unwritable file must fail the backup before a node is stopped.
-    let target = TargetFile::create(&request.output)?;
+    let target = Target::create(&request.output)?;
     let pauses = Pauses {
         engine,
         chain: &chain,
@@ -96,7 +99,7 @@ pub async fn create(
     if pauses.start_left_nodes().await? {
         chain = ChainContext::read(engine, connection, Some(&chain.head.chain), progress).await?;
     }
-    let nodes = nodes::find(&chain, request.volumes, progress).await?;
+    let nodes = nodes::find(&chain, request, progress).await?;
     let order = CopyOrder::new(&chain, &nodes, request.timeout).await?;
     let groups = order.groups(&nodes);
     tracing::info!(target: STEP, "reading the state and keys");
@@ -149,8 +152,8 @@ pub async fn create(
     interrupt.check()?;
     let heights = serde_json::to_vec(&copier.order.heights)?;
     archive.add(HEIGHTS, &heights).context(&not_written)?;
-    archive.finish().context(not_written)?.commit()?;
-    let bytes = std::fs::metadata(&request.output).map_or(0, |file| file.len());
+    let target = archive.finish().context(not_written)?;
+    let bytes = target.commit(&request.output)?;
     Ok(Outcome { bytes })
 }
 

@@ -13,6 +13,8 @@ use chain_render::Resolved;
 pub enum BackupEvent<'a> {
     /// The nodes with these IDs, which an interrupted backup left stopped, are started.
     StartingLeftNodes(&'a [String]),
+    /// A scheduled run waits for this pod or command to finish.
+    WaitingForTurn(&'a str),
     /// A node uses a PVC that the chain does not manage. Its data is not copied.
     UnmanagedClaim { node: &'a str, claim: &'a str },
     /// The data of a PVC was copied into or out of the backup.

@@ -15,6 +15,8 @@ mod error;
 mod event;
 pub mod places;
 pub mod records;
+mod s3;
+pub(crate) mod storage;
 pub mod target_file;
 pub(crate) mod volumes;
 

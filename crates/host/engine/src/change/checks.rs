@@ -75,13 +75,20 @@ impl<'a> ClusterChecks<'a> {
         let claims = new_claims(prepared);
         let makes_vaults = !prepared.outcome.vaults.is_empty();
         // Both rounds only read, so they run concurrently. The findings of the first round are reported first.
-        let first = check_claims(
-            prepared,
-            connection,
-            &part.namespaces,
-            part.claims(&claims),
-            makes_vaults,
-        );
+        let first = async {
+            // A schedule adds no claims, and its Role deliberately lacks the permissions of a full apply.
+            if self.plan.request.is_scheduled {
+                return Ok(Vec::new());
+            }
+            check_claims(
+                prepared,
+                connection,
+                &part.namespaces,
+                part.claims(&claims),
+                makes_vaults,
+            )
+            .await
+        };
         let second = async {
             let unread = part
                 .namespaces

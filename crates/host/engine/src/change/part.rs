@@ -7,6 +7,7 @@ use serde_json::Value;
 
 use chain_cluster::live::LiveObjects;
 use chain_cluster::{ClusterError, Clusters, Connection};
+use chain_model::spec::schedule::APPLIED_KINDS;
 use chain_process::parallel;
 use chain_render::chain_update::Prepared;
 use chain_render::manifest::Finished;
@@ -43,7 +44,11 @@ impl Part {
 }
 
 /// Splits a chain by cluster, with the primary cluster first. A cluster that has only objects to prune is included.
-pub(super) fn parts(prepared: &Prepared, clusters: &Clusters) -> Result<Vec<Part>, ClusterError> {
+pub(super) fn parts(
+    prepared: &Prepared,
+    clusters: &Clusters,
+    is_scheduled: bool,
+) -> Result<Vec<Part>, ClusterError> {
     let own = || {
         prepared
             .outcome
@@ -65,7 +70,8 @@ pub(super) fn parts(prepared: &Prepared, clusters: &Clusters) -> Result<Vec<Part
         let objects = prepared
             .objects
             .iter()
-            .filter(|object| object.cluster() == name);
+            .filter(|object| object.cluster() == name)
+            .filter(|object| !is_scheduled || APPLIED_KINDS.contains(&object.id().kind.as_str()));
         Ok(Part {
             cluster: name.to_owned(),
             connection: connection.clone(),

@@ -102,7 +102,7 @@ impl Plan {
             ..ApplyOptions::default()
         };
         let plan = Self {
-            parts: parts(&prepared, &chain.clusters)?,
+            parts: parts(&prepared, &chain.clusters, request.is_scheduled)?,
             groups: disruption_groups(&request.resolved, &prepared),
             request,
             chain,
@@ -138,7 +138,11 @@ impl Plan {
     /// Replaces the objects with ones that were rendered from newer state.
     pub(super) fn replace_objects(&mut self, prepared: Prepared) -> Result<()> {
         self.prepared = prepared;
-        self.parts = parts(&self.prepared, &self.chain.clusters)?;
+        self.parts = parts(
+            &self.prepared,
+            &self.chain.clusters,
+            self.request.is_scheduled,
+        )?;
         self.preflight.is_sampled = false;
         Ok(())
     }

@@ -128,6 +128,8 @@ pub struct ResolvedRequest {
     pub(super) permissions: Grants,
     pub(super) consents: Consents,
     pub(super) hook_timeout: Option<Duration>,
+    /// Applies only the kinds that a schedule's Role can write.
+    pub(super) is_scheduled: bool,
     /// The author of the revision.
     pub(super) command: RevisionCommand,
     pub(super) attempts: Attempts,
@@ -166,6 +168,7 @@ impl ResolvedRequest {
         options: Options,
         progress: &Progress,
     ) -> Result<Self> {
+        crate::schedule::check_recipients(&resolved.spec)?;
         let granted = grants::read(&resolved, &options.grants)?;
         let entropy = draw()?;
         let runtime = engine.runtime()?;
@@ -193,6 +196,7 @@ impl ResolvedRequest {
             entropy,
             runtime,
             hook_timeout: engine.hook_timeout,
+            is_scheduled: engine.is_scheduled,
             command: RevisionCommand {
                 id,
                 name,

@@ -18,6 +18,26 @@ pub(super) struct Saved {
     pub copied: Vec<String>,
     /// The heights of the copies, by node. Backups without them were not copied in a consistent order.
     pub heights: Option<BTreeMap<String, Heights>>,
+    /// The uncompressed size of all volumes.
+    pub volume_bytes: u64,
+}
+
+/// A backup that is complete and undamaged.
+pub struct Verified {
+    /// The chain and the volumes in the backup.
+    pub contents: Contents,
+    /// The uncompressed size of all volumes.
+    pub volume_bytes: u64,
+}
+
+/// Decrypts and decompresses a whole backup, and checks that it has the chain's state and all keys. Needs no cluster.
+pub fn verify(path: &Path, unlock: &Unlock) -> Result<Verified> {
+    let saved = read(path, unlock)?;
+    saved.records.check()?;
+    Ok(Verified {
+        contents: saved.contents,
+        volume_bytes: saved.volume_bytes,
+    })
 }
 
 /// Checks that one of `keys` decrypts the backup. Returns `None` if there are no keys and the backup needs a passphrase.
@@ -38,13 +58,14 @@ pub(super) fn read(path: &Path, unlock: &Unlock) -> Result<Saved> {
     let mut archive = ArchiveReader::open(path, unlock).map_err(named)?;
     let mut contents: Option<Contents> = None;
     let mut records = Records::default();
-    let (mut folders, mut heights) = (Vec::new(), None);
+    let (mut folders, mut heights, mut volume_bytes) = (Vec::new(), None, 0);
     while let Some((name, length)) = archive.next_file().map_err(named)? {
         if name.starts_with("volumes/") {
             let folder = name.rsplit_once('/').map_or("", |(folder, _)| folder);
             if folders.last().map(String::as_str) != Some(folder) {
                 folders.push(folder.to_owned());
             }
+            volume_bytes += archive.part(length).map_err(named)?.len() as u64;
             continue;
         }
         let content = archive.content(length).map_err(named)?;
@@ -81,6 +102,7 @@ pub(super) fn read(path: &Path, unlock: &Unlock) -> Result<Saved> {
         records,
         copied,
         heights,
+        volume_bytes,
     })
 }
 

@@ -227,6 +227,13 @@ impl CopySearch<'_> {
 }
 
 async fn is_cluster_of(connection: &Connection, place: &Origin) -> Result<bool, ClusterError> {
+    // A pod cannot read the cluster's UID, and its URL of the API server is the same in many clusters.
+    if place.context.is_empty() && place.cluster_uid.is_empty() && !place.namespace_uid.is_empty() {
+        let state = namespace_state(connection, &place.namespace).await?;
+        return Ok(
+            matches!(state, NamespaceState::Exists { uid, .. } if uid == place.namespace_uid),
+        );
+    }
     let uid = cluster_uid(connection).await?;
     Ok(place.is_in(&connection.server, &uid))
 }

@@ -134,6 +134,11 @@ pub fn next_run(cron: &str, after: Timestamp) -> Option<Timestamp> {
     Timestamp::from_second(next.timestamp()).ok()
 }
 
+/// Whether a cron expression is valid and matches at least one time.
+pub fn is_cron(cron: &str) -> bool {
+    next_run(cron, Timestamp::UNIX_EPOCH).is_some()
+}
+
 fn parse_cron(cron: &str) -> Option<Cron> {
     // Kubernetes lacks the parser's extensions, such as `L` for the last day and 7 for Sunday.
     let plain = cron

@@ -108,6 +108,7 @@ pub fn assemble(
         &mut assembler.problems,
     );
     objects.extend(layout.connect_secrets.iter().cloned());
+    objects.extend(layout.schedules.iter().cloned());
     let objects = assembler.finish(objects, secrets);
     let mut problems = assembler.problems;
     problems.extend(assembler.store.leaks(secrets));

@@ -264,6 +264,8 @@ pub struct ChainLayout {
     pub secrets: BTreeSet<(String, String)>,
     /// The Secrets for applications. No object of the chain may refer to them.
     pub connect_secrets: Vec<chain_model::object::Object>,
+    /// The objects of schedules. No other object of the chain may refer to them.
+    pub schedules: Vec<chain_model::object::Object>,
     /// Whether init containers get the resource limits of their pod.
     pub init_limits: bool,
     /// The clusters that run OpenShift; "" is the primary cluster.

@@ -53,4 +53,5 @@ pub use finished::Finished;
 pub use input::{ChainLayout, Part};
 pub use names::check_relative_path;
 pub use object::Object;
+pub(crate) use pod::{harden_containers, harden_pod};
 pub use problem::Problem;

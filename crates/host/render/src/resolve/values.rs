@@ -6,6 +6,7 @@
 mod placement;
 mod resources;
 mod routes;
+pub(super) mod schedules;
 mod shape;
 
 use std::collections::BTreeMap;

@@ -6,8 +6,9 @@ use chain_cluster::{snapshots, volume_pod, volume_stream};
 use super::Request;
 use super::nodes::{Method, Node};
 use super::order::CopyOrder;
+use crate::backup::storage::Target;
 use crate::backup::volumes::NodeVolumes;
-use crate::backup::{ArchiveWriter, BackupEvent, TargetFile};
+use crate::backup::{ArchiveWriter, BackupEvent};
 use crate::{ErrorContext as _, Interrupt, Progress, Result};
 
 /// Copies nodes into an archive.
@@ -16,7 +17,7 @@ pub(super) struct Copier<'a> {
     pub uid: &'a str,
     pub progress: &'a Progress,
     pub interrupt: &'a Interrupt,
-    pub archive: &'a mut ArchiveWriter<TargetFile>,
+    pub archive: &'a mut ArchiveWriter<Target>,
     pub order: CopyOrder<'a>,
 }
 

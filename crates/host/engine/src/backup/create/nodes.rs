@@ -2,7 +2,7 @@
 
 use chain_cluster::snapshots;
 
-use super::VolumeMethod;
+use super::{Request, VolumeMethod};
 use crate::backup::BackupError;
 use crate::backup::volumes::{self, NodeVolumes};
 use crate::stored::ChainContext;
@@ -28,9 +28,10 @@ pub(super) struct Node {
 /// Returns the nodes whose data is copied.
 pub(super) async fn find(
     chain: &ChainContext,
-    wanted: VolumeMethod,
+    request: &Request,
     progress: &Progress,
 ) -> Result<Vec<Node>> {
+    let wanted = request.volumes;
     if wanted == VolumeMethod::None {
         return Ok(Vec::new());
     }
@@ -39,9 +40,9 @@ pub(super) async fn find(
     for own in volumes::find(chain, progress).await? {
         let method = match wanted {
             _ if stopped.contains(&own.id) => Method::Stopped,
-            VolumeMethod::Snapshot => try_snapshots(&own, wanted).await?,
+            VolumeMethod::Snapshot => try_snapshots(&own, request).await?,
             // Snapshots of two volumes are not taken at the same moment.
-            VolumeMethod::Auto if own.volumes.len() == 1 => try_snapshots(&own, wanted).await?,
+            VolumeMethod::Auto if own.volumes.len() == 1 => try_snapshots(&own, request).await?,
             _ => Method::Pause,
         };
         nodes.push(Node { own, method });
@@ -49,12 +50,15 @@ pub(super) async fn find(
     Ok(nodes)
 }
 
-async fn try_snapshots(node: &NodeVolumes, wanted: VolumeMethod) -> Result<Method> {
+async fn try_snapshots(node: &NodeVolumes, request: &Request) -> Result<Method> {
+    if let Some(class) = &request.snapshot_class {
+        return Ok(Method::Snapshot(vec![class.clone(); node.volumes.len()]));
+    }
     let mut classes = Vec::new();
     for volume in &node.volumes {
         match snapshots::class_for(&node.connection, &volume.claim).await? {
             Some(class) => classes.push(class),
-            None if wanted == VolumeMethod::Snapshot => {
+            None if request.volumes == VolumeMethod::Snapshot => {
                 let (claim, node) = (volume.claim.clone(), node.name.clone());
                 return Err(BackupError::NoSnapshotClass { claim, node }.into());
             }

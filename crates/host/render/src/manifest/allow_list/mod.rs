@@ -18,6 +18,7 @@
 mod objects;
 mod pod;
 mod references;
+mod schedules;
 
 use std::collections::{BTreeSet, HashMap, HashSet};
 
@@ -116,6 +117,12 @@ impl<'a> FinalCheck<'a> {
         problems: &mut Vec<Problem>,
     ) {
         let Self { layout, origin, .. } = *self;
+        // An object of a plugin with the same ID is refused as a duplicate.
+        let is_same = |own: &&Object| own.name() == id.name && own.id() == *id;
+        if let Some(original) = layout.schedules.iter().find(is_same) {
+            let added = schedules::added_requirements(original, object);
+            return check_fragment(layout, PATCHES, &id.to_string(), added, problems);
+        }
         let mut found = Vec::new();
         objects::check_identity(layout, &self.namespaces, object, &mut found);
         let from_bindings = origin.from_bindings.contains(id);

@@ -188,8 +188,9 @@ impl<'a> AllowedReferences<'a> {
     /// The chain's own objects, and what the user named.
     pub fn new(layout: &'a ChainLayout, objects: &'a [ObjectId]) -> Self {
         let settings = || layout.settings.values();
-        // These hold secrets of other plugins, so a plugin must not mount them.
-        let private: Vec<ObjectId> = layout.connect_secrets.iter().map(Object::id).collect();
+        // These give access to the secrets of other plugins, so a plugin must not refer to them.
+        let private = layout.connect_secrets.iter().chain(&layout.schedules);
+        let private: Vec<ObjectId> = private.map(Object::id).collect();
         Self {
             layout,
             objects: objects

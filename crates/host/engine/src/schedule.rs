@@ -1,0 +1,242 @@
+//! Runs one entry of `spec.schedules`, in the pod of its `CronJob`.
+
+mod retention;
+mod turn;
+
+use std::path::{Path, PathBuf};
+use std::time::Duration;
+
+use chain_cluster::Connection;
+use chain_model::spec::ChainSpec;
+use chain_model::spec::schedule::{
+    BACKUP_MOUNT, BackupTask, RENEW_ARGUMENT, RENEW_OPERATION, RenewTask, Schedule,
+};
+use chain_model::state::Phase;
+use chain_render::schedules::is_renewal;
+use chain_runtime::contract::operate::Report;
+use serde_json::json;
+
+use self::retention::Series;
+use crate::backup::age::{KeyError, Recipient, parse_recipient};
+use crate::backup::{self, Lock, VolumeMethod};
+use crate::operate::{self, operations};
+use crate::stored::ChainContext;
+use crate::{Engine, Interrupt, Progress, Result, change};
+
+/// How long a node may take to stop, start or send data.
+const NODE_TIMEOUT: Duration = Duration::from_mins(15);
+const VERSION: &str = env!("CARGO_PKG_VERSION");
+
+/// Why a schedule is refused or cannot run.
+#[derive(Debug, thiserror::Error)]
+#[allow(missing_docs, reason = "each variant has a message")]
+pub enum ScheduleError {
+    #[error("chain `{chain}` has no schedule `{name}`")]
+    Unknown { chain: String, name: String },
+    #[error("schedules.{name}.backup.recipients: {error}")]
+    Recipient { name: String, error: KeyError },
+    #[error(
+        "plugins cannot change `schedules`, or the `images` and `patches` of a chain with schedules"
+    )]
+    ChangedByPlugin,
+    #[error("chain `{0}` is stopped, deleted or being restored")]
+    NotRunning(String),
+    #[error("chain `{0}` is applied from Git, so a schedule cannot renew its certificates")]
+    FromGit(String),
+    #[error(
+        "the chain was last changed with version {0}, but this image has version {VERSION}\nhint: set the schedule's \
+        `image` to the version with which you apply the chain"
+    )]
+    OtherVersion(String),
+    #[error("{change}, so the schedule did not run\nhint: {hint}")]
+    Unfinished { change: String, hint: String },
+    #[error("no plugin of this chain can run `{RENEW_OPERATION}` on a schedule")]
+    NoRenewal,
+}
+
+/// A run that has waited for its turn.
+pub struct Run {
+    name: String,
+    chain: ChainContext,
+    /// The settings of the schedule.
+    pub schedule: Schedule,
+}
+
+/// A scheduled backup that is complete.
+pub struct Saved {
+    /// The file or `s3://` URL.
+    pub path: PathBuf,
+    /// The size of the backup.
+    pub bytes: u64,
+    /// The older backups that were deleted.
+    pub deleted: Vec<PathBuf>,
+}
+
+/// Refuses invalid public keys, and private keys, before they are stored in a revision.
+pub(crate) fn check_recipients(spec: &ChainSpec) -> Result<(), ScheduleError> {
+    for (name, schedule) in &spec.schedules {
+        for key in schedule.backup.iter().flat_map(|task| &task.recipients) {
+            match recipient(name, key) {
+                // The schedule's image may have the age plugin.
+                Err(ScheduleError::Recipient {
+                    error: KeyError::MissingPlugin(_),
+                    ..
+                }) if schedule.image.is_some() => {}
+                parsed => drop(parsed?),
+            }
+        }
+    }
+    Ok(())
+}
+
+fn recipient(name: &str, key: &str) -> Result<Recipient, ScheduleError> {
+    let name = name.to_owned();
+    parse_recipient(key.trim(), &age::NoCallbacks)
+        .map_err(|error| ScheduleError::Recipient { name, error })
+}
+
+impl Run {
+    /// Waits until no other schedule or command is changing the chain, and completes an interrupted backup or renewal. `pod` is
+    /// the pod of this run. From now on, `engine` applies only the kinds that the schedule's Role can write.
+    pub async fn begin(
+        engine: &mut Engine,
+        connection: &Connection,
+        chain: &str,
+        name: &str,
+        pod: &str,
+        progress: &Progress,
+    ) -> Result<Self> {
+        engine.is_scheduled = true;
+        let is_from_git = turn::wait(connection, chain, pod, progress).await?;
+        let stored = ChainContext::read(engine, connection, Some(chain), progress).await?;
+        let (chain, name, head) = (chain.to_owned(), name.to_owned(), &stored.head);
+        let Some(schedule) = stored.resolved.spec.schedules.get(&name).cloned() else {
+            return Err(ScheduleError::Unknown { chain, name }.into());
+        };
+        if head.phase != Phase::Formed
+            || head.restored_backup().or(head.starting_backup()).is_some()
+        {
+            return Err(ScheduleError::NotRunning(chain).into());
+        }
+        if is_from_git && schedule.renew.is_some() {
+            return Err(ScheduleError::FromGit(chain).into());
+        }
+        // Another version may render other pods, and would restart all nodes.
+        if stored.revision.tool != VERSION {
+            return Err(ScheduleError::OtherVersion(stored.revision.tool).into());
+        }
+        let chain = Box::pin(finish_rollout(engine, stored, progress)).await?;
+        Ok(Self {
+            name,
+            chain,
+            schedule,
+        })
+    }
+
+    /// Writes a backup, and then deletes the oldest backups of this schedule.
+    pub async fn back_up(
+        self,
+        engine: &mut Engine,
+        task: &BackupTask,
+        interrupt: &Interrupt,
+        progress: &Progress,
+    ) -> Result<Saved> {
+        let folder = Path::new(task.url.as_deref().unwrap_or(BACKUP_MOUNT));
+        let head = &self.chain.head;
+        let series = Series::new(folder, &head.chain, &self.name, &head.uid);
+        series.delete_partial()?;
+        let keys = task.recipients.iter().map(|key| recipient(&self.name, key));
+        let request = backup::Request {
+            output: series.path(jiff::Timestamp::now()),
+            lock: Lock::Keys(keys.collect::<Result<_, _>>()?),
+            armor: false,
+            volumes: match (task.volumes, &task.snapshot_class) {
+                (false, _) => VolumeMethod::None,
+                (true, Some(_)) => VolumeMethod::Auto,
+                (true, None) => VolumeMethod::Stop,
+            },
+            snapshot_class: task.snapshot_class.clone(),
+            image: task.copy_image.clone(),
+            timeout: NODE_TIMEOUT,
+            allow_quorum_loss: task.allow_quorum_loss,
+        };
+        let connection = self.chain.clusters.of("")?.clone();
+        let saving = backup::create(
+            engine,
+            &connection,
+            self.chain,
+            &request,
+            interrupt,
+            progress,
+        );
+        let bytes = Box::pin(saving).await?.bytes;
+        let deleted = series.prune(&request.output, task.keep)?;
+        Ok(Saved {
+            path: request.output,
+            bytes,
+            deleted,
+        })
+    }
+
+    /// Renews the certificates that expire soon. Returns the report of each plugin that issues certificates.
+    pub async fn renew(
+        self,
+        engine: &Engine,
+        task: &RenewTask,
+        progress: &Progress,
+    ) -> Result<Vec<Report>> {
+        let mut reports = Vec::new();
+        for operation in
+            operations(&self.chain.services).filter(|(_, operation)| is_renewal(operation))
+        {
+            let request = operate::Request {
+                operation,
+                subject: "chain",
+                args: json!({RENEW_ARGUMENT: task.days_before}),
+                files: Vec::new(),
+                terminal: None,
+            };
+            reports.push(Box::pin(engine.operate(&self.chain, request, progress)).await?);
+        }
+        if reports.is_empty() {
+            return Err(ScheduleError::NoRenewal.into());
+        }
+        Ok(reports)
+    }
+}
+
+/// Completes the rollout of an interrupted backup or renewal. After such a renewal no certificate looks due, but some nodes
+/// still use their old certificates. Any other unfinished change is left to the user.
+async fn finish_rollout(
+    engine: &Engine,
+    chain: ChainContext,
+    progress: &Progress,
+) -> Result<ChainContext> {
+    let head = &chain.head;
+    if head.applied >= head.revision {
+        return Ok(chain);
+    }
+    let command = chain
+        .revision
+        .command
+        .as_ref()
+        .map(|command| command.name.as_str());
+    let is_resumable =
+        |name: &str| name == "backup" || name.strip_prefix("run ") == Some(RENEW_OPERATION);
+    if !command.is_some_and(is_resumable) {
+        let (change, hint) = (
+            head.unfinished_change(),
+            head.resume_command(&chain.resolved.namespace),
+        );
+        return Err(ScheduleError::Unfinished { change, hint }.into());
+    }
+    let options = change::Options {
+        timeout: NODE_TIMEOUT,
+        command: command.map(str::to_owned),
+        ..change::Options::default()
+    };
+    engine
+        .change(change::Request::new(chain.file().await?, options), progress)
+        .await?;
+    chain.reload(engine).await
+}

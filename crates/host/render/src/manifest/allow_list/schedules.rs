@@ -1,0 +1,25 @@
+//! The host creates the objects of schedules, so only what patches add to them needs a permission.
+
+use chain_model::object::Object;
+
+use super::{Requirement, forbid, requirements, template_requirements};
+
+/// Returns what `patched` requires beyond `original`.
+pub(super) fn added_requirements(original: &Object, patched: &Object) -> Vec<Requirement> {
+    let of = |object: &Object| {
+        let mut found = Vec::new();
+        requirements(object.kind(), &object.value, &mut found);
+        if let Some(template) = object.value.pointer("/spec/jobTemplate/spec/template") {
+            template_requirements(template, "spec.jobTemplate.spec.template.", &mut found);
+        }
+        found
+    };
+    let (before, mut added) = (of(original), of(patched));
+    added.retain(|requirement| !before.contains(requirement));
+    for field in ["rules", "roleRef", "subjects"] {
+        if original.value.get(field) != patched.value.get(field) {
+            forbid(&mut added, field, "changing the permissions of a schedule");
+        }
+    }
+    added
+}

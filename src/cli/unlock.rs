@@ -1,0 +1,41 @@
+//! The flags that decrypt a backup.
+
+use std::path::{Path, PathBuf};
+
+use anyhow::Context as _;
+use chain_engine::backup::Unlock;
+use chain_engine::backup::age::parse_identities;
+use chain_engine::restore;
+use clap::Args;
+
+use super::passphrase::{self, KeyPrompts};
+use crate::ui::Printer;
+
+/// The private keys or the passphrase of a backup.
+#[derive(Debug, Clone, Args)]
+pub struct UnlockArgs {
+    /// An age identity file or SSH private key that decrypts the backup; may be repeated
+    #[arg(short, long, value_name = "FILE")]
+    pub identity: Vec<PathBuf>,
+    /// Read the passphrase from the first line of this file
+    #[arg(long, value_name = "FILE", conflicts_with = "identity")]
+    pub passphrase_file: Option<PathBuf>,
+}
+
+impl UnlockArgs {
+    /// Returns the identities from `-i`, or else a passphrase. Asks for a passphrase only if the backup has one.
+    pub fn read(&self, backup: &Path, printer: &Printer) -> anyhow::Result<Unlock> {
+        let prompts = KeyPrompts(printer.clone());
+        let mut keys = Vec::new();
+        for path in &self.identity {
+            let name = path.display().to_string();
+            let content = std::fs::read(path).with_context(|| format!("cannot read {name}"))?;
+            keys.extend(parse_identities(&content, &name, &prompts).context(name)?);
+        }
+        if let Some(unlock) = restore::unlock(backup, keys)? {
+            return Ok(unlock);
+        }
+        let hint = "read the passphrase from a file with --passphrase-file FILE";
+        passphrase::read(self.passphrase_file.as_deref(), false, hint).map(Unlock::passphrase)
+    }
+}
