@@ -37,6 +37,23 @@ pub struct MetricNames {
     pub transactions: (&'static str, &'static str),
 }
 
+/// The names of Besu's metrics.
+pub const BESU: MetricNames = MetricNames {
+    height: "ethereum_blockchain_height",
+    peers: "ethereum_peer_count",
+    transactions: (
+        "Transactions in the last block",
+        "besu_blockchain_chain_head_transaction_count",
+    ),
+};
+
+/// The names of GoQuorum's metrics.
+pub const GOQUORUM: MetricNames = MetricNames {
+    height: "chain_head_block",
+    peers: "p2p_peers",
+    transactions: ("Pending transactions", "txpool_pending"),
+};
+
 /// Answers the hook from the stored facts.
 pub fn describe(
     topology: Topology,
@@ -63,15 +80,9 @@ pub fn describe(
             port.path.clone()
         },
     });
-    let consensus: Option<ConsensusFacts> = known(host, CHAIN, CONSENSUS);
-    let paces = nodes
-        .own()
-        .filter_map(|node| known::<ClientPace>(host, &node.id, CLIENT));
-    let longest = paces.filter_map(|pace| pace.longest_period_ms).max();
-    let silence = consensus.and_then(|it| silence(&it, longest.unwrap_or_default()));
     let answer = Answer {
         endpoints: endpoint.into_iter().collect(),
-        alerts: alerts(names, silence),
+        alerts: alerts(names, &nodes, host),
         panels: panels(names),
     };
     report(SUMMARY, &json!(answer), missing.into_iter().collect())
@@ -82,8 +93,14 @@ pub fn operation() -> Operation {
     descriptor::metrics(SUMMARY)
 }
 
-/// `silence` are the seconds without a block after which the chain stands still.
-fn alerts(names: MetricNames, silence: Option<u64>) -> Vec<Alert> {
+/// Returns the alerts about clients. They depend on the block period, which is in the facts of the consensus and the clients.
+pub fn alerts(names: MetricNames, nodes: &Nodes, host: &dyn Host) -> Vec<Alert> {
+    let consensus: Option<ConsensusFacts> = known(host, CHAIN, CONSENSUS);
+    let paces = nodes
+        .own()
+        .filter_map(|node| known::<ClientPace>(host, &node.id, CLIENT));
+    let longest = paces.filter_map(|pace| pace.longest_period_ms).max();
+    let silence = consensus.and_then(|it| silence(&it, longest.unwrap_or_default()));
     let MetricNames { height, peers, .. } = names;
     let alert = |name: &str, query: String, seconds: u32, summary: &str| Alert {
         name: name.to_owned(),

@@ -57,6 +57,9 @@ struct Arguments {
     /// comma-separated node names (default: all nodes)
     #[schemars(inner(length(min = 1)))]
     only: Option<Vec<String>>,
+    /// renew only the certificates that expire within this number of days
+    #[serde(rename = "withinDays")]
+    within_days: Option<u32>,
 }
 
 /// A running operation.
@@ -86,6 +89,11 @@ impl Operate for Operation {
                 return Err(vec![error("args", "/only", message)]);
             }
             lifetimes.retain(|(_, node)| only.contains(&node.name));
+        }
+        if let Some(days) = arguments.within_days {
+            lifetimes.retain(|(left, _)| {
+                left.is_none_or(|seconds| seconds < i64::from(days) * DAY_SECONDS)
+            });
         }
         // Nodes with expired certificates go first: they may be down, and then no other node can be restarted.
         lifetimes.sort_by_key(|(seconds, _)| *seconds);
@@ -160,7 +168,11 @@ async fn renew(
         }
     }
     Ok(Report {
-        text: format!("renewed the TLS certificates of {}", names.join(", ")),
+        text: if names.is_empty() {
+            "no certificates to renew".to_owned()
+        } else {
+            format!("renewed the TLS certificates of {}", names.join(", "))
+        },
         table: json!({"renewed": names}).to_string(),
         files: Vec::new(),
         notes: Vec::new(),

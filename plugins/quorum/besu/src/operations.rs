@@ -4,23 +4,13 @@ use chain_plugin_sdk::async_operation::AsyncOperation;
 use chain_plugin_sdk::descriptor::Operation;
 use chain_plugin_sdk::{Diagnostics, Host, Operate, Outcome, Request, Topology, Turn};
 use quorum_service::fault::refuse;
-use quorum_service::metrics::{self, MetricNames};
+use quorum_service::metrics;
 use quorum_service::{
     accept, restart_validators, resync, transition_check, validators, vote, voting,
 };
 
 use crate::options::CONTAINER;
 use crate::upgrade;
-
-/// The names of the client's metrics.
-const METRICS: MetricNames = MetricNames {
-    height: "ethereum_blockchain_height",
-    peers: "ethereum_peer_count",
-    transactions: (
-        "Transactions in the last block",
-        "besu_blockchain_chain_head_transaction_count",
-    ),
-};
 
 /// The blocks and the state on the data volume. The marker of an import from GoQuorum is not among them.
 const CHAIN_DATA: &[&str] = &[
@@ -41,7 +31,7 @@ impl Operate for RunningOperation {
             "remove-validator" => vote::start(topology, &request, host, false)?,
             "validators" => validators::start(topology, &request, host)?,
             metrics::NAME => {
-                AsyncOperation::ready(metrics::describe(topology, &request, host, METRICS))
+                AsyncOperation::ready(metrics::describe(topology, &request, host, metrics::BESU))
             }
             "accept" => accept::start(topology, &request, host)?,
             transition_check::NAME => transition_check::start(topology, &request, host)?,

@@ -7,7 +7,7 @@ use chain_plugin_sdk::descriptor::{Need, Operation, Phase};
 use chain_plugin_sdk::{Diagnostics, Host, Operate, Outcome, Request, Topology, Turn};
 use quorum_service::container::need;
 use quorum_service::fault::refuse;
-use quorum_service::metrics::{self, MetricNames};
+use quorum_service::metrics;
 use quorum_service::{
     CHAIN, CONSENSUS, PRIVACY, accept, contract, restart_validators, resync, timeout,
     transition_check, validators, vote, voting,
@@ -15,13 +15,6 @@ use quorum_service::{
 use serde_json::json;
 
 use crate::options::CONTAINER;
-
-/// The names of the client's metrics.
-const METRICS: MetricNames = MetricNames {
-    height: "chain_head_block",
-    peers: "p2p_peers",
-    transactions: ("Pending transactions", "txpool_pending"),
-};
 
 /// The client's folder on the data volume. The privacy manager's folder is next to it.
 const CHAIN_DATA: &[&str] = &["dd"];
@@ -36,9 +29,12 @@ impl Operate for RunningOperation {
             "add-validator" => vote::start(topology, &request, host, true)?,
             "remove-validator" => vote::start(topology, &request, host, false)?,
             "validators" => validators::start(topology, &request, host)?,
-            metrics::NAME => {
-                AsyncOperation::ready(metrics::describe(topology, &request, host, METRICS))
-            }
+            metrics::NAME => AsyncOperation::ready(metrics::describe(
+                topology,
+                &request,
+                host,
+                metrics::GOQUORUM,
+            )),
             "accept" => accept::start(topology, &request, host)?,
             transition_check::NAME => transition_check::start(topology, &request, host)?,
             resync::NAME => resync::start(topology, request, host, CHAIN_DATA)?,

@@ -3,7 +3,9 @@
 //! It rereads the file with the list of nodes, so adding a node restarts nothing. Clients serve metrics when the chain has a
 //! monitor.
 
-use chain_plugin_sdk::descriptor::{Descriptor, Port};
+mod rules;
+
+use chain_plugin_sdk::descriptor::{Descriptor, Phase, Port};
 use chain_plugin_sdk::schema::{self, JsonSchema, schemars};
 use chain_plugin_sdk::{
     CallContext, Change, Delivery, Diagnostics, Plugin, Rendered, RenderedBuilder, Topology,
@@ -11,7 +13,7 @@ use chain_plugin_sdk::{
 };
 use quorum_formats::grafana;
 use quorum_service::metrics::USUAL_PATH;
-use quorum_service::{CLIENT, MONITOR, Nodes, auxiliary_pod, container};
+use quorum_service::{CHAIN, CLIENT, CONSENSUS, MONITOR, Nodes, auxiliary_pod, container};
 use serde::Deserialize;
 use serde_json::json;
 
@@ -21,6 +23,8 @@ const CONTAINER: &str = "prometheus";
 const VOLUME: &str = "metrics";
 /// The configuration, which names no node.
 const CONFIG: &str = "prometheus.yml";
+/// The alert rules.
+const RULES: &str = "rules.yml";
 /// The list of clients, for Prometheus' file-based service discovery, which rereads it.
 const TARGETS: &str = "targets.json";
 
@@ -37,6 +41,8 @@ fn config_text(nodes: &Nodes) -> String {
   scrape_interval: 5s
   scrape_timeout: 5s
   evaluation_interval: 5s
+rule_files:
+  - /etc/quorum/{RULES}
 scrape_configs:
   - job_name: {job}
     metrics_path: {path}
@@ -71,6 +77,10 @@ impl Plugin for Prometheus {
     fn descriptor() -> Descriptor {
         Descriptor {
             ports: ports(),
+            needs: vec![
+                container::need(Phase::Render, CONSENSUS, Phase::Configure, CHAIN, true),
+                container::need(Phase::Render, CLIENT, Phase::Provision, "node", true),
+            ],
             resources: container::requests("50m", "128Mi"),
             options: schema::of::<Options>(),
             ..auxiliary_pod::descriptor(
@@ -112,6 +122,7 @@ impl Plugin for Prometheus {
         Ok(builder
             .file(CONFIG, config_text(&self.nodes))
             .file(TARGETS, json!(targets).to_string())
+            .file(RULES, rules::file(&self.nodes, at.host)?)
             .container(&json!({
                 "name": CONTAINER,
                 "image": at.image(CONTAINER),
@@ -136,6 +147,13 @@ impl Plugin for Prometheus {
                 at.own(TARGETS),
                 Delivery::Live,
                 Change::Wait,
+            )
+            .bind(
+                CONTAINER,
+                &format!("/etc/quorum/{RULES}"),
+                at.own(RULES),
+                Delivery::Mounted,
+                Change::Roll,
             )
             .build())
     }

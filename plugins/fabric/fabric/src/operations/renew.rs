@@ -8,7 +8,9 @@ use std::collections::BTreeMap;
 
 use chain_plugin_sdk::async_operation::join_all;
 use chain_plugin_sdk::schema::{self, JsonSchema, schemars};
-use chain_plugin_sdk::{Act, Diagnostics, Host, Report, Request, Step, Subject, warning};
+use chain_plugin_sdk::{
+    Act, Diagnostics, Host, Report, Request, Step, Subject, reference, warning,
+};
 use fabric_identity::certificate::Certificate;
 use fabric_service::facts::{NodeIdentity, OrgIdentity};
 use fabric_service::fault::{refuse, refuse_with};
@@ -19,7 +21,9 @@ use serde_json::{Value, json};
 use crate::client::context::{OperationContext, fact, required_fact};
 use crate::client::hint;
 use crate::client::version::fetch_version;
-use crate::config::revoked::{ReplacedCertificates, remember, remembered, serial_text};
+use crate::config::revoked::{
+    ReplacedCertificates, RevokedIdentities, remember, remembered, serial_text,
+};
 use crate::operations::spec;
 use crate::report::report;
 
@@ -41,6 +45,9 @@ struct Arguments {
     /// comma-separated names of nodes and users (default: all)
     #[schemars(inner(length(min = 1)))]
     only: Option<Vec<String>>,
+    /// renew only the certificates that expire within this number of days
+    #[serde(rename = "withinDays")]
+    within_days: Option<u32>,
 }
 
 /// The certificates to renew.
@@ -76,6 +83,12 @@ impl Renewal {
                 let is_named =
                     |name: &String| [short, &subject.name, &subject.id].contains(&&**name);
                 unmatched.retain(|name| !is_named(name));
+                if arguments
+                    .within_days
+                    .is_some_and(|days| !is_due(subject, org, days, request, host))
+                {
+                    continue;
+                }
                 if arguments
                     .only
                     .as_ref()
@@ -228,6 +241,21 @@ fn certificate_holders<'a>(
     .into_iter()
     .flat_map(move |of_kind| network.children(&org.id, of_kind))
     .filter(has_certificate)
+}
+
+/// Whether a certificate of the subject expires within `days`. A revoked identity is never due: a new certificate would be valid.
+fn is_due(subject: &Subject, org: &Subject, days: u32, request: &Request, host: &dyn Host) -> bool {
+    let now = i64::try_from(request.now_ms / 1000).unwrap_or(i64::MAX);
+    let seconds_left = |name| {
+        let pem = String::from_utf8(host.kept(&reference(role::MSP, &subject.id, name))?).ok()?;
+        Some(Certificate::parse_pem(&pem).ok()?.validity().left(now))
+    };
+    let mut lifetimes = [item::CERT, item::TLS_CERT]
+        .into_iter()
+        .filter_map(seconds_left);
+    let revoked: RevokedIdentities = remembered(host, &org.id);
+    lifetimes.any(|seconds| seconds < i64::from(days) * 86_400)
+        && !revoked.who().contains(subject.name.as_str())
 }
 
 /// Chaincode servers and CA servers have only a TLS certificate.
