@@ -13,6 +13,7 @@ mod help;
 mod imported_genesis;
 mod msp_folders;
 mod own_identities;
+mod platform;
 #[cfg(unix)]
 mod program;
 #[cfg(unix)]

@@ -5,7 +5,6 @@ use std::path::PathBuf;
 
 use chain_cluster::Connection;
 use chain_engine::change::{Options, Request};
-use chain_engine::stored::ChainContext;
 use chain_engine::{images, local};
 use chain_render::Resolved;
 use chain_render::chain_update::{Prepared, Verb};
@@ -52,10 +51,11 @@ impl Images {
             ..Options::default()
         };
         if self.filename.is_empty() {
-            let (engine, progress) = (&mut context.engine, &context.progress);
-            let connection = Connection::open(&engine.connect).await?;
-            let chain =
-                ChainContext::read(engine, &connection, self.name.as_deref(), progress).await?;
+            let connection = Connection::open(&context.engine.connect).await?;
+            let chain = context
+                .read_chain(&connection, self.name.as_deref())
+                .await?;
+            let (engine, progress) = (&context.engine, &context.progress);
             let request = Request::new(chain.file().await?, options);
             let plan = engine.plan_unchecked(request, progress).await?;
             return self.print(plan.resolved(), plan.prepared(), context);

@@ -14,6 +14,7 @@ mod logging;
 mod meant;
 mod operations;
 mod outside_plugins;
+mod platform;
 mod plugin_versions;
 mod ports;
 mod race;

@@ -41,6 +41,10 @@ fn chains_of_format_1_keep_every_key_and_their_genesis() {
             after.keys()
         );
     }
+    // A node affinity would restart the pods of a stored chain.
+    for content in files(&place.path().join("ct")).values() {
+        String::from_utf8_lossy(content).assert_lacks("kubernetes.io/arch");
+    }
     // The option `rpcProxy` is newer than the stored chain, so it is off until it is set.
     let has_proxy = || {
         let contents = files(&place.path().join("qr")).into_values();

@@ -43,6 +43,8 @@ type settings struct {
 	fork string
 	// fromSource deploys the chaincode from a folder instead of an image.
 	fromSource, compileError bool
+	// arbitraryUser runs all pods with IDs like those that OpenShift assigns.
+	arbitraryUser bool
 }
 
 func (s settings) image(name string) string {
@@ -104,7 +106,7 @@ func allScenarios(own ...scenario) []scenario {
 		{name: "stop-voter", steps: stopVoter},
 		{name: "lose-quorum", steps: loseQuorum},
 		{name: "backup-restore", steps: backUpAndRestore},
-	}, own)
+	}, own, []scenario{arbitraryUser})
 }
 
 func qbft(name, stack, clientImage string, blockPeriod, requestTimeout int) network {

@@ -134,6 +134,9 @@ func timeoutFlag() string { return fmt.Sprintf("--timeout=%.0fs", timeout.Second
 // file writes chain.yaml and returns its path.
 func (r *run) file(s settings) string {
 	spec := r.spec(s)
+	if s.arbitraryUser {
+		assignArbitraryUser(spec)
+	}
 	// Small CPU requests let every network fit on a small cluster.
 	for _, service := range spec["services"].(object) {
 		if service := service.(object); service["image"] != nil {

@@ -47,6 +47,17 @@ pub fn second_plane() -> Option<&'static ControlPlane> {
     made.as_ref()
 }
 
+/// Runs a test that changes cluster-wide settings on a control plane of its own.
+pub async fn with_own_plane(name: &str, test: impl AsyncFnOnce(&ControlPlane)) {
+    let plane = ControlPlane {
+        kubeconfig: start(&format!("-{name}")),
+    };
+    test(&plane).await;
+    let run = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/controlplane/run");
+    let folder = plane.kubeconfig.parent().unwrap();
+    Command::new(run).arg("stop").arg(folder).status().unwrap();
+}
+
 /// Starts a control plane in a folder whose name has the id of this process.
 fn start(suffix: &str) -> PathBuf {
     let parent = Path::new(env!("CARGO_TARGET_TMPDIR"));

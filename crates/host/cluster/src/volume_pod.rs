@@ -327,5 +327,17 @@ mod tests {
         );
         let path = at("/spec/containers/0/volumeMounts/0/mountPath");
         assert_eq!(path, "/volumes/c-0-data");
+        assert_eq!(at("/metadata/annotations"), Value::Null);
+        let workload = &json!({"spec": {"template": {"spec": {"containers": [{"name": "main"}]}}}});
+        let without_id = manifest(
+            "c-0-volumes",
+            "n",
+            VolumePod {
+                workload,
+                ..volumes
+            },
+        );
+        let annotations = &without_id["metadata"]["annotations"];
+        assert_eq!(annotations["openshift.io/required-scc"], "restricted-v2");
     }
 }

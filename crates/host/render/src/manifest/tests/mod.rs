@@ -3,6 +3,7 @@
 mod files;
 #[cfg(target_os = "linux")]
 mod large_files;
+mod platform;
 mod pods;
 mod trust;
 
