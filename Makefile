@@ -104,13 +104,13 @@ test-real-programs: plugins
 test-js: plugins
 	cargo test --workspace $(CRASHING) --test offline -- --ignored the_plugin_in_javascript_works
 
-## lint                Check formatting, and run cargo-deny, clippy, ruff and shellcheck; warnings are errors
+## lint                Check formatting, and run cargo-deny, clippy, ruff, ty and shellcheck; warnings are errors
 .PHONY: lint
 lint: setup-quietly
 	cargo fmt --all --check
 	rustfmt --edition 2024 --check testing/fuzz/libfuzzer/*/*.rs
-	@if [[ ! -d "$(TOOLS)" ]] && command -v micromamba >/dev/null; then \
-		micromamba create -y -q -p "$(TOOLS)" -c conda-forge cargo-deny=$(DENY_VERSION) ruff shellcheck; fi
+	@if [[ ! -x "$(TOOLS)/bin/ty" ]] && command -v micromamba >/dev/null; then \
+		rm -rf "$(TOOLS)"; micromamba create -y -q -p "$(TOOLS)" -c conda-forge cargo-deny=$(DENY_VERSION) ruff shellcheck ty; fi
 	@command -v cargo-deny >/dev/null || cargo install --locked --debug --root "$(TOOLS)" cargo-deny@$(DENY_VERSION)
 	cargo deny --locked check licenses bans sources
 	cargo clippy --workspace $(CRASHING) --all-targets -- -D warnings
@@ -121,6 +121,8 @@ lint: setup-quietly
 		[[ -z $$unformatted ]] || { echo "gofmt would change: $$unformatted"; exit 1; }; fi
 	@for script in $(SCRIPTS); do bash -n "$$script"; done
 	@if command -v ruff >/dev/null; then set -x; ruff check --no-cache packaging; else echo 'ruff is not installed: skipped'; fi
+	@if command -v ty >/dev/null; then set -x; ty check --python-version 3.10 --error-on-warning packaging/image.py; \
+		else echo 'ty is not installed: skipped'; fi
 	@if command -v shellcheck >/dev/null; then set -x; shellcheck --severity=warning $(SCRIPTS) $$(find crates plugins tests/real/contracts -name "*.sh" -not -path "*/node_modules/*"); \
 		else echo 'shellcheck is not installed: skipped'; fi
 	@echo 'make lint: clean'

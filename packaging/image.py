@@ -18,12 +18,20 @@ import shutil
 import subprocess
 import sys
 import tarfile
+from collections.abc import Mapping
 from pathlib import Path
+from typing import NoReturn
+
+# The OCI architecture, the GNU triplet and the dynamic loader.
+Machine = tuple[str, str, str]
+# A file (bytes), a symbolic link (str) or a directory (None).
+Entry = bytes | str | None
+Document = dict[str, object]
 
 ROOT = Path(__file__).resolve().parent.parent
 MEDIA_TYPE = "application/vnd.oci.image"
-# By ELF e_machine: the OCI architecture, the GNU triplet and the dynamic loader.
-MACHINES = {
+# By ELF e_machine.
+MACHINES: dict[int, Machine] = {
     62: ("amd64", "x86_64-linux-gnu", "ld-linux-x86-64.so.2"),
     183: ("arm64", "aarch64-linux-gnu", "ld-linux-aarch64.so.1"),
 }
@@ -35,15 +43,15 @@ CA_BUNDLES = ["/etc/ssl/certs/ca-certificates.crt", "/etc/pki/tls/certs/ca-bundl
 ENTRYPOINT = "/usr/local/bin/kubectl-chain"
 
 
-def fail(message):
+def fail(message: str) -> NoReturn:
     sys.exit(f"image: {message}")
 
 
-def output(*command):
+def output(*command: str | Path) -> str:
     return subprocess.run(command, check=False, capture_output=True, text=True).stdout
 
 
-def machine_of(path):
+def machine_of(path: Path) -> Machine | None:
     """The entry of MACHINES for a 64-bit ELF file, or None."""
     if not path.is_file():
         return None
@@ -52,16 +60,16 @@ def machine_of(path):
     return MACHINES.get(int.from_bytes(header[18:], "little")) if header.startswith(b"\x7fELF\x02\x01") else None
 
 
-def find_library(name, machine):
+def find_library(name: str, machine: Machine) -> Path:
     architecture, triplet, _ = machine
     for folder in [f"/lib/{triplet}", f"/usr/{triplet}/lib", "/usr/lib64", "/usr/lib"]:
         if machine_of(Path(folder, name)) == machine:
             return Path(folder, name)
     packages = f"libc6-{architecture}-cross libgcc-s1-{architecture}-cross"
-    return fail(f"{name} for {architecture} is missing; on Debian or Ubuntu, run: apt-get install {packages}")
+    fail(f"{name} for {architecture} is missing; on Debian or Ubuntu, run: apt-get install {packages}")
 
 
-def package_records(paths):
+def package_records(paths: list[Path]) -> dict[str, bytes]:
     """The dpkg records and licenses of the packages that own `paths`. Vulnerability scanners read the records."""
     if not shutil.which("dpkg-query"):
         return {}
@@ -76,7 +84,7 @@ def package_records(paths):
     return files
 
 
-def system_files(machine):
+def system_files(machine: Machine) -> dict[str, Entry]:
     libraries = [find_library(name, machine) for name in [machine[2], *LIBRARIES]]
     bundle = next((Path(path) for path in CA_BUNDLES if Path(path).is_file()), None)
     if bundle is None:
@@ -95,8 +103,8 @@ def system_files(machine):
     }
 
 
-def tar(entries, epoch):
-    """A tar archive owned by root. An entry is a file (bytes), a symbolic link (str) or a directory (None)."""
+def tar(entries: Mapping[str, Entry], epoch: int) -> bytes:
+    """A tar archive owned by root."""
     parents = {str(parent): None for name in entries for parent in Path(name).parents if parent.name}
     buffer = io.BytesIO()
     with tarfile.open(fileobj=buffer, mode="w", format=tarfile.USTAR_FORMAT) as archive:
@@ -115,24 +123,24 @@ def tar(entries, epoch):
     return buffer.getvalue()
 
 
-def digest(content):
+def digest(content: bytes) -> str:
     return "sha256:" + hashlib.sha256(content).hexdigest()
 
 
-def add_blob(layout, kind, content):
+def add_blob(layout: dict[str, bytes], kind: str, content: bytes | Document) -> Document:
     """Stores bytes or a JSON document in the image layout, and returns its descriptor."""
-    if isinstance(content, dict):
+    if not isinstance(content, bytes):
         content = json.dumps(content, sort_keys=True).encode()
     name = digest(content)
     layout["blobs/" + name.replace(":", "/")] = content
     return {"mediaType": f"{MEDIA_TYPE}.{kind}", "digest": name, "size": len(content)}
 
 
-def document(kind, **fields):
+def document(kind: str, **fields: object) -> Document:
     return {"schemaVersion": 2, "mediaType": f"{MEDIA_TYPE}.{kind}", **fields}
 
 
-def add_image(layout, program, machine, labels, epoch):
+def add_image(layout: dict[str, bytes], program: Path, machine: Machine, labels: dict[str, str], epoch: int) -> Document:
     """Stores the image of one architecture, and returns the descriptor of its manifest."""
     own_files = {
         ENTRYPOINT[1:]: program.read_bytes(),
@@ -140,7 +148,7 @@ def add_image(layout, program, machine, labels, epoch):
     }
     layers = [tar(system_files(machine), epoch), tar(own_files, epoch)]
     platform = {"os": "linux", "architecture": machine[0]}
-    config = {
+    config: Document = {
         **platform,
         "created": datetime.datetime.fromtimestamp(epoch, datetime.timezone.utc).strftime("%Y-%m-%dT%H:%M:%SZ"),
         "config": {
@@ -161,7 +169,7 @@ def add_image(layout, program, machine, labels, epoch):
     return {**add_blob(layout, "manifest.v1+json", manifest), "platform": platform}
 
 
-def main():
+def main() -> None:
     version = output(ROOT / "packaging/version").strip()
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("programs", metavar="PROGRAM", nargs="+", type=Path)
@@ -175,7 +183,7 @@ def main():
     epoch = os.environ.get("SOURCE_DATE_EPOCH") or output("git", "-C", ROOT, "log", "-1", "--format=%ct").strip()
     if not re.fullmatch(r"[0-7]?[0-9]{1,9}", epoch):
         fail("cannot determine the time of the files: set SOURCE_DATE_EPOCH to seconds since 1970")
-    programs = {}
+    programs: dict[Machine, Path] = {}
     for program in args.programs:
         machine = machine_of(program)
         if machine is None:
