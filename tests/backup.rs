@@ -4,6 +4,7 @@
 mod consistency;
 mod encryption;
 mod nodes;
+mod schedules;
 mod sparse;
 
 use std::collections::BTreeMap;

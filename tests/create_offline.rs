@@ -19,6 +19,7 @@ mod program;
 #[cfg(unix)]
 mod release_6_7;
 mod release_v5;
+mod schedules;
 mod stored;
 mod upgrade;
 mod values;

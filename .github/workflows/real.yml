@@ -86,6 +86,10 @@ jobs:
             docker exec kind-control-plane crictl pull "$image"
             docker exec kind-control-plane ctr -n k8s.io images tag "$image" "$image-b"
           done
+      - name: Build the image for schedules
+        run: |
+          make image PROGRAM="$CHAIN_TEST_BINARY" IMAGE=localhost/kubectl-chain:test
+          kind load image-archive dist/kubectl-chain.oci.tar
       - name: Build the chaincode images
         if: startsWith(matrix.network, 'fabric')
         run: |

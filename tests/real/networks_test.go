@@ -43,6 +43,7 @@ type settings struct {
 	fork string
 	// fromSource deploys the chaincode from a folder instead of an image.
 	fromSource, compileError bool
+	schedules                object
 	// arbitraryUser runs all pods with IDs like those that OpenShift assigns.
 	arbitraryUser bool
 }
@@ -106,6 +107,7 @@ func allScenarios(own ...scenario) []scenario {
 		{name: "stop-voter", steps: stopVoter},
 		{name: "lose-quorum", steps: loseQuorum},
 		{name: "backup-restore", steps: backUpAndRestore},
+		scheduledBackup,
 	}, own, []scenario{arbitraryUser})
 }
 
@@ -181,6 +183,7 @@ func fabric(release, version string) network {
 			scenario{name: "lose-volume-orderer", steps: loseVolume("orderer1.orderer", "", needsRepair)},
 			fabricRenewal,
 			fabricExpiry,
+			scheduledRenewal,
 			scenario{name: "chaincode-source", steps: redeploySource, seamless: true, initial: &settings{fromSource: true}},
 		),
 	}

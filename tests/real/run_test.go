@@ -134,6 +134,9 @@ func timeoutFlag() string { return fmt.Sprintf("--timeout=%.0fs", timeout.Second
 // file writes chain.yaml and returns its path.
 func (r *run) file(s settings) string {
 	spec := r.spec(s)
+	if s.schedules != nil {
+		spec["schedules"] = s.schedules
+	}
 	if s.arbitraryUser {
 		assignArbitraryUser(spec)
 	}

@@ -269,6 +269,13 @@ fn without_access_to_secrets_the_check_is_skipped_with_a_warning() {
 }
 
 #[test]
+fn renewal_within_days_skips_certificates_that_are_not_due() {
+    let host = host_with_lifetimes(&[400, 5, -1]);
+    let (_, renewed, _) = operate(expiry::RENEW, &json!({"withinDays": 30}), host);
+    assert_eq!(renewed, ["node/node2", "node/node1"]);
+}
+
+#[test]
 fn renewal_starts_with_expired_certificates_and_makes_all_valid() {
     let host = host_with_lifetimes(&[400, 5, -1]);
     let (_, renewed, host) = operate(expiry::RENEW, &json!({"only": ["node0"]}), host);

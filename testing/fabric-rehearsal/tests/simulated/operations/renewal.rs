@@ -24,6 +24,32 @@ fn with_msp_options(mut spec: Spec, options: Value) -> Spec {
 }
 
 #[test]
+fn renewal_within_days_skips_revoked_users_and_certificates_that_are_not_due() {
+    let mut network = Network::new(with_msp_options(bft(), json!({"days": 40}))).unwrap();
+    let mut ledger = Ledger::new(&network).unwrap();
+    run_operation(
+        &mut network,
+        &mut ledger,
+        "cert-renew",
+        "chain",
+        &json!({"withinDays": 30}),
+    );
+    assert!(network.log.renewed.is_empty());
+    run_operation(
+        &mut network,
+        &mut ledger,
+        "identity-revoke",
+        "org/org1",
+        &json!({"name": "User1"}),
+    );
+    let items = renewed_items(&mut network, &mut ledger, &json!({"withinDays": 45})).join(" ");
+    assert!(
+        items.contains("Admin@org1") && !items.contains("User1@org1"),
+        "{items}"
+    );
+}
+
+#[test]
 fn one_step_renews_everything_that_the_arguments_name() {
     let mut spec = bft();
     spec.kinds["chaincodes"][0]["tls"] = json!(true);

@@ -109,6 +109,34 @@ fn an_identity_never_runs_twice_and_nothing_foreign_is_referred_to() {
 }
 
 #[test]
+fn a_plugin_cannot_use_or_extend_the_permissions_of_a_schedule() {
+    let mut layout = layout(1);
+    let spec = serde_json::from_value(json!({"schedules": {"task": {"cron": "@daily"}}})).unwrap();
+    layout.schedules = crate::schedules::objects(&spec, &layout, false);
+    assert_eq!(messages(&layout, parts(1)), Vec::<String>::new());
+    let with = |layout: &ChainLayout, value: &Value| {
+        messages(
+            layout,
+            one(|part| part.rendered.fragments.push(object(value))),
+        )
+        .join("\n")
+    };
+    let api = "rbac.authorization.k8s.io/v1";
+    let role = json!({"apiVersion": api, "kind": "Role", "metadata": {"name": "c-task"}});
+    assert!(with(&layout, &role).contains("requires the permission rbac"));
+
+    layout
+        .granted
+        .insert("net".to_owned(), ["rbac".to_owned()].into());
+    assert!(with(&layout, &role).contains("two objects"));
+    let binding = json!({"apiVersion": api, "kind": "RoleBinding", "metadata": {"name": "c-own"}, "roleRef": {"kind": "Role", "name": "c-task"}});
+    assert!(with(&layout, &binding).contains("Role c-task, which it does not own"));
+    let workload = json!({"apiVersion": "apps/v1", "kind": "Deployment", "metadata": {"name": "c-tool"},
+        "spec": {"template": {"spec": {"serviceAccountName": "c-task", "containers": [{"name": "a", "image": "b"}]}}}});
+    assert!(with(&layout, &workload).contains("ServiceAccount c-task, which it does not own"));
+}
+
+#[test]
 fn names_and_namespaces_are_the_chains() {
     let with = |name: &str, namespace: &str| {
         messages(
