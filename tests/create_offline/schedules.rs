@@ -1,6 +1,5 @@
 //! The objects of schedules, the schedules that are refused, and the alert rules of the monitor.
 
-use serde::Deserialize as _;
 use serde_json::json;
 
 use super::*;
@@ -34,10 +33,7 @@ fn a_schedule_has_a_restricted_pod_and_a_role_in_each_namespace() {
         &place,
         &json!({"stack": "fabric", "platform": "openshift", "patches": patches}),
     );
-    let text = place.run(RENDER);
-    let objects: Vec<Value> = serde_yaml::Deserializer::from_str(&text)
-        .map(|document| Value::deserialize(document).unwrap())
-        .collect();
+    let objects = objects(&place.run(RENDER));
     let of_kind = |kind: &'static str| objects.iter().filter(move |object| object["kind"] == kind);
     for node in of_kind("StatefulSet") {
         let role = of_kind("Role")
@@ -102,7 +98,7 @@ fn invalid_schedules_are_refused() {
         ),
     ] {
         write_chain(&place, &changes);
-        let error = place.fails(RENDER);
+        let error = place.refused(RENDER, 1);
         assert!(
             error.contains(message) && !error.contains("HIDDEN"),
             "{changes}: {error}"
