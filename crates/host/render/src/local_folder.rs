@@ -32,6 +32,8 @@ pub const MAX_BYTES: usize = 40 << 20;
 /// The maximum total size of the files that a plugin reads. They are stored in the spec.
 const MAX_READ_BYTES: usize = 1 << 20;
 const MAX_READ_FILES: usize = 1000;
+/// How many times larger these two limits are for a folder with keys, which is not stored.
+const KEY_FOLDER_FACTOR: usize = 8;
 /// The modification time of all entries: 2000-01-01. GNU tar warns about 0.
 const MODIFIED: u64 = 946_684_800;
 
@@ -77,9 +79,10 @@ pub(crate) enum PackError {
     #[error("the folder exceeds the limit of {} MiB after compression", MAX_BYTES >> 20)]
     ArchiveTooLarge,
     #[error(
-        "the files that the plugin reads exceed the limit of 1 MiB or {MAX_READ_FILES} files at `{0}`"
+        "the files that the plugin reads exceed the limit of {factor} MiB or {} files at `{name}`",
+        factor * MAX_READ_FILES
     )]
-    TooMuchText(String),
+    TooMuchText { name: String, factor: usize },
     #[error("the plugin reads `{0}`, but the file is not valid UTF-8")]
     NotText(String),
 }
@@ -151,7 +154,7 @@ pub(crate) fn pack(path: &Path, declared: &PathKey) -> Result<(Folder, PackedFol
     // A `Dir` cannot open anything outside the folder, even if a file is replaced with a link during the walk.
     let root = Dir::open_ambient_dir(path, ambient_authority())?;
     let entries = walk(&root, &IgnoreRules::load(&root, &declared.ignore)?)?;
-    let files = read_text(&root, &entries, &declared.read)?;
+    let files = read_text(&root, &entries, &declared.read, 1)?;
     let archive = archive(&root, &entries).map_err(|error| match error {
         PackError::Io(error) if error.kind() == io::ErrorKind::FileTooLarge => {
             PackError::ArchiveTooLarge
@@ -166,6 +169,16 @@ pub(crate) fn pack(path: &Path, declared: &PathKey) -> Result<(Folder, PackedFol
     Ok((Folder { digest, files }, packed))
 }
 
+/// Returns the text of the files that match `patterns`, by their paths in the folder. The files may contain private keys.
+pub(crate) fn read_keys(
+    path: &Path,
+    patterns: &[String],
+) -> Result<BTreeMap<String, String>, PackError> {
+    let root = Dir::open_ambient_dir(path, ambient_authority())?;
+    let entries = walk(&root, &IgnoreRules::load(&root, &[])?)?;
+    read_text(&root, &entries, patterns, KEY_FOLDER_FACTOR)
+}
+
 fn read(root: &Dir, name: &str, limit: u64) -> Result<Vec<u8>, PackError> {
     let mut bytes = Vec::new();
     let file = root.open(name);
@@ -174,11 +187,12 @@ fn read(root: &Dir, name: &str, limit: u64) -> Result<Vec<u8>, PackError> {
     Ok(bytes)
 }
 
-/// Returns the text of the files that match one of `patterns`.
+/// Returns the text of the files that match one of `patterns`. `factor` multiplies the limits.
 fn read_text(
     root: &Dir,
     entries: &[Entry],
     patterns: &[String],
+    factor: usize,
 ) -> Result<BTreeMap<String, String>, PackError> {
     let patterns = patterns.iter().map(|text| pattern(text));
     let patterns: Vec<_> = patterns.collect::<Result<_, _>>()?;
@@ -187,10 +201,13 @@ fn read_text(
         if !patterns.iter().any(|wanted| matches(wanted, name)) || !root.is_file(name) {
             continue;
         }
-        let bytes = read(root, name, MAX_READ_BYTES as u64 + 1)?;
+        let bytes = read(root, name, (factor * MAX_READ_BYTES) as u64 + 1)?;
         total += bytes.len();
-        if total > MAX_READ_BYTES || files.len() == MAX_READ_FILES {
-            return Err(PackError::TooMuchText(name.clone()));
+        if total > factor * MAX_READ_BYTES || files.len() == factor * MAX_READ_FILES {
+            return Err(PackError::TooMuchText {
+                name: name.clone(),
+                factor,
+            });
         }
         let Ok(Ok(text)) = decode_unicode(bytes) else {
             return Err(PackError::NotText(name.clone()));

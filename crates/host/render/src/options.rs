@@ -23,7 +23,7 @@ use chain_model::spec::redact::hide_attached_value;
 use chain_plugin_sdk::descriptor::Phase;
 use chain_runtime::nearest;
 
-pub(crate) use file::read_text;
+pub(crate) use file::{locate, read_base64, read_text};
 pub use typed::from_text;
 pub use violations::describe_violation;
 
@@ -215,6 +215,37 @@ pub fn is_folder(property: &Value) -> bool {
     property.get("format").and_then(Value::as_str) == Some("folder")
 }
 
+/// The keyword of a folder option that lists glob patterns for files with keys.
+pub const KEY_FILES: &str = "x-chain-keys";
+
+/// Whether a property names a folder with keys. Its files are a secret: only `provision` receives them, and they are not stored.
+pub fn is_key_folder(property: &Value) -> bool {
+    is_folder(property) && property.get(KEY_FILES).is_some()
+}
+
+/// Reads a folder with keys into a JSON object of file contents by path.
+fn read_key_folder(
+    name: &str,
+    value: &Value,
+    property: &Value,
+    folder: &Path,
+) -> Result<String, OptionFault> {
+    let refuse = |why: String| fault(format!("/{name}"), format!("option `{name}`: {why}"));
+    let path = value
+        .as_str()
+        .filter(|path| !path.is_empty() && !path.contains('\n'));
+    let path = path.ok_or_else(|| refuse("expected a path".to_owned()))?;
+    let patterns = property.get(KEY_FILES).cloned().unwrap_or_default();
+    let patterns: Vec<String> = serde_json::from_value(patterns).unwrap_or_default();
+    match crate::local_folder::read_keys(&locate(path, folder), &patterns) {
+        Ok(files) => Ok(Value::from_iter(files).to_string()),
+        Err(error) => Err(OptionFault {
+            hint: error.hint(),
+            ..refuse(format!("cannot read `{path}`: {error}"))
+        }),
+    }
+}
+
 /// An option as it was given, after files and variables were read.
 enum ParsedOption {
     Public(Value),
@@ -229,6 +260,10 @@ fn parse_option(
 ) -> Result<ParsedOption, OptionFault> {
     let pointer = format!("/{name}");
     if let Some(property) = known.get(name) {
+        if is_key_folder(property) {
+            let files = read_key_folder(name, value, property, folder)?;
+            return Ok(ParsedOption::Secret(name.to_owned(), files));
+        }
         if is_secret(property) {
             let text = value
                 .as_str()

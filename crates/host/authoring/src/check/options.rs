@@ -10,7 +10,7 @@ use chain_render::options::{NAME_TAKEN, PREVIOUS_DEFAULT, is_secret, properties,
 use chain_runtime::flags;
 
 /// The keys that begin with `x-chain-` and have a meaning for this host.
-const KEYS: [&str; 13] = [
+const KEYS: [&str; 14] = [
     "x-chain-allow-empty",
     "x-chain-bulk",
     "x-chain-secret",
@@ -24,6 +24,7 @@ const KEYS: [&str; 13] = [
     chain_render::resolve::SELECTS,
     "x-chain-read",
     "x-chain-ignore",
+    chain_render::options::KEY_FILES,
 ];
 
 /// The schema of the options.

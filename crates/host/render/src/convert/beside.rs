@@ -16,7 +16,7 @@ use chain_runtime::contract::Blob;
 /// Most files that are listed for one folder.
 const MOST: usize = 50_000;
 /// How many levels of folders are searched.
-const DEEPEST: usize = 4;
+const DEEPEST: usize = 5;
 
 /// The listing, as a file for the plugin; none for a format without such folders. The first of `files` is the one that is
 /// converted. Locations are relative to the folder of `path`.

@@ -75,8 +75,12 @@ pub(super) fn fill_in(
                 let secret: Vec<String> = schema
                     .iter()
                     .flat_map(|schema| {
-                        options::properties(schema)
-                            .map(|(name, it)| (name.clone(), options::is_secret(it)))
+                        options::properties(schema).map(|(name, it)| {
+                            (
+                                name.clone(),
+                                options::is_secret(it) || options::is_key_folder(it),
+                            )
+                        })
                     })
                     .filter(|(_, secret)| *secret)
                     .flat_map(|(name, _)| [format!("{name}File"), format!("{name}Env"), name])

@@ -2,7 +2,6 @@
 //! its text. The stored spec then needs no local files.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::path::{Path, PathBuf};
 
 use chain_model::spec::{LoadedSpec, SpecError};
 use chain_plugin_sdk::descriptor::{Descriptor, Kind};
@@ -10,7 +9,11 @@ use chain_plugin_sdk::folder::{Folder, KindPaths, PathKey};
 use serde_json::{Map, Value, json};
 
 use crate::local_folder::{PackedFolder, pack};
-use crate::options::{is_folder, properties, read_text};
+use crate::options::{is_folder, is_key_folder, locate, properties, read_base64, read_text};
+
+/// The keyword of a stack's schema that lists, for each kind, the keys whose files are not text.
+const BINARY: &str = "x-chain-binary";
+const PATH_NOT_ALLOWED: &str = "a path is allowed only in a chain file or a flag";
 
 /// The folders that a spec refers to.
 #[derive(Debug, Clone, Default)]
@@ -57,11 +60,16 @@ impl SpecFolders {
             single => std::slice::from_mut(single),
         };
         let paths = KindPaths::of(stack, &kind.key);
+        let binary = stack
+            .options
+            .get(BINARY)
+            .and_then(|kinds| kinds.get(&kind.key)?.as_array());
         for (index, entry) in entries.iter_mut().enumerate() {
             for declared in &paths.keys {
                 if let Some(value) = entry.get_mut(&declared.key) {
                     let pointer = format!("{pointer}/{index}/{}", declared.key);
-                    self.replace(loaded, declared, value, &pointer)?;
+                    let is_binary = binary.is_some_and(|keys| keys.contains(&json!(declared.key)));
+                    self.replace(loaded, declared, is_binary, value, &pointer)?;
                 }
             }
             for inner in stack.kinds.iter().filter(|inner| inner.within == kind.name) {
@@ -93,12 +101,16 @@ impl SpecFolders {
                 ..PathKey::folder(name)
             };
             if let Some(value) = options.get_mut(name) {
-                self.replace(
-                    loaded,
-                    &declared,
-                    value,
-                    &format!("{pointer}/options/{name}"),
-                )?;
+                let pointer = format!("{pointer}/options/{name}");
+                if !is_key_folder(property) {
+                    self.replace(loaded, &declared, false, value, &pointer)?;
+                } else if !loaded.is_given(&pointer) {
+                    return Err(loaded.refuse(
+                        &pointer,
+                        format!("`{name}`: {PATH_NOT_ALLOWED}"),
+                        None,
+                    ));
+                }
             }
         }
         Ok(())
@@ -108,6 +120,7 @@ impl SpecFolders {
         &mut self,
         loaded: &LoadedSpec,
         declared: &PathKey,
+        is_binary: bool,
         value: &mut Value,
         pointer: &str,
     ) -> Result<(), SpecError> {
@@ -132,8 +145,7 @@ impl SpecFolders {
         };
         // Otherwise a plugin, or anyone who can edit the stored spec, could make this command upload the user's files.
         if !loaded.is_given(pointer) {
-            let message = "a path is allowed only in a chain file or a flag".to_owned();
-            return Err(refuse(message, None));
+            return Err(refuse(PATH_NOT_ALLOWED.to_owned(), None));
         }
         let local = locate(path, &loaded.folder());
         if declared.folder {
@@ -143,19 +155,12 @@ impl SpecFolders {
             self.packed.insert(folder.digest.clone(), packed);
             self.digests.insert(folder.digest);
         } else {
-            let text = read_text(&local)
+            let read = if is_binary { read_base64 } else { read_text };
+            let text = read(&local)
                 .map_err(|cause| refuse(format!("cannot read `{path}`: {cause}"), None))?;
             *value = text.into();
         }
         Ok(())
-    }
-}
-
-/// Resolves `~/`, which a shell does not expand in `--flag name=~/path`, and paths that are relative to `folder`.
-fn locate(path: &str, folder: &Path) -> PathBuf {
-    match (path.strip_prefix("~/"), std::env::home_dir()) {
-        (Some(rest), Some(home)) => home.join(rest),
-        _ => folder.join(path),
     }
 }
 

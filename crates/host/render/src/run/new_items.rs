@@ -4,6 +4,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::Known;
+use crate::options::{is_key_folder, properties};
 use crate::resolve::ResolvedService;
 use chain_model::state::vault::ItemKey;
 use chain_model::state::{KeptItem, Vault};
@@ -53,7 +54,11 @@ pub(super) fn unused_secret_options<'a>(
         .iter()
         .filter(|it| !with_items.contains(&(it.role.as_str(), it.instance.as_str())));
     without_items.flat_map(|service| {
-        service.options.secret.keys().map(|option| {
+        // A folder with keys stays in the file while its nodes are added one at a time.
+        let options = properties(&service.plugin.descriptor.options).filter(|(name, property)| {
+            service.options.secret.contains_key(*name) && !is_key_folder(property)
+        });
+        options.map(|(option, _)| {
             let message = format!(
                 "`{option}` has no effect: it applies only to new keys, and this run generates none; existing keys keep their original value"
             );
