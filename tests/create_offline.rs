@@ -3,6 +3,7 @@
 mod commands_page;
 mod converted;
 mod evm_files;
+mod fabric_import;
 mod fabric_inputs;
 #[path = "create_offline/files.rs"]
 mod file_forms;

@@ -13,6 +13,7 @@ use fabric_proto::configuration::{
 use fabric_proto::prost::DecodeError;
 
 use crate::model::{AnchorPeer, BatchSize, Organization, Release};
+use crate::read::subgroup;
 use crate::tree::{
     ADMINS, APPLICATION, CHANNEL, ORDERER, TreeError, addresses, anchor_peers,
     application_organization, capabilities, orderer_organization, value,
@@ -71,17 +72,22 @@ pub enum EditError {
     Tree(#[from] TreeError),
 }
 
+/// The key of the subgroup with this name or MSP ID.
+fn key_of(parent: &ConfigGroup, name: &str) -> String {
+    subgroup(parent, name)
+        .map_or(name, |(key, _)| key)
+        .to_owned()
+}
+
 fn group<'a>(root: &'a mut ConfigGroup, path: &[&str]) -> Result<&'a mut ConfigGroup, EditError> {
     let mut here = root;
     let mut place = format!("/{CHANNEL}");
     for name in path {
         place = format!("{place}/{name}");
-        here = here
-            .groups
-            .get_mut(*name)
-            .ok_or_else(|| EditError::Absent {
-                path: place.clone(),
-            })?;
+        let key = key_of(here, name);
+        here = here.groups.get_mut(&key).ok_or_else(|| EditError::Absent {
+            path: place.clone(),
+        })?;
     }
     Ok(here)
 }
@@ -126,7 +132,9 @@ fn add_group(
 }
 
 fn remove_group(root: &mut ConfigGroup, parent: &str, name: &str) -> Result<(), EditError> {
-    match group(root, &[parent])?.groups.remove(name) {
+    let section = group(root, &[parent])?;
+    let key = key_of(section, name);
+    match section.groups.remove(&key) {
         Some(_) => Ok(()),
         None => Err(EditError::Absent {
             path: format!("/{CHANNEL}/{parent}/{name}"),

@@ -116,6 +116,30 @@ fn policies(
     Ok(own)
 }
 
+/// Returns the X.509 MSP of an organization's group.
+pub fn msp_of(organization: &ConfigGroup) -> Option<FabricMspConfig> {
+    let config = MspConfig::decode(organization.values.get("MSP")?.value.as_slice()).ok()?;
+    FabricMspConfig::decode(config.config.as_slice()).ok()
+}
+
+/// Finds a subgroup by its name or MSP ID. In `configtx.yaml`, an organization's `Name` may differ from its `ID`.
+pub fn subgroup<'a>(parent: &'a ConfigGroup, name: &str) -> Option<(&'a String, &'a ConfigGroup)> {
+    let mut groups = parent.groups.iter();
+    groups
+        .clone()
+        .find(|(key, _)| *key == name)
+        .or_else(|| groups.find(|(_, group)| msp_of(group).is_some_and(|msp| msp.name == name)))
+}
+
+/// Finds an organization in the section `Application` or `Orderer` by its name or MSP ID.
+pub fn organization_group<'a>(
+    root: &'a ConfigGroup,
+    section: &str,
+    name: &str,
+) -> Option<&'a ConfigGroup> {
+    subgroup(root.groups.get(section)?, name).map(|(_, group)| group)
+}
+
 /// Names of the capabilities of a group.
 pub fn capability_names(group: &ConfigGroup) -> Vec<String> {
     group

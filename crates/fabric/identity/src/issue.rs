@@ -170,6 +170,16 @@ pub fn authority(
     )
 }
 
+/// The issuer of placeholders, `CN=placeholder`, in DER.
+const PLACEHOLDER_ISSUER: &[u8] =
+    b"\x30\x16\x31\x14\x30\x12\x06\x03\x55\x04\x03\x13\x0bplaceholder";
+
+/// Whether [`Issuer::placeholder`] issued a certificate.
+#[must_use]
+pub fn is_placeholder(certificate: &Certificate) -> bool {
+    certificate.issuer().der() == PLACEHOLDER_ISSUER
+}
+
 /// An authority that issues certificates.
 #[derive(Debug, Clone)]
 pub struct Issuer<'a> {
@@ -179,6 +189,17 @@ pub struct Issuer<'a> {
 }
 
 impl<'a> Issuer<'a> {
+    /// An issuer that nobody trusts. Its certificate records the names and the public key of an identity until an external CA
+    /// has signed them.
+    #[must_use]
+    pub const fn placeholder(key: &'a PrivateKey) -> Self {
+        Self {
+            name: PLACEHOLDER_ISSUER,
+            key_id: &[0],
+            key,
+        }
+    }
+
     /// The authority of a certificate and its key.
     ///
     /// # Errors
@@ -424,7 +445,10 @@ fn subject_key_id(key: &PublicKey) -> der::Result<Vec<u8>> {
 }
 
 /// Encodes DNS names first and IP addresses second, each in the given order.
-fn alternative_names(common_name: &str, names: &[String]) -> Result<Vec<u8>, IssueError> {
+pub(crate) fn alternative_names(
+    common_name: &str,
+    names: &[String],
+) -> Result<Vec<u8>, IssueError> {
     let mut hosts = Vec::new();
     let mut addresses = Vec::new();
     for name in names {

@@ -58,6 +58,13 @@ pub fn is_one_sequence(bytes: &[u8]) -> bool {
     <&SequenceRef>::from_der(bytes).is_ok()
 }
 
+/// Splits a bundle of certificates after each END line, without decoding them.
+pub fn split_certificates(bundle: &str) -> impl Iterator<Item = &str> {
+    bundle
+        .split_inclusive("-----END CERTIFICATE-----\n")
+        .filter(|text| !text.trim().is_empty())
+}
+
 /// All blocks of a text, in order.
 ///
 /// # Errors

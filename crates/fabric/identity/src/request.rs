@@ -1,9 +1,14 @@
 //! Requests for a certificate (PKCS #10), as a Fabric CA server wants one from whoever enrols.
 
+use der::asn1::{Any, SetOfVec};
+use der::oid::db::rfc5912::ID_EXTENSION_REQ;
 use der::{Decode, Encode, Sequence};
 use thiserror::Error;
+use x509_cert::attr::Attribute;
 
 use crate::asn1::{self, Raw, Signed};
+use crate::certificate::Certificate;
+use crate::issue::{IssueError, alternative_names};
 use crate::key::{KeyError, PrivateKey, PublicKey};
 use crate::name::{Name, NameParts, Place};
 use crate::signature::SignatureError;
@@ -61,6 +66,39 @@ impl SigningRequest {
         pem::encode(LABEL, &asn1::encoded(Self::encode(common_name, key))).to_string()
     }
 
+    /// Returns a PEM request for the successor of a certificate, with the same subject and key usage, and valid for `hosts`.
+    ///
+    /// # Errors
+    /// A host is neither a DNS name nor an IP address.
+    pub fn for_successor(
+        certificate: &Certificate,
+        hosts: &[String],
+        key: &PrivateKey,
+    ) -> Result<String, IssueError> {
+        let mut extensions: Vec<Vec<u8>> = [
+            oid::KEY_USAGE,
+            oid::EXTENDED_KEY_USAGE,
+            oid::BASIC_CONSTRAINTS,
+        ]
+        .into_iter()
+        .filter_map(|kind| Some(certificate.extension(kind)?.der.clone()))
+        .collect();
+        let subject = certificate.subject();
+        if !hosts.is_empty() {
+            extensions.push(alternative_names(
+                subject.common_name().unwrap_or_default(),
+                hosts,
+            )?);
+        }
+        let extensions = Any::new(der::Tag::Sequence, extensions.concat())?;
+        let attribute = Attribute {
+            oid: ID_EXTENSION_REQ,
+            values: SetOfVec::try_from(vec![extensions])?,
+        };
+        let request = Self::sign(subject.der(), vec![Raw(&attribute.to_der()?)], key)?;
+        Ok(pem::encode(LABEL, &request).to_string())
+    }
+
     fn encode(common_name: &str, key: &PrivateKey) -> der::Result<Vec<u8>> {
         let place = Place {
             country: None,
@@ -75,12 +113,16 @@ impl SigningRequest {
             common_name,
         }
         .write()?;
+        Self::sign(&subject, Vec::new(), key)
+    }
+
+    fn sign(subject: &[u8], attributes: Vec<Raw<'_>>, key: &PrivateKey) -> der::Result<Vec<u8>> {
         let key_info = key.public().subject_public_key_info();
         let info = RequestInfo {
             version: x509_cert::request::Version::V1 as u8,
-            subject: Raw(&subject),
+            subject: Raw(subject),
             key_info: Raw(&key_info),
-            attributes: Some(Vec::new()),
+            attributes: Some(attributes),
         };
         asn1::sign(&info.to_der()?, key)
     }

@@ -103,7 +103,7 @@ impl Pod<'_> {
             CONTAINER,
             &orderer.id,
             &org.id,
-            identity.node_ous,
+            &identity,
             &administrators,
         ))
     }

@@ -9,6 +9,7 @@ mod answers;
 mod channels;
 mod collections;
 mod delivery;
+mod gateway;
 mod legacy;
 mod lifecycle;
 mod proposals;
@@ -17,7 +18,10 @@ mod transactions;
 pub use answers::{
     ChaincodeAction, Endorsement, ProposalResponse, ProposalResponsePayload, Response,
 };
-pub use channels::{BlockchainInfo, BootstrappingSnapshotInfo, ChannelInfo, ChannelQueryResponse};
+pub use channels::{
+    BlockchainInfo, BootstrappingSnapshotInfo, ChannelInfo, ChannelQueryResponse,
+    JoinBySnapshotStatus,
+};
 pub use collections::{
     ApplicationPolicy, ApplicationPolicyKind, CollectionConfig, CollectionConfigKind,
     CollectionConfigPackage, CollectionPolicyConfig, CollectionPolicyKind, StaticCollectionConfig,
@@ -27,6 +31,7 @@ pub use delivery::{
     OrdererDeliverResponse, OrdererDeliverResponseKind, SeekBehavior, SeekErrorResponse, SeekInfo,
     SeekPosition, SeekPositionKind, SeekSpecified,
 };
+pub use gateway::SubmitRequest;
 pub use legacy::{ChaincodeData, ChaincodeDeploymentSpec, ChaincodeInfo, ChaincodeQueryResponse};
 pub use lifecycle::{
     ApproveChaincodeDefinitionForMyOrgArgs, ChaincodeSource, ChaincodeSourceKind,

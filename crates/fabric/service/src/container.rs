@@ -5,6 +5,7 @@ use serde_json::{Value, json};
 
 pub use plugin_pods::container::{ports, requests};
 
+use crate::facts::OrgIdentity;
 use crate::{item, role};
 
 /// Where the identity of a node or user lies in its container: `msp/` and `tls/`.
@@ -61,7 +62,7 @@ pub fn identity(
     container: &str,
     subject: &str,
     org: &str,
-    node_ous: bool,
+    msp: &OrgIdentity,
     administrators: &[&str],
 ) -> RenderedBuilder {
     let of = |whose: &str, name: &str| reference(role::MSP, whose, name);
@@ -74,7 +75,14 @@ pub fn identity(
     bind("msp/keystore/key.pem", of(subject, item::KEY));
     bind("msp/cacerts/ca.pem", of(org, item::CA_CERT));
     bind("msp/tlscacerts/tlsca.pem", of(org, item::TLS_CA_CERT));
-    if node_ous {
+    for index in 0..msp.intermediates.len() {
+        let name = format!("{}{index}", item::INTERMEDIATES);
+        bind(
+            &format!("msp/intermediatecerts/ca{index}.pem"),
+            of(org, &name),
+        );
+    }
+    if msp.node_ous {
         bind("msp/config.yaml", of(org, item::NODE_OUS));
     }
     for (index, user) in administrators.iter().enumerate() {

@@ -62,6 +62,12 @@ pub struct Channel {
     pub ordering: Vec<String>,
     /// Policies that differ from the usual ones, by name: `Endorsement: "MAJORITY Endorsement"`.
     pub policies: BTreeMap<String, String>,
+    /// A config block in base64, while the channel has nodes that other tools manage.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub block: Option<String>,
+    /// The names of the peers that join from a ledger snapshot instead of block 0.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub snapshot_peers: Vec<String>,
 }
 
 /// About a chaincode.

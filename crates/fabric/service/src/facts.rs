@@ -18,15 +18,33 @@ use crate::{CHAIN, kind, role};
 pub struct OrgIdentity {
     /// Its name in channels.
     pub msp_id: String,
-    /// Certificate of its CA, PEM.
+    /// The certificate of its root CA, PEM.
     pub ca_certificate: String,
-    /// Certificate of its TLS CA, PEM.
+    /// The certificate of its root TLS CA, followed by any intermediate TLS CAs, PEM.
     pub tls_ca_certificate: String,
     /// Whether roles stand in its certificates.
     pub node_ous: bool,
     /// Certificates of its administrators, PEM, where roles do not stand in them.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub administrators: Vec<String>,
+    /// The certificates of the intermediate CAs, from the root down, PEM.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub intermediates: Vec<String>,
+    /// The items, `cert` or `tls-cert`, that an external CA signs: the chain does not have that CA's key.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub signed_externally: Vec<String>,
+}
+
+impl OrgIdentity {
+    /// The certificate of the CA that issues identities, PEM.
+    pub fn issuing_ca(&self) -> &str {
+        self.intermediates.last().unwrap_or(&self.ca_certificate)
+    }
+
+    /// Whether an external CA signs the item `cert` or `tls-cert`.
+    pub fn is_signed_externally(&self, item: &str) -> bool {
+        self.signed_externally.iter().any(|name| name == item)
+    }
 }
 
 /// What `msp` says about an orderer, a peer or a user.
@@ -197,9 +215,11 @@ pub fn schema(of_role: &str, of_kind: &str) -> Value {
             json!({
                 "mspId": named("MSP ID that identifies the organization in channels"),
                 "caCertificate": string("the organization's CA certificate (PEM)"),
-                "tlsCaCertificate": string("the organization's TLS CA certificate (PEM)"),
+                "tlsCaCertificate": string("the organization's root TLS CA certificate, followed by any intermediate TLS CA certificates (PEM)"),
                 "nodeOus": boolean("whether certificates carry their role as an OU (NodeOUs)"),
                 "administrators": strings("admin certificates (PEM), used when NodeOUs are disabled"),
+                "intermediates": strings("intermediate CA certificates (PEM), from the root down; also kept as intermediates/0, intermediates/1, ..."),
+                "signedExternally": strings("the items, cert or tls-cert, for which the chain has no CA key"),
             }),
         ),
         (role::MSP, kind::ORDERER | kind::PEER | kind::USER) => (

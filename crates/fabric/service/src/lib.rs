@@ -117,6 +117,8 @@ pub mod port {
 pub mod item {
     /// About an organisation: certificate of its CA, PEM.
     pub const CA_CERT: &str = "ca-cert";
+    /// About an organization: the prefix of the certificates of its intermediate CAs, which are numbered from the root down.
+    pub const INTERMEDIATES: &str = "intermediates/";
     /// About an organisation: key of its CA, a secret.
     pub const CA_KEY: &str = "ca-key";
     /// About an organisation: certificate of its TLS CA, PEM.
@@ -143,4 +145,6 @@ pub mod item {
     pub const GENESIS: &str = "genesis.block";
     /// A file about a channel, configured by the stack: its block 0.
     pub const BLOCK: &str = "channel.block";
+    /// About a channel, kept by the stack: exists if another tool created the channel. [`BLOCK`] is then any config block.
+    pub const IMPORTED: &str = "imported";
 }

@@ -38,6 +38,8 @@ pub enum Method {
     PeerDeliver,
     /// The same for filtered blocks, which any member of the channel may see.
     DeliverFiltered,
+    /// A [`SubmitRequest`](fabric_proto::peer::SubmitRequest) to a peer, which forwards it to the orderers.
+    GatewaySubmit,
 }
 
 impl Method {
@@ -49,11 +51,12 @@ impl Method {
             Self::OrdererDeliver => "/orderer.AtomicBroadcast/Deliver",
             Self::PeerDeliver => "/protos.Deliver/Deliver",
             Self::DeliverFiltered => "/protos.Deliver/DeliverFiltered",
+            Self::GatewaySubmit => "/gateway.Gateway/Submit",
         }
     }
 
     /// Whether an answer can have more than one message, and may go on until the client ends it.
     pub fn streams(self) -> bool {
-        self != Self::ProcessProposal
+        !matches!(self, Self::ProcessProposal | Self::GatewaySubmit)
     }
 }

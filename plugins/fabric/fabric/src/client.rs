@@ -7,6 +7,7 @@ pub mod committed_call;
 pub mod context;
 pub mod dial;
 pub mod error;
+pub mod external;
 pub mod hint;
 pub mod journal;
 pub mod leader;

@@ -1,8 +1,8 @@
 //! Files of Fabric's own tools: `crypto-config.yaml` of cryptogen and `configtx.yaml` of configtxgen, alone or together,
 //! read as a chain. [`fablo`] reads the file of Fablo.
 //!
-//! The first lists nodes and users of organisations, the second describes channels. No private key or certificate is
-//! read: identities are made anew. The user gets a note for every YAML key without effect, with its file, line and the
+//! The first lists nodes and users of organisations, the second describes channels. The MSP plugin imports
+//! the keys in [`key_folder`]. The user gets a note for every YAML key without effect, with its file, line and the
 //! reason. What this stack does not support is refused, or replaced with a note.
 
 mod capabilities;
@@ -10,6 +10,7 @@ mod configtx;
 mod crypto;
 mod fablo;
 mod helm;
+pub mod key_folder;
 mod label;
 mod naming;
 mod network;
@@ -21,6 +22,7 @@ mod place;
 mod policies;
 mod template;
 
+use chain_plugin_sdk::companion_files::take_listing;
 use chain_plugin_sdk::descriptor::Format;
 use chain_plugin_sdk::{Blob, Convert, Diagnostics};
 use fabric_service::fault::{refuse, refuse_with};
@@ -29,6 +31,7 @@ use plugin_yaml::Node;
 use serde_json::{Map, Value, json};
 
 use self::configtx::Configtx;
+use self::key_folder::KeyFolder;
 use self::notes::Notes;
 use self::place::Place;
 
@@ -76,7 +79,8 @@ pub fn formats() -> Vec<Format> {
 pub struct Converter;
 
 impl Convert for Converter {
-    fn read(format: &str, files: Vec<Blob>) -> Result<(String, Diagnostics), Diagnostics> {
+    fn read(format: &str, mut files: Vec<Blob>) -> Result<(String, Diagnostics), Diagnostics> {
+        let keys = KeyFolder::find(take_listing(&mut files).unwrap_or_default())?;
         if format == helm::NAME {
             return Err(helm::refusal());
         }
@@ -106,8 +110,11 @@ impl Convert for Converter {
             trees.push(tree);
         }
         let names = files.into_iter().map(|file| file.name).collect();
-        let convert = if format == FABLO { fablo_chain } else { chain };
-        let (tree, notes) = convert(&trees, Notes::new(names))?;
+        let (tree, notes) = if format == FABLO {
+            fablo_chain(&trees, Notes::new(names))?
+        } else {
+            chain(&trees, keys.as_ref(), Notes::new(names))?
+        };
         Ok((tree.to_string(), notes))
     }
 }
@@ -125,7 +132,11 @@ fn fablo_chain(trees: &[Node], mut notes: Notes) -> Result<(Value, Diagnostics),
 }
 
 /// Makes one chain of all files. Which file is which follows from its keys.
-fn chain(trees: &[Node], mut notes: Notes) -> Result<(Value, Diagnostics), Diagnostics> {
+fn chain(
+    trees: &[Node],
+    keys: Option<&KeyFolder>,
+    mut notes: Notes,
+) -> Result<(Value, Diagnostics), Diagnostics> {
     let roots: Vec<Place<'_>> = trees
         .iter()
         .enumerate()
@@ -151,7 +162,7 @@ fn chain(trees: &[Node], mut notes: Notes) -> Result<(Value, Diagnostics), Diagn
         Some(root) => configtx::read(root, &crypto, &mut notes)?,
         None => Configtx::default(),
     };
-    let orgs = network::orgs(&crypto, &tx, &mut notes);
+    let orgs = network::orgs(&crypto, &tx, keys, &mut notes);
     if orgs.entries.is_empty() {
         let message = "no organization to convert";
         let root = roots.first().ok_or_else(Diagnostics::new)?;
@@ -168,12 +179,15 @@ fn chain(trees: &[Node], mut notes: Notes) -> Result<(Value, Diagnostics), Diagn
         );
     }
     notes.inform_about_all(
-        "new keys and certificates will be generated; those from cryptogen are not imported",
+        &match keys {
+Some(keys) => format!("keys and certificates are imported from {}/; each channel starts with an empty ledger, unless you set its `block`", keys.name),
+None => "new keys and certificates will be generated, unless you import a folder with --msp-import".to_owned(),
+}
     );
     for root in &roots {
         notes.report_unread(root);
     }
-    let spec = spec(&tx, orgs.entries, channels);
+    let spec = spec(&tx, keys, orgs.entries, channels);
     Ok((json!({"metadata": {}, "spec": spec}), notes.done()))
 }
 
@@ -204,7 +218,12 @@ fn of_profiles(tx: &Configtx<'_>, orgs: &network::Orgs, notes: &mut Notes) -> Ve
     all
 }
 
-fn spec(tx: &Configtx<'_>, orgs: Vec<Value>, channels: Vec<Value>) -> Value {
+fn spec(
+    tx: &Configtx<'_>,
+    keys: Option<&KeyFolder>,
+    orgs: Vec<Value>,
+    channels: Vec<Value>,
+) -> Value {
     let mut spec = Map::new();
     let mut put = |key: &str, value: Value| {
         spec.insert(key.to_owned(), value);
@@ -224,14 +243,22 @@ fn spec(tx: &Configtx<'_>, orgs: Vec<Value>, channels: Vec<Value>) -> Value {
     if !channels.is_empty() {
         put("channels", Value::Array(channels));
     }
+    let mut services = Map::new();
+    if let Some(keys) = keys {
+        services.insert(
+            role::MSP.to_owned(),
+            json!({"options": {"import": format!("./{}", keys.name)}}),
+        );
+    }
     if let Some(ordering) = &tx.ordering {
-        let mut services = Map::new();
         services.insert(role::ORDERER.to_owned(), ordering.service.clone());
         if let Some(brokers) = ordering.brokers {
             let plugin = json!({"plugin": "kafka_zookeeper"});
             services.insert(role::KAFKA.to_owned(), plugin);
             put("kafkas", json!(brokers));
         }
+    }
+    if !services.is_empty() {
         put("services", Value::Object(services));
     }
     Value::Object(spec)

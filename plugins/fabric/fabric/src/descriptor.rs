@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use chain_plugin_sdk::descriptor::{
     Descriptor, Kind, Phase, Release as Roles, Role, Rollout, SecretRequest,
 };
+use chain_plugin_sdk::folder::{KindPaths, PathKey};
 use chain_plugin_sdk::schema;
 use fabric_service::descriptor::{kept, kinds, need};
 use fabric_service::{CHAIN, Release, STACK, facts, item, kind, role};
@@ -34,7 +35,16 @@ const ROLES: [(&str, &str, &str); 8] = [
 fn options_schema() -> Value {
     let mut schema =
         chaincode_files::paths().declare(key::CHAINCODES, schema::of::<options::Options>());
+    let block = KindPaths {
+        keys: vec![PathKey::file("block")],
+        ..KindPaths::default()
+    };
+    schema = block.declare(key::CHANNELS, schema);
     if let Some(keywords) = schema.as_object_mut() {
+        keywords.insert(
+            "x-chain-binary".to_owned(),
+            json!({(key::CHANNELS): ["block"]}),
+        );
         let scalars = serde_json::json!({(key::CHAINCODES): {
             "json": ["indexes"],
             "text": ["version", "committedVersion", "initArgs", "command", "env"],
@@ -63,7 +73,10 @@ pub fn descriptor() -> Descriptor {
         ]
         .into(),
         needs: needs(),
-        kept: vec![kept(NONCE, &[CHAIN, kind::CHANNEL], false)],
+        kept: vec![
+            kept(NONCE, &[CHAIN, kind::CHANNEL], false),
+            kept(item::IMPORTED, &[kind::CHANNEL], false),
+        ],
         takes: [
             (role::MSP, item::KEY),
             (role::MSP, item::TLS_KEY),
@@ -84,6 +97,7 @@ pub fn descriptor() -> Descriptor {
             .map(|container| format!("exec:{container}"))
             .to_vec(),
         formats: convert::formats(),
+        beside: convert::key_folder::locations(),
         releases: Release::ALL
             .into_iter()
             .map(|release| (release.name().to_owned(), roles(release)))

@@ -35,7 +35,7 @@ pub fn expand(
     let options = Options::of(&spec.options)?;
     let mut new_subjects = NewSubjects::new(spec, existing, next, now_ms);
     let mut subjects = vec![new_subjects.subject(CHAIN, &spec.chain, None, &spec.namespace)];
-    let orgs = orgs::read(spec, &options)?;
+    let orgs = orgs::read(spec, &options, existing)?;
     check::namespaces(&orgs, existing, &spec.chain)?;
     for org in &orgs {
         subjects.extend(orgs::subjects(&mut new_subjects, org)?);

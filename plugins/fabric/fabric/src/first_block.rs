@@ -18,6 +18,7 @@ use fabric_channel::model::{
 };
 use fabric_channel::tree::{APPLICATION, CHANNEL, channel_group};
 use fabric_channel::update::{channel_creation, unsigned, update_file};
+use fabric_identity::pem::split_certificates;
 use fabric_proto::Message as _;
 use fabric_service::facts::{Brokers, NodeIdentity, Ordering, OrgIdentity, optional};
 use fabric_service::fault::{at as fault_at, refuse, refuse_with};
@@ -27,7 +28,7 @@ use serde::{Deserialize, Serialize};
 use crate::config::bft_batches;
 use crate::config::revoked::{RevokedIdentities, remembered};
 use crate::options::Options;
-use crate::{hosts, remarks};
+use crate::{hosts, imported_channel, remarks};
 
 /// A file about a channel of 1.4: the transaction that makes it.
 pub const CREATION: &str = "channel.tx";
@@ -103,6 +104,9 @@ impl FirstBlockBuilder<'_> {
 
     /// Block 0 of a channel, or the transaction that creates it.
     pub fn of_channel(&self, subject: &Subject) -> Result<Configured, Diagnostics> {
+        if let Some(block) = extra::of::<extra::Channel>(subject)?.block {
+            return imported_channel::configure(self.at, self.network, subject, &block);
+        }
         let channel = self.channel(subject)?;
         if !self.network.release.system_channel() {
             return self.block(subject, &channel, item::BLOCK);
@@ -236,6 +240,13 @@ impl FirstBlockBuilder<'_> {
         let (host, number) = self.network.published(node, port)?;
         let identity: Option<NodeIdentity> = optional(self.at, &node.id, role::MSP)?;
         if let Some(identity) = identity {
+            let org: OrgIdentity = self.at.fact(&self.network.org(node)?.id, role::MSP)?;
+            if org.is_signed_externally(item::CERT) {
+                hosts::check_signed(&node.name, &identity.certificate, None)?;
+            }
+            if org.is_signed_externally(item::TLS_CERT) {
+                hosts::check_signed(&node.name, &identity.tls_certificate, Some(&host))?;
+            }
             hosts::check_certificate_host(self.network, node, &host, &identity.tls_certificate)?;
         }
         Ok((host, number))
@@ -246,13 +257,18 @@ impl FirstBlockBuilder<'_> {
         if !identity.node_ous && admins.is_empty() {
             for user in extra::administrators(self.network, &org.id)? {
                 let facts: NodeIdentity = self.at.fact(user, role::MSP)?;
+                hosts::check_signed(user, &facts.certificate, None)?;
                 admins.push(facts.certificate);
             }
         }
         let revoked: RevokedIdentities = remembered(self.at.host, &org.id);
+        let mut tls_authorities =
+            split_certificates(&identity.tls_ca_certificate).map(str::to_owned);
         Ok(Msp {
             root_certs: vec![identity.ca_certificate.clone()],
-            tls_root_certs: vec![identity.tls_ca_certificate.clone()],
+            intermediate_certs: identity.intermediates.clone(),
+            tls_root_certs: Vec::from_iter(tls_authorities.next()),
+            tls_intermediate_certs: tls_authorities.collect(),
             revocation_list: Some(revoked.list)
                 .filter(|it| !it.is_empty())
                 .into_iter()
@@ -260,7 +276,7 @@ impl FirstBlockBuilder<'_> {
             admins,
             node_ous: identity
                 .node_ous
-                .then(|| NodeOus::usual(Some(&identity.ca_certificate))),
+                .then(|| NodeOus::usual(Some(identity.issuing_ca()))),
             ..Msp::default()
         })
     }

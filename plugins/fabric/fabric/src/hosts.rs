@@ -7,6 +7,7 @@ use chain_plugin_sdk::{Diagnostics, Subject, error};
 use fabric_channel::model::Consensus;
 use fabric_channel::read::channel_model;
 use fabric_identity::certificate::Certificate;
+use fabric_identity::issue::is_placeholder;
 use fabric_proto::configuration::ConfigGroup;
 use fabric_service::Network;
 use fabric_service::fault::{at as fault_at, refuse_with};
@@ -24,6 +25,21 @@ fn certificate_names(certificate: &Certificate) -> String {
     } else {
         all.join(", ")
     }
+}
+
+/// Refuses a certificate that an external CA has not signed yet, or has not signed for `host`.
+pub fn check_signed(holder: &str, pem: &str, host: Option<&str>) -> Result<(), Diagnostics> {
+    let is_pending = |certificate: Certificate| {
+        is_placeholder(&certificate) || host.is_some_and(|host| !certificate.covers(host))
+    };
+    if Certificate::parse_pem(pem).is_ok_and(is_pending) {
+        let message = format!(
+            "{holder} needs a certificate from its external CA before a channel can list it"
+        );
+        let hint = "apply the spec without the new channel, run the operations cert-request and cert-import, and then add the channel";
+        return Err(refuse_with(CODE, "/channels", message, hint));
+    }
+    Ok(())
 }
 
 /// Refuses a host that is not in the node's TLS certificate.

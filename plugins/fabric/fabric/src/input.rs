@@ -154,6 +154,12 @@ pub struct Channel {
     /// Policies of the channel that differ from the usual ones, by name.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub policies: BTreeMap<String, String>,
+    /// A config block of an existing channel to join. The host replaces the path with the content in base64.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub block: Option<String>,
+    /// The peers, such as `peer0.org1`, that join from a ledger snapshot instead of block 0.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub snapshot_peers: Vec<String>,
 }
 
 /// A chaincode.

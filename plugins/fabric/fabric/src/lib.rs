@@ -17,6 +17,7 @@ mod files;
 mod first_block;
 mod hooks;
 mod hosts;
+mod imported_channel;
 mod input;
 mod names;
 mod objects;
@@ -67,6 +68,7 @@ impl Plugin for Fabric {
         let subject = self.network.subject(&at.call.subject)?;
         let mut given = first_block::provision(at);
         if subject.kind == kind::CHANNEL {
+            given.keep.extend(imported_channel::provision(at, subject)?);
             given.notes = remarks::of_channel(&self.network, subject)?;
         } else {
             given.notes = remarks::of_orgs(&self.network)?;

@@ -13,6 +13,7 @@ pub mod consenter_remove;
 pub mod current_peers;
 pub mod endorse;
 pub mod fetch;
+pub mod imported;
 pub mod inherited;
 pub mod invoke;
 pub mod legacy;
@@ -27,6 +28,7 @@ pub mod register;
 pub mod renew;
 pub mod revoke;
 pub mod signing;
+pub mod snapshot;
 pub mod spec;
 pub mod steps;
 pub mod system_channel;
@@ -40,6 +42,7 @@ use std::future::Future;
 use chain_plugin_sdk::async_operation::AsyncOperation;
 use chain_plugin_sdk::descriptor::Operation as Description;
 use chain_plugin_sdk::{Diagnostics, Host, Report, Request, Topology};
+use fabric_service::descriptor::kinds;
 use fabric_service::fault::refuse;
 use fabric_service::{Network, item, kind};
 use serde_json::{Value, json};
@@ -95,6 +98,18 @@ const OPERATIONS: &[Operation] = &[
         args: no_args,
         secrets: ADMIN_KEYS,
         start: |it| it.run(|it| async move { channel::join(&it.context, &it.what.subject).await }),
+    },
+    Operation {
+        name: snapshot::NAME,
+        summary: "join a peer to a channel from a ledger snapshot",
+        kind: kind::CHANNEL,
+        args: snapshot::args,
+        secrets: ADMIN_KEYS,
+        start: |it| {
+            it.run(
+                |it| async move { snapshot::join(&it.context, &it.what.subject, &it.args).await },
+            )
+        },
     },
     Operation {
         name: "channel-list",
@@ -418,11 +433,12 @@ pub fn descriptions() -> impl Iterator<Item = Description> {
         args: (it.args)(),
         secrets: it.secrets.iter().map(|it| (*it).to_owned()).collect(),
         secrets_of: secrets_of(it.secrets),
-        exec: Vec::from_iter(
-            [addresses::NAME, BRING_UP]
-                .contains(&it.name)
-                .then(|| dial::CONTAINER.to_owned()),
-        ),
+        exec: match it.name {
+            addresses::NAME => kinds(&[dial::CONTAINER]),
+            BRING_UP => kinds(&[dial::CONTAINER, kind::PEER]),
+            "channel-join" => kinds(&[kind::PEER]),
+            _ => Vec::new(),
+        },
         ..Description::default()
     })
 }

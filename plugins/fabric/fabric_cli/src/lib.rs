@@ -125,7 +125,7 @@ impl Plugin for FabricCli {
             CONTAINER,
             &user.id,
             &org.id,
-            identity.node_ous,
+            &identity,
             &administrators,
         );
         Ok(builder.build())

@@ -195,7 +195,7 @@ impl Plugin for Peer {
             CONTAINER,
             &peer.id,
             &org.id,
-            identity.node_ous,
+            &identity,
             &administrators,
         )
         .build())

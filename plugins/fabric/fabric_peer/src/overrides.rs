@@ -37,12 +37,18 @@ impl AddressOverrides {
         let mut all = Self::default();
         for channel in network.of_kind(kind::CHANNEL).filter(|it| !it.foreign) {
             let about: extra::Channel = extra::of(channel)?;
-            if !about.orgs.iter().any(|it| it == org) {
+            // While an imported channel has outside orderers, each move would restart all peers.
+            if about.block.is_some() || !about.orgs.iter().any(|it| it == org) {
                 continue;
             }
             let block = at
                 .host
                 .kept(&reference(role::STACK, &channel.id, item::BLOCK));
+            let marker = reference(role::STACK, &channel.id, item::IMPORTED);
+            if let (Some(block), Some(_)) = (&block, at.host.kept(&marker)) {
+                all.add_imported(at, network, &channel.name, block)?;
+                continue;
+            }
             let founders = block.and_then(|it| consenters(&channel.name, &it));
             for (address, certificate) in founders.unwrap_or_default() {
                 let mut orderers = network.of_kind(kind::ORDERER);
@@ -52,6 +58,48 @@ impl AddressOverrides {
             }
         }
         Ok(all)
+    }
+
+    /// Spreads the orderer endpoints in the block of an imported channel over the chain's orderers, which have replaced them.
+    fn add_imported(
+        &mut self,
+        at: &CallContext<'_>,
+        network: &Network,
+        channel: &str,
+        block: &[u8],
+    ) -> Result<(), Diagnostics> {
+        let Some(model) = decode_config_block(block)
+            .ok()
+            .and_then(|block| channel_model(channel, &block.group).ok())
+        else {
+            return Ok(());
+        };
+        let mut old: BTreeSet<String> = model
+            .organizations
+            .into_iter()
+            .flat_map(|org| org.endpoints)
+            .collect();
+        old.extend(
+            model
+                .orderer
+                .into_iter()
+                .flat_map(|orderer| orderer.addresses),
+        );
+        let orderers: Vec<&Subject> = network
+            .of_kind(kind::ORDERER)
+            .filter(|orderer| !orderer.foreign)
+            .collect();
+        for orderer in &orderers {
+            let (host, number) = network.published(orderer, port::ORDERER)?;
+            old.remove(&format!("{host}:{number}"));
+        }
+        for (from, orderer) in old.into_iter().zip(orderers.iter().cycle()) {
+            let org: OrgIdentity = at.fact(&network.parent(orderer)?.id, role::MSP)?;
+            self.roots.insert(org.tls_ca_certificate);
+            let (host, number) = network.address(orderer, port::ORDERER)?;
+            self.addresses.insert(from, format!("{host}:{number}"));
+        }
+        Ok(())
     }
 
     /// Leads from an address to the orderer that has the key of a certificate, once its own certificate has the new name.

@@ -3,6 +3,7 @@
 
 use chain_plugin_sdk::{CallContext, Content, File, Ref, RenderedBuilder, Subject};
 use fabric_identity::msp::config_yaml;
+use fabric_identity::pem::split_certificates;
 use fabric_service::{extra, item, kind};
 
 /// A file that is a kept item.
@@ -23,13 +24,29 @@ fn shared(
     about: &extra::Org,
 ) -> RenderedBuilder {
     let of_org = |name: &str| at.own_of(&org.id, name);
-    let builder = builder
+    let mut builder = builder
         .add(kept("msp/cacerts/ca.pem", of_org(item::CA_CERT), false))
         .add(kept(
             "msp/tlscacerts/tlsca.pem",
             of_org(item::TLS_CA_CERT),
             false,
         ));
+    for index in 0..u8::MAX {
+        let intermediate = of_org(&format!("{}{index}", item::INTERMEDIATES));
+        if at.host.kept(&intermediate).is_none() {
+            break;
+        }
+        builder = builder.add(kept(
+            &format!("msp/intermediatecerts/ca{index}.pem"),
+            intermediate,
+            false,
+        ));
+    }
+    let tls_bundle = at.host.kept(&of_org(item::TLS_CA_CERT)).unwrap_or_default();
+    let tls_bundle = String::from_utf8_lossy(&tls_bundle);
+    for (index, pem) in split_certificates(&tls_bundle).skip(1).enumerate() {
+        builder = builder.file(&format!("msp/tlsintermediatecerts/tlsca{index}.pem"), pem);
+    }
     if about.node_ous {
         return builder.file("msp/config.yaml", config_yaml(None));
     }

@@ -17,11 +17,40 @@ use fabric_service::extra;
 use fabric_service::fault::{at as fault_at, refuse, refuse_with};
 use fabric_service::{item, kind};
 
+use crate::ca_chain::CaChain;
+use crate::organization;
+
 /// An authority: its certificate and its key.
 #[derive(Debug, Clone)]
 pub struct Authority {
-    certificate: Certificate,
+    chain: CaChain,
     key: PrivateKey,
+}
+
+impl Authority {
+    fn issuer(&self) -> Result<Issuer<'_>, Diagnostics> {
+        Issuer::new(self.chain.issuer()?, &self.key).map_err(fault_at("ca", ""))
+    }
+
+    /// Certificates are backdated, but must not start before a CA that was created a moment ago.
+    fn limit(&self, validity: Validity) -> Validity {
+        Validity {
+            not_before: validity.not_before.max(self.chain.not_before()),
+            ..validity
+        }
+    }
+}
+
+/// The error for a kept item that cannot be read.
+pub fn missing_item(subject: &str, name: &str) -> Diagnostics {
+    let message = format!("{subject} has no {name} that this plugin can read");
+    let hint = "restore the organization's key Secret, which is missing or belongs to another host";
+    refuse_with("kept", "", message, hint)
+}
+
+/// Converts milliseconds since 1970 to seconds.
+pub fn unix_seconds(ms: u64) -> i64 {
+    i64::try_from(ms / 1000).unwrap_or(i64::MAX)
 }
 
 /// Cache of authorities, by organisation and item: parsing a key is costly.
@@ -30,28 +59,25 @@ pub struct Authorities(RefCell<BTreeMap<(String, &'static str), Authority>>);
 
 impl Authorities {
     /// The authority of an organisation: that of identities, or that of TLS.
-    fn of(
+    pub fn of(
         &self,
         at: &CallContext<'_>,
-        org: &str,
-        (certificate, key): (&'static str, &'static str),
+        org: &Subject,
+        usage: CertificateUse,
     ) -> Result<Authority, Diagnostics> {
-        let place = (org.to_owned(), key);
+        let key_item = usage.authority().1;
+        let place = (org.id.clone(), key_item);
         if let Some(known) = self.0.borrow().get(&place) {
             return Ok(known.clone());
         }
-        let read = |name: &str| {
-            let bytes = at.host.kept(&at.own_of(org, name)).ok_or_else(|| {
-                let message = format!("{org} has no {name} that this plugin can read");
-                let hint = "restore the organization's key Secret, which is missing or belongs to another host";
-                refuse_with("kept", "", message, hint)
-            })?;
-            String::from_utf8(bytes)
-                .map_err(|_| refuse("kept", "", format!("{name} of {org} is not valid UTF-8")))
-        };
+        let key = at
+            .host
+            .kept(&at.own_of(&org.id, key_item))
+            .ok_or_else(|| missing_item(&org.id, key_item))?;
         let authority = Authority {
-            certificate: Certificate::parse_pem(&read(certificate)?).map_err(fault_at("ca", ""))?,
-            key: PrivateKey::parse_pem(&read(key)?).map_err(fault_at("ca", ""))?,
+            chain: CaChain::of(&organization::stored(at, org)?, usage)?,
+            key: PrivateKey::parse_pem(&String::from_utf8_lossy(&key))
+                .map_err(fault_at("ca", ""))?,
         };
         self.0.borrow_mut().insert(place, authority.clone());
         Ok(authority)
@@ -79,7 +105,7 @@ impl ValidityDays {
         let Some(seconds) = self.identity_seconds else {
             return validity_from(at_ms, self.identity);
         };
-        let issued = i64::try_from(at_ms / 1000).unwrap_or(i64::MAX);
+        let issued = unix_seconds(at_ms);
         Ok(Validity {
             not_before: not_before(at_ms),
             not_after: issued.saturating_add(seconds),
@@ -89,7 +115,7 @@ impl ValidityDays {
 
 /// The first second of a certificate that is made at a time: a few minutes earlier, as `cryptogen` does, since clocks differ.
 fn not_before(at_ms: u64) -> i64 {
-    let seconds = i64::try_from(at_ms / 1000).unwrap_or(i64::MAX);
+    let seconds = unix_seconds(at_ms);
     Validity::cryptogen(seconds).map_or(seconds, |it| it.not_before)
 }
 
@@ -156,13 +182,18 @@ pub fn new_authorities(
 }
 
 /// The names in the certificates of a node or user, and its role.
-struct CertificateNames {
+pub struct CertificateNames {
     common_name: String,
-    role: String,
+    /// The OU of the role.
+    pub role: String,
     sans: Vec<String>,
 }
 
-fn certificate_names(subject: &Subject, org: &extra::Org) -> Result<CertificateNames, Diagnostics> {
+/// Returns the names that the spec gives a node or user.
+pub fn certificate_names(
+    subject: &Subject,
+    org: &extra::Org,
+) -> Result<CertificateNames, Diagnostics> {
     if subject.kind == kind::USER {
         let user: extra::User = extra::of(subject)?;
         let name = subject.name.split('@').next().unwrap_or_default();
@@ -215,6 +246,9 @@ pub enum CertificateUse {
 }
 
 impl CertificateUse {
+    /// Both uses.
+    pub const ALL: [Self; 2] = [Self::Signing, Self::Tls];
+
     /// Names of the kept items: certificate and key.
     pub fn items(self) -> (&'static str, &'static str) {
         match self {
@@ -224,7 +258,7 @@ impl CertificateUse {
     }
 
     /// The authority that signs it.
-    fn authority(self) -> (&'static str, &'static str) {
+    pub fn authority(self) -> (&'static str, &'static str) {
         match self {
             Self::Signing => SIGNING,
             Self::Tls => TLS,
@@ -232,21 +266,23 @@ impl CertificateUse {
     }
 }
 
-/// Makes a key for a new node or user, and a certificate that its organisation's authority signs.
+/// Makes a key for a new node or user, and its certificate. Without an authority, the certificate is a placeholder.
 pub fn new_identity(
     at: &CallContext<'_>,
-    authorities: &Authorities,
+    authority: Option<&Authority>,
     subject: &Subject,
     org: &Subject,
     usage: CertificateUse,
     validity_days: ValidityDays,
-) -> Result<[Item; 2], Diagnostics> {
+) -> Result<(Certificate, PrivateKey), Diagnostics> {
     let about: extra::Org = extra::of(org)?;
     let names = certificate_names(subject, &about)?;
-    let authority = authorities.of(at, &org.id, usage.authority())?;
-    let issuer = Issuer::new(&authority.certificate, &authority.key).map_err(fault_at("ca", ""))?;
     let key = key(at)?;
     let (validity, serial) = (validity_days.of_identity(subject.born_ms)?, serial(at)?);
+    let (issuer, validity) = match authority {
+        Some(authority) => (authority.issuer()?, authority.limit(validity)),
+        None => (Issuer::placeholder(&key), validity),
+    };
     let made = match usage {
         CertificateUse::Signing => {
             let profile = IdentityProfile {
@@ -266,49 +302,46 @@ pub fn new_identity(
             issuer.tls(&profile, key.public(), validity, &serial)
         }
     };
-    let made = made.map_err(fault_at("certificate", ""))?;
-    let (certificate, secret) = usage.items();
-    Ok([
-        text_item(certificate, &made.to_pem(), false),
-        text_item(secret, &key.to_pem(), true),
-    ])
+    Ok((made.map_err(fault_at("certificate", ""))?, key))
 }
 
-/// Host names of a node that its TLS certificate does not cover: they were added to the spec after it was issued.
+/// Returns the subject alternative names that the spec gives a certificate.
+pub fn hosts(
+    subject: &Subject,
+    org: &Subject,
+    usage: CertificateUse,
+) -> Result<Vec<String>, Diagnostics> {
+    Ok(match usage {
+        CertificateUse::Signing => Vec::new(),
+        CertificateUse::Tls => certificate_names(subject, &extra::of(org)?)?.sans,
+    })
+}
+
+/// Returns the host names of a node that its TLS certificate does not cover.
 pub fn missing_names(
     subject: &Subject,
     org: &Subject,
-    tls: &str,
+    certificate: &Certificate,
 ) -> Result<Vec<String>, Diagnostics> {
-    let names = certificate_names(subject, &extra::of(org)?)?;
-    let certificate = Certificate::parse_pem(tls).map_err(fault_at("certificate", ""))?;
-    let missing = names
-        .sans
-        .into_iter()
-        .filter(|name| !certificate.covers(name));
-    Ok(missing.collect())
+    let mut names = hosts(subject, org, CertificateUse::Tls)?;
+    names.retain(|name| !certificate.covers(name));
+    Ok(names)
 }
 
-/// Renews a certificate over the same key: the other orderers of a channel know an orderer by it. A TLS certificate gets the
-/// host names of the current spec.
+/// Renews a certificate with the same key, by which channels identify an orderer. Any `hosts` replace the old host names.
 pub fn renew_certificate(
     at: &CallContext<'_>,
-    authorities: &Authorities,
-    (subject, org): (&Subject, &Subject),
-    usage: CertificateUse,
-    old: &str,
+    authority: &Authority,
+    old: &Certificate,
+    hosts: &[String],
     validity_days: ValidityDays,
-) -> Result<Item, Diagnostics> {
-    let old = Certificate::parse_pem(old).map_err(fault_at("certificate", ""))?;
-    let authority = authorities.of(at, &org.id, usage.authority())?;
-    let issuer = Issuer::new(&authority.certificate, &authority.key).map_err(fault_at("ca", ""))?;
-    let validity = validity_days.of_identity(at.call.now_ms)?;
-    let names = certificate_names(subject, &extra::of(org)?)?.sans;
-    let made = if usage == CertificateUse::Tls && !names.is_empty() {
-        issuer.renew_for(&old, &names, validity, &serial(at)?)
+) -> Result<String, Diagnostics> {
+    let issuer = authority.issuer()?;
+    let validity = authority.limit(validity_days.of_identity(at.call.now_ms)?);
+    let renewed = if hosts.is_empty() {
+        issuer.renew(old, validity, &serial(at)?)
     } else {
-        issuer.renew(&old, validity, &serial(at)?)
+        issuer.renew_for(old, hosts, validity, &serial(at)?)
     };
-    let made = made.map_err(fault_at("certificate", ""))?;
-    Ok(text_item(usage.items().0, &made.to_pem(), false))
+    Ok(renewed.map_err(fault_at("certificate", ""))?.to_pem())
 }

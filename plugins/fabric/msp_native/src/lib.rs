@@ -1,26 +1,33 @@
-//! The MSP `msp_native`: an organisation's authorities and all its identities, made here.
+//! The MSP `msp_native`: an organisation's authorities and all its identities, generated or imported.
 //!
 //! Each organisation has a CA and a TLS CA of its own; orderers, peers and users get certificates by cryptogen's
 //! profiles. Keys are kept as secrets of their subject; an authority's key is read only to issue or renew a certificate. A
 //! renewed certificate is for the same key.
 
+mod ca_chain;
+mod external_ca;
 mod folder;
+mod import;
 mod issue;
+mod member;
+mod organization;
 
 use chain_plugin_sdk::descriptor::{Descriptor, KeptSpec, Phase};
 use chain_plugin_sdk::schema::{self, JsonSchema, SmartDefault, schemars};
 use chain_plugin_sdk::{
-    CallContext, Diagnostic, Diagnostics, Plugin, Provisioned, Rendered, RenderedBuilder, Subject,
-    Topology, export_plugin, warning,
+    CallContext, Diagnostics, Plugin, Provisioned, Rendered, RenderedBuilder, Topology,
+    export_plugin,
 };
 use fabric_identity::msp::config_yaml;
 use fabric_service::descriptor::{IDENTITIES, kept, kinds, plugin};
-use fabric_service::facts::{self, NodeIdentity, OrgIdentity};
+use fabric_service::facts::{self, NodeIdentity};
 use fabric_service::fault::{at as fault_at, refuse};
 use fabric_service::{Network, Release, extra, item, kind, role};
 use serde::Deserialize;
 
+use crate::import::KeyFolder;
 use crate::issue::{Authorities, CertificateUse, ValidityDays};
+use crate::member::Member;
 
 /// The plugin.
 #[derive(Debug)]
@@ -30,7 +37,7 @@ pub struct Msp {
 }
 
 /// The user's options.
-#[derive(Debug, SmartDefault, Deserialize, JsonSchema)]
+#[derive(SmartDefault, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", default)]
 struct Options {
     /// validity of orderer, peer and user certificates, in days from the date of issue
@@ -44,23 +51,24 @@ struct Options {
     /// validity of new node and user certificates, such as 90s or 12h; overrides days
     #[schemars(pattern("^[1-9][0-9]{0,5}[smh]$"))]
     validity: Option<String>,
+    /// folder with existing CAs and identities, such as crypto-config or organizations
+    #[schemars(extend("format" = "folder", "x-chain-keys" = import::FILES))]
+    import: Option<String>,
 }
 
 /// Ten years without leap days, as cryptogen gives.
 const DAYS: i64 = 3650;
 
 impl Options {
-    fn of(at: &CallContext<'_>) -> Result<ValidityDays, Diagnostics> {
-        let options: Self =
-            serde_json::from_str(&at.call.options).map_err(fault_at("options", ""))?;
-        let identity_seconds = options.validity.map(|text| {
+    fn validity(&self) -> Result<ValidityDays, Diagnostics> {
+        let identity_seconds = self.validity.as_ref().map(|text| {
             let message =
                 format!("invalid validity {text:?}: expected a duration such as 90s, 30m or 12h");
-            seconds(&text).ok_or_else(|| refuse("options", "/validity", message))
+            seconds(text).ok_or_else(|| refuse("options", "/validity", message))
         });
         Ok(ValidityDays {
-            authority: options.authority_days,
-            identity: options.days,
+            authority: self.authority_days,
+            identity: self.days,
             identity_seconds: identity_seconds.transpose()?,
         })
     }
@@ -111,15 +119,18 @@ impl Plugin for Msp {
                 shared(item::CA_KEY, &[kind::ORG], &[role::CA, role::STACK]),
                 kept(item::TLS_CA_CERT, &[kind::ORG], false),
                 shared(item::TLS_CA_KEY, &[kind::ORG], &[role::CA]),
+                kept(item::INTERMEDIATES, &[kind::ORG], false),
+                kept(organization::EXTERNAL, &[kind::ORG], false),
                 renewable(item::CERT, &IDENTITIES),
                 shared(item::KEY, &IDENTITIES, &users),
                 renewable(item::TLS_CERT, &with_tls),
                 shared(item::TLS_KEY, &with_tls, &tls_users),
             ],
+            operations: external_ca::operations(),
             ..plugin(
                 "msp_native",
                 role::MSP,
-                "MSP: generates the CAs and certificates of all organizations locally",
+                "MSP: generates or imports the CAs and certificates of organizations",
                 &Release::ALL,
             )
         }
@@ -138,9 +149,16 @@ impl Plugin for Msp {
 
     fn provision(&self, at: &CallContext<'_>) -> Result<Provisioned, Diagnostics> {
         let subject = self.network.subject(&at.call.subject)?;
-        let validity_days = Options::of(at)?;
+        let options: Options =
+            serde_json::from_str(&at.call.options).map_err(fault_at("options", ""))?;
+        let validity = options.validity()?;
+        let folder = options
+            .import
+            .as_deref()
+            .map(KeyFolder::parse)
+            .transpose()?;
         if subject.kind == kind::ORG {
-            return org(at, subject, validity_days);
+            return organization::provision(at, &self.network, subject, folder.as_ref(), validity);
         }
         if subject.kind == kind::SERVER && !extra::of::<extra::Server>(subject)?.tls {
             return Ok(Provisioned {
@@ -150,61 +168,31 @@ impl Plugin for Msp {
             });
         }
         let org = self.network.parent(subject)?;
-        let (mut keep, mut notes) = (Vec::new(), Vec::new());
-        let mut certificate = |usage: CertificateUse| -> Result<String, Diagnostics> {
-            let name = usage.items().0;
-            match at.kept_text(name) {
-                Some(old) if at.call.renew.iter().any(|it| it == name) => {
-                    let whose = (subject, org);
-                    let item = issue::renew_certificate(
-                        at,
-                        &self.authorities,
-                        whose,
-                        usage,
-                        &old,
-                        validity_days,
-                    )?;
-                    let text = text_of(&item.bytes);
-                    keep.push(item);
-                    Ok(text)
-                }
-                Some(old) => {
-                    if usage == CertificateUse::Tls {
-                        notes.extend(missing_names_warning(subject, org, &old)?);
-                    }
-                    Ok(old)
-                }
-                None => {
-                    let created = issue::new_identity(
-                        at,
-                        &self.authorities,
-                        subject,
-                        org,
-                        usage,
-                        validity_days,
-                    )?;
-                    let text = text_of(&created[0].bytes);
-                    keep.extend(created);
-                    Ok(text)
-                }
-            }
+        let mut member = Member {
+            at,
+            network: &self.network,
+            authorities: &self.authorities,
+            folder: folder.as_ref(),
+            subject,
+            org,
+            msp: organization::stored(at, org)?,
+            validity,
+            keep: Vec::new(),
+            notes: Vec::new(),
         };
-        if TLS_ONLY.contains(&subject.kind.as_str()) {
-            certificate(CertificateUse::Tls)?;
-            return Ok(Provisioned {
-                keep,
-                facts: "{}".to_owned(),
-                notes,
-            });
-        }
-        let identity = NodeIdentity {
-            certificate: certificate(CertificateUse::Signing)?,
-            tls_certificate: certificate(CertificateUse::Tls)?,
+        let facts = if TLS_ONLY.contains(&subject.kind.as_str()) {
+            member.certificate(CertificateUse::Tls)?;
+            "{}".to_owned()
+        } else {
+            facts::text(&NodeIdentity {
+                certificate: member.certificate(CertificateUse::Signing)?,
+                tls_certificate: member.certificate(CertificateUse::Tls)?,
+            })
         };
         Ok(Provisioned {
-            keep,
-            notes,
-            ..facts::provisioned(&identity)
+            keep: member.keep,
+            facts,
+            notes: member.notes,
         })
     }
 
@@ -226,66 +214,7 @@ impl Plugin for Msp {
     }
 }
 
-/// A warning when a node is reached by names that its TLS certificate does not cover: each such connection fails.
-fn missing_names_warning(
-    subject: &Subject,
-    org: &Subject,
-    tls: &str,
-) -> Result<Option<Diagnostic>, Diagnostics> {
-    let missing = issue::missing_names(subject, org, tls)?;
-    if missing.is_empty() {
-        return Ok(None);
-    }
-    let message = format!(
-        "the TLS certificate of {} is not valid for {}, so connections fail; it was issued before that name was added to the spec",
-        subject.name,
-        missing.join(", ")
-    );
-    let short = subject.name.strip_suffix(&format!(".{}", org.name));
-    let hint = format!(
-        "to renew the certificate with the same key and all names in the spec, run: kubectl chain run cert-renew {} only={}",
-        org.name,
-        short.unwrap_or(&subject.name)
-    );
-    Ok(Some(warning("certificate", "", message).hint(hint)))
-}
-
-fn text_of(bytes: &[u8]) -> String {
-    String::from_utf8_lossy(bytes).into_owned()
-}
-
-/// The authorities of an organisation.
-fn org(
-    at: &CallContext<'_>,
-    subject: &Subject,
-    validity_days: ValidityDays,
-) -> Result<Provisioned, Diagnostics> {
-    let about: extra::Org = extra::of(subject)?;
-    let keep = match at.kept_text(item::CA_CERT) {
-        Some(_) => Vec::new(),
-        None => issue::new_authorities(at, subject, validity_days)?,
-    };
-    let public = |name: &str| {
-        let created = keep.iter().find(|it| it.name == name);
-        created
-            .map(|it| text_of(&it.bytes))
-            .or_else(|| at.kept_text(name))
-            .ok_or_else(|| refuse("kept", "", format!("{} has no {name}", subject.id)))
-    };
-    let identity = OrgIdentity {
-        msp_id: about.msp_id,
-        ca_certificate: public(item::CA_CERT)?,
-        tls_ca_certificate: public(item::TLS_CA_CERT)?,
-        node_ous: about.node_ous,
-        administrators: Vec::new(),
-    };
-    Ok(Provisioned {
-        keep,
-        ..facts::provisioned(&identity)
-    })
-}
-
-export_plugin!(Msp);
+export_plugin!(Msp, operate = external_ca::Run);
 
 #[cfg(test)]
 mod tests;

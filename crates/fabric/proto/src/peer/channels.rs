@@ -42,3 +42,11 @@ pub struct BootstrappingSnapshotInfo {
     #[prost(uint64, tag = "1")]
     pub last_block_in_snapshot: u64,
 }
+
+/// Result of cscc `JoinBySnapshotStatus`.
+#[derive(Clone, PartialEq, Eq, ::prost::Message)]
+pub struct JoinBySnapshotStatus {
+    /// Whether the peer is importing a snapshot.
+    #[prost(bool, tag = "1")]
+    pub in_progress: bool,
+}

@@ -21,6 +21,21 @@ pub fn join_channel(block: &[u8]) -> Call {
     }
 }
 
+/// Starts to import the ledger snapshot in a folder of the peer. The signer is an administrator of the peer's organization.
+pub fn join_by_snapshot(folder: &str) -> Call {
+    call("cscc", &[b"JoinChainBySnapshot", folder.as_bytes()])
+}
+
+/// Gets a [`JoinBySnapshotStatus`](fabric_proto::peer::JoinBySnapshotStatus).
+pub fn snapshot_status() -> Call {
+    call("cscc", &[b"JoinBySnapshotStatus"])
+}
+
+/// Gets the [`Config`](fabric_proto::configuration::Config) of a channel, also from a peer without its config block.
+pub fn channel_config(channel: &str) -> Call {
+    call("cscc", &[b"GetChannelConfig", channel.as_bytes()])
+}
+
 /// Lists the channels of the peer: a [`ChannelQueryResponse`](fabric_proto::peer::ChannelQueryResponse).
 pub fn channels() -> Call {
     call("cscc", &[b"GetChannels"])

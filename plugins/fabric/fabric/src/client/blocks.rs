@@ -14,6 +14,7 @@ use fabric_transaction::proposal::{Call, system};
 
 use crate::client::context::{Channel, Node, OperationContext};
 use crate::client::error::NodeError;
+use crate::client::external;
 
 /// Which block.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -47,6 +48,11 @@ pub async fn configuration(
     context: &OperationContext,
     channel: &Channel,
 ) -> Result<ConfigBlock, Diagnostics> {
+    if channel.is_external() {
+        return context
+            .retry(&channel.id, || external::configuration(context, channel))
+            .await;
+    }
     let block = fetch(context, channel, BlockSelector::Config).await?;
     open_config_block(block).map_err(fault_at("channel", ""))
 }
@@ -75,11 +81,13 @@ fn no_block_yet(channel: &Channel, number: u64, newest: u64) -> NodeError {
     NodeError::new(&channel.name, message, Verdict::GiveUp)
 }
 
-fn number_of(block: &Block) -> u64 {
+/// The number of a block.
+pub fn number_of(block: &Block) -> u64 {
     block.header.as_ref().map_or(0, |header| header.number)
 }
 
-async fn from_orderers(
+/// A block from the first of this party's orderers that has it.
+pub async fn from_orderers(
     context: &OperationContext,
     channel: &Channel,
     selector: BlockSelector,

@@ -8,6 +8,7 @@ use chain_plugin_sdk::async_operation::StepRunner;
 use chain_plugin_sdk::{Diagnostics, Host, Ref, Request, Subject, reference};
 use fabric_identity::identity::Identity;
 use fabric_identity::key::PrivateKey;
+use fabric_proto::Message as _;
 use fabric_proto::common::Timestamp;
 use fabric_service::facts::{Brokers, NodeIdentity, Ordering, OrgIdentity, Package};
 use fabric_service::fault::{at as fault_at, refuse};
@@ -20,6 +21,7 @@ use crate::client::journal::Journal;
 use crate::config::revoked::remembered;
 use crate::config::votes::Votes;
 use crate::first_block::CREATION;
+use crate::imported_channel;
 
 /// An organisation.
 #[derive(Debug)]
@@ -69,8 +71,16 @@ pub struct Channel {
     pub name: String,
     /// What the stack says about it.
     pub about: extra::Channel,
-    /// Its block 0; or, where orderers make that, the transaction that makes the channel.
+    /// Its block 0; or, where orderers make that, the transaction that makes the channel. An imported channel may have
+    /// a later config block.
     pub first: Vec<u8>,
+}
+
+impl Channel {
+    /// Whether the channel has nodes that other tools manage. Its unknown consenters are then assumed to run.
+    pub fn is_external(&self) -> bool {
+        self.about.block.is_some()
+    }
 }
 
 /// A chaincode.
@@ -189,10 +199,17 @@ impl OperationContext {
                     format!("{} has no stored item {name}", channel.id),
                 )
             })?;
+            let about: extra::Channel = extra::of(channel)?;
+            let first = match &about.block {
+                Some(block) => imported_channel::parse(&channel.name, block, "")?
+                    .block
+                    .encode_to_vec(),
+                None => first,
+            };
             channels.push(Channel {
                 id: channel.id.clone(),
                 name: channel.name.clone(),
-                about: extra::of(channel)?,
+                about,
                 first,
             });
         }

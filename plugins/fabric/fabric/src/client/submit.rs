@@ -350,6 +350,9 @@ impl OperationContext {
         channel: &Channel,
         envelope: &Envelope,
     ) -> Result<(), NodeError> {
+        if self.submits_through_peers(channel) {
+            return self.submit_through_peers(channel, envelope).await;
+        }
         let orderers: Vec<&Node> = self.orderers(channel).map(|(_, node)| node).collect();
         if orderers.is_empty() {
             let message = "this party has no orderer in the channel";

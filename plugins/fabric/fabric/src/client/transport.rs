@@ -80,7 +80,8 @@ impl OperationContext {
         read_outcome(&node.name, runner.act(step).await)
     }
 
-    async fn grpc(
+    /// Makes one gRPC call, and returns the body of the response.
+    pub(super) async fn grpc(
         &self,
         node: &Node,
         method: Method,

@@ -6,6 +6,7 @@ use chain_plugin_sdk::{Diagnostics, Host, Subject, reference};
 use fabric_channel::block::decode_config_block;
 use fabric_channel::edit::{self, Endpoint};
 use fabric_channel::model::RaftConsenter;
+use fabric_channel::read::organization_group;
 use fabric_channel::tree::ORDERER;
 use fabric_identity::certificate::Certificate;
 use fabric_proto::Message as _;
@@ -125,11 +126,8 @@ fn place_consenter(
 
 /// The addresses of orderers that an organisation has in a channel.
 fn endpoints(group: &ConfigGroup, organization: &str) -> BTreeSet<String> {
-    let value = group
-        .groups
-        .get(ORDERER)
-        .and_then(|it| it.groups.get(organization))
-        .and_then(|it| it.values.get("Endpoints"));
+    let value =
+        organization_group(group, ORDERER, organization).and_then(|it| it.values.get("Endpoints"));
     let all = value.and_then(|it| OrdererAddresses::decode(it.value.as_slice()).ok());
     all.unwrap_or_default().addresses.into_iter().collect()
 }
@@ -163,6 +161,11 @@ pub fn known_address(network: &Network, host: &dyn Host, node: &Subject) -> Opti
         return Some(state.known_as);
     }
     let channels = network.of_kind(kind::CHANNEL).filter(|it| !it.foreign);
+    // The block of an imported channel has the addresses from before the import.
+    let channels = channels.filter(|it| {
+        host.kept(&reference(role::STACK, &it.id, item::IMPORTED))
+            .is_none()
+    });
     let founded = channels.filter_map(|channel| {
         let block = host.kept(&reference(role::STACK, &channel.id, item::BLOCK))?;
         let group = decode_config_block(&block).ok()?.group;

@@ -111,7 +111,7 @@ where
         let mut envelope = unsigned(&update);
         let signed = sign(context, &block.config, &update, &mut envelope)?;
         let is_enough = signed.missing.as_ref().is_some_and(MemberSet::is_empty);
-        if !is_enough || context.orderers(channel).next().is_none() {
+        if !is_enough || !context.can_submit(channel).await {
             return Ok(ChangeOutcome::Pending(Box::new(PendingChange {
                 summary,
                 envelope,

@@ -3,6 +3,7 @@
 use chain_plugin_sdk::Diagnostics;
 use fabric_channel::block::decode_config_block;
 use fabric_channel::edit::{self, Endpoint};
+use fabric_channel::read::{organization_group, subgroup};
 use fabric_channel::tree::ORDERER;
 use fabric_identity::certificate::Certificate;
 use fabric_proto::Message as _;
@@ -69,7 +70,9 @@ impl Listed {
         group: &ConfigGroup,
         organizations: impl Iterator<Item = &'a str>,
     ) -> bool {
-        let organizations: Vec<&str> = organizations.collect();
+        let organizations: Vec<&str> = organizations
+            .filter_map(|id| Some(subgroup(group.groups.get(ORDERER)?, id)?.0.as_str()))
+            .collect();
         let (own, others): (Vec<String>, Vec<String>) = ordering_organizations(group)
             .into_iter()
             .partition(|name| organizations.contains(&name.as_str()));
@@ -85,7 +88,8 @@ fn ordering_organizations(group: &ConfigGroup) -> Vec<String> {
         .collect()
 }
 
-fn consensus_type(group: &ConfigGroup) -> Option<ConsensusType> {
+/// The consensus type of a channel, with its settings and state.
+pub fn consensus_type(group: &ConfigGroup) -> Option<ConsensusType> {
     let value = group.groups.get(ORDERER)?.values.get("ConsensusType")?;
     ConsensusType::decode(value.value.as_slice()).ok()
 }
@@ -145,11 +149,8 @@ pub fn listed_as(group: &ConfigGroup, consenter: &Consenter) -> Option<Listed> {
 
 /// Whether an organisation has an address among its orderers.
 pub fn has_endpoint(group: &ConfigGroup, organization: &str, address: &str) -> bool {
-    let value = group
-        .groups
-        .get(ORDERER)
-        .and_then(|it| it.groups.get(organization))
-        .and_then(|it| it.values.get("Endpoints"));
+    let value =
+        organization_group(group, ORDERER, organization).and_then(|it| it.values.get("Endpoints"));
     let Some(value) = value else { return false };
     OrdererAddresses::decode(value.value.as_slice())
         .is_ok_and(|all| all.addresses.iter().any(|it| it == address))

@@ -6,6 +6,7 @@ use serde_json::Value;
 
 use super::configtx::{Configtx, TxOrg, counterpart};
 use super::crypto::{CryptoOrg, Member, in_ascii};
+use super::key_folder::KeyFolder;
 use super::label::{distinct, label};
 use super::naming::{Named, Naming};
 use super::notes::Notes;
@@ -29,7 +30,12 @@ pub struct Orgs {
 }
 
 /// Puts both files together.
-pub fn orgs(crypto: &[CryptoOrg<'_>], tx: &Configtx<'_>, notes: &mut Notes) -> Orgs {
+pub fn orgs(
+    crypto: &[CryptoOrg<'_>],
+    tx: &Configtx<'_>,
+    keys: Option<&KeyFolder>,
+    notes: &mut Notes,
+) -> Orgs {
     let mut builder = Builder {
         tx,
         naming: Naming::new(crypto, tx),
@@ -54,6 +60,9 @@ pub fn orgs(crypto: &[CryptoOrg<'_>], tx: &Configtx<'_>, notes: &mut Notes) -> O
             notes.warn(&org.place, reason, "");
         }
         builder.add_configtx_org(org, notes);
+    }
+    if let Some(keys) = keys {
+        keys.complete(&mut builder.orgs, notes);
     }
     builder.compare_consenters(notes);
     builder.compare_addresses(notes);
@@ -147,6 +156,7 @@ impl<'a> Builder<'a> {
             orderers,
             peers,
             users: (!org.ordering).then_some(org.users),
+            imported_users: BTreeSet::new(),
             node_ous: org.node_ous,
             subject: org.subject.clone(),
         });
@@ -226,6 +236,7 @@ impl<'a> Builder<'a> {
             said: Some(org.id),
             peers: both.then(|| usual_peers(org, &namespace, &domain)),
             users: both.then_some(USERS),
+            imported_users: BTreeSet::new(),
             namespace,
             domain,
             ordering: org.orders,

@@ -1,5 +1,7 @@
 //! An organisation as it stands under `orgs`.
 
+use std::collections::BTreeSet;
+
 use serde_json::{Map, Value, json};
 
 use crate::names;
@@ -38,6 +40,8 @@ pub struct Org<'a> {
     pub peers: Option<Vec<Node>>,
     /// How many users it has, where that is known.
     pub users: Option<u64>,
+    /// The names of the users in the folder with existing keys, without Admin.
+    pub imported_users: BTreeSet<String>,
     /// Whether roles stand in its certificates.
     pub node_ous: bool,
     /// Country, province and locality of its certificates.
@@ -75,7 +79,11 @@ impl Org<'_> {
                 }
             }
         }
-        if let Some(users) = self.users {
+        if !self.imported_users.is_empty() {
+            let mut users = self.imported_users.clone();
+            users.extend((1..=self.users.unwrap_or(0)).map(|number| format!("User{number}")));
+            put("users", json!(users));
+        } else if let Some(users) = self.users {
             put("users", json!(users));
         }
         if !self.node_ous {

@@ -86,7 +86,11 @@ pub fn ordering_elsewhere(spec: &ExpandSpec) -> Vec<String> {
 }
 
 /// The organisations of the spec, and one that orders if none of them does, here or at another party.
-pub fn read(spec: &ExpandSpec, options: &Options) -> Result<Vec<Org>, Diagnostics> {
+pub fn read(
+    spec: &ExpandSpec,
+    options: &Options,
+    existing: &[Subject],
+) -> Result<Vec<Org>, Diagnostics> {
     let numbered = |index: u32| input::Org {
         name: format!("org{}", index.saturating_add(1)),
         ..input::Org::default()
@@ -95,7 +99,14 @@ pub fn read(spec: &ExpandSpec, options: &Options) -> Result<Vec<Org>, Diagnostic
     let entries = listed.unwrap_or_else(|| (0..ORGS).map(numbered).collect());
     let mut identities = IdentityCount::default();
     let mut orgs = Vec::with_capacity(entries.len().saturating_add(1));
-    if !entries.iter().any(|org| org.ordering) && ordering_elsewhere(spec).is_empty() {
+    // A chain that only joins existing channels uses their orderers.
+    let channels =
+        input::list(spec, key::CHANNELS, |_| input::Channel::default())?.unwrap_or_default();
+    let only_joins = !channels.is_empty()
+        && channels.iter().all(|channel| channel.block.is_some())
+        && !existing.iter().any(|subject| subject.kind == kind::ORDERER);
+    if !only_joins && !entries.iter().any(|org| org.ordering) && ordering_elsewhere(spec).is_empty()
+    {
         let path = "/options/ordererOrg";
         if entries.iter().any(|org| org.name == options.orderer_org) {
             let message = format!(

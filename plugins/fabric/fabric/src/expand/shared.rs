@@ -4,6 +4,8 @@ use std::collections::BTreeSet;
 
 use chain_plugin_sdk::{Diagnostics, Subject};
 use fabric_channel::policy;
+use fabric_channel::read::organization_group;
+use fabric_channel::tree::ORDERER;
 use fabric_service::fault::{refuse, refuse_with};
 use fabric_service::{CHAIN, Release, extra, kind, port, role};
 use serde_json::json;
@@ -13,7 +15,7 @@ use super::orgs::{Org, ordering_elsewhere};
 use super::servers::{Servers, digest};
 use super::{chaincode_files, server_settings};
 use crate::input::{self, key};
-use crate::{data, docker, names};
+use crate::{data, docker, imported_channel, names};
 
 /// The channels, each with its members.
 pub fn channels(
@@ -38,9 +40,21 @@ pub fn channels(
             let message = format!("two channels are named {}", entry.name);
             return Err(refuse("channel", &format!("{path}/name"), message));
         }
+        check_snapshot_peers(orgs, &entry, &path)?;
+        let block = entry
+            .block
+            .as_ref()
+            .map(|text| imported_channel::parse(&entry.name, text, &format!("{path}/block")))
+            .transpose()?;
+        let is_in_block = |org: &&Org| {
+            block.as_ref().is_none_or(|block| {
+                organization_group(&block.group, ORDERER, &org.msp_id).is_some()
+            })
+        };
         let mut ordering: Vec<String> = orgs
             .iter()
             .filter(|org| !org.orderers.is_empty())
+            .filter(is_in_block)
             .map(Org::id)
             .collect();
         if ordering.is_empty() {
@@ -50,8 +64,10 @@ pub fn channels(
             orgs: members(orgs, &entry, &path)?,
             ordering,
             policies: entry.policies.clone(),
+            block: entry.block.clone(),
+            snapshot_peers: entry.snapshot_peers.clone(),
         };
-        if about.ordering.is_empty() {
+        if about.ordering.is_empty() && block.is_none() {
             let message = format!("channel {} has no ordering organization", entry.name);
             let hint = "give an organization `ordering: true` and at least one orderer";
             return Err(refuse_with("channel", &path, message, hint));
@@ -62,11 +78,40 @@ pub fn channels(
     Ok(all)
 }
 
+/// A misspelled name would make the peer join from block 0.
+fn check_snapshot_peers(
+    orgs: &[Org],
+    entry: &input::Channel,
+    path: &str,
+) -> Result<(), Diagnostics> {
+    for (index, name) in entry.snapshot_peers.iter().enumerate() {
+        let (peer, org_name) = name.split_once('.').unwrap_or_default();
+        let mut peers = orgs
+            .iter()
+            .filter(|org| org.entry.name == org_name)
+            .flat_map(|org| &org.peers);
+        if !peers.any(|node| node.name == peer) {
+            let message = format!("channel {}: peer {name} not found", entry.name);
+            return Err(refuse_with(
+                "channel",
+                &format!("{path}/snapshotPeers/{index}"),
+                message,
+                "use PEER.ORG, such as peer0.org1",
+            ));
+        }
+    }
+    Ok(())
+}
+
 fn members(orgs: &[Org], entry: &input::Channel, path: &str) -> Result<Vec<String>, Diagnostics> {
     let with_peers = || orgs.iter().filter(|org| !org.peers.is_empty());
     let mut members = Vec::new();
     for (index, name) in entry.orgs.iter().enumerate() {
         let Some(org) = with_peers().find(|org| org.entry.name == *name) else {
+            // The organization's peers have not moved to this chain yet.
+            if entry.block.is_some() && orgs.iter().any(|org| org.entry.name == *name) {
+                continue;
+            }
             let known: Vec<&str> = with_peers().map(|org| org.entry.name.as_str()).collect();
             let message = format!(
                 "channel {}: organization {name} does not exist or has no peers",
@@ -85,7 +130,7 @@ fn members(orgs: &[Org], entry: &input::Channel, path: &str) -> Result<Vec<Strin
     if entry.orgs.is_empty() {
         members.extend(with_peers().map(Org::id));
     }
-    if members.is_empty() {
+    if members.is_empty() && entry.block.is_none() {
         let message = format!("channel {}: no organization has peers", entry.name);
         return Err(refuse("channel", path, message));
     }

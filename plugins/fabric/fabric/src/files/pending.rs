@@ -225,7 +225,7 @@ pub async fn submit_or_export(
     peers: &[&Node],
     says: &str,
 ) -> Result<Option<Pending>, Diagnostics> {
-    if context.orderers(channel).next().is_none() {
+    if !context.can_submit(channel).await {
         return sign_for_orderer(context, channel, (call, signer), peers, says).await;
     }
     context

@@ -52,6 +52,8 @@ pub struct Consenters {
     orderers: Vec<Orderer>,
     /// Names of the channels of the spec.
     channels: Vec<String>,
+    /// Names of the channels whose unknown consenters are assumed to run.
+    external: BTreeSet<String>,
     /// The recorded votes, by the name of the channel.
     votes: BTreeMap<String, Votes>,
     hint: String,
@@ -67,9 +69,13 @@ impl Consenters {
         let mut of_org: BTreeMap<String, BTreeSet<String>> = BTreeMap::new();
         let mut channels = Vec::new();
         let mut votes = BTreeMap::new();
+        let mut external = BTreeSet::new();
         for channel in network.of_kind(kind::CHANNEL).filter(|it| !it.foreign) {
             let about: extra::Channel = extra::of(channel)?;
             channels.push(channel.name.clone());
+            if about.block.is_some() {
+                external.insert(channel.name.clone());
+            }
             votes.insert(channel.name.clone(), remembered(host, &channel.id));
             for org in about.ordering {
                 of_org.entry(org).or_default().insert(channel.name.clone());
@@ -100,6 +106,7 @@ impl Consenters {
             needed: ordering.and_then(|it| quorum_rule(&it.kind)),
             orderers: orderers.into_iter().map(|(_, it)| it).collect(),
             channels,
+            external,
             votes,
             hint: if old {
                 "keep {name}: Fabric 1.4 lists consenters in the system channel, which no operation can update".to_owned()
@@ -212,7 +219,9 @@ impl Consenters {
             for number in 1..=size.unwrap_or(0).saturating_sub(voters.len()) {
                 let nameless = format!("consenter {number} (no orderer in this chain)");
                 voters.push(nameless.clone());
-                away.push(nameless);
+                if !self.external.contains(name) {
+                    away.push(nameless);
+                }
             }
             if !voters.is_empty() {
                 all.push((name.clone(), voters, away));
@@ -261,6 +270,7 @@ mod tests {
                 orderer("beta", false),
             ],
             channels: vec!["a".to_owned()],
+            external: BTreeSet::new(),
             votes: BTreeMap::new(),
             hint: String::new(),
         }

@@ -84,7 +84,7 @@ async fn join_and_deploy(
         let about = &mut channel.about;
         about.orgs.retain(|it| !late.outside.contains(it));
     }
-    let context = &*context;
+
     let joined = join_all(
         context
             .channels
@@ -92,11 +92,24 @@ async fn join_and_deploy(
             .map(|channel| channel::create_and_join(context, channel)),
     );
     let (joined, supplied) = join(joined, install_packages(context)).await;
+    let mut incomplete = Vec::new();
     for (channel, joined) in context.channels.iter().zip(joined) {
-        lines.push(joined?.text(channel));
+        let joined = joined?;
+        lines.push(joined.text(channel));
+        let waiting = joined.waiting_peers(context, channel);
+        if !waiting.is_empty() {
+            lines.push(format!("channel {}: run bring-up again to update chaincodes and consenters when all peers can join", channel.name));
+            incomplete.push(channel.id.clone());
+        }
+        notes.extend(waiting);
     }
     supplied?;
-    for (channel, late) in context.channels.iter().zip(&inside) {
+    context
+        .chaincodes
+        .retain(|chaincode| !incomplete.contains(&chaincode.about.channel));
+    let context = &*context;
+    let channels = context.channels.iter().zip(&inside);
+    for (channel, late) in channels.filter(|(channel, _)| !incomplete.contains(&channel.id)) {
         members::wait_for_membership(context, channel, &late.inside).await?;
         let outcome = orderers::add_missing_consenters(context, roster, channel).await?;
         let fresh = outcome.added.iter();

@@ -366,6 +366,15 @@ async fn approved(
         .await
     {
         Ok(found) => Ok(found.map(|it| Definition::from_approved(&goal.name, &it))),
+        // The approval probably names the package of the old peers, which this peer does not have.
+        Err(error) if channel.is_external() && lacks_private_data(&error.message) => {
+            let message = format!(
+                "the peer has not received its organization's approval of chaincode {}",
+                goal.name
+            );
+            let hint = "keep an old peer of the organization running and reachable, or give the chaincode a new `version`";
+            Err(NodeError::new(&peer.name, message, Verdict::TryAgain).with_hint(Some(hint)))
+        }
         // Approvals are private data, which an organization loses with the ledger of its last peer. Fabric still honors the
         // approval by its hash, but can neither show nor replace it.
         Err(error) if lacks_private_data(&error.message) => Ok(Some(Approved {

@@ -1,7 +1,7 @@
 //! Channels: creating and joining them, and which nodes have joined which.
 
 use chain_plugin_sdk::async_operation::{self, join_all};
-use chain_plugin_sdk::{Diagnostics, Report};
+use chain_plugin_sdk::{Diagnostics, Report, warning};
 use fabric_channel::block::decode_update_file;
 use fabric_channel::edit;
 use fabric_channel::update::{sign_update, submission_envelope};
@@ -17,11 +17,12 @@ use serde_json::{Value, json};
 
 use crate::client::context::{Channel, Node, OperationContext, Org};
 use crate::client::error::NodeError;
+use crate::client::hint;
 use crate::client::retry::NodeRetry;
 use crate::config::change;
 use crate::config::genesis_check;
-use crate::operations::inherited;
 use crate::operations::orderer_join::join_orderers;
+use crate::operations::{imported, inherited, snapshot};
 use crate::report::report;
 
 /// Joins all orderers and peers of this party to a channel.
@@ -30,7 +31,10 @@ pub async fn join(context: &OperationContext, id: &str) -> Result<Report, Diagno
     let joined = create_and_join(context, channel).await?;
     let table =
         json!({"channel": channel.name, "orderers": joined.orderers, "peers": joined.peers});
-    Ok(report(joined.text(channel), &table))
+    Ok(Report {
+        notes: joined.waiting_peers(context, channel),
+        ..report(joined.text(channel), &table)
+    })
 }
 
 /// The nodes of this party that are in a channel.
@@ -43,6 +47,39 @@ pub struct Joined {
 }
 
 impl Joined {
+    /// Returns a warning for each peer that needs another command to join.
+    pub fn waiting_peers(&self, context: &OperationContext, channel: &Channel) -> Diagnostics {
+        let peers = context.members(channel).flat_map(|(org, _)| &org.peers);
+        let waiting = peers.filter(|peer| !self.peers.contains(&peer.name));
+        let warn = |Node { name, .. }: &Node| {
+            let (needed, arguments) = if channel.about.snapshot_peers.contains(name) {
+                (
+                    "a snapshot",
+                    format!(
+                        "run {} {} peer={name} path=FOLDER",
+                        snapshot::NAME,
+                        channel.name
+                    ),
+                )
+            } else {
+                (
+                    "block 0, which is fetched with the pods/exec permission",
+                    "run bring-up".to_owned(),
+                )
+            };
+            let command = hint::command(&context.network, &arguments);
+            warning(
+                "peer",
+                "",
+                format!(
+                    "to join channel {}, {name} needs {needed}; run: {command}",
+                    channel.name
+                ),
+            )
+        };
+        waiting.map(warn).collect()
+    }
+
     /// In words.
     pub fn text(&self, channel: &Channel) -> String {
         format!(
@@ -65,6 +102,9 @@ pub async fn create_and_join(
     if inherited::is_inherited(channel) {
         return inherited::join(context, channel).await;
     }
+    if channel.is_external() || imported::has_later_block(channel) {
+        return imported::join(context, channel).await;
+    }
     genesis_check::check(context, channel)?;
     let orderers = join_orderers(context, channel);
     let peers = join_peers(context, channel, &channel.first);
@@ -75,7 +115,8 @@ pub async fn create_and_join(
     })
 }
 
-/// Joins the peers of this party to the channel that begins with a block.
+/// Joins the peers of this party to the channel that begins with a block, except those that wait for a snapshot. Returns the
+/// names of the peers that are in the channel.
 pub async fn join_peers(
     context: &OperationContext,
     channel: &Channel,
@@ -90,9 +131,9 @@ pub async fn join_peers(
                 let says = format!("joining channel {}", channel.name);
                 loop {
                     match join_peer(context, channel, peer, call, admin, retry.says(&says)).await {
-                        Ok(()) => return Ok(peer.name.clone()),
+                        Ok(is_joined) => return Ok(is_joined.then(|| peer.name.clone())),
                         Err(err) if err.verdict == Verdict::Done => {
-                            return Ok(peer.name.clone());
+                            return Ok(Some(peer.name.clone()));
                         }
                         Err(err) => retry.wait_or_fail(&peer.id, err).await?,
                     }
@@ -100,7 +141,11 @@ pub async fn join_peers(
             });
         }
     }
-    join_all(work).await.into_iter().collect()
+    join_all(work)
+        .await
+        .into_iter()
+        .filter_map(Result::transpose)
+        .collect()
 }
 
 async fn join_peer(
@@ -110,14 +155,28 @@ async fn join_peer(
     call: &Call,
     admin: &Identity,
     says: &str,
-) -> Result<(), NodeError> {
+) -> Result<bool, NodeError> {
+    let is_joined = has_joined(context, channel, peer, admin).await?;
+    if is_joined || channel.about.snapshot_peers.contains(&peer.name) {
+        return Ok(is_joined);
+    }
+    context
+        .call_peer(peer, call, admin, says)
+        .await
+        .map(|_| true)
+}
+
+/// Whether a peer is in a channel.
+pub async fn has_joined(
+    context: &OperationContext,
+    channel: &Channel,
+    peer: &Node,
+    admin: &Identity,
+) -> Result<bool, NodeError> {
     let found: Option<ChannelQueryResponse> =
         context.find(peer, &system::channels(), admin).await?;
     let mut known = found.unwrap_or_default().channels.into_iter();
-    if known.any(|it| it.channel_id == channel.name) {
-        return Ok(());
-    }
-    context.call_peer(peer, call, admin, says).await.map(drop)
+    Ok(known.any(|it| it.channel_id == channel.name))
 }
 
 /// Makes a channel of 1.4: a transaction creates it from the system channel, peers join it, and anchor peers are set.
@@ -304,7 +363,7 @@ pub async fn list(context: &OperationContext) -> Result<Report, Diagnostics> {
     for part in orderers.into_iter().chain(peers) {
         match part {
             Ok(part) => rows.extend(part),
-            Err(err) => notes.push(chain_plugin_sdk::warning(
+            Err(err) => notes.push(warning(
                 "node",
                 "",
                 format!("{}: {}", err.node, err.message),

@@ -31,13 +31,24 @@ pub async fn remove(context: &OperationContext, args: &Value) -> Result<Report, 
     let address = address.unwrap_or_default();
     let mut changed = Vec::new();
     for channel in &context.channels {
+        // An imported orderer has the key of the consenter that it replaces, and joins only after this removal.
+        let mut orderers = Vec::new();
+        for orderer in context.orgs.iter().flat_map(|org| &org.orderers) {
+            if !channel.is_external()
+                || !matches!(
+                    context.orderer_channel(orderer, &channel.name).await,
+                    Ok(None)
+                )
+            {
+                orderers.push(orderer);
+            }
+        }
         let outcome = change::apply(context, channel, |group| {
             let mut consenters = listed(group).unwrap_or_default().into_iter();
             let Some(consenter) = consenters.find(|entry| entry.address() == address) else {
                 return Ok(());
             };
-            let mut orderers = context.orgs.iter().flat_map(|org| &org.orderers);
-            if let Some(orderer) = orderers.find(|orderer| consenter.is(orderer)) {
+            if let Some(orderer) = orderers.iter().find(|orderer| consenter.is(orderer)) {
                 let message = format!("consenter {address} is the orderer {}", orderer.name);
                 let command = format!("run orderer-remove {}", orderer.name);
                 let hint = hint::command(&context.network, &command);

@@ -398,7 +398,7 @@ async fn finish(
 ) -> Result<Report, Diagnostics> {
     let envelope =
         assemble(&proposed.prepared, endorsed, signer).map_err(fault_at("transaction", ""))?;
-    if context.orderers(channel).next().is_none() {
+    if !context.can_submit(channel).await {
         return Ok(Pending::for_orderer(channel, proposed, &envelope, by).report());
     }
     let text = submit_transaction(context, channel, proposed, &envelope, peer_query).await?;

@@ -252,7 +252,7 @@ pub async fn invoke(
             pending::request_endorsements(context, channel, made, &endorsers, &says, &wanted)
                 .await?
         }
-        None if context.orderers(channel).next().is_none() => {
+        None if !context.can_submit(channel).await => {
             pending::sign_for_orderer(context, channel, made, &endorsers, &says).await?
         }
         None => None,

@@ -5,6 +5,7 @@ use chain_plugin_sdk::{Blob, Diagnostics, Report};
 use fabric_channel::block::{ConfigBlock, decode_config_block};
 use fabric_channel::edit;
 use fabric_channel::model::{AnchorPeer, Organization};
+use fabric_channel::read::organization_group;
 use fabric_channel::tree::{APPLICATION, ORDERER};
 use fabric_proto::configuration::ConfigGroup;
 use fabric_service::fault::{at as fault_at, refuse, refuse_with};
@@ -101,10 +102,7 @@ fn group_name(ordering: bool) -> &'static str {
 }
 
 fn has_org(group: &ConfigGroup, part: &str, name: &str) -> bool {
-    group
-        .groups
-        .get(part)
-        .is_some_and(|it| it.groups.contains_key(name))
+    organization_group(group, part, name).is_some()
 }
 
 /// Adds an organisation to a channel.
@@ -213,7 +211,7 @@ pub async fn add_late_organizations(
     let first = decode_config_block(&channel.first).ok();
     // In 1.4 there is a transaction instead.
     let is_old = context.network.release.system_channel();
-    if first.is_none() && (is_old || !is_inherited(channel)) {
+    if channel.is_external() || (first.is_none() && (is_old || !is_inherited(channel))) {
         return Ok(late);
     }
     let release = first_block::channel_release(context.network.release);

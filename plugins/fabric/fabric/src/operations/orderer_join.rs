@@ -22,6 +22,7 @@ use crate::client::error::NodeError;
 use crate::client::hint;
 use crate::client::retry::NodeRetry;
 use crate::config::consenters::{is_founding_consenter, listed};
+use crate::operations::imported::has_later_block;
 use crate::operations::inherited::is_inherited;
 use crate::operations::orderers::leave_channel;
 
@@ -44,8 +45,9 @@ pub async fn join_orderers(
         .iter()
         .map(|(.., joined)| joined.as_ref().map_or(0, |own| own.height));
     let (lowest, greatest) = (heights.clone().min(), heights.max().unwrap_or(0));
+    let lacks_genesis = is_inherited(channel) || has_later_block(channel);
     let has_blocks = greatest > 1
-        || is_inherited(channel)
+        || lacks_genesis
         || (lowest == Some(0) && peers_have_blocks(context, channel).await);
     let config = if has_blocks && lowest.is_some_and(|lowest| lowest < greatest.max(1)) {
         Some(newest_config(context, channel, &orderers).await?)
@@ -77,7 +79,7 @@ pub async fn join_orderers(
                 leave_channel(context, channel, orderer).await?;
                 join_from(context, channel, orderer, &config.block.encode_to_vec()).await?;
             }
-            (Some(joined), _) if joined.is_active_consenter() && !is_inherited(channel) => {
+            (Some(joined), _) if joined.is_active_consenter() && !lacks_genesis => {
                 check_first_block(context, channel, org, orderer).await?;
             }
             (Some(joined), _) if !has_blocks => check_key(context, channel, orderer, joined)?,
@@ -157,7 +159,8 @@ async fn newest_config(
     open_config_block(block).map_err(fault_at("channel", ""))
 }
 
-fn lost_ledger(context: &OperationContext, channel: &Channel, orderer: &Node) -> Diagnostics {
+/// The error for a consenter without the blocks of a channel.
+pub fn lost_ledger(context: &OperationContext, channel: &Channel, orderer: &Node) -> Diagnostics {
     let message = format!(
         "{} is a consenter of channel {}, but has lost the channel's blocks",
         orderer.name, channel.name

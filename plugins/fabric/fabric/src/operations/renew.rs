@@ -4,7 +4,7 @@
 //! one at a time. The operation needs no working node and signs nothing, so it also recovers a network whose certificates have
 //! expired. Channels need no update, because Fabric identifies a consenter by its public key.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use chain_plugin_sdk::async_operation::join_all;
 use chain_plugin_sdk::schema::{self, JsonSchema, schemars};
@@ -54,6 +54,8 @@ struct Arguments {
 #[derive(Debug, Default)]
 pub struct Renewal {
     subjects: Vec<Subject>,
+    /// The names of the selected organizations that have an external CA.
+    external: BTreeSet<String>,
     /// Ids of subjects whose certificates cannot be renewed, each with the reason.
     skipped: Vec<(String, String)>,
     /// The serial numbers of each identity's present and earlier certificates. A replaced certificate is valid until it
@@ -95,6 +97,9 @@ impl Renewal {
                     .is_none_or(|only| only.iter().any(is_named))
                 {
                     check_authorities(org, &identity, request.now_ms)?;
+                    if !identity.signed_externally.is_empty() {
+                        renewal.external.insert(org.name.clone());
+                    }
                     renewal.add(subject, &identity, host)?;
                 }
             }
@@ -113,6 +118,11 @@ impl Renewal {
         org: &OrgIdentity,
         host: &dyn Host,
     ) -> Result<(), Diagnostics> {
+        if org.is_signed_externally(item::TLS_CERT)
+            && (org.is_signed_externally(item::CERT) || !has_signing_identity(subject))
+        {
+            return Ok(());
+        }
         if !org.node_ous
             && subject.kind == kind::USER
             && extra::of::<extra::User>(subject)?.role == "admin"
@@ -170,8 +180,14 @@ impl Renewal {
         let skipped = self.skipped.iter();
         let notes =
             skipped.map(|(id, why)| warning("renew", "", format!("{id} was skipped: {why}")));
+        let external = self.external.iter().map(|org| {
+            let command = hint::command(&context.network, &format!("run cert-request {org}"));
+            let message =
+                format!("the certificates from the external CA of {org} were not renewed");
+            warning("renew", "", message).hint(format!("to write CSRs, run: {command}"))
+        });
         Ok(Report {
-            notes: notes.collect(),
+            notes: notes.chain(external).collect(),
             ..report(text, &json!({"renewed": renewed}))
         })
     }
@@ -250,8 +266,10 @@ fn is_due(subject: &Subject, org: &Subject, days: u32, request: &Request, host: 
         let pem = String::from_utf8(host.kept(&reference(role::MSP, &subject.id, name))?).ok()?;
         Some(Certificate::parse_pem(&pem).ok()?.validity().left(now))
     };
+    let msp: OrgIdentity = required_fact(host, &org.id, role::MSP).unwrap_or_default();
     let mut lifetimes = [item::CERT, item::TLS_CERT]
         .into_iter()
+        .filter(|name| !msp.is_signed_externally(name))
         .filter_map(seconds_left);
     let revoked: RevokedIdentities = remembered(host, &org.id);
     lifetimes.any(|seconds| seconds < i64::from(days) * 86_400)
@@ -278,10 +296,18 @@ fn check_authorities(
 ) -> Result<(), Diagnostics> {
     let now = i64::try_from(now_ms / 1000).unwrap_or(i64::MAX);
     for (what, pem) in [
-        ("CA", &identity.ca_certificate),
+        (
+            "CA",
+            &format!(
+                "{}{}",
+                identity.ca_certificate,
+                identity.intermediates.concat()
+            ),
+        ),
         ("TLS CA", &identity.tls_ca_certificate),
     ] {
-        if Certificate::parse_pem(pem).is_ok_and(|it| it.validity().not_after < now) {
+        let chain = Certificate::parse_pem_all(pem).unwrap_or_default();
+        if chain.iter().any(|ca| ca.validity().not_after < now) {
             let message = format!(
                 "the {what} of organization {} has expired, and cert-renew cannot renew a CA; nothing was changed",
                 org.name

@@ -90,8 +90,14 @@ impl Revocation {
             return Err(refuse_with("name", "/name", message, hint));
         }
         let facts: OrgIdentity = required_fact(host, &org.id, role::MSP)?;
-        let authority =
-            Certificate::parse_pem(&facts.ca_certificate).map_err(fault_at("ca", ""))?;
+        if facts.is_signed_externally(item::CERT) {
+            let message = format!(
+                "organization {} has an external CA, and only that CA can sign a revocation list",
+                org.name
+            );
+            return Err(refuse("ca", "", message));
+        }
+        let authority = Certificate::parse_pem(facts.issuing_ca()).map_err(fault_at("ca", ""))?;
         let mut notes = Vec::new();
         let targets = if let Some(subject) = subject {
             notes.push(still_listed(subject));

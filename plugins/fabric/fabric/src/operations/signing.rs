@@ -94,7 +94,7 @@ pub async fn submit_files(
     };
     let signed = change::sign(context, &block.config, &update, &mut envelope)?;
     check_signatures(channel, &signed)?;
-    if context.orderers(channel).next().is_none() {
+    if !context.can_submit(channel).await {
         let message = format!("this party has no orderer in channel {}", channel.name);
         let hint = "send the files to a party that has an orderer";
         return Err(refuse_with("channel", "", message, hint));

@@ -143,6 +143,8 @@ pub fn channels(network: &Network) -> Result<Vec<Channel>, Diagnostics> {
             name: channel.name.clone(),
             orgs,
             policies: about.policies,
+            block: about.block,
+            snapshot_peers: about.snapshot_peers,
         });
     }
     Ok(all)

@@ -34,7 +34,7 @@ pub async fn submit(
     for file in files {
         all.push((file.name.as_str(), read_transaction(channel, file)?));
     }
-    if context.orderers(channel).next().is_none() {
+    if !context.can_submit(channel).await {
         let message = format!("this party has no orderer in channel {}", channel.name);
         let hint = "send the file to a party that has an orderer";
         return Err(refuse_with("channel", "", message, hint));

@@ -90,6 +90,9 @@ impl Files {
             format!("{msp}/tlscacerts/tlsca.pem"),
             &org.identity.tls_ca_certificate,
         );
+        for (index, pem) in org.identity.intermediates.iter().enumerate() {
+            self.add(format!("{msp}/intermediatecerts/ca{index}.pem"), pem);
+        }
         match identity.admin_certificate {
             Some(admin) => self.add(format!("{msp}/admincerts/admin.pem"), admin),
             None => self.add(format!("{msp}/config.yaml"), config_yaml(None)),

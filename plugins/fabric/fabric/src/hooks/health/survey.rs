@@ -257,7 +257,9 @@ fn count_consenters(context: &OperationContext, state: &mut ChannelState<'_>) {
                 continue;
             }
             let own_orgs = context.orgs.iter().filter(|org| org.admin.is_some());
-            if consenter.belongs_to(config, own_orgs.map(|org| org.msp_id.as_str())) {
+            if !state.channel.is_external()
+                && consenter.belongs_to(config, own_orgs.map(|org| org.msp_id.as_str()))
+            {
                 state.orphans.push(consenter);
             } else {
                 state.foreign += 1;
@@ -274,6 +276,16 @@ fn count_consenters(context: &OperationContext, state: &mut ChannelState<'_>) {
     let reported = newest.and_then(|orderer| orderer.ledger.as_ref()?.cluster_size);
     if let Some(size) = reported.filter(|_| context.ordering.kind == RAFT) {
         state.size = usize::try_from(size).unwrap_or(usize::MAX);
+    }
+    if state.channel.is_external() {
+        let in_block = state
+            .config_or_first()
+            .and_then(|config| listed(&config))
+            .map_or(0, |consenters| consenters.len());
+        if reported.is_none() || context.ordering.kind != RAFT {
+            state.size = state.size.max(in_block);
+        }
+        state.foreign = state.size.saturating_sub(state.orderers.len());
     }
 }
 

@@ -17,6 +17,7 @@ use crate::config::genesis_check;
 use crate::hooks::health::survey::{ChannelState, Member, Problem, Survey};
 use crate::operations::chaincode::install_before_joining;
 use crate::operations::channel::join_peers;
+use crate::operations::imported;
 use crate::report::report;
 
 /// The volume of `CouchDB`.
@@ -166,18 +167,29 @@ impl PeerRepair {
         let mut first_blocks = Vec::new();
         for (id, _) in &self.channels {
             let channel = context.channel(id)?;
-            first_blocks.push(if decode_config_block(&channel.first).is_ok() {
-                genesis_check::check(&context, channel)?;
-                channel.first.clone()
-            } else {
-                let block = blocks::fetch(&context, channel, BlockSelector::Oldest).await?;
-                block.encode_to_vec()
-            });
+            let is_imported = channel.is_external() || imported::has_later_block(channel);
+            first_blocks.push(
+                if is_imported
+                    && let Some(block) = imported::genesis(&context, channel, peer).await?
+                {
+                    block
+                } else if !is_imported && decode_config_block(&channel.first).is_ok() {
+                    genesis_check::check(&context, channel)?;
+                    channel.first.clone()
+                } else {
+                    let block = blocks::fetch(&context, channel, BlockSelector::Oldest).await?;
+                    block.encode_to_vec()
+                },
+            );
         }
         if self.reset == Reset::None {
             start(&context, peer).await?;
         } else {
             restart_without(&context, peer, self.discarded_paths()).await?;
+        }
+        // A repair has no snapshot.
+        for channel in &mut context.channels {
+            channel.about.snapshot_peers.clear();
         }
         // The other peers may be broken or stopped.
         for org in &mut context.orgs {

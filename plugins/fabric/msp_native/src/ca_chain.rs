@@ -1,0 +1,124 @@
+//! An organization's CAs from the root to the issuing CA, and the checks for certificates that come from outside.
+
+use chain_plugin_sdk::{Diagnostics, Subject};
+use fabric_identity::certificate::{Certificate, IssuerError};
+use fabric_identity::check;
+use fabric_service::facts::OrgIdentity;
+use fabric_service::fault::{at as fault_at, refuse, refuse_with};
+use fabric_service::{extra, kind};
+
+use crate::issue::{CertificateUse, certificate_names};
+
+/// A root CA, followed by its intermediate CAs. The last CA issues certificates.
+#[derive(Debug, Clone)]
+pub struct CaChain(pub Vec<Certificate>);
+
+impl CaChain {
+    /// Returns the CAs of an existing organization.
+    pub fn of(org: &OrgIdentity, usage: CertificateUse) -> Result<Self, Diagnostics> {
+        let pem = match usage {
+            CertificateUse::Signing => {
+                format!("{}{}", org.ca_certificate, org.intermediates.concat())
+            }
+            CertificateUse::Tls => org.tls_ca_certificate.clone(),
+        };
+        Certificate::parse_pem_all(&pem)
+            .map(Self)
+            .map_err(fault_at("ca", ""))
+    }
+
+    /// Sorts the CA certificates of `folder`. Fails unless they form exactly one chain that starts at a root.
+    pub fn sort(mut unsorted: Vec<Certificate>, folder: &str) -> Result<Self, Diagnostics> {
+        let mut chain: Vec<Certificate> = Vec::new();
+        while let Some(stray) = unsorted.first() {
+            let next = unsorted.iter().find(|ca| match chain.last() {
+                Some(parent) => !ca.is_self_issued() && verify(ca, parent).is_ok(),
+                None => ca.is_self_issued(),
+            });
+            let Some(next) = next.cloned() else {
+                let message = format!(
+                    "{folder}: the CA `{}` is not part of a single chain from a root CA",
+                    stray.subject()
+                );
+                let hint = "provide one root CA, and each intermediate CA between the root and the issuing CA";
+                return Err(refuse_with("ca", "", message, hint));
+            };
+            check::authority(&next)
+                .map_err(|error| refuse("ca", "", format!("{folder}: {error}")))?;
+            unsorted.retain(|ca| !ca.is_same_but_signature(&next));
+            chain.push(next);
+        }
+        Ok(Self(chain))
+    }
+
+    /// Returns the CA that issues certificates.
+    pub fn issuer(&self) -> Result<&Certificate, Diagnostics> {
+        self.0
+            .last()
+            .ok_or_else(|| refuse("ca", "", "the organization has no CA"))
+    }
+
+    /// The time from which all CAs are valid. Fabric verifies an identity at the start of the identity's validity.
+    pub fn not_before(&self) -> i64 {
+        self.0
+            .iter()
+            .map(|ca| ca.validity().not_before)
+            .max()
+            .unwrap_or(0)
+    }
+
+    /// Refuses a certificate from `file` that nodes would not accept for `holder`.
+    pub fn check(
+        &self,
+        file: &str,
+        certificate: &Certificate,
+        holder: &Subject,
+        org: &extra::Org,
+        usage: CertificateUse,
+    ) -> Result<(), Diagnostics> {
+        let invalid = |why: &str| {
+            Err(refuse(
+                "certificate",
+                "",
+                format!("{file}: invalid certificate for {}: {why}", holder.name),
+            ))
+        };
+        if let Err(error) = verify(certificate, self.issuer()?) {
+            return invalid(&error.to_string());
+        }
+        if certificate.is_ca() {
+            return invalid("it is a CA certificate");
+        }
+        if usage == CertificateUse::Tls {
+            let is_node = [kind::ORDERER, kind::PEER].contains(&holder.kind.as_str());
+            if is_node && !check::is_client_and_server(&[certificate]) {
+                return invalid("the extended key usage must include serverAuth and clientAuth");
+            }
+            return Ok(());
+        }
+        if certificate.validity().not_before.saturating_add(1) < self.not_before() {
+            return invalid("its validity starts before the validity of its CA");
+        }
+        let expected = certificate_names(holder, org)?.role;
+        // A user other than Admin may have any role.
+        let has_role = check::role(certificate)
+            .is_ok_and(|role| role.unit() == expected || expected == "client");
+        if org.node_ous && !has_role {
+            return invalid(&format!(
+                "the subject must have OU={expected}, unless the organization has `nodeOus: false`"
+            ));
+        }
+        Ok(())
+    }
+}
+
+/// Checks that `ca` issued a certificate. If the CA's key is not P-256, only names and key identifiers are compared.
+fn verify(certificate: &Certificate, ca: &Certificate) -> Result<(), IssuerError> {
+    let has_key_id = certificate
+        .authority_key_id()
+        .is_none_or(|id| Some(id) == ca.subject_key_id());
+    match certificate.verify_issued_by(ca) {
+        Err(IssuerError::Unsupported(_)) if has_key_id && ca.public_key().is_err() => Ok(()),
+        result => result,
+    }
+}

@@ -1,0 +1,212 @@
+//! Provisions the certificates of a node or user: imports, issues or renews them.
+
+use chain_plugin_sdk::{CallContext, Diagnostic, Diagnostics, Item, Subject, warning};
+use fabric_identity::Certificate;
+use fabric_service::descriptor::{IDENTITIES, text_item};
+use fabric_service::facts::OrgIdentity;
+use fabric_service::fault::{at as fault_at, refuse};
+use fabric_service::{Network, extra, kind};
+
+use crate::ca_chain::CaChain;
+use crate::import::{Imported, KeyFolder};
+use crate::issue::{self, Authorities, CertificateUse, ValidityDays};
+use crate::{external_ca, organization};
+
+/// A node or user in `provision`.
+pub struct Member<'a> {
+    pub at: &'a CallContext<'a>,
+    pub network: &'a Network,
+    pub authorities: &'a Authorities,
+    pub folder: Option<&'a KeyFolder>,
+    pub subject: &'a Subject,
+    pub org: &'a Subject,
+    pub msp: OrgIdentity,
+    pub validity: ValidityDays,
+    /// The new and renewed items.
+    pub keep: Vec<Item>,
+    pub notes: Diagnostics,
+}
+
+impl Member<'_> {
+    /// Returns a certificate in PEM. Creates or renews it if necessary.
+    pub fn certificate(&mut self, usage: CertificateUse) -> Result<String, Diagnostics> {
+        let name = usage.items().0;
+        let is_external = self.msp.is_signed_externally(name);
+        let stored = self.at.kept_text(name);
+        let is_renewed = self.at.call.renew.iter().any(|item| item == name);
+        let pem = match &stored {
+            None => self.create(usage)?,
+            Some(old) if !is_renewed => old.clone(),
+            Some(old) if is_external => external_ca::accepted(self.at.host, self.subject, usage)
+                .unwrap_or_else(|| old.clone()),
+            Some(old) => self.renew(
+                usage,
+                &parse(old)?,
+                &issue::hosts(self.subject, self.org, usage)?,
+            )?,
+        };
+        let is_changed = stored.as_ref() != Some(&pem);
+        if is_changed {
+            self.keep.push(text_item(name, &pem, false));
+        }
+        if is_external {
+            if external_ca::is_pending(self.subject, self.org, usage, &parse(&pem)?)? {
+                let message = format!(
+                    "organization {} needs certificates from its external CA; nodes and users do not work without them",
+                    self.org.name
+                );
+                let hint = format!(
+                    "to write the CSRs, run: {}",
+                    external_ca::command(self.network, external_ca::REQUEST)
+                );
+                self.notes
+                    .push(warning("certificate", "", message).hint(hint));
+            }
+        } else if usage == CertificateUse::Tls && !is_changed {
+            self.notes
+                .extend(missing_names_warning(self.subject, self.org, &pem)?);
+        }
+        Ok(pem)
+    }
+
+    fn renew(
+        &self,
+        usage: CertificateUse,
+        old: &Certificate,
+        hosts: &[String],
+    ) -> Result<String, Diagnostics> {
+        let authority = self.authorities.of(self.at, self.org, usage)?;
+        issue::renew_certificate(self.at, &authority, old, hosts, self.validity)
+    }
+
+    fn create(&mut self, usage: CertificateUse) -> Result<String, Diagnostics> {
+        let (name, key_item) = usage.items();
+        let is_external = self.msp.is_signed_externally(name);
+        if let Some(Imported {
+            file,
+            certificate,
+            key,
+        }) = self.find(usage)?
+        {
+            CaChain::of(&self.msp, usage)?.check(
+                &file,
+                &certificate,
+                self.subject,
+                &extra::of(self.org)?,
+                usage,
+            )?;
+            self.keep.push(text_item(key_item, &key.to_pem(), true));
+            let mut hosts = issue::hosts(self.subject, self.org, usage)?;
+            // Other nodes connect to the Service. Channels identify an orderer by its TLS key, which stays the same.
+            if !is_external && !hosts.iter().all(|host| certificate.covers(host)) {
+                hosts.retain(|host| !certificate.covers(host));
+                hosts.extend_from_slice(certificate.dns_names());
+                hosts.extend(certificate.ip_addresses().iter().map(ToString::to_string));
+                return self.renew(usage, &certificate, &hosts);
+            }
+            if certificate.validity().not_after < issue::unix_seconds(self.at.call.now_ms) {
+                let operation = if is_external {
+                    external_ca::REQUEST
+                } else {
+                    "cert-renew"
+                };
+                let hint = format!(
+                    "to renew it, run: {}",
+                    external_ca::command(self.network, operation)
+                );
+                self.notes
+                    .push(warning("import", "/import", format!("{file} has expired")).hint(hint));
+            }
+            return Ok(certificate.to_pem());
+        }
+        self.warn_about_new_key(usage);
+        let authority = (!is_external)
+            .then(|| self.authorities.of(self.at, self.org, usage))
+            .transpose()?;
+        let (certificate, key) = issue::new_identity(
+            self.at,
+            authority.as_ref(),
+            self.subject,
+            self.org,
+            usage,
+            self.validity,
+        )?;
+        self.keep.push(text_item(key_item, &key.to_pem(), true));
+        Ok(certificate.to_pem())
+    }
+
+    /// Looks the member up in the import folder. Fails if another node would get the same identity.
+    fn find(&self, usage: CertificateUse) -> Result<Option<Imported>, Diagnostics> {
+        let Some(folder) = self
+            .folder
+            .filter(|_| IDENTITIES.contains(&self.subject.kind.as_str()))
+        else {
+            return Ok(None);
+        };
+        let about: extra::Org = extra::of(self.org)?;
+        let (Some(org_path), Some(path)) =
+            (folder.org(&about), folder.member(self.subject, &about)?)
+        else {
+            return Ok(None);
+        };
+        if !organization::has_same_ca(folder, &org_path, &self.msp)? {
+            return Ok(None);
+        }
+        let siblings = self.network.children(&self.org.id, &self.subject.kind);
+        for other in
+            siblings.filter(|other| other.kind != kind::USER && other.id != self.subject.id)
+        {
+            if folder.member(other, &about)?.as_ref() == Some(&path) {
+                let message = format!(
+                    "{path} matches both {} and {}; remove the folder's name from the `sans` of one node",
+                    self.subject.name, other.name
+                );
+                return Err(refuse("import", "/import", message));
+            }
+        }
+        folder.identity(&path, usage)
+    }
+
+    /// In an imported organization, the user may expect an existing identity.
+    fn warn_about_new_key(&mut self, usage: CertificateUse) {
+        let marker = self.at.own_of(&self.org.id, organization::EXTERNAL);
+        let is_node = [kind::ORDERER, kind::PEER].contains(&self.subject.kind.as_str());
+        if (is_node || usage == CertificateUse::Signing) && self.at.host.kept(&marker).is_some() {
+            let reason = if self.folder.is_some() {
+                "the import folder does not have it"
+            } else {
+                "the option `import` is not set"
+            };
+            let message = format!("{} gets a new key, because {reason}", self.subject.name);
+            self.notes.push(warning("import", "", message));
+        }
+    }
+}
+
+fn parse(pem: &str) -> Result<Certificate, Diagnostics> {
+    Certificate::parse_pem(pem).map_err(fault_at("certificate", ""))
+}
+
+/// A warning when a node is reached by names that its TLS certificate does not cover: each such connection fails.
+fn missing_names_warning(
+    subject: &Subject,
+    org: &Subject,
+    tls: &str,
+) -> Result<Option<Diagnostic>, Diagnostics> {
+    let missing = issue::missing_names(subject, org, &parse(tls)?)?;
+    if missing.is_empty() {
+        return Ok(None);
+    }
+    let message = format!(
+        "the TLS certificate of {} is not valid for {}, so connections fail; it was issued before that name was added to the spec",
+        subject.name,
+        missing.join(", ")
+    );
+    let short = subject.name.strip_suffix(&format!(".{}", org.name));
+    let hint = format!(
+        "to renew the certificate with the same key and all names in the spec, run: kubectl chain run cert-renew {} only={}",
+        org.name,
+        short.unwrap_or(&subject.name)
+    );
+    Ok(Some(warning("certificate", "", message).hint(hint)))
+}
