@@ -56,6 +56,10 @@ jobs:
             images: ''
           - network: fabric-couchdb
             images: ''
+          - network: fabric-takeover
+            images: ''
+          - network: fabric-external-ca
+            images: ''
           - network: cita-6.7
             images: registry.devops.rivtower.com/cita-cloud/controller_hsm:v6.7.3
     env:
@@ -97,6 +101,11 @@ jobs:
             docker build --build-arg "VERSION=$version" -t "chain-test/chaincode:$version" -f tests/real/chaincode/Dockerfile tests/real
             kind load docker-image "chain-test/chaincode:$version"
           done
+      - name: Build cryptogen and configtxgen
+        if: matrix.network == 'fabric-takeover'
+        run: |
+          git clone --depth 1 --branch v2.5.16 https://github.com/hyperledger/fabric "$RUNNER_TEMP/fabric"
+          GOTOOLCHAIN=auto go -C "$RUNNER_TEMP/fabric" install ./cmd/cryptogen ./cmd/configtxgen
       - run: make test-real-cluster RUN="$NETWORK"
       - uses: actions/upload-artifact@v7
         if: failure()

@@ -94,6 +94,8 @@ func networks() []network {
 		fabric("3.1", "3.1.5"),
 		fabricWithBFT(),
 		fabricWithCouchDB(),
+		fabricTakeover(),
+		fabricWithExternalCA(),
 		cita(),
 	}
 }
