@@ -127,22 +127,22 @@ func (r *run) awaitJob(name string) string {
 // startS3 runs SeaweedFS with the bucket `backups`. Pods get its settings from the Secret `s3`, and commands from the environment.
 func (r *run) startS3() {
 	password := rand.Text()
-	r.kubectl("create", "secret", "generic", "s3", "--from-literal=AWS_ENDPOINT_URL=http://s3:8333",
+	r.kubectl("create", "secret", "generic", "s3", "--from-literal=AWS_ENDPOINT_URL=http://storage:8333",
 		"--from-literal=AWS_ACCESS_KEY_ID=test", "--from-literal=AWS_SECRET_ACCESS_KEY="+password,
 		"--from-literal=AWS_EC2_METADATA_DISABLED=true")
-	r.kubectl("run", "s3", "--image", image("chrislusf/seaweedfs:4.18"), "--port=8333", "--expose",
+	r.kubectl("run", "storage", "--image", image("chrislusf/seaweedfs:4.18"), "--port=8333", "--expose",
 		"--env=AWS_ACCESS_KEY_ID=test", "--env=AWS_SECRET_ACCESS_KEY="+password, "--command", "--",
 		"weed", "server", "-s3", "-dir=/tmp", "-ip=127.0.0.1", "-s3.ip.bind=0.0.0.0", "-master.telemetry=false", "-volume.max=32")
 	r.t.Cleanup(func() {
-		r.exec(context.Background(), "kubectl", "delete", "pod/s3", "service/s3", "secret/s3", "--now")
+		r.exec(context.Background(), "kubectl", "delete", "pod/storage", "service/storage", "secret/s3", "--now")
 	})
-	r.kubectl("wait", "pod/s3", "--for=condition=Ready", timeoutFlag())
+	r.kubectl("wait", "pod/storage", "--for=condition=Ready", timeoutFlag())
 	r.await(func() error {
 		const script = "nc 127.0.0.1 8333 </dev/null && echo s3.bucket.create -name backups | weed shell -master=127.0.0.1:9333"
-		return r.cluster.Command(interrupted, "kubectl", "exec", "s3", "--", "sh", "-c", script).Run()
+		return r.cluster.Command(interrupted, "kubectl", "exec", "storage", "--", "sh", "-c", script).Run()
 	})
 
-	forward := r.cluster.Command(r.t.Context(), "kubectl", "port-forward", "pod/s3", ":8333", "--address=127.0.0.1")
+	forward := r.cluster.Command(r.t.Context(), "kubectl", "port-forward", "pod/storage", ":8333", "--address=127.0.0.1")
 	output, err := forward.StdoutPipe()
 	r.check(err)
 	r.check(forward.Start())

@@ -25,8 +25,7 @@ fn with_msp_options(mut spec: Spec, options: Value) -> Spec {
 
 #[test]
 fn renewal_within_days_skips_revoked_users_and_certificates_that_are_not_due() {
-    let mut network = Network::new(with_msp_options(bft(), json!({"days": 40}))).unwrap();
-    let mut ledger = Ledger::new(&network).unwrap();
+    let (mut network, mut ledger) = brought_up(with_msp_options(raft(), json!({"days": 40})));
     run_operation(
         &mut network,
         &mut ledger,
@@ -39,8 +38,8 @@ fn renewal_within_days_skips_revoked_users_and_certificates_that_are_not_due() {
         &mut network,
         &mut ledger,
         "identity-revoke",
-        "org/org1",
-        &json!({"name": "User1"}),
+        "chain",
+        &json!({"name": "User1@org1"}),
     );
     let items = renewed_items(&mut network, &mut ledger, &json!({"withinDays": 45})).join(" ");
     assert!(
