@@ -24,10 +24,10 @@ type takeover struct {
 const oldOrderer = " -o orderer2:7050 --tls --cafile /data/orderer-ca.pem"
 
 func fabricTakeover() network {
-	t := &takeover{block: "genesis.block", peers: []string{"peer1"}}
+	t := &takeover{block: "genesis.block", peers: []string{"peer1", "peer2"}}
 	n := fabric("2.5", "2.5.16")
 	// peer0 joins from a snapshot, so it does not have every block.
-	n.name, n.others, n.prepare, n.spec = "fabric-takeover", []string{"peer1.org1", "peer2.org1"}, t.start, t.spec
+	n.name, n.others, n.prepare, n.spec = "fabric-takeover", []string{"peer1.org1", "peer2.org1", "peer3.org1"}, t.start, t.spec
 	n.scenarios = []scenario{{name: "take-over", steps: t.move}}
 	return n
 }
@@ -122,6 +122,7 @@ func (t *takeover) move(r *run) {
 	// The rest of the move starts from a config block other than block 0.
 	r.oldAdmin("peer0", "channel fetch config config.block -c main"+oldOrderer)
 	r.kubectl("cp", "peer0:/data/config.block", t.folder+"/config.block")
+	t.joinFromConfigBlock(r)
 	r.kubectl("delete", "pod", "peer0", "kv")
 	t.block, t.peers, t.snapshotPeers = "config.block", append(t.peers, "peer0"), []string{"peer0.org1"}
 	apply()
@@ -144,7 +145,7 @@ func (t *takeover) move(r *run) {
 	}
 
 	// No address in block 0 works anymore, but a new peer must still catch up.
-	t.block, t.peers = "", append(t.peers, "peer2")
+	t.block, t.peers = "", append(t.peers, "peer3")
 	apply()
 	for _, peer := range t.peers {
 		r.ask(peer+".org1", func(ctx context.Context, pod client.Pod) error {
@@ -158,4 +159,20 @@ func (t *takeover) move(r *run) {
 		r.check(errors.Join(err, os.WriteFile(t.folder+"/"+node, certificate, 0o600)))
 		r.shell(t.folder, "cmp "+node+" crypto-config/*/*/"+folder+".*/msp/signcerts/*")
 	}
+}
+
+// joinFromConfigBlock creates a second chain with one peer, which must get block 0 from the old orderers.
+func (t *takeover) joinFromConfigBlock(r *run) {
+	spec := (&takeover{folder: t.folder, block: "config.block", peers: []string{"guest"}}).spec(r.settings)
+	delete(spec, "chaincodes")
+	text, err := json.Marshal(object{"spec": spec})
+	r.check(errors.Join(err, os.WriteFile(t.folder+"/guest.yaml", text, 0o600)))
+	r.must("create", "guest", "-f", t.folder+"/guest.yaml", "--wait", timeoutFlag())
+	r.must("run", "bring-up", "--chain", "guest")
+	r.await(func() error {
+		fetch := r.cluster.Command(interrupted, binary, "run", "channel-fetch", "main", "block=3", "--chain", "guest")
+		fetch.Dir = t.folder
+		return execute(fetch).err
+	})
+	r.must("delete", "guest", "--purge", "-y")
 }

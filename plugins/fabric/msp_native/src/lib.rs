@@ -25,6 +25,7 @@ use fabric_service::fault::{at as fault_at, refuse};
 use fabric_service::{Network, Release, extra, item, kind, role};
 use serde::Deserialize;
 
+pub use crate::external_ca::Run;
 use crate::import::KeyFolder;
 use crate::issue::{Authorities, CertificateUse, ValidityDays};
 use crate::member::Member;
@@ -214,7 +215,7 @@ impl Plugin for Msp {
     }
 }
 
-export_plugin!(Msp, operate = external_ca::Run);
+export_plugin!(Msp, operate = Run);
 
 #[cfg(test)]
 mod tests;

@@ -137,6 +137,7 @@ impl Reader<'_> {
             domain: domain.to_owned(),
             ordering: !orderers.is_empty(),
             users: Some(1),
+            imported_users: BTreeSet::new(),
             orderers: Some(orderers).filter(|nodes| !nodes.is_empty()),
             peers: Some(peers),
             node_ous: true,
