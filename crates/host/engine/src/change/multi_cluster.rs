@@ -64,7 +64,7 @@ impl Rollout<'_> {
             prepared,
             ..
         } = &*self.plan;
-        for mut part in parts(prepared, &chain.clusters)? {
+        for mut part in parts(prepared, &chain.clusters, false)? {
             part.objects
                 .retain(|object| object.get("kind").and_then(Value::as_str) == Some("Service"));
             apply::apply(
