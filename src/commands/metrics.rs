@@ -117,7 +117,7 @@ impl Metrics {
             consents: &Consents::new(),
         };
         let telling = metrics(&stored.services, &scope, &stored.runtime);
-        let (mut told, remarks) = Box::pin(telling).await?;
+        let (told, remarks) = Box::pin(telling).await?;
         for (plugin, note) in &remarks {
             plugin_notes::show(plugin, note, &context.printer);
         }
@@ -131,11 +131,13 @@ impl Metrics {
         };
         let home = &stored.resolved.namespace;
         let mut objects = scraping::objects(&watched, scrape, &told.endpoints);
-        for (name, schedule) in &stored.resolved.spec.schedules {
-            told.alerts
-                .extend(alerts::of_schedule(watched.name, home, name, schedule));
-        }
-        objects.push(alerts::object(&watched, scrape, home, &told.alerts));
+        objects.push(alerts::object(
+            &watched,
+            scrape,
+            home,
+            &told.alerts,
+            &stored.resolved.spec.schedules,
+        ));
         objects.push(panels::object(&watched, home, &told.panels));
         let texts: Result<Vec<String>, _> = objects.iter().map(yaml::value).collect();
         let texts = texts.context("cannot write the manifests as YAML")?;

@@ -5,7 +5,7 @@ use serde_json::json;
 use super::*;
 
 const RECIPIENT: &str = "age1zvkyg2lqzraa2lnjvqej32nkuu0ues2s82hzrye869xeexvn73equnujwj";
-const RENDER: &str = "create -f chain.yaml --dry-run=client -o yaml";
+const RENDER: &str = "create -f chain.yaml --dry-run=client -o json";
 
 /// Writes a chain with the schedule `nightly`, after merging `changes` into its spec.
 fn write_chain(place: &Place, changes: &Value) {

@@ -5,18 +5,31 @@ use serde_json::{Value, json};
 
 use super::scraping::set;
 use super::{OPERATOR, Scrape, Watched};
-use chain_model::spec::schedule::{Schedule, object_name};
+use chain_model::spec::schedule::{Schedule, Schedules, object_name};
 use chain_render::manifest::yaml;
 
 /// The rules: an object of the operator, or a `ConfigMap` with a file of rules.
-pub fn object(chain: &Watched<'_>, scrape: Scrape, home: &str, alerts: &[Alert]) -> Value {
+pub fn object(
+    chain: &Watched<'_>,
+    scrape: Scrape,
+    home: &str,
+    alerts: &[Alert],
+    schedules: &Schedules,
+) -> Value {
     let own = alerts.iter().map(|alert| {
         let query = chain.query(&alert.query);
         rule(chain, alert, &query)
     });
     let usual = usual(chain);
     let usual = usual.iter().map(|alert| rule(chain, alert, &alert.query));
-    let rules: Vec<Value> = own.chain(usual).collect();
+    let mut rules: Vec<Value> = own.chain(usual).collect();
+    for (name, schedule) in schedules {
+        for alert in of_schedule(chain.name, home, name, schedule) {
+            let mut rule = rule(chain, &alert, &alert.query);
+            chain_model::object::set(&mut rule, &["labels"], "schedule", json!(name));
+            rules.push(rule);
+        }
+    }
     let groups = json!({"groups": [{"name": format!("chain-{}", chain.name), "rules": rules}]});
     let name = format!("{}-alerts", chain.name);
     match scrape {
@@ -51,7 +64,7 @@ fn rule(chain: &Watched<'_>, alert: &Alert, query: &str) -> Value {
 }
 
 /// The alerts of a schedule, from kube-state-metrics. A `CronJob` that has never succeeded has no series for its last success.
-pub fn of_schedule(chain: &str, home: &str, name: &str, schedule: &Schedule) -> [Alert; 2] {
+fn of_schedule(chain: &str, home: &str, name: &str, schedule: &Schedule) -> [Alert; 2] {
     let selector = format!(
         "namespace=\"{home}\",cronjob=\"{}\"",
         object_name(chain, name)
@@ -150,7 +163,13 @@ mod tests {
             seconds: 60,
             ..Alert::default()
         };
-        let object = object(&sample(), Scrape::Operator, "org1", &[own]);
+        let object = object(
+            &sample(),
+            Scrape::Operator,
+            "org1",
+            &[own],
+            &Schedules::new(),
+        );
         let rules = object["spec"]["groups"][0]["rules"].as_array().unwrap();
         assert_eq!(rules.len(), 5);
         assert_eq!(
@@ -169,7 +188,13 @@ mod tests {
 
     #[test]
     fn without_the_operator_the_rules_are_a_file() {
-        let object = object(&sample(), Scrape::Annotations, "org1", &[]);
+        let object = object(
+            &sample(),
+            Scrape::Annotations,
+            "org1",
+            &[],
+            &Schedules::new(),
+        );
         let file = object["data"]["demo-alerts.yaml"].as_str().unwrap();
         let file: Value = serde_yaml::from_str(file).unwrap();
         assert_eq!(file["groups"][0]["rules"].as_array().unwrap().len(), 4);
