@@ -62,7 +62,7 @@ pub struct Change {
     /// Wait until all nodes are ready and the network can commit transactions
     #[arg(help_heading = "Options", long)]
     pub wait: bool,
-    /// Timeout for each wait, e.g. 90s or 10m
+    /// Timeout for each wait, e.g. 90s
     #[arg(help_heading = "Options", long, value_name = "DURATION", default_value = "5m", value_parser = crate::cli::number::duration)]
     pub timeout: Duration,
     /// Adopt existing objects that belong to no chain

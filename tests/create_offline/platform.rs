@@ -15,7 +15,7 @@ fn no_pod_has_a_fixed_id_on_openshift() {
     for flags in [
         "--release 6.7",
         "--stack quorum --privacy tessera",
-        "--stack fabric --state-db couchdb --chaincode basic=basic:1",
+        "--stack fabric --state-db couchdb --channel trade --chaincode basic=basic:1",
         &format!("--stack evm --addon {blockscout} --grant blockscout=connect"),
     ] {
         let output = place.run(&format!(
@@ -99,7 +99,7 @@ fn images_include_sidecars_init_containers_and_schedules() {
 fn images_include_the_containers_that_peers_start() {
     let place = Place::new();
     let chaincode = format!("registry.example/basic@sha256:{}", "0".repeat(64));
-    place.write("jobs.yaml", &format!("spec: {{stack: fabric, services: {{chaincode: k8s_builder}}, chaincodes: [{{name: basic, image: '{chaincode}'}}]}}"));
+    place.write("jobs.yaml", &format!("spec: {{stack: fabric, services: {{chaincode: k8s_builder}}, channels: [{{name: trade}}], chaincodes: [{{name: basic, image: '{chaincode}'}}]}}"));
     place
         .run("images -f jobs.yaml --grant k8s_builder=rbac --grant k8s_builder=token")
         .assert_contains(&chaincode);

@@ -163,7 +163,7 @@ fn in_route<'a>(field: &str, value: &'a Value, out: &mut Vec<Reference<'a>>) {
     let name = text(value, &["name"]);
     match field {
         "backendRef" | "backendRefs" | "to" | "alternateBackends" => {
-            add(out, "Service", name, field.to_owned())
+            add(out, "Service", name, field.to_owned());
         }
         "externalCertificate" => add(out, "Secret", name, "spec.tls".to_owned()),
         _ => {}
