@@ -246,13 +246,13 @@ fn an_external_ca_signs_new_and_expiring_certificates() {
         (
             sign(&ca, |new| {
                 new.distinguished_name
-                    .push(DnType::OrganizationalUnitName, "sales")
+                    .push(DnType::OrganizationalUnitName, "sales");
             }),
             "must have OU=",
         ),
         (
             sign(&ca, |new| {
-                new.extended_key_usages = vec![ExtendedKeyUsagePurpose::ServerAuth]
+                new.extended_key_usages = vec![ExtendedKeyUsagePurpose::ServerAuth];
             }),
             "clientAuth",
         ),
@@ -299,7 +299,7 @@ fn a_channel_with_a_block_needs_no_orderer_and_must_match_the_chain() {
         place.write(
             "chain.yaml",
             &format!("spec: {{stack: fabric, peers: 1, orgs: [{org}], channels: [{{{channel}}}]}}"),
-        )
+        );
     };
     let valid = "name: mychannel, block: config.block";
     spec("mill", valid);
