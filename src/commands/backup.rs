@@ -46,7 +46,7 @@ pub struct Backup {
     /// Name of the chain
     #[arg(value_name = "NAME", required = true)]
     pub name: Option<String>,
-    /// File or s3://BUCKET/KEY to write; an existing file is replaced once the backup is complete
+    /// File or `s3://BUCKET/KEY` to write; an existing file is replaced once the backup is complete
     #[arg(short, long, value_name = "FILE", required = true)]
     pub output: Option<PathBuf>,
     /// Encrypt with this age or SSH public key; may be repeated

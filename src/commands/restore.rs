@@ -29,7 +29,7 @@ use crate::cli::unlock::UnlockArgs;
   # Restore to another cluster, using a private key from age-keygen
   kubectl chain restore test-chain.age -i key.txt --context west -n blocks")]
 pub struct Restore {
-    /// The backup file, or s3://BUCKET/KEY
+    /// The backup file, or `s3://BUCKET/KEY`
     #[arg(value_name = "FILE")]
     pub file: PathBuf,
     /// Fail unless the file is a backup of this chain

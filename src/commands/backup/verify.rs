@@ -19,7 +19,7 @@ use crate::ui::{Printer, sanitize};
   # Check a backup in S3
   kubectl chain backup verify s3://backups/test-chain.age -i key.txt")]
 pub struct Verify {
-    /// The backup file, or s3://BUCKET/KEY
+    /// The backup file, or `s3://BUCKET/KEY`
     #[arg(value_name = "FILE")]
     pub file: PathBuf,
     #[command(flatten)]
