@@ -59,8 +59,8 @@ func backUpOnSchedule(r *run) {
 
 func renewOnSchedule(r *run) {
 	expiry := r.fabric().Expiry
-	r.settings.certificateValidity = 90 * 24 * time.Hour
-	r.expectReplaced(false, func() { r.runOnSchedule("renew", object{"daysBefore": 45}) })
+	r.settings.certificateValidity = 10 * 24 * time.Hour
+	r.expectReplaced(false, func() { r.runOnSchedule("renew", object{"daysBefore": 5}) })
 	r.check(r.fabric().LoadIdentity(interrupted))
 	if !r.fabric().Expiry.After(expiry) {
 		r.errorf("the user's certificate still expires at %s", expiry)
