@@ -59,9 +59,9 @@ pub struct Change {
     /// Write secrets to DIR.secrets instead of the output directory
     #[arg(help_heading = "Options", long, requires = "output_dir")]
     pub no_secrets: bool,
-    /// Wait until all nodes are ready and the network can commit transactions
-    #[arg(help_heading = "Options", long)]
-    pub wait: bool,
+    /// Wait until all nodes are ready and the network can commit transactions; false also postpones the setup of new nodes
+    #[arg(help_heading = "Options", long, value_name = "BOOL", num_args = 0..=1, require_equals = true, default_missing_value = "true", hide_possible_values = true)]
+    pub wait: Option<bool>,
     /// Timeout for each wait, e.g. 90s
     #[arg(help_heading = "Options", long, value_name = "DURATION", default_value = "5m", value_parser = crate::cli::number::duration)]
     pub timeout: Duration,
@@ -125,7 +125,8 @@ impl Change {
     pub fn into_settings(self, verb: Verb) -> (SpecFlags, Settings) {
         let options = Options {
             verb,
-            wait: self.wait,
+            wait: self.wait == Some(true),
+            postpone_hooks: self.wait == Some(false),
             timeout: self.timeout,
             adopt: self.adopt,
             force_conflicts: self.force_conflicts,

@@ -58,14 +58,14 @@ func (e *externalCA) sign(r *run, args ...string) {
 func (e *externalCA) start(r *run) {
 	e.folder = r.t.TempDir()
 	r.shell(e.folder, createAuthorities)
-	r.must("create", "-f", r.file(r.settings))
+	r.must("create", "-f", r.file(r.settings), "--wait=false")
 	e.sign(r)
 	r.apply(func(*settings) { e.hasChannel = true })
 }
 
 func (e *externalCA) growAndRenew(r *run) {
 	e.peers++
-	r.must("apply", "-f", r.file(r.settings), timeoutFlag())
+	r.must("apply", "-f", r.file(r.settings), "--wait=false")
 	e.sign(r)
 	r.verify()
 	expiry := r.fabric().Expiry

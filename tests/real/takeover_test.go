@@ -125,7 +125,7 @@ func (t *takeover) move(r *run) {
 	t.joinFromConfigBlock(r)
 	r.kubectl("delete", "pod", "peer0", "kv")
 	t.block, t.peers, t.snapshotPeers = "config.block", append(t.peers, "peer0"), []string{"peer0.org1"}
-	apply()
+	r.must("apply", "-f", r.file(r.settings), timeoutFlag())
 	const snapshot = "/var/hyperledger/production/import"
 	r.must("cp", t.folder+"/snapshot", "peer0.org1:"+snapshot, "--chain", chainName)
 	operate("snapshot-join main peer=peer0.org1 path=" + snapshot)
@@ -167,7 +167,7 @@ func (t *takeover) joinFromConfigBlock(r *run) {
 	delete(spec, "chaincodes")
 	text, err := json.Marshal(object{"spec": spec})
 	r.check(errors.Join(err, os.WriteFile(t.folder+"/guest.yaml", text, 0o600)))
-	r.must("create", "guest", "-f", t.folder+"/guest.yaml", "--wait", timeoutFlag())
+	r.must("create", "guest", "-f", t.folder+"/guest.yaml", timeoutFlag())
 	r.must("run", "bring-up", "--chain", "guest")
 	r.await(func() error {
 		fetch := r.cluster.Command(interrupted, binary, "run", "channel-fetch", "main", "block=3", "--chain", "guest")

@@ -53,6 +53,8 @@ pub struct Options {
     pub allow_gitops: bool,
     /// Wait until all nodes are ready and the network is healthy.
     pub wait: bool,
+    /// Without `wait`, leave the hook `after-ready` to the next change, because new nodes cannot start yet.
+    pub postpone_hooks: bool,
     /// Stop waiting when the nodes are ready, even if the network is not healthy.
     pub skip_health_check: bool,
     /// The timeout of each wait. Defaults to 5 minutes.
@@ -87,6 +89,7 @@ impl Default for Options {
             dry_run: false,
             allow_gitops: false,
             wait: false,
+            postpone_hooks: false,
             skip_health_check: false,
             timeout: Duration::from_mins(5),
             adopt: false,

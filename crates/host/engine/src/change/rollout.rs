@@ -193,7 +193,7 @@ impl<'a> Rollout<'a> {
     async fn wait_until_ready(&self) -> Result<()> {
         let (plan, hooks) = (&*self.plan, self.plan.hooks(self.progress));
         let has_due_hooks = !hooks.due("after-ready").is_empty();
-        if !plan.request.options.wait && !has_due_hooks {
+        if !plan.request.options.wait && (!has_due_hooks || plan.request.options.postpone_hooks) {
             return Ok(());
         }
         tracing::info!(target: STEP, "waiting for the nodes to become ready");
