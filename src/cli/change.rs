@@ -59,7 +59,7 @@ pub struct Change {
     /// Write secrets to DIR.secrets instead of the output directory
     #[arg(help_heading = "Options", long, requires = "output_dir")]
     pub no_secrets: bool,
-    /// Wait until all nodes are ready and the network can commit transactions; false also postpones the setup of new nodes
+    /// Wait until the network can commit transactions; false also postpones the setup of new nodes
     #[arg(help_heading = "Options", long, value_name = "BOOL", num_args = 0..=1, require_equals = true, default_missing_value = "true", hide_possible_values = true)]
     pub wait: Option<bool>,
     /// Timeout for each wait, e.g. 90s
