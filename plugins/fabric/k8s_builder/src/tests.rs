@@ -231,7 +231,11 @@ fn rights_are_of_the_peers_own_account_in_its_namespace_and_no_more_than_the_bui
     let [account, role, binding] = &all[..] else {
         panic!("three objects")
     };
-    assert_eq!(account["metadata"], json!({"name": "demo-chaincode-jobs"}));
+    let annotations = json!({"chain.dev/images": "registry.example/basic:1.0"});
+    assert_eq!(
+        account["metadata"],
+        json!({"name": "demo-chaincode-jobs", "annotations": annotations})
+    );
     assert_eq!(account["automountServiceAccountToken"], false);
     assert!(account.get("imagePullSecrets").is_none());
     let granted: Vec<(&str, Vec<&str>)> = role["rules"]
