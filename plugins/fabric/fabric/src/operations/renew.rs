@@ -79,16 +79,19 @@ impl Renewal {
         let mut known = Vec::new();
         for org in organizations(network, arguments.org.as_deref())? {
             let identity: OrgIdentity = required_fact(host, &org.id, role::MSP)?;
+            let revoked: RevokedIdentities = remembered(host, &org.id);
+            let revoked = revoked.who();
             for subject in certificate_holders(network, org) {
                 let short = short_name(subject, org);
                 known.push(short);
                 let is_named =
                     |name: &String| [short, &subject.name, &subject.id].contains(&&**name);
                 unmatched.retain(|name| !is_named(name));
-                if arguments
-                    .within_days
-                    .is_some_and(|days| !is_due(subject, org, days, request, host))
-                {
+                // A new certificate would not be on the revocation list.
+                let is_revoked = revoked.contains(subject.name.as_str());
+                if arguments.within_days.is_some_and(|days| {
+                    is_revoked || !is_due(subject, &identity, days, request, host)
+                }) {
                     continue;
                 }
                 if arguments
@@ -96,6 +99,11 @@ impl Renewal {
                     .as_ref()
                     .is_none_or(|only| only.iter().any(is_named))
                 {
+                    if is_revoked {
+                        let why = "the identity is revoked".to_owned();
+                        renewal.skipped.push((subject.id.clone(), why));
+                        continue;
+                    }
                     check_authorities(org, &identity, request.now_ms)?;
                     if !identity.signed_externally.is_empty() {
                         renewal.external.insert(org.name.clone());
@@ -259,21 +267,24 @@ fn certificate_holders<'a>(
     .filter(has_certificate)
 }
 
-/// Whether a certificate of the subject expires within `days`. A revoked identity is never due: a new certificate would be valid.
-fn is_due(subject: &Subject, org: &Subject, days: u32, request: &Request, host: &dyn Host) -> bool {
+/// Whether a certificate of the subject expires within `days`.
+fn is_due(
+    subject: &Subject,
+    msp: &OrgIdentity,
+    days: u32,
+    request: &Request,
+    host: &dyn Host,
+) -> bool {
     let now = i64::try_from(request.now_ms / 1000).unwrap_or(i64::MAX);
     let seconds_left = |name| {
         let pem = String::from_utf8(host.kept(&reference(role::MSP, &subject.id, name))?).ok()?;
         Some(Certificate::parse_pem(&pem).ok()?.validity().left(now))
     };
-    let msp: OrgIdentity = required_fact(host, &org.id, role::MSP).unwrap_or_default();
     let mut lifetimes = [item::CERT, item::TLS_CERT]
         .into_iter()
         .filter(|name| !msp.is_signed_externally(name))
         .filter_map(seconds_left);
-    let revoked: RevokedIdentities = remembered(host, &org.id);
     lifetimes.any(|seconds| seconds < i64::from(days) * 86_400)
-        && !revoked.who().contains(subject.name.as_str())
 }
 
 /// Chaincode servers and CA servers have only a TLS certificate.

@@ -5,6 +5,7 @@ use fabric_service::role;
 use super::*;
 
 fn renewed_items(network: &mut Network, ledger: &mut Ledger, args: &Value) -> Vec<String> {
+    network.log.renewed.clear();
     run_operation(network, ledger, "cert-renew", "chain", args);
     let [(_, items)] = network.log.renewed.as_slice() else {
         panic!("expected one step: {:?}", network.log.renewed)
@@ -24,7 +25,7 @@ fn with_msp_options(mut spec: Spec, options: Value) -> Spec {
 }
 
 #[test]
-fn renewal_within_days_skips_revoked_users_and_certificates_that_are_not_due() {
+fn renewal_skips_revoked_users_and_certificates_that_are_not_due() {
     let (mut network, mut ledger) = brought_up(with_msp_options(raft(), json!({"days": 40})));
     run_operation(
         &mut network,
@@ -41,11 +42,13 @@ fn renewal_within_days_skips_revoked_users_and_certificates_that_are_not_due() {
         "chain",
         &json!({"name": "User1@org1"}),
     );
-    let items = renewed_items(&mut network, &mut ledger, &json!({"withinDays": 45})).join(" ");
-    assert!(
-        items.contains("Admin@org1") && !items.contains("User1@org1"),
-        "{items}"
-    );
+    for arguments in [json!({"withinDays": 45}), json!({})] {
+        let items = renewed_items(&mut network, &mut ledger, &arguments).join(" ");
+        assert!(
+            items.contains("Admin@org1") && !items.contains("User1@org1"),
+            "{items}"
+        );
+    }
 }
 
 #[test]
