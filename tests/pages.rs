@@ -167,7 +167,7 @@ fn without_cluster(folder: &Path, args: &[String]) -> Option<Vec<String>> {
     let writes_folder = args.iter().any(|it| it == "--output-dir");
     let is_provided = |file: &str| folder.join(file).metadata().is_ok_and(|it| it.len() > 0);
     let lacks_file = args.windows(2).any(|it| {
-        let is_file = ["-f", "--client-genesis"].contains(&it[0].as_str());
+        let is_file = ["-f", "--client-genesis", "--msp-import"].contains(&it[0].as_str());
         (is_file || it[1].contains(".wasm")) && !is_provided(&it[1])
     });
     if lacks_file || !(args[0] == "create" || writes_folder) {

@@ -199,7 +199,7 @@ fn a_server_of_chaincode_is_certified_when_it_speaks_tls() {
     }
     let given = Msp::open(all).unwrap().provision(&host.at(&call)).unwrap();
     let names: Vec<&str> = given.keep.iter().map(|it| it.name.as_str()).collect();
-    assert_eq!(names, [item::TLS_CERT, item::TLS_KEY]);
+    assert_eq!(names, [item::TLS_KEY, item::TLS_CERT]);
     let tls = Certificate::parse_pem(text(&given.keep, item::TLS_CERT)).unwrap();
     let root = Certificate::parse_pem(text(&authorities, item::TLS_CA_CERT)).unwrap();
     tls.verify_issued_by(&root).unwrap();
