@@ -19,7 +19,7 @@ type group struct {
 
 var groups = []group{
 	{"start", start}, {"plugins", plugins}, {"growth", growth}, {"quorum", quorum}, {"fabric", fabric},
-	{"templates", templates}, {"apply", apply}, {"create", create}, {"status", status}, {"size", size},
+	{"templates", templates}, {"folders", folders}, {"apply", apply}, {"create", create}, {"status", status}, {"size", size},
 }
 
 // A group that looks worse than the page is measured up to so many times: a

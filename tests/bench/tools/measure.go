@@ -47,7 +47,7 @@ func (b bench) runInto(out io.Writer, line string) sample {
 	err := cmd.Run()
 	took := time.Since(begun)
 	// That something differs is no failure.
-	if differs := cmd.Args[1] == "diff" && cmd.ProcessState.ExitCode() == 1; err != nil && !differs {
+	if differs := slices.Index(cmd.Args, "diff") == 1 && cmd.ProcessState.ExitCode() == 1; err != nil && !differs {
 		panic(fmt.Sprintf("%s: %v\n%s", line, err, &complaints))
 	}
 	return sample{took.Seconds() * 1000, peakMemory(cmd)}
