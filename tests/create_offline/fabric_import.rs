@@ -269,9 +269,11 @@ fn an_external_ca_signs_new_and_expiring_certificates() {
     let expiring = sign(&ca, |new| new.not_after = rcgen::date_time_ymd(2025, 7, 1));
     run(&mut chain, "cert-import", &none, &expiring).unwrap();
     chain.amend(&channel).unwrap();
-    run(&mut chain, "cert-renew", &none, &[]).unwrap().notes[0]
-        .message
-        .assert_contains("were not renewed");
+    for arguments in [&none, &json!({"withinDays": 365})] {
+        run(&mut chain, "cert-renew", arguments, &[]).unwrap().notes[0]
+            .message
+            .assert_contains("were not renewed");
+    }
     assert_eq!(
         run(&mut chain, "cert-request", &none, &[])
             .unwrap()

@@ -214,7 +214,10 @@ const OPERATIONS: &[Operation] = &[
         kind: "",
         args: no_args,
         secrets: ADMIN_KEYS,
-        start: |it| it.run(|it| async move { addresses::update(&it.context, &it.roster).await }),
+        start: |it| {
+            let states = addresses::orderer_states(&it.network, it.host);
+            it.run(|it| async move { addresses::update(&it.context, &it.roster, states).await })
+        },
     },
     Operation {
         name: "chaincode-deploy",

@@ -14,19 +14,11 @@ use fabric_proto::configuration::{ConfigGroup, OrdererAddresses};
 use fabric_service::facts::NodeIdentity;
 use fabric_service::fault::{at as fault_at, refuse_with};
 use fabric_service::{Network, item, kind, port, role};
-use serde::{Deserialize, Serialize};
 
 use crate::client::context::fact;
 use crate::config::consenters::{BFT, Listed, RAFT, listed, listed_as};
+use crate::config::revoked::{IdentityState, remembered};
 use crate::config::roster::Consenter;
-
-/// What is remembered about an orderer once all channels name it by an address.
-#[derive(Debug, Default, Serialize, Deserialize)]
-#[serde(rename_all = "camelCase", default)]
-pub struct KnownAs {
-    /// `host:port`; empty before it was moved.
-    pub known_as: String,
-}
 
 /// Moves a consenter to the address that it has in the spec, and its endpoint too. Returns how it was listed before, if that
 /// changes anything. One of two is not moved: if the other one did not reach it, nobody could order that it goes back.
@@ -153,10 +145,7 @@ pub fn known_address(network: &Network, host: &dyn Host, node: &Subject) -> Opti
         }
         return Some(wanted);
     }
-    let state = host.state(&node.id);
-    let state: KnownAs = state
-        .and_then(|text| serde_json::from_str(&text).ok())
-        .unwrap_or_default();
+    let state: IdentityState = remembered(host, &node.id);
     if !state.known_as.is_empty() {
         return Some(state.known_as);
     }

@@ -31,13 +31,16 @@ impl RevokedIdentities {
     }
 }
 
-/// Remembered about a user or a node: certificates over its key that were renewed, and hold until they expire.
+/// The stored state of a user or node. A subject has one record, so an operation must preserve the fields that it does not set.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
-pub struct ReplacedCertificates {
-    /// Their serial numbers.
+pub struct IdentityState {
+    /// The serial numbers of renewed certificates, which stay valid until they expire.
     #[serde(skip_serializing_if = "BTreeSet::is_empty")]
     pub replaced: BTreeSet<String>,
+    /// The `host:port` of an orderer in all channels. Empty before the first `address-update`.
+    #[serde(skip_serializing_if = "String::is_empty")]
+    pub known_as: String,
 }
 
 /// A serial number as it is remembered.

@@ -8,21 +8,22 @@
 pub mod preflight;
 
 use std::cell::RefCell;
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use chain_plugin_sdk::async_operation::{Retry, join_all};
-use chain_plugin_sdk::{Act, Blob, Diagnostic, Diagnostics, Report, Step, warning};
+use chain_plugin_sdk::{Blob, Diagnostic, Diagnostics, Host, Report, warning};
 use fabric_channel::edit;
 use fabric_proto::configuration::ConfigGroup;
 use fabric_service::fault::{at as fault_at, refuse_with};
-use fabric_service::port;
+use fabric_service::{Network, kind, port};
 use serde_json::json;
 
 use crate::client::context::{Channel, Node, OperationContext};
 use crate::client::metrics::{fetch_metrics, height};
-use crate::config::addresses::{KnownAs, is_dialled_at_once, move_back, move_consenter};
+use crate::config::addresses::{is_dialled_at_once, move_back, move_consenter};
 use crate::config::change::{self, ChangeOutcome, change_report, indented};
 use crate::config::consenters::{BFT, Listed, RAFT};
+use crate::config::revoked::{IdentityState, remember, remembered};
 use crate::config::roster::{Consenter, Roster};
 use crate::operations::channel::anchors;
 use crate::report::report;
@@ -115,8 +116,19 @@ impl Moved {
     }
 }
 
+/// Reads the stored state of this party's orderers, by ID.
+pub fn orderer_states(network: &Network, host: &dyn Host) -> BTreeMap<String, IdentityState> {
+    let own = network.of_kind(kind::ORDERER).filter(|node| !node.foreign);
+    own.map(|node| (node.id.clone(), remembered(host, &node.id)))
+        .collect()
+}
+
 /// Writes the addresses of this party's nodes into all channels.
-pub async fn update(context: &OperationContext, roster: &Roster) -> Result<Report, Diagnostics> {
+pub async fn update(
+    context: &OperationContext,
+    roster: &Roster,
+    states: BTreeMap<String, IdentityState>,
+) -> Result<Report, Diagnostics> {
     if context.network.release.system_channel() {
         let message = "cannot update orderer addresses in Fabric 1.4, which lists them in the system channel as well as in every application channel";
         let hint = "`host` still applies to new channels; to move anchor peers, use the `anchor-set` operation";
@@ -136,7 +148,7 @@ pub async fn update(context: &OperationContext, roster: &Roster) -> Result<Repor
         all.pending |= moved.pending;
     }
     if !all.pending {
-        remember(context, roster).await;
+        record_addresses(context, roster, states).await;
     }
     if all.lines.is_empty() {
         all.lines
@@ -284,25 +296,19 @@ async fn move_anchors(
 
 /// Remembers by which address the channels know each orderer, so that `status` can tell when the spec has another. A failure
 /// only means that it tells so too early.
-async fn remember(context: &OperationContext, roster: &Roster) {
+async fn record_addresses(
+    context: &OperationContext,
+    roster: &Roster,
+    states: BTreeMap<String, IdentityState>,
+) {
     let Ok(runner) = context.runner() else {
         return;
     };
-    for orderer in context.orgs.iter().flat_map(|org| &org.orderers) {
-        let Ok(consenter) = roster.consenter(&orderer.id) else {
-            continue;
-        };
-        let state = KnownAs {
-            known_as: consenter.address.clone(),
-        };
-        let step = Step {
-            on: orderer.id.clone(),
-            says: String::new(),
-            sensitive: false,
-            timeout_ms: 0,
-            act: Act::Remember(json!(state).to_string()),
-        };
-        let _ = runner.act(step).await;
+    for (id, mut state) in states {
+        if let Ok(consenter) = roster.consenter(&id) {
+            state.known_as.clone_from(&consenter.address);
+            let _ = remember(runner, &id, &state).await;
+        }
     }
 }
 

@@ -21,9 +21,7 @@ use serde_json::{Value, json};
 use crate::client::context::{OperationContext, fact, required_fact};
 use crate::client::hint;
 use crate::client::version::fetch_version;
-use crate::config::revoked::{
-    ReplacedCertificates, RevokedIdentities, remember, remembered, serial_text,
-};
+use crate::config::revoked::{IdentityState, RevokedIdentities, remember, remembered, serial_text};
 use crate::operations::spec;
 use crate::report::report;
 
@@ -60,7 +58,7 @@ pub struct Renewal {
     skipped: Vec<(String, String)>,
     /// The serial numbers of each identity's present and earlier certificates. A replaced certificate is valid until it
     /// expires, so `identity-revoke` must revoke all of them.
-    serials: BTreeMap<String, ReplacedCertificates>,
+    serials: BTreeMap<String, IdentityState>,
 }
 
 impl Renewal {
@@ -89,16 +87,25 @@ impl Renewal {
                 unmatched.retain(|name| !is_named(name));
                 // A new certificate would not be on the revocation list.
                 let is_revoked = revoked.contains(subject.name.as_str());
-                if arguments.within_days.is_some_and(|days| {
-                    is_revoked || !is_due(subject, &identity, days, request, host)
-                }) {
-                    continue;
-                }
                 if arguments
                     .only
                     .as_ref()
                     .is_none_or(|only| only.iter().any(is_named))
                 {
+                    if let Some(days) = arguments.within_days {
+                        let (external, own): (Vec<&str>, Vec<&str>) = [item::CERT, item::TLS_CERT]
+                            .into_iter()
+                            .filter(|name| {
+                                !is_revoked && is_due(subject, name, days, request, host)
+                            })
+                            .partition(|name| identity.is_signed_externally(name));
+                        if !external.is_empty() {
+                            renewal.external.insert(org.name.clone());
+                        }
+                        if own.is_empty() {
+                            continue;
+                        }
+                    }
                     if is_revoked {
                         let why = "the identity is revoked".to_owned();
                         renewal.skipped.push((subject.id.clone(), why));
@@ -144,7 +151,7 @@ impl Renewal {
             && let Some(identity) = fact::<NodeIdentity>(host, &subject.id, role::MSP)?
             && let Ok(present) = Certificate::parse_pem(&identity.certificate)
         {
-            let mut serials: ReplacedCertificates = remembered(host, &subject.id);
+            let mut serials: IdentityState = remembered(host, &subject.id);
             serials.replaced.insert(serial_text(present.serial()));
             self.serials.insert(subject.id.clone(), serials);
         }
@@ -267,24 +274,12 @@ fn certificate_holders<'a>(
     .filter(has_certificate)
 }
 
-/// Whether a certificate of the subject expires within `days`.
-fn is_due(
-    subject: &Subject,
-    msp: &OrgIdentity,
-    days: u32,
-    request: &Request,
-    host: &dyn Host,
-) -> bool {
+/// Whether the subject's certificate `name` expires within `days`.
+fn is_due(subject: &Subject, name: &str, days: u32, request: &Request, host: &dyn Host) -> bool {
     let now = i64::try_from(request.now_ms / 1000).unwrap_or(i64::MAX);
-    let seconds_left = |name| {
-        let pem = String::from_utf8(host.kept(&reference(role::MSP, &subject.id, name))?).ok()?;
-        Some(Certificate::parse_pem(&pem).ok()?.validity().left(now))
-    };
-    let mut lifetimes = [item::CERT, item::TLS_CERT]
-        .into_iter()
-        .filter(|name| !msp.is_signed_externally(name))
-        .filter_map(seconds_left);
-    lifetimes.any(|seconds| seconds < i64::from(days) * 86_400)
+    host.kept(&reference(role::MSP, &subject.id, name))
+        .and_then(|pem| Certificate::parse_pem(&String::from_utf8_lossy(&pem)).ok())
+        .is_some_and(|certificate| certificate.validity().left(now) < i64::from(days) * 86_400)
 }
 
 /// Chaincode servers and CA servers have only a TLS certificate.

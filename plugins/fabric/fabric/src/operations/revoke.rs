@@ -20,7 +20,7 @@ use crate::client::context::{OperationContext, fact, required_fact};
 use crate::config::change::{self, ChangeOutcome, change_report};
 use crate::config::revocation::revoke;
 use crate::config::revoked::{
-    ReplacedCertificates, RevokedIdentities, remember, remembered, serial_bytes, serial_text,
+    IdentityState, RevokedIdentities, remember, remembered, serial_bytes, serial_text,
 };
 use crate::names::comma_separated;
 use crate::operations::Start;
@@ -248,7 +248,7 @@ fn own_certificates(host: &dyn Host, subject: &Subject) -> Result<Vec<Target>, D
     let facts: NodeIdentity = required_fact(host, &subject.id, role::MSP)?;
     let current =
         Certificate::parse_pem(&facts.certificate).map_err(fault_at("certificate", ""))?;
-    let replaced: ReplacedCertificates = remembered(host, &subject.id);
+    let replaced: IdentityState = remembered(host, &subject.id);
     let older = replaced.replaced.iter().filter_map(|it| serial_bytes(it));
     let target = |serial: Vec<u8>| Target {
         name: subject.name.clone(),

@@ -97,6 +97,21 @@ fn channels_learn_addresses_one_orderer_at_a_time() {
     }
 }
 
+#[test]
+fn address_update_and_renewal_keep_each_others_state() {
+    let spec = Spec::new(Release::V2_5, Orderers::Raft, &nodes(3, false));
+    let (mut network, mut ledger) = brought_up(spec);
+    network.change(&nodes(3, true)).unwrap();
+    let none = json!({});
+    run_operation(&mut network, &mut ledger, "address-update", "chain", &none);
+    for operation in ["cert-renew", "address-update"] {
+        run_operation(&mut network, &mut ledger, operation, "chain", &none);
+        let state = network.state("orderer/orderer0.orderer", "stack").unwrap();
+        assert_eq!(state["knownAs"], "orderer0.example:443", "{operation}");
+        assert!(state["replaced"][0].is_string(), "{operation}: {state}");
+    }
+}
+
 /// Other consenters do not reach the first orderer at its address outside.
 struct Unreachable(Ledger);
 
