@@ -156,25 +156,32 @@ pub fn has_endpoint(group: &ConfigGroup, organization: &str, address: &str) -> b
         .is_ok_and(|all| all.addresses.iter().any(|it| it == address))
 }
 
-/// Makes an orderer a consenter, and adds its address to its organisation.
+/// Makes an orderer a consenter without announcing it to clients. Returns its address in the channel.
+pub fn add_vote(
+    kind: &str,
+    group: &mut ConfigGroup,
+    consenter: &Consenter,
+) -> Result<String, Diagnostics> {
+    // An orderer that is listed at an earlier address stays there until `address-update` moves it.
+    if let Some(entry) = listed_as(group, consenter) {
+        return Ok(entry.address());
+    }
+    let added = if kind == BFT {
+        edit::add_bft_consenter(group, &consenter.bft, None)
+    } else {
+        edit::add_raft_consenter(group, &consenter.raft, None)
+    };
+    added.map_err(fault_at("orderer", ""))?;
+    Ok(consenter.address.clone())
+}
+
+/// Makes an orderer a consenter, and adds its address to the endpoints of its organization.
 pub fn add_consenter(
     kind: &str,
     group: &mut ConfigGroup,
     consenter: &Consenter,
 ) -> Result<(), Diagnostics> {
-    let fault = fault_at("orderer", "");
-    // One that is listed at an earlier address stays there until `address-update` moves it.
-    let address = if let Some(there) = listed_as(group, consenter) {
-        there.address()
-    } else {
-        let added = if kind == BFT {
-            edit::add_bft_consenter(group, &consenter.bft, None)
-        } else {
-            edit::add_raft_consenter(group, &consenter.raft, None)
-        };
-        added.map_err(&fault)?;
-        consenter.address.clone()
-    };
+    let address = add_vote(kind, group, consenter)?;
     if has_endpoint(group, &consenter.organization, &address) {
         return Ok(());
     }
@@ -182,7 +189,7 @@ pub fn add_consenter(
         organization: &consenter.organization,
         address: &address,
     };
-    edit::add_endpoint(group, endpoint).map_err(fault)
+    edit::add_endpoint(group, endpoint).map_err(fault_at("orderer", ""))
 }
 
 /// Removes an orderer from the consenters, and its address from its organisation.

@@ -18,7 +18,8 @@ use crate::client::context::{Channel, Node, OperationContext};
 use crate::client::error::NodeError;
 use crate::config::change::{self, ChangeOutcome, change_report, indented};
 use crate::config::consenters::{
-    BFT, RAFT, add_consenter, is_founding_consenter, listed_as, remove_consenter, remove_listed,
+    BFT, RAFT, add_consenter, add_vote, is_founding_consenter, listed_as, remove_consenter,
+    remove_listed,
 };
 use crate::config::roster::Roster;
 use crate::config::{quorum, votes};
@@ -106,13 +107,23 @@ pub async fn make_consenter(
     let (kind, consenter) = (&context.ordering.kind, roster.consenter(&orderer.id)?);
     // An earlier orderer with the same address may still be listed. Its removal is an update of its own: Raft would otherwise
     // give its id to this orderer, which does not have its log.
-    let edit = |group: &mut ConfigGroup| match listed_as(group, consenter) {
-        Some(entry) if !entry.has_key_of(&orderer.tls_certificate) => {
-            remove_listed(kind, group, &entry)
-        }
-        _ => add_consenter(kind, group, consenter),
+    let update = |with_endpoint: bool| {
+        change::apply(context, channel, move |group| {
+            match listed_as(group, consenter) {
+                Some(entry) if !entry.has_key_of(&orderer.tls_certificate) => {
+                    remove_listed(kind, group, &entry)
+                }
+                _ if with_endpoint => add_consenter(kind, group, consenter),
+                _ => add_vote(kind, group, consenter).map(drop),
+            }
+        })
     };
-    let outcome = change::apply(context, channel, edit).await?;
+    // An orderer rejects transactions until it has seen its own addition, and a Gateway does not retry them with Raft. So the
+    // endpoint follows in a second update. Other parties sign only one update, which has both changes.
+    if kind == RAFT && matches!(update(false).await?, ChangeOutcome::Applied(_)) {
+        wait_until_active(context, channel, orderer).await?;
+    }
+    let outcome = update(true).await?;
     let is_consenter = !matches!(outcome, ChangeOutcome::Pending(_));
     votes::record(context, channel, &orderer.id, is_consenter).await?;
     if matches!(outcome, ChangeOutcome::Applied(_)) {
