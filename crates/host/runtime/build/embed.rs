@@ -52,6 +52,8 @@ struct Page<const N: usize>([u8; N]);
 pub static BUILT_IN: &[(&str, &str, Code)] = &[\n",
     );
     let mut template_engine = "None".to_owned();
+    let dictionary_package = std::fs::read_to_string(folder.join("dictionary")).unwrap_or_default();
+    let mut dictionary = "&[]".to_owned();
     for wasm in &names {
         watch(wasm);
         let bytes = std::fs::read(wasm).expect("the component is readable");
@@ -71,6 +73,12 @@ pub static BUILT_IN: &[(&str, &str, Code)] = &[\n",
             format!(
                 "Code::Compressed({{ static CODE: Compressed = Compressed::new(include_bytes!({compressed:?}), {length}); &CODE }})"
             )
+        } else if wasm
+            .file_stem()
+            .is_some_and(|name| *name == *dictionary_package)
+        {
+            dictionary = format!("&Page(*include_bytes!({code:?})).0");
+            "Code::Ready(DICTIONARY)".to_owned()
         } else {
             format!("Code::Ready(&Page(*include_bytes!({code:?})).0)")
         };
@@ -84,7 +92,9 @@ pub static BUILT_IN: &[(&str, &str, Code)] = &[\n",
     let _ = writeln!(
         table,
         "];\n\n/// The component and the precompiled code of the template engine.\n\
-         pub static TEMPLATE_ENGINE: Option<(&[u8], Code)> = {template_engine};"
+         pub static TEMPLATE_ENGINE: Option<(&[u8], Code)> = {template_engine};\n\n\
+         /// The code of an uncompressed plugin, to which the compressed plugins refer.\n\
+         static DICTIONARY: &[u8] = {dictionary};"
     );
     std::fs::write(out.join("builtin.rs"), table).expect("OUT_DIR is writable");
 }

@@ -9,6 +9,8 @@
 use std::io;
 use std::sync::OnceLock;
 
+use zstd::zstd_safe;
+
 /// Precompiled code of a component.
 #[derive(Debug, Clone, Copy)]
 #[allow(dead_code, reason = "this build has no built-in plugins")]
@@ -47,7 +49,10 @@ impl Compressed {
             .get_mut(start..)
             .and_then(|rest| rest.get_mut(..self.length))
             .ok_or_else(|| io::Error::other("cannot align memory"))?;
-        if zstd::bulk::decompress_to_buffer(self.bytes, code)? != self.length {
+        let length = zstd_safe::DCtx::create()
+            .decompress_using_dict(code, self.bytes, DICTIONARY)
+            .map_err(|error| io::Error::other(zstd_safe::get_error_name(error)))?;
+        if length != self.length {
             return Err(io::Error::other("the code is shorter than expected"));
         }
         Ok(code)

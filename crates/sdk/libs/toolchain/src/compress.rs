@@ -1,29 +1,32 @@
 //! Compresses the precompiled code of plugins with zstd, one file per plugin.
 //!
-//! The plugins of a default chain stay uncompressed, so the host runs them directly from its executable.
+//! The plugins of a default chain stay uncompressed, so the host runs them directly from its executable. The largest of
+//! them is the dictionary for the others, because all plugins contain the code of the SDK.
 
-use std::io;
+use std::io::{self, Write as _};
 
 use chain_plugin_toolchain::section;
 use serde_json::Value;
 
 use crate::folder::Built;
 
-/// The zstd level for release builds. It takes about half a minute for all plugins.
+/// The zstd level for release builds. It takes about a minute for all plugins.
 const RELEASE_LEVEL: i32 = 19;
 /// The zstd level for debug builds. It takes less than a second, which is less than linking uncompressed code would take.
 const DEBUG_LEVEL: i32 = 1;
 
 /// Compresses `code` into one zstd frame with a checksum.
-pub fn compress(code: &[u8], is_release: bool) -> io::Result<Vec<u8>> {
+pub fn compress(code: &[u8], dictionary: &[u8], is_release: bool) -> io::Result<Vec<u8>> {
     let level = if is_release {
         RELEASE_LEVEL
     } else {
         DEBUG_LEVEL
     };
-    let mut compressor = zstd::bulk::Compressor::new(level)?;
-    compressor.include_checksum(true)?;
-    compressor.compress(code)
+    let mut encoder = zstd::Encoder::with_ref_prefix(Vec::new(), level, dictionary)?;
+    encoder.include_checksum(true)?;
+    encoder.set_pledged_src_size(Some(code.len() as u64))?;
+    encoder.write_all(code)?;
+    encoder.finish()
 }
 
 /// The names of the plugins of a default chain: the first stack by name, and the default plugin of each role in its default

@@ -1,7 +1,8 @@
 //! Fills a folder with the components of plugin crates.
 //!
 //! Each crate becomes the component `<package>.wasm`, its precompiled code `<package>.cwasm`, and, unless a default chain uses
-//! it, the compressed code `<package>.zst`. `made.json` records the inputs, so that only changed plugins are built again.
+//! it, the compressed code `<package>.zst`. The file `dictionary` names the package whose code is the compression dictionary.
+//! `made.json` records the inputs, so that only changed plugins are built again.
 //! Unchanged files are not written, so that cargo does not rebuild the host.
 
 use std::collections::BTreeMap;
@@ -105,18 +106,28 @@ fn make(out: &Path, name: &str, module: &[u8], target: &str) -> Result<Built, Bu
 /// Writes `<package>.zst` for each plugin that a default chain does not use, and removes it for the others.
 fn write_compressed(out: &Path, is_release: bool, built: &[Built]) -> Result<(), BuildError> {
     let defaults = default_plugins(built);
+    let uncompressed = built
+        .iter()
+        .filter(|plugin| defaults.contains(&plugin.name));
+    let base = uncompressed.max_by_key(|plugin| plugin.code.len());
+    let (name, dictionary) = base.map_or(("", &[][..]), |base| (&base.name, &base.code));
+    let record = out.join("dictionary");
+    let is_new_dictionary = base.is_some_and(|base| base.is_new)
+        || !std::fs::read_to_string(&record).is_ok_and(|previous| previous == name);
     built.par_iter().try_for_each(|plugin| {
         let path = out.join(format!("{}.zst", plugin.name));
         if defaults.contains(&plugin.name) {
             if path.exists() {
                 std::fs::remove_file(&path).map_err(fault_at(&path))?;
             }
-        } else if plugin.is_new || !path.exists() {
-            let compressed = compress(&plugin.code, is_release).map_err(fault_at(&path))?;
+        } else if plugin.is_new || is_new_dictionary || !path.exists() {
+            let compressed =
+                compress(&plugin.code, dictionary, is_release).map_err(fault_at(&path))?;
             write_if_changed(&path, &compressed)?;
         }
-        Ok(())
-    })
+        Ok::<_, BuildError>(())
+    })?;
+    write_if_changed(&record, name.as_bytes())
 }
 
 /// Takes away what an older tree left, which the host would embed.
