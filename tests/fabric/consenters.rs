@@ -20,7 +20,7 @@ async fn an_orderer_comes_and_goes_and_certificates_are_renewed_while_calls_go_o
     one.run(add);
     one.run("run orderer-add --chain grows");
     let seen = picture(&front.ledger(), "mychannel");
-    assert_eq!((seen.consenters, seen.sequence), (2, 1), "{seen:?}");
+    assert_eq!((seen.consenters, seen.sequence), (2, 2), "{seen:?}");
     assert!(seen.nodes.contains("orderer/orderer1.orderer"), "{seen:?}");
     one.run(add);
     let said = one.run("status grows --probe");
@@ -34,11 +34,11 @@ async fn an_orderer_comes_and_goes_and_certificates_are_renewed_while_calls_go_o
     let after = served(&front);
     assert!(before.iter().all(|it| !after.contains(it)), "{after:?}");
     let seen = picture(&front.ledger(), "mychannel");
-    assert_eq!((seen.consenters, seen.sequence), (2, 1), "{seen:?}");
+    assert_eq!((seen.consenters, seen.sequence), (2, 2), "{seen:?}");
 
     one.run("run orderer-remove orderer1.orderer --chain grows");
     let seen = picture(&front.ledger(), "mychannel");
-    assert_eq!((seen.consenters, seen.sequence), (1, 2), "{seen:?}");
+    assert_eq!((seen.consenters, seen.sequence), (1, 3), "{seen:?}");
     one.run(add);
     let said = one.run(r#"run chaincode-query kv --chain grows call=["get","n"]"#);
     assert_eq!(said.trim(), "4");

@@ -85,6 +85,15 @@ pub async fn make_consenters(
         return Ok(outcome);
     }
     for (_, orderer) in context.orderers(channel) {
+        // An orderer rejects transactions until it has seen its own addition, and a Gateway does not retry them with Raft. So
+        // the endpoint follows in a second update. Other parties sign only one update, which has both changes.
+        if kind == RAFT {
+            let consenter = roster.consenter(&orderer.id)?;
+            let vote = |group: &mut ConfigGroup| add_vote(kind, group, consenter).map(drop);
+            if let ChangeOutcome::Applied(_) = change::apply(context, channel, vote).await? {
+                wait_until_active(context, channel, orderer).await?;
+            }
+        }
         match make_consenter(context, roster, channel, orderer).await? {
             ChangeOutcome::Unchanged => {}
             ChangeOutcome::Applied(_) => outcome.added.push(orderer.name.clone()),
@@ -107,23 +116,13 @@ pub async fn make_consenter(
     let (kind, consenter) = (&context.ordering.kind, roster.consenter(&orderer.id)?);
     // An earlier orderer with the same address may still be listed. Its removal is an update of its own: Raft would otherwise
     // give its id to this orderer, which does not have its log.
-    let update = |with_endpoint: bool| {
-        change::apply(context, channel, move |group| {
-            match listed_as(group, consenter) {
-                Some(entry) if !entry.has_key_of(&orderer.tls_certificate) => {
-                    remove_listed(kind, group, &entry)
-                }
-                _ if with_endpoint => add_consenter(kind, group, consenter),
-                _ => add_vote(kind, group, consenter).map(drop),
-            }
-        })
+    let edit = |group: &mut ConfigGroup| match listed_as(group, consenter) {
+        Some(entry) if !entry.has_key_of(&orderer.tls_certificate) => {
+            remove_listed(kind, group, &entry)
+        }
+        _ => add_consenter(kind, group, consenter),
     };
-    // An orderer rejects transactions until it has seen its own addition, and a Gateway does not retry them with Raft. So the
-    // endpoint follows in a second update. Other parties sign only one update, which has both changes.
-    if kind == RAFT && matches!(update(false).await?, ChangeOutcome::Applied(_)) {
-        wait_until_active(context, channel, orderer).await?;
-    }
-    let outcome = update(true).await?;
+    let outcome = change::apply(context, channel, edit).await?;
     let is_consenter = !matches!(outcome, ChangeOutcome::Pending(_));
     votes::record(context, channel, &orderer.id, is_consenter).await?;
     if matches!(outcome, ChangeOutcome::Applied(_)) {

@@ -270,6 +270,6 @@ fn a_removed_orderer_that_comes_back_with_its_old_volume_joins_from_the_newest_c
     ledger.other(ORDERER1, "start-node", "{}").unwrap();
     run_operation(&mut network, &mut ledger, "bring-up", "chain", &json!({}));
     ledger.sleep(5_000);
-    assert_eq!(sequence(&ledger), 2);
+    assert_eq!(sequence(&ledger), 3);
     assert_repaired(&mut network, &mut ledger, ORDERER1);
 }
