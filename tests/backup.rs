@@ -3,6 +3,7 @@
 
 mod consistency;
 mod encryption;
+mod formats;
 mod nodes;
 mod schedules;
 mod sparse;

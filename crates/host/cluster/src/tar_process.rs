@@ -1,16 +1,21 @@
-//! Runs `tar` in a container and streams an archive to or from it. Every read and write also watches the exit status and a
-//! timeout: kube leaves its pipes open when the connection breaks, so a plain read or write would wait forever.
+//! Runs `tar` in a container and streams an archive to or from it.
+//!
+//! kube opens the WebSocket, but its `AttachedProcess` is not used. That type sends stdin in messages of 4 KiB, which made a
+//! restore a third slower, and it leaves its pipes open when the connection breaks.
 
-use std::io;
 use std::time::Duration;
 
-use futures::FutureExt as _;
-use futures::future::{BoxFuture, Fuse};
+use bytes::{Buf as _, Bytes};
+use futures::stream::BoxStream;
+use futures::{FutureExt as _, Sink, SinkExt as _, StreamExt as _};
 use k8s_openapi::api::core::v1::Pod;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Status;
-use kube::Api;
-use kube::api::{AttachParams, AttachedProcess};
-use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _, ReadHalf, SimplexStream, WriteHalf};
+use kube::Resource as _;
+use kube::api::{AttachParams, Request};
+use tokio::sync::mpsc;
+use tokio::task::JoinSet;
+use tokio::time::timeout;
+use tungstenite::Message;
 
 use super::copy::{CHUNK, CopyError};
 use super::exec::{ExecError, ExecRequest, exit_code, refused};
@@ -22,25 +27,37 @@ pub(super) const ON_FAILURE: &str =
 
 /// How many bytes of stderr are kept for the error message.
 const MAX_STDERR: usize = 4096;
+/// How many messages can wait in each direction. They keep the connection busy while the caller encrypts or decrypts.
+const QUEUE: usize = 32;
+/// A ping after this time keeps proxies from closing an idle connection.
+const PING_AFTER: Duration = Duration::from_secs(30);
 
-/// A running `tar`.
+// The first byte of a message names its channel.
+const STDIN: u8 = 0;
+const STDOUT: u8 = 1;
+const STDERR: u8 = 2;
+const STATUS: u8 = 3;
+const CLOSE: u8 = 255;
+
+/// A running `tar`. Dropping it closes the connection.
 pub(super) struct TarProcess {
-    stdin: Option<WriteHalf<SimplexStream>>,
-    stdout: ReadHalf<SimplexStream>,
-    monitor: Monitor,
-    /// Dropping it closes the connection.
-    _process: AttachedProcess,
-}
-
-/// Watches the exit status and collects stderr.
-struct Monitor {
-    /// `pod/container`.
-    place: String,
+    input: mpsc::Sender<Message>,
+    /// The message that closes stdin, if the command has one.
+    end_of_input: Option<Message>,
+    output: Output,
     /// How long one read or write may take.
     timeout: Duration,
-    stderr: Option<ReadHalf<SimplexStream>>,
-    message: Vec<u8>,
-    exit: Fuse<BoxFuture<'static, Option<Status>>>,
+    _tasks: JoinSet<()>,
+}
+
+/// The messages from the container.
+struct Output {
+    /// `pod/container`.
+    place: String,
+    messages: BoxStream<'static, tungstenite::Result<Message>>,
+    /// The unread rest of the last message on stdout.
+    stdout: Bytes,
+    stderr: Vec<u8>,
     status: Option<Status>,
 }
 
@@ -53,107 +70,84 @@ impl TarProcess {
         has_stdin: bool,
     ) -> Result<Self, CopyError> {
         let place = format!("{}/{}", request.pod, request.container);
-        let pods: Api<Pod> = Api::namespaced(client.clone(), &request.namespace);
+        let failed = |source| refused("tar", &place, source);
         let parameters = AttachParams::default()
             .container(&request.container)
-            .stdin(has_stdin)
-            .stdout(true)
-            .stderr(true)
-            .max_stdin_buf_size(CHUNK)
-            .max_stdout_buf_size(CHUNK)
-            .max_stderr_buf_size(CHUNK);
-        let started = pods.exec(&request.pod, command.iter().copied(), &parameters);
-        let mut process = started
-            .await
-            .map_err(|source| refused("tar", &place, source))?;
-        let (Some(stdout), Some(exit)) = (process.stdout(), process.take_status()) else {
-            let stderr = String::new();
-            return Err(CopyError::Disconnected { at: place, stderr });
+            .stdin(has_stdin);
+        let upgrade = Request::new(Pod::url_path(&(), Some(&request.namespace)))
+            .exec(&request.pod, command.iter().copied(), &parameters)
+            .map_err(|error| failed(kube::Error::BuildRequest(error)))?;
+        let connection = client.connect(upgrade).await.map_err(failed)?;
+        let end_of_input = if connection.supports_stream_close() {
+            Message::binary(vec![CLOSE, STDIN])
+        } else {
+            Message::Close(None)
         };
+        let (socket, messages) = connection.into_stream().split();
+        let (input, queue) = mpsc::channel(QUEUE);
+        let (inbox, received) = futures::channel::mpsc::channel(QUEUE);
+        let mut tasks = JoinSet::new();
+        tasks.spawn(send_queued(queue, socket));
+        tasks.spawn(messages.map(Ok).forward(inbox).map(drop));
         Ok(Self {
-            stdin: process.stdin(),
-            stdout,
-            monitor: Monitor {
-                place,
-                timeout: request.timeout,
-                stderr: process.stderr(),
-                message: Vec::new(),
-                exit: exit.boxed().fuse(),
-                status: None,
-            },
-            _process: process,
+            input,
+            end_of_input: has_stdin.then_some(end_of_input),
+            output: Output::new(place, received.boxed()),
+            timeout: request.timeout,
+            _tasks: tasks,
         })
     }
 
     /// Reads the next bytes of the archive. Returns 0 at its end.
     pub(super) async fn read(&mut self, buffer: &mut [u8]) -> Result<usize, CopyError> {
-        self.monitor.during(self.stdout.read(buffer)).await
+        let received = timeout(self.timeout, self.output.receive()).await;
+        received.map_err(|_| self.stalled())??;
+        let length = buffer.len().min(self.output.stdout.len());
+        self.output
+            .stdout
+            .copy_to_slice(buffer.split_at_mut(length).0);
+        Ok(length)
     }
 
     /// Sends the next bytes of the archive. Returns false if the command has failed or exited; [`finish`](Self::finish) says why.
     pub(super) async fn write(&mut self, bytes: &[u8]) -> Result<bool, CopyError> {
-        let Some(stdin) = &mut self.stdin else {
-            return Ok(false);
-        };
-        let (stdout, mut report) = (&mut self.stdout, [0; 16]);
-        let sending = async {
-            tokio::select! {
-                biased;
-                read = stdout.read(&mut report) => read.map(|_| false),
-                written = stdin.write_all(bytes) => written.map(|()| true),
+        for chunk in bytes.chunks(CHUNK) {
+            if !self
+                .send(Message::binary([&[STDIN], chunk].concat()))
+                .await?
+            {
+                return Ok(false);
             }
-        };
-        self.monitor.during(sending).await
+        }
+        Ok(true)
+    }
+
+    /// Queues a message. Returns false instead if the command writes to stdout or exits.
+    async fn send(&mut self, message: Message) -> Result<bool, CopyError> {
+        tokio::select! {
+            biased;
+            received = self.output.receive() => received.map(|()| false),
+            Ok(()) = self.input.send(message) => Ok(true),
+            () = tokio::time::sleep(self.timeout) => Err(self.stalled()),
+        }
     }
 
     /// Ends the input, and waits until the command has exited.
     pub(super) async fn finish(mut self) -> Result<(), CopyError> {
-        if let Some(mut stdin) = self.stdin.take() {
-            // The command may have exited already.
-            let _ = stdin.shutdown().await;
-        }
-        while self.read(&mut [0; 512]).await? > 0 {}
-        self.monitor.result().await
-    }
-}
-
-impl Monitor {
-    /// Waits for one read or write. Fails if the connection ends without an exit status, or after the timeout.
-    async fn during<T>(
-        &mut self,
-        transfer: impl Future<Output = io::Result<T>>,
-    ) -> Result<T, CopyError> {
-        let timeout = tokio::time::sleep(self.timeout);
-        tokio::pin!(transfer, timeout);
-        loop {
-            tokio::select! {
-                biased;
-                () = read_stderr(&mut self.stderr, &mut self.message), if self.stderr.is_some() => {}
-                result = &mut transfer => return result.map_err(|_| self.disconnected()),
-                status = &mut self.exit => match status {
-                    Some(status) => self.status = Some(status),
-                    None => return Err(self.disconnected()),
-                },
-                () = &mut timeout => return Err(CopyError::Stalled {
-                    at: self.place.clone(),
-                    after: self.timeout,
-                    stderr: self.stderr_text(),
-                }),
+        let status = loop {
+            self.output.stdout.clear();
+            if let Some(status) = self.output.status.take() {
+                break status;
             }
-        }
-    }
-
-    /// The outcome of the command, once stdout has ended. kube ends stdout and stderr after it has delivered the status.
-    async fn result(mut self) -> Result<(), CopyError> {
-        while self.stderr.is_some() {
-            read_stderr(&mut self.stderr, &mut self.message).await;
-        }
-        let status = match self.status.take() {
-            Some(status) => Some(status),
-            None => (&mut self.exit).await,
+            if let Some(end) = self.end_of_input.clone() {
+                if self.send(end).await? {
+                    self.end_of_input = None;
+                }
+            } else {
+                self.read(&mut []).await?;
+            }
         };
-        let status = status.ok_or_else(|| self.disconnected())?;
-        let (said, at) = (self.stderr_text(), self.place);
+        let (said, at) = (self.output.stderr_text(), self.output.place);
         match exit_code(&status) {
             Ok(0) => Ok(()),
             Ok(code) => Err(CopyError::Failed { at, code, said }),
@@ -165,6 +159,59 @@ impl Monitor {
         }
     }
 
+    fn stalled(&self) -> CopyError {
+        CopyError::Stalled {
+            at: self.output.place.clone(),
+            after: self.timeout,
+            stderr: self.output.stderr_text(),
+        }
+    }
+}
+
+/// Sends messages until the connection breaks, which the receiving side reports.
+async fn send_queued(mut queue: mpsc::Receiver<Message>, mut socket: impl Sink<Message> + Unpin) {
+    let ping = |_| Some(Message::Ping(Bytes::new()));
+    while let Some(message) = timeout(PING_AFTER, queue.recv()).await.unwrap_or_else(ping) {
+        if socket.send(message).await.is_err() {
+            return;
+        }
+    }
+}
+
+impl Output {
+    fn new(place: String, messages: BoxStream<'static, tungstenite::Result<Message>>) -> Self {
+        Self {
+            place,
+            messages,
+            stdout: Bytes::new(),
+            stderr: Vec::new(),
+            status: None,
+        }
+    }
+
+    /// Waits until stdout has unread bytes or the command has exited. Fails if the connection ends first. Cancel safe.
+    async fn receive(&mut self) -> Result<(), CopyError> {
+        while self.stdout.is_empty() && self.status.is_none() {
+            let message = self.messages.next().await.and_then(Result::ok);
+            let Message::Binary(bytes) = message.ok_or_else(|| self.disconnected())? else {
+                continue;
+            };
+            match bytes.split_first() {
+                Some((&STDOUT, _)) => self.stdout = bytes.slice(1..),
+                Some((&STDERR, text)) => {
+                    let room = MAX_STDERR.saturating_sub(self.stderr.len());
+                    self.stderr.extend(text.iter().take(room));
+                }
+                Some((&STATUS, json @ [_, ..])) => {
+                    self.status =
+                        Some(serde_json::from_slice(json).map_err(|_| self.disconnected())?);
+                }
+                _ => {}
+            }
+        }
+        Ok(())
+    }
+
     fn disconnected(&self) -> CopyError {
         CopyError::Disconnected {
             at: self.place.clone(),
@@ -173,21 +220,28 @@ impl Monitor {
     }
 
     fn stderr_text(&self) -> String {
-        String::from_utf8_lossy(&self.message).trim().to_owned()
+        String::from_utf8_lossy(&self.stderr).trim().to_owned()
     }
 }
 
-/// Reads once from stderr into `message`, and drops the stream at its end.
-async fn read_stderr(stderr: &mut Option<ReadHalf<SimplexStream>>, message: &mut Vec<u8>) {
-    let Some(stream) = stderr else {
-        return;
-    };
-    let mut buffer = [0; 512];
-    match stream.read(&mut buffer).await {
-        Ok(0) | Err(_) => *stderr = None,
-        Ok(length) => {
-            let room = MAX_STDERR.saturating_sub(message.len());
-            message.extend(buffer.iter().take(length.min(room)));
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[tokio::test]
+    async fn only_an_exit_status_ends_the_output() {
+        for (last, is_complete) in [
+            ("\x03{\"status\":\"Success\"}", true),
+            ("\x03{", false),
+            ("\x03", false),
+        ] {
+            let messages = ["", "\x01", "\x02warning", "\x09other", "\x01data", last];
+            let messages = futures::stream::iter(messages.map(Message::binary)).map(Ok);
+            let mut output = Output::new(String::new(), messages.boxed());
+            output.receive().await.unwrap();
+            assert_eq!(std::mem::take(&mut output.stdout), "data");
+            assert_eq!(output.stderr_text(), "warning");
+            assert_eq!(output.receive().await.is_ok(), is_complete, "{last:?}");
         }
     }
 }

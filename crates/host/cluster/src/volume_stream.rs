@@ -1,9 +1,6 @@
 //! Streams the content of a volume out of a pod that has it, and into one, as an archive of `tar`. Nothing of it is kept here.
 
-use std::io;
-use std::path::Path;
-
-use super::copy::{CHUNK, CopyError};
+use super::copy::CopyError;
 use super::exec::ExecRequest;
 use super::tar_process::{ON_FAILURE, TarProcess};
 
@@ -25,27 +22,47 @@ for it in * .[!.]* ..?*; do
 done
 exec tar xpf -"#;
 
-/// Reads a folder in a pod, and gives its archive to `take` piece by piece. `command` of the request is not used; `to`
-/// is the file that errors of `take` are about.
-///
-/// # Errors
-/// See [`CopyError`].
-pub async fn save(
-    client: &kube::Client,
-    request: &ExecRequest,
-    folder: &str,
-    to: &Path,
-    mut take: impl FnMut(&[u8]) -> io::Result<()>,
-) -> Result<(), CopyError> {
-    let command = ["sh", "-c", SAVE, "sh", folder];
-    let mut process = TarProcess::start(client, request, &command, false).await?;
-    let mut buffer = vec![0; CHUNK];
-    loop {
-        let length = process.read(&mut buffer).await?;
-        let Some(bytes) = buffer.get(..length).filter(|bytes| !bytes.is_empty()) else {
-            return process.finish().await;
-        };
-        take(bytes).map_err(CopyError::of_file(to))?;
+/// A volume that is being read.
+pub struct VolumeDownload(TarProcess);
+
+impl VolumeDownload {
+    /// Starts to archive a folder in a pod. `command` of the request is not used.
+    ///
+    /// # Errors
+    /// See [`CopyError`].
+    pub async fn begin(
+        client: &kube::Client,
+        request: &ExecRequest,
+        folder: &str,
+    ) -> Result<Self, CopyError> {
+        let command = ["sh", "-c", SAVE, "sh", folder];
+        Ok(Self(
+            TarProcess::start(client, request, &command, false).await?,
+        ))
+    }
+
+    /// Reads the next `length` bytes of the archive, or fewer at its end.
+    ///
+    /// # Errors
+    /// The connection is broken, or the pod sends no data within the request's timeout.
+    pub async fn read(&mut self, length: usize) -> Result<Vec<u8>, CopyError> {
+        let (mut bytes, mut filled) = (vec![0; length], 0);
+        while let Some(rest @ [_, ..]) = bytes.get_mut(filled..) {
+            match self.0.read(rest).await? {
+                0 => break,
+                count => filled += count,
+            }
+        }
+        bytes.truncate(filled);
+        Ok(bytes)
+    }
+
+    /// Checks that the archive was complete.
+    ///
+    /// # Errors
+    /// The program failed.
+    pub async fn finish(self) -> Result<(), CopyError> {
+        self.0.finish().await
     }
 }
 
@@ -89,6 +106,7 @@ impl VolumeUpload {
 #[cfg(all(test, unix))]
 #[allow(clippy::unwrap_used)]
 mod tests {
+    use std::path::Path;
     use std::process::{Command, Stdio};
 
     use super::*;

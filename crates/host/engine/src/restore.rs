@@ -3,6 +3,7 @@
 mod checks;
 mod error;
 mod filling;
+mod layout;
 mod moving;
 mod opening;
 mod original;
@@ -183,7 +184,7 @@ pub async fn apply(
             .await?;
         let created = ChainContext::read(engine, connection, Some(&chain), progress).await?;
         let contents = &plan.saved.contents;
-        filling::fill(&plan.request, contents, &created, interrupt, progress).await?;
+        filling::fill(&plan.request, &plan.saved, &created, interrupt, progress).await?;
         let marking = edit_head(store, |head| {
             head.mark_restored(None);
             head.mark_starting(Some(&contents.id));

@@ -3,14 +3,9 @@
 use std::io::{self, Read as _, Write};
 use std::path::Path;
 
-use flate2::Compression;
-use flate2::read::GzDecoder;
-use flate2::write::GzEncoder;
-
 use super::age::{AgeError, Decryptor, Encryptor, Unlock, decrypt};
+use super::part;
 
-/// The uncompressed size of one part of a volume. Volumes are split because a tar header must state the entry's size.
-const PART: usize = 4 << 20;
 /// The maximum size of one entry.
 const MAX_ENTRY: u64 = 256 << 20;
 /// The maximum size of one entry's headers, including a long name.
@@ -45,15 +40,12 @@ impl<W: Write> ArchiveWriter<W> {
         self.builder.append_data(&mut header, path, content)
     }
 
-    /// Begins a volume, whose parts are in `folder`.
-    pub fn volume(&mut self, folder: &str) -> VolumeWriter<'_, W> {
-        VolumeWriter {
-            archive: self,
-            folder: folder.to_owned(),
-            parts: 0,
-            part: Vec::new(),
-            length: 0,
-        }
+    /// Adds a compressed part of the volume in `folder`. Parts are numbered from 1.
+    ///
+    /// # Errors
+    /// It cannot be written.
+    pub fn add_part(&mut self, folder: &str, number: u32, packed: &[u8]) -> io::Result<()> {
+        self.add(&format!("{folder}/{number:08}.tar.gz"), packed)
     }
 
     /// Writes the end of the archive and returns the output.
@@ -62,51 +54,6 @@ impl<W: Write> ArchiveWriter<W> {
     /// It cannot be written.
     pub fn finish(self) -> io::Result<W> {
         self.builder.into_inner()?.finish()
-    }
-}
-
-/// Adds a volume part by part, as it comes.
-pub struct VolumeWriter<'a, W: Write> {
-    archive: &'a mut ArchiveWriter<W>,
-    folder: String,
-    parts: u32,
-    part: Vec<u8>,
-    length: u64,
-}
-
-impl<W: Write> VolumeWriter<'_, W> {
-    /// Adds the next bytes.
-    ///
-    /// # Errors
-    /// They cannot be written.
-    pub fn write(&mut self, bytes: &[u8]) -> io::Result<()> {
-        self.part.extend_from_slice(bytes);
-        self.length += bytes.len() as u64;
-        if self.part.len() >= PART {
-            self.end_part()?;
-        }
-        Ok(())
-    }
-
-    /// Writes what is left. Returns how many bytes there were in all.
-    ///
-    /// # Errors
-    /// It cannot be written.
-    pub fn finish(mut self) -> io::Result<u64> {
-        if !self.part.is_empty() {
-            self.end_part()?;
-        }
-        Ok(self.length)
-    }
-
-    fn end_part(&mut self) -> io::Result<()> {
-        let mut encoder = GzEncoder::new(Vec::new(), Compression::fast());
-        encoder.write_all(&self.part)?;
-        let packed = encoder.finish()?;
-        self.part.clear();
-        self.parts += 1;
-        let path = format!("{}/{:07}.tar.gz", self.folder, self.parts);
-        self.archive.add(&path, &packed)
     }
 }
 
@@ -159,28 +106,21 @@ impl ArchiveReader {
         if length > MAX_ENTRY || length > self.left {
             return Err(AgeError::Damaged);
         }
-        let mut content = Vec::new();
-        self.from.by_ref().take(length).read_to_end(&mut content)?;
+        let mut content = vec![0; usize::try_from(length).map_err(|_| AgeError::Damaged)?];
+        self.from.read_exact(&mut content)?;
         self.left -= length;
         Ok(content)
     }
 
-    /// The next bytes of a volume: what the current file holds of it.
+    /// The content of the current file, which is a compressed part of a volume.
     ///
     /// # Errors
     /// The archive is damaged.
     pub fn part(&mut self, length: u64) -> Result<Vec<u8>, AgeError> {
-        let packed = self.content(length)?;
-        let mut part = Vec::new();
-        // What `backup` writes is never much longer.
-        let most = 4 * PART as u64;
-        GzDecoder::new(packed.as_slice())
-            .take(most + 1)
-            .read_to_end(&mut part)?;
-        if part.len() as u64 > most {
+        if length > part::MAX_SIZE as u64 {
             return Err(AgeError::Damaged);
         }
-        Ok(part)
+        self.content(length)
     }
 
     /// Reads to the end of the file: only then it is certain that nothing is missing.
@@ -219,11 +159,9 @@ mod tests {
         let long = format!("vaults/{}.json", "n".repeat(250));
         archive.add(&long, b"").unwrap();
         let data: Vec<u8> = (0..3_000_000_u32).flat_map(u32::to_le_bytes).collect();
-        let mut volume = archive.volume("volumes/n/c");
-        for bytes in data.chunks(100_000) {
-            volume.write(bytes).unwrap();
+        for (number, bytes) in (1..).zip(data.chunks(4_000_000)) {
+            archive.add_part("volumes/n/c", number, bytes).unwrap();
         }
-        assert_eq!(volume.finish().unwrap(), 12_000_000);
         assert!(!path.exists(), "it is not whole yet");
         archive.finish().unwrap().commit().unwrap();
 

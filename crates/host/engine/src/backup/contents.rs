@@ -2,8 +2,10 @@
 
 use serde::{Deserialize, Serialize};
 
-/// The format of the archive that this host writes, and the latest that it reads.
-pub const FORMAT: u32 = 1;
+/// The latest format of the archive. In format 2, the parts of several nodes can be interleaved.
+pub const FORMAT: u32 = 2;
+/// The format of a backup whose nodes follow each other. All releases read it.
+pub const SEQUENTIAL_FORMAT: u32 = 1;
 
 /// The last file of the archive: the block heights that each node had just before it was copied, by node id and ledger. Backups
 /// without this file were not copied in a consistent order.
@@ -13,7 +15,7 @@ pub const HEIGHTS: &str = "heights.json";
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct Contents {
-    /// [`FORMAT`] of the host that wrote it.
+    /// The format of the archive; see [`FORMAT`].
     pub format: u32,
     /// Random: an interrupted restore goes on with the same backup only.
     pub id: String,

@@ -5,6 +5,7 @@ mod nodes;
 mod order;
 mod pauses;
 
+use std::cell::RefCell;
 use std::path::PathBuf;
 use std::time::Duration;
 
@@ -17,7 +18,7 @@ use self::nodes::{Method, Node};
 use self::order::CopyOrder;
 use self::pauses::Pauses;
 use super::age::encrypt;
-use super::contents::{FORMAT, HEIGHTS};
+use super::contents::{FORMAT, HEIGHTS, SEQUENTIAL_FORMAT};
 use super::storage::Target;
 use super::{AgeError, ArchiveWriter, BackupError, Contents, Lock, Records};
 use crate::run_inputs::draw;
@@ -125,7 +126,7 @@ pub async fn create(
         uid: &chain.head.uid,
         progress,
         interrupt,
-        archive: &mut archive,
+        archive: RefCell::new(&mut archive),
         order,
     };
     let is_paused = |node: &&Node| node.method == Method::Pause;
@@ -141,6 +142,7 @@ pub async fn create(
     for node in &nodes {
         copier.check(node).await?;
     }
+    copier.copy_together(stopped(&nodes)).await?;
     for group in groups {
         let (stopping, others): (Vec<&Node>, Vec<&Node>) = group.into_iter().partition(is_paused);
         for node in others {
@@ -157,10 +159,19 @@ pub async fn create(
     Ok(Outcome { bytes })
 }
 
+/// The nodes that were stopped before the backup. Their data does not change, so their order does not matter.
+fn stopped(nodes: &[Node]) -> impl Iterator<Item = &Node> {
+    nodes.iter().filter(|node| node.method == Method::Stopped)
+}
+
 async fn contents(chain: &ChainContext, nodes: &[Node]) -> Result<Contents> {
     let entropy = draw()?;
     Ok(Contents {
-        format: FORMAT,
+        format: if stopped(nodes).count() > 1 {
+            FORMAT
+        } else {
+            SEQUENTIAL_FORMAT
+        },
         id: entropy.id(),
         chain: chain.head.chain.clone(),
         uid: chain.head.uid.clone(),

@@ -4,7 +4,7 @@
 //! backup.json                     what it is of, and which volumes follow
 //! head.json  revisions/3.json  public/DIGEST.json
 //! vaults/NAME.json                the Secrets as `kubectl create -f` takes them
-//! volumes/NAMESPACE/CLAIM/0000001.tar.gz ...   together one archive of the volume
+//! volumes/NAMESPACE/CLAIM/00000001.tar.gz ...   together one archive of the volume
 //! ```
 
 pub mod age;
@@ -13,6 +13,8 @@ pub mod contents;
 mod create;
 mod error;
 mod event;
+pub(crate) mod parallel;
+pub(crate) mod part;
 pub mod places;
 pub mod records;
 mod s3;
@@ -21,7 +23,7 @@ pub mod target_file;
 pub(crate) mod volumes;
 
 pub use self::age::{AgeError, Lock, Unlock};
-pub use archive::{ArchiveReader, ArchiveWriter, VolumeWriter};
+pub use archive::{ArchiveReader, ArchiveWriter};
 pub use contents::{Contents, Origin, SavedVolume};
 pub use create::{Outcome, Request, VolumeMethod, check, create};
 pub use error::BackupError;

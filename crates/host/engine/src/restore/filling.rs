@@ -1,7 +1,9 @@
-//! Fills the volumes of a stopped chain from its backup, in the order of the file. The chain is locked meanwhile, because a second
+//! Fills the volumes of a stopped chain from its backup, several nodes at a time. The chain is locked meanwhile, because a second
 //! restore would empty the volumes of nodes that the first one has started.
 
+use std::collections::BTreeMap;
 use std::convert::Infallible;
+use std::io;
 use std::time::Duration;
 
 use chain_cluster::ClusterStore;
@@ -10,26 +12,36 @@ use chain_cluster::volume_pod::{self, wait_stopped};
 use chain_cluster::volume_stream::VolumeUpload;
 use chain_model::state::lock;
 use chain_render::chain_update::acquire;
+use tokio::sync::mpsc;
+use tokio::task::{JoinHandle, spawn_blocking};
 
-use super::opening::unreadable;
+use super::layout::{NodeData, folder_of};
+use super::opening::{Saved, unreadable};
 use super::{Request, RestoreError};
+use crate::backup::parallel::Tasks;
 use crate::backup::volumes::{self, NodeVolumes};
-use crate::backup::{ArchiveReader, BackupEvent, Contents, SavedVolume};
+use crate::backup::{AgeError, ArchiveReader, BackupEvent, SavedVolume, part};
 use crate::run_inputs::{draw, renew_lock};
 use crate::stored::ChainContext;
 use crate::{ErrorContext as _, Interrupt, Progress, Result};
 
 /// Pause between two renewals of the lock, which expires after a minute.
 const RENEWAL: Duration = Duration::from_secs(20);
+/// How many parts of one node are decompressed ahead of the upload.
+const READ_AHEAD: usize = 2;
+
+/// A part that another thread decompresses.
+type PendingPart = JoinHandle<Result<Vec<u8>, AgeError>>;
 
 /// Writes the data of all volumes in a backup into the chain's volumes.
 pub(super) async fn fill(
     request: &Request,
-    contents: &Contents,
+    saved: &Saved,
     chain: &ChainContext,
     interrupt: &Interrupt,
     progress: &Progress,
 ) -> Result<()> {
+    let contents = &saved.contents;
     let nodes = volumes::find(chain, progress).await?;
     for volume in &contents.volumes {
         if node_of(&nodes, volume).is_none() {
@@ -37,14 +49,12 @@ pub(super) async fn fill(
             return Err(RestoreError::ClaimMissing { node, claim }.into());
         }
     }
-    let archive = ArchiveReader::open(&request.file, &request.unlock);
-    let mut filler = Filler {
+    let filler = Filler {
         request,
-        contents,
-        archive: archive.map_err(|error| unreadable(&request.file, error))?,
+        uid: &chain.head.uid,
         progress,
         interrupt,
-        ahead: None,
+        tasks: Tasks::default(),
     };
     let (store, entropy) = (&chain.store, draw()?);
     let lock_request = entropy.lock_request("restore");
@@ -53,7 +63,7 @@ pub(super) async fn fill(
         if locked.head.restored_backup() != Some(contents.id.as_str()) {
             return Err(RestoreError::AlreadyRestored.into());
         }
-        filler.fill_all(&nodes, &chain.head.uid).await?;
+        filler.fill_all(&nodes, saved).await?;
         // Another command that has taken the lock may have started nodes.
         lock::fence(store, &lock_request.holder).await?;
         Ok(())
@@ -81,108 +91,120 @@ fn node_of<'a>(nodes: &'a [NodeVolumes], volume: &SavedVolume) -> Option<&'a Nod
     nodes.iter().find(has_volume)
 }
 
-/// Reads the volumes of a backup in their order.
+/// Reads a backup once, and passes each part to the task that fills its node.
 struct Filler<'a> {
     request: &'a Request,
-    contents: &'a Contents,
-    archive: ArchiveReader,
+    uid: &'a str,
     progress: &'a Progress,
     interrupt: &'a Interrupt,
-    /// The next volume and the length of its first part, once the header of that part has been read.
-    ahead: Option<(SavedVolume, u64)>,
+    tasks: Tasks,
 }
 
 impl Filler<'_> {
-    async fn fill_all(&mut self, nodes: &[NodeVolumes], uid: &str) -> Result<()> {
-        while let Some((volume, first)) = self.next_volume()? {
-            if let Some(node) = node_of(nodes, &volume) {
-                self.fill_node(node, volume, first, uid).await?;
+    async fn fill_all(self, nodes: &[NodeVolumes], saved: &Saved) -> Result<()> {
+        let nodes: BTreeMap<_, _> = nodes.iter().map(|node| (&node.id, node)).collect();
+        let (mut queues, mut fills) = (BTreeMap::new(), Vec::new());
+        for (data, node) in saved
+            .copied
+            .iter()
+            .filter_map(|data| Some((data, *nodes.get(&data.id)?)))
+        {
+            let (sender, receiver) = mpsc::channel(READ_AHEAD);
+            for (volume, _) in &data.volumes {
+                queues.insert(volume.folder.as_str(), sender.clone());
+            }
+            fills.push((node, data, receiver));
+        }
+        let fills = fills
+            .into_iter()
+            .map(|(node, data, parts)| self.fill_node(node, data, parts));
+        let reading = self.until_stopped(self.distribute(queues));
+        tokio::join!(self.tasks.run(reading), self.tasks.run_each(fills));
+        self.tasks.finish()
+    }
+
+    /// Runs `work` until the request is interrupted or another task fails.
+    async fn until_stopped(&self, work: impl Future<Output = Result<()>>) -> Result<()> {
+        self.interrupt
+            .during(self.tasks.failed.during(Box::pin(work)))
+            .await
+    }
+
+    /// Sends each part to the queue of its folder.
+    async fn distribute(&self, queues: BTreeMap<&str, mpsc::Sender<PendingPart>>) -> Result<()> {
+        let Request { file, unlock, .. } = self.request;
+        let named = |error| unreadable(file, error);
+        let mut archive = ArchiveReader::open(file, unlock).map_err(named)?;
+        while let Some((path, length)) = archive.next_file().map_err(named)? {
+            if let Some(queue) = queues.get(folder_of(&path)) {
+                let slot = queue
+                    .reserve()
+                    .await
+                    .map_err(|_| named(AgeError::Damaged))?;
+                let packed = archive.part(length).map_err(named)?;
+                slot.send(spawn_blocking(move || part::decompress(&packed)));
             }
         }
         Ok(())
     }
 
-    /// The next volume with the length of its first part, which is read next.
-    fn next_volume(&mut self) -> Result<Option<(SavedVolume, u64)>> {
-        if let Some(ahead) = self.ahead.take() {
-            return Ok(Some(ahead));
-        }
-        let named = |error| unreadable(&self.request.file, error);
-        while let Some((path, length)) = self.archive.next_file().map_err(named)? {
-            let folder = path.rsplit_once('/').map_or("", |(folder, _)| folder);
-            let mut volumes = self.contents.volumes.iter();
-            if let Some(volume) = volumes.find(|volume| volume.folder == folder) {
-                return Ok(Some((volume.clone(), length)));
-            }
-        }
-        Ok(None)
-    }
-
-    /// Fills the volumes of one node, as far as they follow each other in the backup. Always deletes the temporary pod.
+    /// Fills the volumes of one node. Always deletes the temporary pod.
     async fn fill_node(
-        &mut self,
+        &self,
         node: &NodeVolumes,
-        volume: SavedVolume,
-        first: u64,
-        uid: &str,
+        data: &NodeData,
+        mut parts: mpsc::Receiver<PendingPart>,
     ) -> Result<()> {
+        self.interrupt.check()?;
         tracing::info!(target: chain_process::log_target::STEP, "filling the volumes of {}", node.name);
         let timeout = self.request.timeout;
         wait_stopped(&node.connection, &node.workload, timeout).await?;
         let mounts = node.mounts();
-        let volumes = node.pod(uid, &mounts, self.request.image.as_deref());
+        let volumes = node.pod(self.uid, &mounts, self.request.image.as_deref());
         let pod = volume_pod::start(&node.connection, volumes, timeout).await?;
-        let mut next = Some((volume, first));
-        let mut filled = Ok(());
-        while let Some((volume, first)) = next.take() {
-            filled = self.fill_volume(node, &pod, &volume, first).await;
-            if filled.is_err() {
-                break;
+        let filling = async {
+            for (volume, count) in &data.volumes {
+                self.fill_volume(node, &pod, &volume.claim, *count, &mut parts)
+                    .await?;
             }
-            next = self.ahead.take_if(|(volume, _)| volume.subject == node.id);
-        }
+            Ok(())
+        };
+        let filled = self.until_stopped(filling).await;
         let removed = volume_pod::remove(&node.connection, &pod).await;
         filled.map_err(|error| node.explain(error))?;
         Ok(removed?)
     }
 
     async fn fill_volume(
-        &mut self,
+        &self,
         node: &NodeVolumes,
         pod: &ExecRequest,
-        volume: &SavedVolume,
-        first: u64,
+        claim: &str,
+        count: u64,
+        parts: &mut mpsc::Receiver<PendingPart>,
     ) -> Result<()> {
-        let (client, claim) = (&node.connection.client, &volume.claim);
+        let named = |error| unreadable(&self.request.file, error);
         let failed = format!("cannot restore {claim} of {}", node.name);
-        let mut upload = Some(VolumeUpload::begin(client, pod, claim).await?);
-        let (mut length, mut bytes) = (first, 0);
-        loop {
+        let (mut upload, mut bytes) = (None, 0);
+        for number in 0..count {
+            let part = parts.recv().await.ok_or_else(|| named(AgeError::Damaged))?;
+            let part = part.await.map_err(io::Error::other)?.map_err(named)?;
+            bytes += part.len() as u64;
+            if number == 0 {
+                // The first part may be hours into the backup, and proxies close idle connections.
+                upload = Some(VolumeUpload::begin(&node.connection.client, pod, claim).await?);
+            }
             if let Some(mut open) = upload.take() {
-                let part = self.archive.part(length);
-                let part = part.map_err(|error| unreadable(&self.request.file, error))?;
-                bytes += part.len() as u64;
-                let sent = self.interrupt.during(open.write(&part)).await;
-                if sent.context(&failed)? {
+                if open.write(&part).await.context(&failed)? {
                     upload = Some(open);
                 } else {
                     // tar has exited: it failed, or only the padding of the archive remains.
-                    self.interrupt
-                        .during(open.finish())
-                        .await
-                        .context(&failed)?;
-                }
-            }
-            match self.next_volume()? {
-                Some((next, following)) if next == *volume => length = following,
-                other => {
-                    self.ahead = other;
-                    break;
+                    open.finish().await.context(&failed)?;
                 }
             }
         }
         if let Some(open) = upload {
-            self.interrupt.during(open.finish()).await.context(failed)?;
+            open.finish().await.context(failed)?;
         }
         let node = &node.name;
         self.progress

@@ -3,19 +3,25 @@
 use std::collections::BTreeMap;
 use std::path::Path;
 
+use rayon::prelude::*;
+
 use super::RestoreError;
+use super::layout::{Layout, NodeData};
 use crate::backup::age::Identity;
 use crate::backup::contents::{FORMAT, HEIGHTS};
-use crate::backup::{AgeError, ArchiveReader, Contents, Records, Unlock};
+use crate::backup::{AgeError, ArchiveReader, Contents, Records, Unlock, part};
 use crate::operate::network_hooks::Heights;
 use crate::{Error, ErrorContext as _, Result};
+
+/// How many parts are verified in parallel.
+const BATCH: usize = 8;
 
 /// What a backup has besides volumes.
 pub(super) struct Saved {
     pub contents: Contents,
     pub records: Records,
-    /// IDs of the nodes with data, in the order in which they were copied.
-    pub copied: Vec<String>,
+    /// The nodes with data, in the order in which they were copied.
+    pub copied: Vec<NodeData>,
     /// The heights of the copies, by node. Backups without them were not copied in a consistent order.
     pub heights: Option<BTreeMap<String, Heights>>,
     /// The uncompressed size of all volumes.
@@ -58,14 +64,15 @@ pub(super) fn read(path: &Path, unlock: &Unlock) -> Result<Saved> {
     let mut archive = ArchiveReader::open(path, unlock).map_err(named)?;
     let mut contents: Option<Contents> = None;
     let mut records = Records::default();
-    let (mut folders, mut heights, mut volume_bytes) = (Vec::new(), None, 0);
+    let (mut layout, mut heights) = (Layout::default(), None);
+    let (mut parts, mut volume_bytes) = (Vec::new(), 0);
     while let Some((name, length)) = archive.next_file().map_err(named)? {
         if name.starts_with("volumes/") {
-            let folder = name.rsplit_once('/').map_or("", |(folder, _)| folder);
-            if folders.last().map(String::as_str) != Some(folder) {
-                folders.push(folder.to_owned());
+            layout.add(&name);
+            parts.push(archive.part(length).map_err(named)?);
+            if parts.len() == BATCH {
+                volume_bytes += verify_parts(std::mem::take(&mut parts)).map_err(named)?;
             }
-            volume_bytes += archive.part(length).map_err(named)?.len() as u64;
             continue;
         }
         let content = archive.content(length).map_err(named)?;
@@ -84,19 +91,10 @@ pub(super) fn read(path: &Path, unlock: &Unlock) -> Result<Saved> {
             records.take(&name, &content)?;
         }
     }
+    volume_bytes += verify_parts(parts).map_err(named)?;
     archive.finish().map_err(named)?;
     let contents = contents.ok_or_else(|| named(AgeError::NoArchive))?;
-    let mut copied: Vec<String> = folders
-        .iter()
-        .filter_map(|folder| {
-            contents
-                .volumes
-                .iter()
-                .find(|volume| volume.folder == *folder)
-        })
-        .map(|volume| volume.subject.clone())
-        .collect();
-    copied.dedup();
+    let copied = layout.nodes(&contents.volumes).map_err(named)?;
     Ok(Saved {
         contents,
         records,
@@ -104,6 +102,14 @@ pub(super) fn read(path: &Path, unlock: &Unlock) -> Result<Saved> {
         heights,
         volume_bytes,
     })
+}
+
+/// Decompresses parts, and returns their total size.
+fn verify_parts(parts: Vec<Vec<u8>>) -> Result<u64, AgeError> {
+    parts
+        .into_par_iter()
+        .map(|packed| Ok(part::decompress(&packed)?.len() as u64))
+        .sum()
 }
 
 /// Adds the name of the backup file to an error.

@@ -71,7 +71,7 @@ impl Starter<'_> {
         let (plan, chain) = (self.plan, self.chain);
         let named = plan.file.spec.stopped.clone().unwrap_or_default();
         let left_stopped = stopped(&named, &chain.topology.subjects)?;
-        let copied = plan.saved.copied.iter();
+        let copied = plan.saved.copied.iter().map(|node| &node.id);
         let live: Vec<&String> = copied.filter(|id| !left_stopped.contains(*id)).collect();
         self.start_quorum(&live, &left_stopped).await?;
         let saved = &plan.saved_head.subjects;

@@ -1,14 +1,20 @@
-//! Copies the volumes of one node into the archive, through a temporary pod.
+//! Copies the volumes of nodes into the archive, each through a temporary pod.
+
+use std::cell::RefCell;
+use std::io;
 
 use chain_cluster::exec::ExecRequest;
-use chain_cluster::{snapshots, volume_pod, volume_stream};
+use chain_cluster::volume_stream::VolumeDownload;
+use chain_cluster::{snapshots, volume_pod};
+use tokio::task::spawn_blocking;
 
 use super::Request;
 use super::nodes::{Method, Node};
 use super::order::CopyOrder;
+use crate::backup::parallel::Tasks;
 use crate::backup::storage::Target;
 use crate::backup::volumes::NodeVolumes;
-use crate::backup::{ArchiveWriter, BackupEvent};
+use crate::backup::{ArchiveWriter, BackupEvent, SavedVolume, part};
 use crate::{ErrorContext as _, Interrupt, Progress, Result};
 
 /// Copies nodes into an archive.
@@ -17,7 +23,7 @@ pub(super) struct Copier<'a> {
     pub uid: &'a str,
     pub progress: &'a Progress,
     pub interrupt: &'a Interrupt,
-    pub archive: &'a mut ArchiveWriter<Target>,
+    pub archive: RefCell<&'a mut ArchiveWriter<Target>>,
     pub order: CopyOrder<'a>,
 }
 
@@ -39,14 +45,27 @@ impl Copier<'_> {
     }
 
     /// Copies the volumes of a stopped node, or snapshots of a running node. Always deletes the temporary objects.
-    pub(super) async fn copy(&mut self, Node { own, method }: &Node) -> Result<()> {
+    pub(super) async fn copy(&self, node: &Node) -> Result<()> {
+        self.copy_together(std::iter::once(node)).await
+    }
+
+    /// Copies several nodes in parallel, which interleaves their parts in the archive.
+    pub(super) async fn copy_together(&self, nodes: impl Iterator<Item = &Node>) -> Result<()> {
+        let tasks = Tasks::default();
+        tasks
+            .run_each(nodes.map(|node| self.copy_node(node, &tasks.failed)))
+            .await;
+        tasks.finish()
+    }
+
+    async fn copy_node(&self, Node { own, method }: &Node, failed: &Interrupt) -> Result<()> {
         self.interrupt.check()?;
         let Method::Snapshot(classes) = method else {
             // The node's pod may still be terminating.
             volume_pod::wait_stopped(&own.connection, &own.workload, self.request.timeout).await?;
-            return self.copy_claims(own, &own.mounts()).await;
+            return self.copy_claims(own, &own.mounts(), failed).await;
         };
-        let copied = self.copy_snapshots(own, classes).await;
+        let copied = self.copy_snapshots(own, classes, failed).await;
         for volume in &own.volumes {
             if let Err(error) = snapshots::remove(&own.connection, &volume.claim).await {
                 let event = BackupEvent::SnapshotLeft(&volume.claim, &error);
@@ -56,36 +75,65 @@ impl Copier<'_> {
         copied
     }
 
-    async fn copy_snapshots(&mut self, node: &NodeVolumes, classes: &[String]) -> Result<()> {
+    async fn copy_snapshots(
+        &self,
+        node: &NodeVolumes,
+        classes: &[String],
+        failed: &Interrupt,
+    ) -> Result<()> {
         let (mut mounts, timeout) = (node.mounts(), self.request.timeout);
         for ((original, claim), class) in mounts.iter_mut().zip(classes) {
             let copying = snapshots::copy(&node.connection, original, class, self.uid, timeout);
             *claim = self.interrupt.during(copying).await?;
         }
-        self.copy_claims(node, &mounts).await
+        self.copy_claims(node, &mounts, failed).await
     }
 
-    async fn copy_claims(&mut self, node: &NodeVolumes, mounts: &[(String, String)]) -> Result<()> {
+    async fn copy_claims(
+        &self,
+        node: &NodeVolumes,
+        mounts: &[(String, String)],
+        failed: &Interrupt,
+    ) -> Result<()> {
         let pod = node.pod(self.uid, mounts, self.request.image.as_deref());
         let pod = volume_pod::start(&node.connection, pod, self.request.timeout).await?;
-        let copied = self.save(node, &pod).await;
+        let saving = failed.during(self.save(node, &pod));
+        let copied = self.interrupt.during(saving).await;
         let removed = volume_pod::remove(&node.connection, &pod).await;
         copied.map_err(|error| node.explain(error))?;
         Ok(removed?)
     }
 
-    async fn save(&mut self, node: &NodeVolumes, pod: &ExecRequest) -> Result<()> {
+    async fn save(&self, node: &NodeVolumes, pod: &ExecRequest) -> Result<()> {
         tracing::info!(target: chain_process::log_target::STEP, "copying the volumes of {}", node.name);
-        let (client, output) = (&node.connection.client, &self.request.output);
         for volume in &node.volumes {
-            let mut writer = self.archive.volume(&volume.folder);
-            let take = |bytes: &[u8]| writer.write(bytes);
-            let saving = volume_stream::save(client, pod, &volume.claim, output, take);
-            self.interrupt.during(saving).await?;
-            let (node, claim, bytes) = (&node.name, &volume.claim, writer.finish()?);
+            let download =
+                VolumeDownload::begin(&node.connection.client, pod, &volume.claim).await?;
+            let bytes = self.save_volume(download, volume).await?;
+            let (node, claim) = (&node.name, &volume.claim);
             self.progress
                 .emit(BackupEvent::Copied { node, claim, bytes });
         }
         Ok(())
+    }
+
+    /// Compresses each part on another thread while the next part arrives. Returns the uncompressed size.
+    async fn save_volume(&self, mut download: VolumeDownload, volume: &SavedVolume) -> Result<u64> {
+        let not_written = format!("cannot write {}", self.request.output.display());
+        let (mut bytes, mut number) = (0, 0);
+        let mut data = download.read(part::SIZE).await?;
+        while !data.is_empty() {
+            (bytes, number) = (bytes + data.len() as u64, number + 1);
+            let compressing = spawn_blocking(move || part::compress(&data));
+            data = download.read(part::SIZE).await?;
+            let packed = compressing.await.map_err(io::Error::other)??;
+            let added = self
+                .archive
+                .borrow_mut()
+                .add_part(&volume.folder, number, &packed);
+            added.context(&not_written)?;
+        }
+        download.finish().await?;
+        Ok(bytes)
     }
 }

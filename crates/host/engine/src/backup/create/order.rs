@@ -74,18 +74,14 @@ impl<'a> CopyOrder<'a> {
         })
     }
 
-    /// The nodes in groups that are copied one after the other.
+    /// The running nodes in groups that are copied one after the other.
     pub(super) fn groups<'n>(&self, nodes: &'n [Node]) -> Vec<Vec<&'n Node>> {
         let mut groups: BTreeMap<_, Vec<&Node>> = BTreeMap::new();
-        for node in nodes {
+        for node in nodes.iter().filter(|node| node.method != Method::Stopped) {
             let id = &node.own.id;
             let kind = self.chain.head.subjects.get(id).map(|record| &record.kind);
             let position = self.kinds.iter().position(|listed| Some(listed) == kind);
-            let key = (
-                node.method != Method::Stopped,
-                position,
-                self.voters.contains(id),
-            );
+            let key = (position, self.voters.contains(id));
             groups.entry(key).or_default().push(node);
         }
         groups.into_values().collect()
@@ -96,9 +92,6 @@ impl<'a> CopyOrder<'a> {
     /// # Errors
     /// The voter does not get those blocks in time.
     pub(super) async fn before_copy(&mut self, node: &Node) -> Result<()> {
-        if node.method == Method::Stopped {
-            return Ok(());
-        }
         let id = &node.own.id;
         if let Some(previous) = self.previous.replace(id.clone()) {
             // That node runs again, so it has at least the blocks of its copy.

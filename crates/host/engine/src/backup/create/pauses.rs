@@ -79,7 +79,7 @@ impl Pauses<'_> {
         Ok(())
     }
 
-    async fn copy_stopped(&self, node: &Node, copier: &mut Copier<'_>) -> Result<()> {
+    async fn copy_stopped(&self, node: &Node, copier: &Copier<'_>) -> Result<()> {
         let id = &node.own.id;
         if self.is_stopped(id).await? {
             // Another command has stopped the node since the backup began, so it stays stopped.
