@@ -59,6 +59,7 @@ pub mod vaults;
 pub mod volume_pod;
 pub mod volume_stream;
 pub mod wait;
+mod wakeup;
 pub mod watch;
 
 pub use chain_model::reasons;

@@ -119,6 +119,17 @@ impl ApiKind {
         }
     }
 
+    /// The kind as kube's dynamic API takes it.
+    pub(crate) fn resource(&self) -> kube::api::ApiResource {
+        kube::api::ApiResource {
+            group: self.group.clone(),
+            version: self.version.clone(),
+            api_version: self.api_version(),
+            kind: self.kind.clone(),
+            plural: self.plural.clone(),
+        }
+    }
+
     /// The path of all its objects, in one namespace or (with "") in the cluster.
     pub fn path(&self, namespace: &str) -> String {
         let root = if self.group.is_empty() {

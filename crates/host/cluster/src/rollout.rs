@@ -10,11 +10,11 @@ mod down_members;
 mod down_reasons;
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
-use std::time::Duration;
+use std::sync::atomic::{AtomicBool, Ordering};
 
 use futures::stream::{self, StreamExt as _};
 use serde_json::Value;
+use tokio::sync::watch;
 use tokio::time::Instant;
 
 use self::down_members::DownMembers;
@@ -24,9 +24,6 @@ use super::error::ClusterError;
 use super::live::is_terminating;
 use super::object_api::show_object;
 use chain_model::state::ObjectId;
-
-/// Pause between two checks of a group.
-const POLL: Duration = Duration::from_millis(500);
 
 /// A group with those of its members that are to be updated.
 pub(super) struct GroupUpdate<'a> {
@@ -150,31 +147,25 @@ async fn restarts_pods<H: Hooks>(
 }
 
 /// Counts a group as busy until it is dropped.
-struct Busy<'a>(&'a AtomicUsize);
+struct Busy<'a> {
+    groups: &'a watch::Sender<()>,
+    receiver: watch::Receiver<()>,
+}
 
 impl<'a> Busy<'a> {
-    fn new(groups: &'a AtomicUsize) -> Self {
-        groups.fetch_add(1, Ordering::Relaxed);
-        Self(groups)
+    fn new(groups: &'a watch::Sender<()>) -> Self {
+        let receiver = groups.subscribe();
+        Self { groups, receiver }
     }
 
     fn is_alone(&self) -> bool {
-        self.0.load(Ordering::Relaxed) == 1
+        self.groups.receiver_count() == 1
     }
 
     /// Waits until every other group has finished, or waits here too.
     async fn wait_for_others(self) {
-        let groups = self.0;
-        drop(self);
-        while groups.load(Ordering::Relaxed) > 0 {
-            tokio::time::sleep(POLL).await;
-        }
-    }
-}
-
-impl Drop for Busy<'_> {
-    fn drop(&mut self) {
-        self.0.fetch_sub(1, Ordering::Relaxed);
+        drop(self.receiver);
+        self.groups.closed().await;
     }
 }
 
@@ -183,7 +174,7 @@ pub(super) async fn update_groups<H: Hooks>(
     applier: &Applier<'_, H>,
     updates: Vec<GroupUpdate<'_>>,
 ) -> Result<Vec<Outcome>, ClusterError> {
-    let (stopped, busy_groups) = (&AtomicBool::new(false), AtomicUsize::new(0));
+    let (stopped, busy_groups) = (&AtomicBool::new(false), watch::Sender::new(()));
     let work: Vec<_> = updates
         .into_iter()
         .map(|update| (update, Busy::new(&busy_groups)))
@@ -334,7 +325,9 @@ async fn update_group<H: Hooks>(
             }
             applier.hooks.waiting(&next.id, &reason);
         }
-        tokio::time::sleep(POLL).await;
+        if !(update.todo.is_empty() && in_flight.is_empty()) {
+            members.changed().await;
+        }
     }
 }
 

@@ -15,6 +15,7 @@ use super::error::ClusterError;
 use super::labels::{KIND, WORKLOAD, label, meta};
 use super::live::LiveObjects;
 use super::object_api::{ApiKind, show_object};
+use super::wakeup::Wakeup;
 use chain_model::state::ObjectId;
 
 /// How many kinds of its group stop before a kind, for those that are not the first.
@@ -145,6 +146,10 @@ impl LeavingPods<'_> {
         let kinds: BTreeSet<_> = namespaces.map(|it| (pods.clone(), it.clone())).collect();
         let begun = Instant::now();
         let mut reported = BTreeSet::new();
+        let mut wakeup = Wakeup::default();
+        for namespace in self.namespaces {
+            wakeup.watch_chain(connection, &pods, namespace, self.chain);
+        }
         loop {
             // Pods need not carry the chain's UID: its name, in one of its namespaces, is enough.
             let live = LiveObjects::list(connection, self.cluster, self.chain, &kinds).await?;
@@ -166,7 +171,7 @@ impl LeavingPods<'_> {
                     hooks.waiting(id, "is terminating");
                 }
             }
-            tokio::time::sleep(Duration::from_millis(250)).await;
+            wakeup.changed().await;
         }
     }
 }

@@ -14,6 +14,7 @@ use super::object_api::ApiKind;
 use super::quota;
 use super::request::{ListQuery, Preconditions};
 use super::wait::{WaitCondition, WaitError, WaitTarget, wait};
+use super::wakeup::Wakeup;
 
 /// Name of its container.
 const CONTAINER: &str = "volumes";
@@ -23,8 +24,8 @@ const VOLUMES: &str = "volumes";
 pub(super) const INIT: &str = "chain-init";
 /// If the command is killed, the pod ends by itself after this time.
 const LONGEST: Duration = Duration::from_hours(48);
-/// Pause between two looks at the pods of a node.
-const POLL: Duration = Duration::from_millis(500);
+/// Idles, and exits at once on SIGTERM, which the first process of a container ignores by default.
+const IDLE: &str = "trap 'kill $!; exit' TERM; while :; do sleep 60 & wait $!; done";
 /// What the pod takes over from that of the node: who it is, and where it may run.
 const SHARED: [&str; 8] = [
     "affinity",
@@ -202,6 +203,8 @@ pub async fn wait_stopped(
     };
     let namespace = &connection.namespace;
     let end = Instant::now() + timeout;
+    let mut wakeup = Wakeup::default();
+    wakeup.watch(connection, &kind, namespace, query);
     loop {
         let pods = connection.list(&kind, namespace, query).await?;
         let Some(pod) = pods.first() else {
@@ -215,7 +218,7 @@ pub async fn wait_stopped(
                 finalizers: Vec::new(),
             });
         }
-        tokio::time::sleep(POLL).await;
+        wakeup.changed().await;
     }
 }
 
@@ -244,7 +247,7 @@ fn manifest(name: &str, namespace: &str, volumes: VolumePod<'_>) -> Value {
     let mut container = json!({
         "name": CONTAINER,
         "image": image.map(Value::from).or_else(|| of_node("image")),
-        "command": ["sh", "-c", "while :; do sleep 60; done"],
+        "command": ["sh", "-c", IDLE],
         "workingDir": "/volumes",
         "resources": {"requests": {"cpu": "10m", "memory": "32Mi"}},
         "volumeMounts": mounts.collect::<Vec<_>>(),

@@ -1,6 +1,4 @@
 //! Waits until one workload or pod is ready or gone: the act `wait` of the contract.
-//!
-//! It polls instead of watching: it is about one object, for seconds, and a broken connection does no harm.
 
 use std::time::Duration;
 
@@ -14,12 +12,8 @@ use super::labels::{WORKLOAD, meta};
 use super::object_api::ApiKind;
 use super::readiness;
 use super::request::ListQuery;
+use super::wakeup::Wakeup;
 use super::watch::list_events;
-
-/// The first pause between two polls; it doubles up to [`LONGEST`].
-const FIRST: Duration = Duration::from_millis(250);
-/// The longest pause between two polls.
-const LONGEST: Duration = Duration::from_secs(3);
 
 /// The object that is waited for.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -114,7 +108,7 @@ pub async fn wait(
     let kind =
         ApiKind::known(group, kind).ok_or_else(|| WaitError::Request(format!("{kind} {name}")))?;
     let end = Instant::now() + timeout;
-    let mut pause = FIRST;
+    let mut wakeup = None;
     loop {
         let object = connection.get(&kind, namespace, name).await?;
         let why = match wait_state(object.as_ref(), until) {
@@ -138,8 +132,9 @@ pub async fn wait(
                 why: told.or(why),
             });
         }
-        tokio::time::sleep(pause.min(left)).await;
-        pause = (pause * 2).min(LONGEST);
+        let wakeup =
+            wakeup.get_or_insert_with(|| Wakeup::for_object(connection, &kind, namespace, name));
+        let _ = tokio::time::timeout(left, wakeup.changed()).await;
     }
 }
 

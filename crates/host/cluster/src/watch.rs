@@ -10,7 +10,7 @@ use std::time::Duration;
 
 use futures::future::{join, join_all, try_join_all};
 use futures::stream::{self, BoxStream, StreamExt as _};
-use kube::api::{Api, ApiResource, DynamicObject};
+use kube::api::{Api, DynamicObject};
 use kube::runtime::WatchStreamExt as _;
 use kube::runtime::watcher::{self, Event};
 use serde_json::Value;
@@ -21,9 +21,10 @@ use super::connect::Connection;
 use super::error::{ClusterError, Denial};
 use super::labels::{CHAIN, meta};
 use super::object_api::{ApiKind, show_object};
-use super::readiness::{Readiness, not_ready_reason, readiness};
+use super::readiness::{Readiness, not_ready_reason, owner, readiness};
 use super::reasons::{Reason, group_by_reason};
 use super::request::ListQuery;
+use chain_model::object::text;
 use chain_model::state::ObjectId;
 
 /// The readiness of one workload, for printing.
@@ -52,7 +53,12 @@ const REPORT_INTERVAL: Duration = Duration::from_millis(100);
 struct WatchedObjects {
     workloads: BTreeMap<ObjectId, Value>,
     pods: BTreeMap<(String, String), Value>,
-    events: BTreeMap<String, Vec<Value>>,
+    /// Warnings by namespace, and by the name of the object that they are about.
+    events: BTreeMap<String, BTreeMap<String, Vec<Value>>>,
+    /// The workloads of interest, by kind, namespace and name.
+    expected: BTreeMap<[String; 3], ObjectId>,
+    /// The workloads whose progress may have changed.
+    changed: BTreeSet<ObjectId>,
     /// Which watches have given their first full answer.
     complete: BTreeSet<usize>,
     /// Workloads that were there and are not any more.
@@ -95,7 +101,7 @@ pub async fn wait_ready(
     }
     let wanted_watches = watches.len();
     let mut changes = stream::select_all(watches);
-    let mut seen = WatchedObjects::default();
+    let mut seen = WatchedObjects::new(expected);
     let mut reported: BTreeMap<ObjectId, Progress> = BTreeMap::new();
     let deadline = Instant::now() + timeout;
     let mut next_events = Instant::now() + EVENT_INTERVAL;
@@ -115,7 +121,7 @@ pub async fn wait_ready(
         has_unreported |= change.is_some();
         let mut failure = None;
         if let Some(change) = change {
-            failure = seen.handle_change(change, expected).err();
+            failure = seen.handle_change(change).err();
         }
         if let Some(source) = failure {
             // The watcher retries by itself; only a refusal is final.
@@ -128,18 +134,18 @@ pub async fn wait_ready(
             next_events = Instant::now() + EVENT_INTERVAL;
             for namespace in &namespaces {
                 let events = list_events(connection, namespace).await;
-                seen.events.insert((*namespace).to_owned(), events);
+                seen.set_events(namespace, events);
             }
+            seen.changed.extend(expected.iter().cloned());
         }
-        // Changes come in bursts: so all workloads are checked a few times a second, not at each change.
+        // Changes come in bursts: so workloads are checked a few times a second, not at each change.
         if (seen.complete.len() < wanted_watches || Instant::now() < next_report) && !late {
             continue;
         }
         has_unreported = false;
         next_report = Instant::now() + REPORT_INTERVAL;
-        let mut unready = Vec::new();
         let mut progressed = Vec::new();
-        for id in expected {
+        for id in &std::mem::take(&mut seen.changed) {
             if seen.deleted.contains(id) {
                 return Err(ClusterError::DeletedWhileWaiting {
                     chain: chain.to_owned(),
@@ -149,9 +155,6 @@ pub async fn wait_ready(
             let now = seen.progress(id);
             if !now.ready {
                 seen.check_containers(connection, chain, id).await?;
-                let why = now.why.clone();
-                let why = why.unwrap_or_else(|| Reason::from("no reason reported"));
-                unready.push((show_object(id), why));
             }
             if reported.get(id) != Some(&now) {
                 reported.insert(id.clone(), now.clone());
@@ -159,13 +162,24 @@ pub async fn wait_ready(
             }
         }
         progress(&progressed);
-        if unready.is_empty() {
+        if reported.values().all(|workload| workload.ready) {
             return Ok(());
         }
         if late {
+            let unknown = Reason::from("no reason reported");
+            let states = expected.iter().filter_map(|id| reported.get(id));
+            let unready: Vec<_> = states
+                .filter(|state| !state.ready)
+                .map(|state| {
+                    (
+                        show_object(&state.id),
+                        state.why.as_ref().unwrap_or(&unknown),
+                    )
+                })
+                .collect();
             return Err(ClusterError::ManyNotReady {
                 count: unready.len(),
-                unready: group_by_reason(unready.iter().map(|(name, why)| (name.as_str(), why))),
+                unready: group_by_reason(unready.iter().map(|(name, why)| (name.as_str(), *why))),
                 total: expected.len(),
                 after: timeout,
             });
@@ -183,7 +197,7 @@ pub async fn current_progress(
     chain: &str,
     expected: &[ObjectId],
 ) -> Result<Vec<Progress>, ClusterError> {
-    let mut seen = WatchedObjects::default();
+    let mut seen = WatchedObjects::new(expected);
     let labels = format!("{CHAIN}={chain}");
     let places: BTreeSet<(&str, &str, &str)> = expected
         .iter()
@@ -214,10 +228,12 @@ pub async fn current_progress(
     let (lists, events) = join(try_join_all(lists), join_all(events)).await;
     for (kind, objects) in lists?.into_iter().flatten() {
         for object in objects {
-            seen.put(&kind, object, expected);
+            seen.put(&kind, object);
         }
     }
-    seen.events.extend(events);
+    for (namespace, events) in events {
+        seen.set_events(&namespace, events);
+    }
     Ok(expected.iter().map(|id| seen.progress(id)).collect())
 }
 
@@ -251,15 +267,8 @@ fn watch(
     namespace: &str,
     number: usize,
 ) -> BoxStream<'static, Change> {
-    let resource = ApiResource {
-        group: kind.group.clone(),
-        version: kind.version.clone(),
-        api_version: kind.api_version(),
-        kind: kind.kind.clone(),
-        plural: kind.plural.clone(),
-    };
     let api: Api<DynamicObject> =
-        Api::namespaced_with(connection.client.clone(), namespace, &resource);
+        Api::namespaced_with(connection.client.clone(), namespace, &kind.resource());
     let config = watcher::Config::default().labels(&format!("{CHAIN}={chain}"));
     let namespace = namespace.to_owned();
     watcher::watcher(api, config)
@@ -299,11 +308,43 @@ fn refusal(connection: &Connection, error: &watcher::Error) -> Option<ClusterErr
 }
 
 impl WatchedObjects {
-    fn handle_change(
-        &mut self,
-        change: Change,
-        expected: &[ObjectId],
-    ) -> Result<(), watcher::Error> {
+    fn new(expected: &[ObjectId]) -> Self {
+        let entry = |id: &ObjectId| {
+            (
+                [&id.kind, &id.namespace, &id.name].map(String::clone),
+                id.clone(),
+            )
+        };
+        Self {
+            expected: expected.iter().map(entry).collect(),
+            changed: expected.iter().cloned().collect(),
+            ..Self::default()
+        }
+    }
+
+    /// Marks the expected workload that an object is, or belongs to, as changed, and returns it.
+    fn mark_changed(&mut self, kind: &ApiKind, object: &Value) -> Option<ObjectId> {
+        let (kind, name) = match kind.kind.as_str() {
+            "Pod" => owner(object)?,
+            kind => (kind, meta(object, "name")),
+        };
+        let id = self
+            .expected
+            .get(&[kind, meta(object, "namespace"), name].map(str::to_owned))?;
+        self.changed.insert(id.clone());
+        Some(id.clone())
+    }
+
+    fn set_events(&mut self, namespace: &str, events: Vec<Value>) {
+        let mut by_name: BTreeMap<String, Vec<Value>> = BTreeMap::new();
+        for event in events {
+            let name = text(&event, &["involvedObject", "name"]).to_owned();
+            by_name.entry(name).or_default().push(event);
+        }
+        self.events.insert(namespace.to_owned(), by_name);
+    }
+
+    fn handle_change(&mut self, change: Change) -> Result<(), watcher::Error> {
         let value_of = |object: &DynamicObject| serde_json::to_value(object).unwrap_or_default();
         match change.event? {
             Event::Init => {
@@ -314,7 +355,7 @@ impl WatchedObjects {
                 if let Some(names) = self.relisted.get_mut(&change.watch) {
                     names.insert(meta(&value, "name").to_owned());
                 }
-                self.put(&change.kind, value, expected);
+                self.put(&change.kind, value);
             }
             Event::InitDone => {
                 self.complete.insert(change.watch);
@@ -322,15 +363,16 @@ impl WatchedObjects {
                 let names = self.relisted.remove(&change.watch).unwrap_or_default();
                 self.keep_only(&change.kind, &change.namespace, &names);
             }
-            Event::Apply(object) => self.put(&change.kind, value_of(&object), expected),
+            Event::Apply(object) => self.put(&change.kind, value_of(&object)),
             Event::Delete(object) => {
                 let value = value_of(&object);
+                let workload = self.mark_changed(&change.kind, &value);
                 if change.kind.kind == "Pod" {
                     let name = meta(&value, "name").to_owned();
                     self.pods.remove(&(change.namespace, name));
-                } else if let Some(id) = find(&change.kind, &value, expected) {
-                    self.workloads.remove(id);
-                    self.deleted.insert(id.clone());
+                } else if let Some(id) = workload {
+                    self.workloads.remove(&id);
+                    self.deleted.insert(id);
                 }
             }
         }
@@ -353,11 +395,13 @@ impl WatchedObjects {
             .collect();
         for id in gone {
             self.workloads.remove(&id);
+            self.changed.insert(id.clone());
             self.deleted.insert(id);
         }
     }
 
-    fn put(&mut self, kind: &ApiKind, mut value: Value, expected: &[ObjectId]) {
+    fn put(&mut self, kind: &ApiKind, mut value: Value) {
+        let workload = self.mark_changed(kind, &value);
         if let Value::Object(object) = &mut value {
             object.insert("kind".to_owned(), kind.kind.as_str().into());
         }
@@ -367,9 +411,9 @@ impl WatchedObjects {
                 meta(&value, "name").to_owned(),
             );
             self.pods.insert(place, value);
-        } else if let Some(id) = find(kind, &value, expected) {
-            self.deleted.remove(id);
-            self.workloads.insert(id.clone(), value);
+        } else if let Some(id) = workload {
+            self.deleted.remove(&id);
+            self.workloads.insert(id, value);
         }
     }
 
@@ -430,16 +474,18 @@ impl WatchedObjects {
             None
         } else {
             let pods = self.pods_named_after(id);
-            let events = self
-                .events
-                .get(&id.namespace)
-                .map_or(&[][..], Vec::as_slice);
+            let names = pods
+                .iter()
+                .map(|pod| meta(pod, "name"))
+                .chain([id.name.as_str()]);
+            let events = names.filter_map(|name| self.events.get(&id.namespace)?.get(name));
+            let events: Vec<Value> = events.flatten().cloned().collect();
             let mut own = vec![id.name.as_str()];
             own.extend(
                 pods.iter()
                     .filter_map(|pod| pod.pointer("/status/podIP")?.as_str()),
             );
-            not_ready_reason(workload, pods.iter().copied(), events)
+            not_ready_reason(workload, pods.iter().copied(), &events)
                 .map(|why| Reason::new(why, &own))
         };
         Progress {
@@ -450,13 +496,4 @@ impl WatchedObjects {
             why,
         }
     }
-}
-
-fn find<'a>(kind: &ApiKind, object: &Value, expected: &'a [ObjectId]) -> Option<&'a ObjectId> {
-    expected.iter().find(|id| {
-        id.kind == kind.kind
-            && id.group == kind.group
-            && id.name == meta(object, "name")
-            && id.namespace == meta(object, "namespace")
-    })
 }

@@ -15,6 +15,7 @@ use crate::labels::meta;
 use crate::live::{finalizers, is_of_chain, is_terminating};
 use crate::object_api::{ApiKind, show_object};
 use crate::request::ApplyMode;
+use crate::wakeup::Wakeup;
 use chain_model::state::ObjectId;
 
 /// A plan with the connection and the hooks that it is applied with.
@@ -244,7 +245,7 @@ pub(crate) async fn wait_gone(
     timeout: Duration,
 ) -> Result<(), ClusterError> {
     let begun = Instant::now();
-    let mut pause = Duration::from_millis(100);
+    let mut wakeup = None;
     loop {
         match connection.get(kind, &id.namespace, &id.name).await? {
             Some(there) if is_terminating(&there) => {
@@ -259,7 +260,7 @@ pub(crate) async fn wait_gone(
             }
             _ => return Ok(()),
         }
-        tokio::time::sleep(pause).await;
-        pause = pause.saturating_mul(2).min(Duration::from_secs(2));
+        let watch = || Wakeup::for_object(connection, kind, &id.namespace, &id.name);
+        wakeup.get_or_insert_with(watch).changed().await;
     }
 }

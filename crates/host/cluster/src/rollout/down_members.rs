@@ -16,6 +16,7 @@ use crate::error::ClusterError;
 use crate::live::{LiveObjects, is_terminating};
 use crate::object_api::ApiKind;
 use crate::readiness::readiness;
+use crate::wakeup::Wakeup;
 use chain_model::state::ObjectId;
 
 /// How long a running member must stay unready before it is restarted out of turn.
@@ -26,9 +27,17 @@ const GRACE: Duration = Duration::from_secs(30);
 pub(super) struct DownMembers {
     /// The unready members that may still work, and when each was first seen so.
     unready_since: BTreeMap<ObjectId, Instant>,
+    /// The clusters whose workloads `wakeup` watches.
+    watched: BTreeSet<String>,
+    wakeup: Wakeup,
 }
 
 impl DownMembers {
+    /// Sleeps until the result of [`read`](Self::read) may have changed.
+    pub async fn changed(&self) {
+        self.wakeup.changed().await;
+    }
+
     /// The members that are down now, each with the reason that its workload shows.
     pub async fn read<H: Hooks>(
         &mut self,
@@ -49,6 +58,13 @@ impl DownMembers {
                     wanted.insert((connection.kind_of_id(id).await?, id.namespace.clone()));
                     wanted
                         .extend(ApiKind::known("", "Pod").map(|kind| (kind, id.namespace.clone())));
+                }
+                if self.watched.insert(cluster.to_owned()) {
+                    // A member is back only when the status of its workload has changed.
+                    for (kind, namespace) in wanted.iter().filter(|(kind, _)| kind.kind != "Pod") {
+                        self.wakeup
+                            .watch_chain(connection, kind, namespace, plan.chain);
+                    }
                 }
                 LiveObjects::list(connection, cluster, plan.chain, &wanted).await
             };

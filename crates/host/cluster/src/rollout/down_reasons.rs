@@ -1,6 +1,6 @@
 //! Why members of a group are down, as their pods and events show.
 //!
-//! A group is checked twice a second, and most updates take seconds. So pods and events are read only now and then, and
+//! A group is checked after each change, and most updates take seconds. So pods and events are read only now and then, and
 //! once more before the update fails.
 
 use std::collections::BTreeMap;

@@ -12,8 +12,9 @@ use crate::{Progress, Result};
 use chain_cluster::status::Fault;
 use chain_runtime::contract::{Diagnostic, Severity};
 
-/// Pause between two checks.
-const POLL_INTERVAL: Duration = Duration::from_millis(500);
+/// The shortest and the longest pause between two checks. In between, the pause is a tenth of the time that has passed.
+const MIN_PAUSE: Duration = Duration::from_millis(100);
+const MAX_PAUSE: Duration = Duration::from_millis(500);
 
 /// Waits until the `health` hooks report no error, and reports their warnings.
 ///
@@ -52,7 +53,7 @@ pub async fn wait(chain: &ChainContext, timeout: Duration, progress: &Progress) 
             reported.clone_from(&first.message);
             progress.emit(OperationEvent::NotHealthy(first));
         }
-        tokio::time::sleep(POLL_INTERVAL).await;
+        tokio::time::sleep((start.elapsed() / 10).clamp(MIN_PAUSE, MAX_PAUSE)).await;
     }
 }
 

@@ -1,0 +1,94 @@
+//! Wakes a waiting loop as soon as watched objects change.
+//!
+//! The loop then reads the objects itself, so a late or broken watch never causes a decision from stale data. Without the
+//! `watch` permission, the loop polls.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use futures::StreamExt as _;
+use kube::api::{Api, DynamicObject};
+use kube::runtime::WatchStreamExt as _;
+use kube::runtime::watcher::{self, Event};
+use tokio::sync::Notify;
+use tokio::task::JoinSet;
+
+use crate::connect::Connection;
+use crate::object_api::ApiKind;
+use crate::request::ListQuery;
+
+/// The longest sleep. It bounds the delay if a watch fails, and lets the loop check its timeout.
+const RESYNC: Duration = Duration::from_secs(1);
+/// The shortest sleep, which limits the request rate of the loop during a burst of changes.
+const DEBOUNCE: Duration = Duration::from_millis(50);
+
+/// A set of watches, which end when it is dropped.
+#[derive(Default)]
+pub(crate) struct Wakeup {
+    changed: Arc<Notify>,
+    watches: JoinSet<()>,
+}
+
+impl Wakeup {
+    /// Watches one object.
+    pub fn for_object(
+        connection: &Connection,
+        kind: &ApiKind,
+        namespace: &str,
+        name: &str,
+    ) -> Self {
+        let query = ListQuery {
+            fields: &format!("metadata.name={name}"),
+            ..ListQuery::default()
+        };
+        let mut wakeup = Self::default();
+        wakeup.watch(connection, kind, namespace, query);
+        wakeup
+    }
+
+    /// Also watches the objects of a chain that have this kind and namespace.
+    pub fn watch_chain(
+        &mut self,
+        connection: &Connection,
+        kind: &ApiKind,
+        namespace: &str,
+        chain: &str,
+    ) {
+        let query = ListQuery {
+            labels: &format!("{}={chain}", crate::labels::CHAIN),
+            ..ListQuery::default()
+        };
+        self.watch(connection, kind, namespace, query);
+    }
+
+    /// Also watches the objects that the selectors of `query` match.
+    pub fn watch(
+        &mut self,
+        connection: &Connection,
+        kind: &ApiKind,
+        namespace: &str,
+        query: ListQuery<'_>,
+    ) {
+        let api: Api<DynamicObject> =
+            Api::namespaced_with(connection.client.clone(), namespace, &kind.resource());
+        let config = watcher::Config::default()
+            .labels(query.labels)
+            .fields(query.fields);
+        let mut events = watcher::watcher(api, config).default_backoff().boxed();
+        let changed = Arc::clone(&self.changed);
+        self.watches.spawn(async move {
+            while let Some(event) = events.next().await {
+                // `InitDone` covers the changes between the loop's last read and the start of the watch.
+                if let Ok(Event::InitDone | Event::Apply(_) | Event::Delete(_)) = event {
+                    changed.notify_one();
+                }
+            }
+        });
+    }
+
+    /// Sleeps until an object has changed since the last call, or for [`RESYNC`].
+    pub async fn changed(&self) {
+        tokio::time::sleep(DEBOUNCE).await;
+        let _ = tokio::time::timeout(RESYNC, self.changed.notified()).await;
+    }
+}
