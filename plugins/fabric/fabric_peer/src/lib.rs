@@ -25,7 +25,7 @@ use serde_json::json;
 use chaincode::ChaincodeRuntime;
 use environment::Environment;
 use options::Options;
-use overrides::AddressOverrides;
+use overrides::ChannelOverrides;
 
 /// The name of the container and of its image.
 const CONTAINER: &str = "peer";
@@ -51,6 +51,7 @@ const REMOVE_DOCKER_ENDPOINT: &str = r#"sed '/^vm:/,/^[a-z]/s#^\( *endpoint:\).*
 #[derive(Debug)]
 pub struct Peer {
     network: Network,
+    overrides: ChannelOverrides,
 }
 
 impl Plugin for Peer {
@@ -106,6 +107,7 @@ impl Plugin for Peer {
     fn open(topology: Topology) -> Result<Self, Diagnostics> {
         Ok(Self {
             network: Network::new(topology)?,
+            overrides: ChannelOverrides::default(),
         })
     }
 
@@ -130,7 +132,7 @@ impl Plugin for Peer {
             options: &options,
         };
         let without_docker = runtime.without_docker(network.release);
-        let overrides = AddressOverrides::of(at, network, &org.id)?;
+        let overrides = self.overrides.of(at, network, &org.id)?;
         let mut variables = environment.all()?;
         variables.extend(overrides.variable());
         let open: Vec<_> = Self::descriptor()

@@ -3,6 +3,8 @@
 //!
 //! A peer that reaches all orderers at the addresses of block 0 gets none, and its pod stays as it is.
 
+use std::cell::RefCell;
+use std::collections::btree_map::Entry;
 use std::collections::{BTreeMap, BTreeSet};
 
 use chain_plugin_sdk::{
@@ -31,30 +33,59 @@ pub struct AddressOverrides {
     roots: BTreeSet<String>,
 }
 
-impl AddressOverrides {
-    /// Those that the peers of an organisation need.
-    pub fn of(at: &CallContext<'_>, network: &Network, org: &str) -> Result<Self, Diagnostics> {
-        let mut all = Self::default();
+/// The overrides of each channel, by ID. Block 0 grows with the number of organizations, so it is decoded once for all peers.
+#[derive(Debug, Default)]
+pub struct ChannelOverrides(RefCell<BTreeMap<String, AddressOverrides>>);
+
+impl ChannelOverrides {
+    /// Returns the overrides that the peers of an organization need.
+    pub fn of(
+        &self,
+        at: &CallContext<'_>,
+        network: &Network,
+        org: &str,
+    ) -> Result<AddressOverrides, Diagnostics> {
+        let mut cache = self.0.borrow_mut();
+        let mut all = AddressOverrides::default();
         for channel in network.of_kind(kind::CHANNEL).filter(|it| !it.foreign) {
             let about: extra::Channel = extra::of(channel)?;
             // While an imported channel has outside orderers, each move would restart all peers.
             if about.block.is_some() || !about.orgs.iter().any(|it| it == org) {
                 continue;
             }
-            let block = at
-                .host
-                .kept(&reference(role::STACK, &channel.id, item::BLOCK));
-            let marker = reference(role::STACK, &channel.id, item::IMPORTED);
-            if let (Some(block), Some(_)) = (&block, at.host.kept(&marker)) {
-                all.add_imported(at, network, &channel.name, block)?;
-                continue;
-            }
-            let founders = block.and_then(|it| consenters(&channel.name, &it));
-            for (address, certificate) in founders.unwrap_or_default() {
-                let mut orderers = network.of_kind(kind::ORDERER);
-                if !orderers.any(|it| is_reached_at(network, it, &address)) {
-                    all.add(at, network, &address, &certificate)?;
+            let overrides = match cache.entry(channel.id.clone()) {
+                Entry::Occupied(entry) => entry.into_mut(),
+                Entry::Vacant(entry) => {
+                    entry.insert(AddressOverrides::of_channel(at, network, channel)?)
                 }
+            };
+            all.addresses.extend(overrides.addresses.clone());
+            all.roots.extend(overrides.roots.clone());
+        }
+        Ok(all)
+    }
+}
+
+impl AddressOverrides {
+    fn of_channel(
+        at: &CallContext<'_>,
+        network: &Network,
+        channel: &Subject,
+    ) -> Result<Self, Diagnostics> {
+        let mut all = Self::default();
+        let block = at
+            .host
+            .kept(&reference(role::STACK, &channel.id, item::BLOCK));
+        let marker = reference(role::STACK, &channel.id, item::IMPORTED);
+        if let (Some(block), Some(_)) = (&block, at.host.kept(&marker)) {
+            all.add_imported(at, network, &channel.name, block)?;
+            return Ok(all);
+        }
+        let founders = block.and_then(|it| consenters(&channel.name, &it));
+        for (address, certificate) in founders.unwrap_or_default() {
+            let mut orderers = network.of_kind(kind::ORDERER);
+            if !orderers.any(|it| is_reached_at(network, it, &address)) {
+                all.add(at, network, &address, &certificate)?;
             }
         }
         Ok(all)
@@ -222,7 +253,9 @@ mod tests {
             .fact(&orderer.id, role::MSP, &json!(node))
             .fact(orderer.parent.as_ref().unwrap(), role::MSP, &json!(org));
         let call = TestHost::call("peer/peer0.org1", role::PEER, &json!({}), &[]);
-        AddressOverrides::of(&host.at(&call), &Network::new(all).unwrap(), "org/org1").unwrap()
+        ChannelOverrides::default()
+            .of(&host.at(&call), &Network::new(all).unwrap(), "org/org1")
+            .unwrap()
     }
 
     #[test]

@@ -273,6 +273,10 @@ pub async fn ready_nodes(
         let of_cluster = places.entry(&subject.cluster).or_default();
         of_cluster.extend(kinds.map(|kind| (kind, subject.namespace.clone())));
     }
+    let by_labels: BTreeMap<_, _> = subjects
+        .iter()
+        .map(|node| ((node.name.as_str(), node.kind.as_str()), node))
+        .collect();
     let mut ready = BTreeSet::new();
     for (cluster, wanted) in places {
         let live = LiveObjects::list(clusters.of(cluster)?, cluster, chain, &wanted).await;
@@ -286,9 +290,9 @@ pub async fn ready_nodes(
             }
             let labels = object.pointer("/spec/template/metadata/labels");
             let label = |name: &str| labels.and_then(|labels| labels.get(name)?.as_str());
-            let found = subjects.iter().find(|node| {
-                label(NODE) == Some(node.name.as_str()) && label(KIND) == Some(node.kind.as_str())
-            });
+            let found = label(NODE)
+                .zip(label(KIND))
+                .and_then(|key| by_labels.get(&key));
             ready.extend(found.map(|node| node.id.clone()));
         }
     }

@@ -8,7 +8,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use super::archive::{Archive, ArchiveKind};
-use super::file_objects::{Group, SharedFiles, Slot, fits};
+use super::file_objects::{Group, SharedFiles, Slot};
 use super::input::{Subject, VolumeDecl};
 use super::names::{
     check_container_path, check_relative_path, check_variable_name, is_beneath, parent,
@@ -412,7 +412,7 @@ impl<'a> PodPlan<'a> {
         };
         let live = matches!(binding.delivery, Delivery::Live);
         let (subject, role, instance, _) = item.key;
-        if role == folder::ROLE || !fits(item.key, secret, bytes) {
+        if role == folder::ROLE || !store.fits(item.key, secret, bytes) {
             let kind = archive_kind(role, secret, bytes.len(), binding)?;
             let place = (&*self.subject.cluster, &*self.subject.namespace);
             let archive = store.put_archive(place, item.key, kind, bytes);

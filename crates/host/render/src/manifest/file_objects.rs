@@ -80,6 +80,8 @@ pub struct FileObjects<'a> {
     groups: Vec<GroupFiles<'a>>,
     index: HashMap<Group<'a>, usize>,
     archives: Archives<'a>,
+    /// Whether each file near the size limit fits into one object.
+    fitting: HashMap<AddressKey<'a>, bool>,
 }
 
 impl<'a> FileObjects<'a> {
@@ -90,6 +92,7 @@ impl<'a> FileObjects<'a> {
             groups: Vec::new(),
             index: HashMap::new(),
             archives: Archives::default(),
+            fitting: HashMap::new(),
         }
     }
 
@@ -172,6 +175,17 @@ impl<'a> SharedFiles<'a> {
         objects.put(group, of, bytes)
     }
 
+    /// Whether a file fits into one object. A large file is encoded once, however many pods bind it.
+    pub fn fits(&self, of: AddressKey<'a>, secret: bool, bytes: &[u8]) -> bool {
+        if bytes.len() <= MAX_OBJECT_SIZE / 2 || bytes.len() > MAX_OBJECT_SIZE {
+            return bytes.len() <= MAX_OBJECT_SIZE;
+        }
+        let mut objects = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let measure =
+            || key_of(of).len() + EncodedData::new(secret, bytes).size() <= MAX_OBJECT_SIZE;
+        *objects.fitting.entry(of).or_insert_with(measure)
+    }
+
     /// See [`Archives::put`].
     pub fn put_archive(
         &self,
@@ -194,13 +208,6 @@ fn key_of((_, role, instance, name): AddressKey<'_>) -> String {
     } else {
         hashed_key(role, instance, name)
     }
-}
-
-/// Whether a file fits into one object.
-pub fn fits(of: AddressKey<'_>, secret: bool, bytes: &[u8]) -> bool {
-    bytes.len() <= MAX_OBJECT_SIZE / 2
-        || (bytes.len() <= MAX_OBJECT_SIZE
-            && key_of(of).len() + EncodedData::new(secret, bytes).size() <= MAX_OBJECT_SIZE)
 }
 
 fn finish_group(
