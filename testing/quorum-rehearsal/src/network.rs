@@ -227,9 +227,13 @@ impl Network {
         self
     }
 
-    /// Lets time pass: a block is made if enough voters take part, and proposals take effect.
+    /// Lets time pass: at most once per second, a block is made if enough voters take part, and proposals take effect.
     pub fn sleep(&mut self, ms: u32) {
+        let second = self.now_ms / 1000;
         self.now_ms += u64::from(ms);
+        if ms > 0 && self.now_ms / 1000 == second {
+            return;
+        }
         let voters = self
             .voting
             .iter()

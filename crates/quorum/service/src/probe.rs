@@ -20,7 +20,7 @@ use crate::voting::methods;
 use crate::{CHAIN, CLIENT, CONSENSUS, Nodes, proposer_order};
 
 /// The pause between two polls of a node.
-pub const POLL_INTERVAL_MS: u32 = 1000;
+pub const POLL_INTERVAL_MS: u32 = 250;
 
 /// The time that a node has to answer.
 const REQUEST_TIMEOUT_MS: u32 = 5000;

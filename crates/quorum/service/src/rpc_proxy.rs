@@ -105,9 +105,9 @@ pub fn add_containers(
         },
         "readinessProbe": {
             "httpGet": {"path": "/rpc-proxy/ready", "port": port().number},
-            "periodSeconds": 2,
+            "periodSeconds": 1,
             "timeoutSeconds": 5,
-            "failureThreshold": 3,
+            "failureThreshold": 5,
         },
         "volumeMounts": [{"name": NAME, "mountPath": "/tmp"}],
     });

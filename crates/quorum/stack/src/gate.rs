@@ -25,6 +25,9 @@ const MAX_ASKED_NODES: usize = 4;
 /// After this many failed requests in a row, the node counts as unreachable and its readiness must suffice.
 const MAX_FAILED_REQUESTS: u8 = 5;
 
+/// The pause after a failed request.
+const RETRY_PAUSE_MS: u32 = 1000;
+
 /// The time after which the check fails.
 const TIMEOUT_MS: u64 = 600_000;
 
@@ -123,7 +126,7 @@ impl Gate<'_> {
         while failed_requests < MAX_FAILED_REQUESTS {
             let Some(state) = probe.state(runner, self.id).await else {
                 failed_requests += 1;
-                runner.sleep(self.id, "", POLL_INTERVAL_MS).await;
+                runner.sleep(self.id, "", RETRY_PAUSE_MS).await;
                 continue;
             };
             failed_requests = 0;

@@ -56,6 +56,11 @@ impl Environment<'_> {
             .filter(|(host, _)| self.is_certified(host))
             .map_or(address, |(host, number)| format!("{host}:{number}"));
         set("CORE_PEER_GOSSIP_EXTERNALENDPOINT", known);
+        // Health checks wait for a metric that the peer otherwise updates every five seconds.
+        set(
+            "CORE_PEER_GOSSIP_MEMBERSHIPTRACKERINTERVAL",
+            "1s".to_owned(),
+        );
         set(
             "CORE_PEER_DELIVERYCLIENT_RECONNECTBACKOFFTHRESHOLD",
             LONGEST_RECONNECT_PAUSE.to_owned(),

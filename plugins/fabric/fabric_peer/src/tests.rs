@@ -74,6 +74,7 @@ fn the_environment_of_2_5_and_3_1_is_complete() {
         "CORE_PEER_GOSSIP_BOOTSTRAP=peer1.org1:7051",
         "CORE_PEER_GOSSIP_EXTERNALENDPOINT=peer0.org1:7051",
         // Blocks come soon after an outage of all orderers, however long it was.
+        "CORE_PEER_GOSSIP_MEMBERSHIPTRACKERINTERVAL=1s",
         "CORE_PEER_DELIVERYCLIENT_RECONNECTBACKOFFTHRESHOLD=5s",
         "CORE_PEER_TLS_ENABLED=true",
         "CORE_PEER_TLS_CERT_FILE=/etc/hyperledger/id/tls/server.crt",

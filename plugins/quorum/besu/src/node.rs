@@ -48,10 +48,10 @@ const LISTS: [&str; 6] = [
 /// Seconds that the client may take to write what it holds in memory.
 const GRACE_PERIOD_SECONDS: u32 = 120;
 
-/// How often a node is asked, every 5 seconds, until it has started: for 10 minutes.
-const START_PROBES: u32 = 120;
-/// The same for one that waits for blocks and executes them all: for a week.
-const IMPORT_PROBES: u32 = 120_960;
+/// How many startup probes, one per second, may fail: 10 minutes.
+const START_PROBES: u32 = 600;
+/// The same for a node that imports and executes all blocks: one week.
+const IMPORT_PROBES: u32 = 604_800;
 
 /// The first release that can save its transaction pool at shutdown.
 const FIRST_WITH_SAVED_POOL: Version = Version::new(23, 4, 0);
@@ -178,9 +178,9 @@ pub fn render_node(nodes: &Nodes, at: &CallContext<'_>) -> Result<Rendered, Diag
             {"name": "HOME", "value": DATA},
         ],
         "ports": container::ports(&ports()),
-        "startupProbe": probe("/liveness", 5, probes),
+        "startupProbe": probe("/liveness", 1, probes),
         "livenessProbe": probe("/liveness", 30, 10),
-        "readinessProbe": probe(&ready, 10, 3),
+        "readinessProbe": probe(&ready, 1, 10),
     });
     if discovery.peering.discovery {
         bootnodes::add_discovery(&mut client, &ports());

@@ -100,7 +100,7 @@ fn a_height_that_stays_is_an_error_where_blocks_are_made_by_the_clock() {
         (table["HEIGHT"].clone(), errors, asked)
     };
     let stands = "no block was produced in 8 s; expected one every 2 s".to_owned();
-    assert_eq!(play("qbft", 2000, 99), (json!("7"), vec![stands], 9));
+    assert_eq!(play("qbft", 2000, 99), (json!("7"), vec![stands], 33));
     assert_eq!(play("qbft", 2000, 3), (json!("8"), Vec::new(), 3));
     // Blocks of transactions alone: nobody knows when the next one is due.
     assert_eq!(play("clique", 0, 99), (json!("7"), Vec::new(), 1));

@@ -11,9 +11,11 @@ use crate::client::error::NodeError;
 const TIMEOUT_MS: u64 = 90_000;
 /// Pause between two messages about the same wait, in milliseconds.
 const REPORT_EVERY_MS: u64 = 15_000;
-/// The first pause between two attempts, and the longest. Each is 1.5 times the previous one: a new channel elects its
-/// leader after a second, and pauses that double would miss that moment by up to another second.
+/// The first pause between two attempts, and the longest. Each is 10% longer than the previous one, so a wait for an election
+/// takes at most about 10% longer than the election.
 pub const PAUSES_MS: (u32, u32) = (100, 1_000);
+/// The time before the first message about a wait, in milliseconds. The first attempts are expected to fail while a channel starts.
+const REPORT_AFTER_MS: u64 = 2_000;
 
 impl OperationContext {
     /// Repeats `attempt` until it succeeds, fails with an error that is not retryable, or times out. Progress messages are
@@ -45,11 +47,12 @@ impl NodeRetry {
     /// Starts the timeout.
     pub fn new(context: &OperationContext) -> Self {
         let start = |runner| {
-            Retry::new(runner, PAUSES_MS.0, TIMEOUT_MS).backoff(|ms| (ms / 2 * 3).min(PAUSES_MS.1))
+            Retry::new(runner, PAUSES_MS.0, TIMEOUT_MS)
+                .backoff(|ms| (ms / 10 * 11).min(PAUSES_MS.1))
         };
         Self {
             retry: context.runner().ok().map(start),
-            next_report_ms: 0,
+            next_report_ms: REPORT_AFTER_MS,
         }
     }
 
@@ -80,9 +83,8 @@ impl NodeRetry {
             }
             return Err(error);
         };
-        // The first attempts are expected to fail while a channel starts, so they are not reported.
         let mut says = String::new();
-        if retry.pause_ms() == PAUSES_MS.1 && retry.elapsed_ms() >= self.next_report_ms {
+        if retry.elapsed_ms() >= self.next_report_ms {
             self.next_report_ms = retry.elapsed_ms().saturating_add(REPORT_EVERY_MS);
             says = format!("{}; retrying", error.message);
             if !on.ends_with(&error.node) {

@@ -38,11 +38,11 @@ const GIVE_UP_AFTER_MS: u64 = 1_800_000;
 /// Time before the first message about the wait, and between two of them, in milliseconds.
 const REPORT_AFTER_MS: u64 = 10_000;
 /// The first pause between two queries, and the longest, in milliseconds.
-const PAUSES_MS: (u32, u32) = (200, 1_000);
+const PAUSES_MS: (u32, u32) = (200, 500);
 /// How often the certificates of the other nodes are checked during a wait, in milliseconds.
 const EXPIRY_CHECK_EVERY_MS: u64 = 5_000;
 /// How long a peer that has all blocks waits for gossip, in milliseconds. Peers retry a lost connection every 25 seconds, and
-/// update the metric every 5 seconds.
+/// update the metric at least every 5 seconds.
 const GOSSIP_WAIT_MS: u64 = 35_000;
 /// How long peers get to reconnect to a restarted BFT orderer, in milliseconds. A Gateway must reach a quorum of the orderers, and
 /// no metric shows its connections. After an outage of up to 20 seconds, gRPC's backoff ends within this time.
