@@ -212,6 +212,9 @@ fuzz:
 ## bench               Measure time, memory and size; fail on regressions from docs/reference/performance.md
 .PHONY: bench
 bench: build
+ifdef CHAIN_TEST_KUBECONFIG
+	npm ci --prefix tests/real/gateway --ignore-scripts --no-audit --no-fund
+endif
 	@tests/bench/run
 
 ## profile             Profile the release binary (requires perf); set the command with ARGS="create ..."

@@ -25,6 +25,8 @@ type scenario struct {
 	seamless bool
 	// initial, if set, gives the scenario a new chain with these settings.
 	initial *settings
+	// create, if set, replaces the usual creation of the chain and the start of the traffic.
+	create func(*run)
 }
 
 // run is one scenario on one chain.
@@ -56,7 +58,11 @@ func (r *run) execute(s scenario) {
 		if s.initial != nil {
 			r.settings = *s.initial
 		}
-		r.create()
+		if s.create != nil {
+			s.create(r)
+		} else {
+			r.create()
+		}
 		start = time.Now()
 	}
 	s.steps(r)
@@ -78,6 +84,11 @@ func (r *run) create() {
 		r.prepare(r)
 	}
 	r.must("create", "-f", r.file(r.settings), "--wait", timeoutFlag())
+	r.startTraffic()
+}
+
+// startTraffic returns when the first transaction is committed.
+func (r *run) startTraffic() {
 	ledger, err := client.Open(r.cluster, r.protocol)
 	r.check(err)
 	r.traffic = client.Send(r.cluster, ledger)

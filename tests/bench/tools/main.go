@@ -19,7 +19,9 @@ type group struct {
 
 var groups = []group{
 	{"start", start}, {"plugins", plugins}, {"growth", growth}, {"quorum", quorum}, {"fabric", fabric},
-	{"templates", templates}, {"folders", folders}, {"apply", apply}, {"create", create}, {"status", status}, {"size", size},
+	{"templates", templates}, {"folders", folders}, {"apply", apply}, {"create", create}, {"status", status}, {"scale", scale}, {"size", size},
+	onRealNodes("besu"), onRealNodes("goquorum-qbft"), onRealNodes("fabric-2.5", "node"), onRealNodes("fabric-bft", "node"),
+	onRealNodes("backup", "age", "age-keygen"),
 }
 
 // A group that looks worse than the page is measured up to so many times: a

@@ -1,0 +1,96 @@
+package real
+
+import (
+	"encoding/json"
+	"fmt"
+	"slices"
+	"testing"
+	"time"
+
+	"chain.dev/real/client"
+)
+
+// measurement is a row for tests/bench, which compares it with its limit or with docs/reference/performance.md.
+type measurement struct {
+	Work, Unit, Peer        string
+	Value, PeerValue, Limit float64
+}
+
+func (r *run) report(m measurement) {
+	line, err := json.Marshal(m)
+	r.check(err)
+	fmt.Printf("measurement: %s\n", line)
+}
+
+// TestSpeed measures what users wait for. `make bench` runs it.
+func TestSpeed(t *testing.T) {
+	measure := func(name, networkName string, s scenario) {
+		t.Run(name, func(t *testing.T) {
+			all := networks()
+			c := newChain(all[slices.IndexFunc(all, func(n network) bool { return n.name == networkName })])
+			defer c.remove()
+			(&run{chain: c, t: t}).execute(s)
+		})
+	}
+	for _, n := range []struct{ name, title string }{{"besu", "Besu"}, {"goquorum-qbft", "GoQuorum"}, {"fabric-2.5", "Fabric"}} {
+		measure(n.name, n.name, scenario{name: "speed", create: timeCreate(n.title), steps: timeRestart(n.title), seamless: true})
+	}
+	measure("fabric-bft", "fabric-bft", scenario{name: "speed", create: timeCreate("Fabric BFT"), steps: func(*run) {}})
+	measure("backup", "goquorum-raft", scenario{name: "speed", steps: timeBackup})
+}
+
+func timeCreate(title string) func(*run) {
+	return func(r *run) {
+		start := time.Now()
+		own := r.ownTime("create", "-f", r.file(r.settings), "--wait")
+		r.startTraffic()
+		limit := 2 * time.Second
+		if r.protocol == "fabric" {
+			// The own share includes the requests in which the nodes join the channel and install the chaincode.
+			limit += time.Second
+		}
+		r.reportShare(title+", `create` to first transaction", time.Since(start), own, limit)
+	}
+}
+
+func timeRestart(title string) func(*run) {
+	return func(r *run) {
+		r.expectReplaced(false, func() {
+			start, nodes := time.Now(), time.Duration(len(r.nodes()))
+			own := r.ownTime("restart", chainName, "--all")
+			r.reportShare(title+", `restart --all`, per node", time.Since(start)/nodes, own/nodes, time.Second)
+		})
+	}
+}
+
+func (r *run) reportShare(work string, total, own, limit time.Duration) {
+	r.report(measurement{Work: work, Unit: "s", Value: total.Seconds(), Peer: "pods and consensus", PeerValue: (total - own).Seconds()})
+	r.report(measurement{Work: work + ": own share", Unit: "s", Value: own.Seconds(), Limit: limit.Seconds()})
+}
+
+// ownTime runs a command, and returns the time that it did not spend waiting for pods or for the consensus.
+func (r *run) ownTime(args ...string) time.Duration {
+	start, done := time.Now(), make(chan outcome)
+	go func() { done <- r.try(append(args, timeoutFlag(), "-v=2")...) }()
+	var waits []client.Period
+	workloads := map[string]bool{}
+	for previous := start; ; {
+		select {
+		case o := <-done:
+			whole := client.Period{From: start, To: time.Now()}
+			r.succeed(o)
+			return client.OwnTime(whole, waits, o.output)
+		case now := <-time.After(10 * time.Millisecond):
+			ready := map[string]bool{}
+			for _, pod := range r.cluster.Pods() {
+				if workloads[pod.Workload] = true; pod.Ready {
+					ready[pod.Workload] = true
+				}
+			}
+			if len(ready) < len(workloads) {
+				waits = append(waits, client.Period{From: previous, To: now})
+			}
+			previous = now
+		}
+	}
+}
