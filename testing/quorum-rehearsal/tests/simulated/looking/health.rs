@@ -56,7 +56,8 @@ fn a_working_network_has_no_notes_and_costs_few_requests() {
     ] {
         let (notes, requests) = notes(&mut network);
         assert!(notes.is_empty(), "{notes:?}");
-        assert!(requests <= 13, "{requests}");
+        // Three nodes are polled four times until the next block.
+        assert!(requests <= 22, "{requests}");
     }
 }
 
