@@ -77,9 +77,9 @@ func timeBackup(r *run) {
 	r.must("stop", chainName, "--all", "--wait")
 	r.withVolumes(pods, func() {
 		onEachNode(`pod sh -ec 'mkdir $0; cd $0; cat >1; for n in $(seq 2 20); do cp 1 $n; done; hostname >>1' $DATA <sample`)
-		saving = onEachNode(`pod sh -c 'cd /data; tar cf - --exclude lost+found *' | age -e -i key -o $POD.age; sync $POD.age`)
+		saving = onEachNode(`pod tar cf - -C $DATA . | age -e -i key -o $POD.age; sync $POD.age`)
 		onEachNode(`pod sh -c 'md5sum $0/*; rm $0/*' $DATA >$POD.md5`)
-		restoring = onEachNode(`age -d -i key $POD.age | pod tar xf - -C /data`)
+		restoring = onEachNode(`age -d -i key $POD.age | pod tar xf - -C $DATA`)
 	})
 	beside("`tar` and `age`", saving, "backup", chainName, "-o", archive, "-r", string(bytes.TrimSpace(recipient)))
 	r.must("delete", chainName, "--purge", "-y", timeoutFlag())
