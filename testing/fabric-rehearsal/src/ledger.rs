@@ -221,6 +221,7 @@ impl Ledger {
             orderer.channels.insert(name, key);
         }
         self.orderers.insert(id.to_owned(), orderer);
+        self.redial_orderers();
         Ok(())
     }
 

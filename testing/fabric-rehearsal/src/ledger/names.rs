@@ -1,5 +1,5 @@
 //! Networks of several parties: each resolves the names of Services in its own cluster, and those that are known everywhere. A
-//! peer that can dial none of a channel's orderers joins it and never gets a block, as real ones do.
+//! peer that can dial none of a channel's orderers joins it, but gets no blocks until such an orderer starts.
 
 use std::collections::BTreeMap;
 
@@ -18,6 +18,8 @@ pub(super) struct Names {
     namespaces: BTreeMap<String, String>,
     /// Parties by the id of a node.
     nodes: BTreeMap<String, String>,
+    /// Each peer that has reached no orderer of a channel yet, with the name of the channel.
+    dialing: Vec<(String, String)>,
 }
 
 /// The namespace in the name of a Service: `service.namespace`, also with `.svc` and what follows.
@@ -59,8 +61,23 @@ impl Ledger {
             return self.add_chain(chain);
         }
         let key = own_copy(&chain.name, peer);
+        self.names
+            .dialing
+            .push((peer.to_owned(), chain.name.clone()));
         self.chains.insert(key.clone(), chain);
         key
+    }
+
+    /// Lets the peers that have reached no orderer try again, as real peers do.
+    pub(super) fn redial_orderers(&mut self) {
+        for (id, channel) in std::mem::take(&mut self.names.dialing) {
+            if let Some(chain) = self.chains.remove(&own_copy(&channel, &id)) {
+                let key = self.add_chain_of(&id, chain);
+                if let Some(peer) = self.peers.get_mut(&id) {
+                    peer.channels.insert(channel, key);
+                }
+            }
+        }
     }
 
     /// Whether a peer can dial an orderer of a channel: it resolves the name, and the orderer's certificate has it.

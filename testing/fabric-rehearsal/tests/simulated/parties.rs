@@ -99,3 +99,22 @@ fn blocks_reach_another_cluster_through_the_address_outside() {
         assert_eq!(height_of("peer/peer0.org2"), Some(height), "{hosts}");
     }
 }
+
+#[test]
+fn a_peer_that_joins_before_the_orderers_start_gets_blocks() {
+    let file = File {
+        hosts: true,
+        ..File::default()
+    };
+    let mut parties = file.apart();
+    parties.ledger.orderers.clear();
+    let joined = parties.run_operation(1, "channel-join", CHANNEL, &json!({}), &[]);
+    joined.unwrap();
+    parties.ledger.start(&parties.homes[0]).unwrap();
+    parties.all_join();
+    let update = json!({"batchTimeout": "3s"});
+    let updated = parties.run_operation(0, "channel-update", CHANNEL, &update, &[]);
+    updated.unwrap();
+    let height = parties.ledger.height_of("peer/peer0.org2", "mychannel");
+    assert_eq!(height, Some(2));
+}
