@@ -108,7 +108,7 @@ pub async fn wait(
     let kind =
         ApiKind::known(group, kind).ok_or_else(|| WaitError::Request(format!("{kind} {name}")))?;
     let end = Instant::now() + timeout;
-    let mut wakeup = None;
+    let mut wakeup = Wakeup::for_object(connection, &kind, namespace, name);
     loop {
         let object = connection.get(&kind, namespace, name).await?;
         let why = match wait_state(object.as_ref(), until) {
@@ -132,8 +132,6 @@ pub async fn wait(
                 why: told.or(why),
             });
         }
-        let wakeup =
-            wakeup.get_or_insert_with(|| Wakeup::for_object(connection, &kind, namespace, name));
         let _ = tokio::time::timeout(left, wakeup.changed()).await;
     }
 }

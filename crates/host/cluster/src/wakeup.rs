@@ -6,7 +6,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use futures::StreamExt as _;
+use futures::stream::{BoxStream, StreamExt as _};
 use kube::api::{Api, DynamicObject};
 use kube::runtime::WatchStreamExt as _;
 use kube::runtime::watcher::{self, Event};
@@ -22,10 +22,28 @@ const RESYNC: Duration = Duration::from_secs(1);
 /// The shortest sleep, which limits the request rate of the loop during a burst of changes.
 const DEBOUNCE: Duration = Duration::from_millis(50);
 
-/// A set of watches, which end when it is dropped.
+/// The events of a watch. The first request is sent when the stream is first polled.
+pub(crate) type Events = BoxStream<'static, watcher::Result<Event<DynamicObject>>>;
+
+/// Watches the objects that the selectors of `query` match, and retries with a backoff after errors.
+pub(crate) fn events(
+    connection: &Connection,
+    kind: &ApiKind,
+    namespace: &str,
+    query: ListQuery<'_>,
+) -> Events {
+    let api = Api::namespaced_with(connection.client.clone(), namespace, &kind.resource());
+    let config = watcher::Config::default()
+        .labels(query.labels)
+        .fields(query.fields);
+    watcher::watcher(api, config).default_backoff().boxed()
+}
+
+/// A set of watches. They start when the loop first has to wait, and end when the set is dropped.
 #[derive(Default)]
 pub(crate) struct Wakeup {
     changed: Arc<Notify>,
+    not_started: Vec<Events>,
     watches: JoinSet<()>,
 }
 
@@ -69,26 +87,55 @@ impl Wakeup {
         namespace: &str,
         query: ListQuery<'_>,
     ) {
-        let api: Api<DynamicObject> =
-            Api::namespaced_with(connection.client.clone(), namespace, &kind.resource());
-        let config = watcher::Config::default()
-            .labels(query.labels)
-            .fields(query.fields);
-        let mut events = watcher::watcher(api, config).default_backoff().boxed();
-        let changed = Arc::clone(&self.changed);
-        self.watches.spawn(async move {
-            while let Some(event) = events.next().await {
-                // `InitDone` covers the changes between the loop's last read and the start of the watch.
-                if let Ok(Event::InitDone | Event::Apply(_) | Event::Delete(_)) = event {
-                    changed.notify_one();
-                }
-            }
-        });
+        self.not_started
+            .push(events(connection, kind, namespace, query));
     }
 
     /// Sleeps until an object has changed since the last call, or for [`RESYNC`].
-    pub async fn changed(&self) {
+    pub async fn changed(&mut self) {
+        for mut events in self.not_started.drain(..) {
+            let changed = Arc::clone(&self.changed);
+            self.watches.spawn(async move {
+                while let Some(event) = events.next().await {
+                    // `InitDone` covers the changes between the loop's last read and the start of the watch.
+                    if let Ok(Event::InitDone | Event::Apply(_) | Event::Delete(_)) = event {
+                        changed.notify_one();
+                    }
+                }
+            });
+        }
         tokio::time::sleep(DEBOUNCE).await;
         let _ = tokio::time::timeout(RESYNC, self.changed.notified()).await;
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use tokio::time::Instant;
+
+    use super::*;
+
+    async fn time_until_woken(wakeup: &mut Wakeup) -> Duration {
+        let start = Instant::now();
+        wakeup.changed().await;
+        start.elapsed()
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn events_wake_the_loop_once_and_a_failing_watch_falls_back_to_polling() {
+        let (sender, events) = futures::channel::mpsc::unbounded();
+        let mut wakeup = Wakeup::default();
+        wakeup.not_started.push(events.boxed());
+
+        for _ in 0..3 {
+            sender.unbounded_send(Ok(Event::InitDone)).unwrap();
+        }
+        assert_eq!(time_until_woken(&mut wakeup).await, DEBOUNCE);
+        assert_eq!(time_until_woken(&mut wakeup).await, DEBOUNCE + RESYNC);
+
+        sender
+            .unbounded_send(Err(watcher::Error::NoResourceVersion))
+            .unwrap();
+        assert_eq!(time_until_woken(&mut wakeup).await, DEBOUNCE + RESYNC);
     }
 }

@@ -10,8 +10,7 @@ use std::time::Duration;
 
 use futures::future::{join, join_all, try_join_all};
 use futures::stream::{self, BoxStream, StreamExt as _};
-use kube::api::{Api, DynamicObject};
-use kube::runtime::WatchStreamExt as _;
+use kube::api::DynamicObject;
 use kube::runtime::watcher::{self, Event};
 use serde_json::Value;
 use tokio::time::Instant;
@@ -267,12 +266,12 @@ fn watch(
     namespace: &str,
     number: usize,
 ) -> BoxStream<'static, Change> {
-    let api: Api<DynamicObject> =
-        Api::namespaced_with(connection.client.clone(), namespace, &kind.resource());
-    let config = watcher::Config::default().labels(&format!("{CHAIN}={chain}"));
+    let query = ListQuery {
+        labels: &format!("{CHAIN}={chain}"),
+        ..ListQuery::default()
+    };
     let namespace = namespace.to_owned();
-    watcher::watcher(api, config)
-        .default_backoff()
+    super::wakeup::events(connection, &kind, &namespace, query)
         .map(move |event| Change {
             watch: number,
             kind: kind.clone(),

@@ -245,7 +245,7 @@ pub(crate) async fn wait_gone(
     timeout: Duration,
 ) -> Result<(), ClusterError> {
     let begun = Instant::now();
-    let mut wakeup = None;
+    let mut wakeup = Wakeup::for_object(connection, kind, &id.namespace, &id.name);
     loop {
         match connection.get(kind, &id.namespace, &id.name).await? {
             Some(there) if is_terminating(&there) => {
@@ -260,7 +260,6 @@ pub(crate) async fn wait_gone(
             }
             _ => return Ok(()),
         }
-        let watch = || Wakeup::for_object(connection, kind, &id.namespace, &id.name);
-        wakeup.get_or_insert_with(watch).changed().await;
+        wakeup.changed().await;
     }
 }

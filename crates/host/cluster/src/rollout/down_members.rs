@@ -34,7 +34,7 @@ pub(super) struct DownMembers {
 
 impl DownMembers {
     /// Sleeps until the result of [`read`](Self::read) may have changed.
-    pub async fn changed(&self) {
+    pub async fn changed(&mut self) {
         self.wakeup.changed().await;
     }
 
