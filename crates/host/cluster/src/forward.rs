@@ -1,6 +1,7 @@
 //! Port forwarding: a stream to a port of a pod, and HTTP over it (the act `http` of the contract).
 
 pub mod http;
+mod http2;
 mod pool;
 mod tls;
 

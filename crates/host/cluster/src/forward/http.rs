@@ -7,10 +7,11 @@ use http::header::HOST;
 use http::{HeaderMap, Request};
 use http_body_util::{BodyExt as _, Full, LengthLimitError, Limited};
 use hyper::body::Incoming;
-use hyper::client::conn::{http1, http2};
-use hyper_util::rt::{TokioExecutor, TokioIo};
+use hyper::client::conn::http1;
+use hyper_util::rt::TokioIo;
 use tokio::io::{AsyncRead, AsyncWrite};
 
+use super::http2::Http2Sender;
 use super::tls::{self, TlsSettings};
 use super::{ForwardError, ForwardStream, PodPort};
 
@@ -128,41 +129,18 @@ where
 {
     let message = build_request(request)?;
     if request.h2 {
-        let mut sender = start_http2(stream).await?;
-        read_response(
-            sender
-                .send_request(message)
-                .await
-                .map_err(ForwardError::Http)?,
-        )
-        .await
+        let sender = Http2Sender::start(stream).await?;
+        let response = sender.send(message).await;
+        read_response(response.map_err(|error| ForwardError::Http(error.into_error()))?).await
     } else {
         let (mut sender, connection) = http1::handshake(TokioIo::new(stream))
             .await
             .map_err(ForwardError::Http)?;
+        // Queue the request before the connection runs, to avoid the race that the module `http2` describes.
+        let response = sender.send_request(message);
         let _driver = Driver(tokio::spawn(async { drop(connection.await) }));
-        read_response(
-            sender
-                .send_request(message)
-                .await
-                .map_err(ForwardError::Http)?,
-        )
-        .await
+        read_response(response.await.map_err(ForwardError::Http)?).await
     }
-}
-
-/// Begins HTTP/2 over a stream; the connection ends with the last sender.
-pub(super) async fn start_http2<S>(
-    stream: S,
-) -> Result<http2::SendRequest<Full<Bytes>>, ForwardError>
-where
-    S: AsyncRead + AsyncWrite + Unpin + Send + 'static,
-{
-    let (sender, connection) = http2::handshake(TokioExecutor::new(), TokioIo::new(stream))
-        .await
-        .map_err(ForwardError::Http)?;
-    tokio::spawn(async { drop(connection.await) });
-    Ok(sender)
 }
 
 /// The task that moves the bytes of a connection; ends with the exchange, however that ends.

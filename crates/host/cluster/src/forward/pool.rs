@@ -4,16 +4,12 @@
 use std::collections::HashMap;
 use std::sync::{Arc, Mutex, PoisonError};
 
-use bytes::Bytes;
 use futures::FutureExt;
 use futures::future::{BoxFuture, Shared};
-use http_body_util::Full;
-use hyper::client::conn::http2::SendRequest;
 use tokio::io::{AsyncRead, AsyncWrite};
 
-use super::http::{
-    build_request, explain_error, read_response, request, start_http2, with_timeout,
-};
+use super::http::{build_request, explain_error, read_response, request, with_timeout};
+use super::http2::Http2Sender;
 use super::tls;
 use super::{ForwardError, ForwardStream, HttpRequest, HttpResponse, PodPort, TlsSettings};
 
@@ -23,7 +19,7 @@ type PoolKey = (PodPort, Option<TlsSettings>);
 /// An open connection.
 #[derive(Clone)]
 struct PooledConnection {
-    sender: SendRequest<Full<Bytes>>,
+    sender: Http2Sender,
     /// The kubelet's message about the port, see [`ForwardStream::take_kubelet_error`].
     kubelet_error: Option<Shared<BoxFuture<'static, Option<String>>>>,
 }
@@ -86,11 +82,8 @@ impl ConnectionPool {
         };
         let exchange = async {
             loop {
-                let (mut connection, was_open) = open_or_reuse(&slot, &dial).await?;
-                let sent = connection
-                    .sender
-                    .try_send_request(build_request(wanted)?)
-                    .await;
+                let (connection, was_open) = open_or_reuse(&slot, &dial).await?;
+                let sent = connection.sender.send(build_request(wanted)?).await;
                 let answer = match sent {
                     Ok(response) => read_response(response).await,
                     Err(mut refused) => {
@@ -126,9 +119,8 @@ where
     F: Future<Output = Result<PooledConnection, ForwardError>>,
 {
     let mut kept = slot.lock().await;
-    if let Some(connection) = kept
-        .as_ref()
-        .filter(|connection| !connection.sender.is_closed())
+    if let Some(connection) = kept.as_ref()
+        && !connection.sender.is_closed().await
     {
         return Ok((connection.clone(), true));
     }
@@ -149,13 +141,13 @@ fn discard(slot: &Slot) {
 async fn handshake<S>(
     stream: S,
     settings: Option<&TlsSettings>,
-) -> Result<SendRequest<Full<Bytes>>, ForwardError>
+) -> Result<Http2Sender, ForwardError>
 where
     S: AsyncRead + AsyncWrite + Unpin + Send + 'static,
 {
     match settings {
-        Some(settings) => start_http2(tls::connect(stream, settings, true).await?).await,
-        None => start_http2(stream).await,
+        Some(settings) => Http2Sender::start(tls::connect(stream, settings, true).await?).await,
+        None => Http2Sender::start(stream).await,
     }
 }
 
@@ -164,6 +156,7 @@ mod tests {
     use std::sync::atomic::{AtomicUsize, Ordering};
     use std::time::Duration;
 
+    use bytes::Bytes;
     use tokio::io::DuplexStream;
 
     use super::*;
