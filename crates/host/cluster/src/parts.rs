@@ -57,9 +57,9 @@ pub(super) fn split(json: &[u8]) -> Vec<String> {
     if json.is_empty() {
         return vec![BASE64.encode(gzip(json))];
     }
-    json.chunks(PART_SIZE)
-        .map(|piece| BASE64.encode(gzip(piece)))
-        .collect()
+    chain_process::parallel::map(json.chunks(PART_SIZE), 1, |chunk| {
+        BASE64.encode(gzip(chunk))
+    })
 }
 
 /// The bytes of one part's `ConfigMap`.

@@ -25,6 +25,7 @@ use chain_model::addon::is_addon_kind;
 use chain_model::gitops_annotations::{FOLDER_ANNOTATION, KEEP_ANNOTATIONS};
 use chain_model::object::{list, set, text};
 use chain_model::state::labels::{HEAD, RECORD};
+use chain_process::parallel;
 use chain_runtime::contract::Subject;
 
 pub use self::previous::{PreviousFolder, PreviousFolderError};
@@ -37,6 +38,9 @@ const MAX_NAME: usize = 63;
 const SYNC_WAVE: &str = "argocd.argoproj.io/sync-wave";
 /// The subfolder through which Flux applies the workloads of a new chain, see [`flux`].
 pub const FIRST_START: &str = "first-start";
+
+/// The least number of objects or files that a thread takes.
+const PER_THREAD: usize = 16;
 
 /// What the folder is made of. All objects are sorted by cluster.
 pub struct GitOpsSource<'a> {
@@ -95,9 +99,8 @@ impl GitOpsSource<'_> {
         let claims = claims(&workloads, &steps);
         let last = steps.values().map(|it| it.wave).max().unwrap_or(0) + 1;
         let mut common = Vec::new();
-        for object in here().filter(|it| it.kind() != "Secret") {
-            let mut object = (**object).clone();
-            annotate(&mut object);
+        let public = here().copied().filter(|it| it.kind() != "Secret");
+        for mut object in parallel::map(public, PER_THREAD, annotated) {
             let at = place(&object);
             let owner = match object.kind() {
                 "PersistentVolumeClaim" => claims.get(&at),
@@ -123,17 +126,21 @@ impl GitOpsSource<'_> {
         steps.sort_by(|a, b| (a.wave, &a.name).cmp(&(b.wave, &b.name)));
         let mut resources = vec!["chain/objects.yaml".to_owned()];
         let mut files = vec![file(format!("{folder}/chain/objects.yaml"), &common)?];
-        for step in &steps {
+        let flux = self.flux(cluster, &folder, &steps);
+        let workload_files = parallel::map(steps, PER_THREAD, |step| {
             let path = format!("workloads/{}/objects.yaml", step.name);
-            files.push(file(format!("{folder}/{path}"), &step.objects)?);
+            let objects = file(format!("{folder}/{path}"), &step.objects);
+            (step.name, path, objects)
+        });
+        for (name, path, objects) in workload_files {
+            files.push(objects?);
             if !self.is_running {
-                let entry = format!("{folder}/{FIRST_START}/{}", step.name);
+                let entry = format!("{folder}/{FIRST_START}/{name}");
                 files.push(kustomization_file(&entry, &[format!("../../{path}")])?);
             }
             resources.push(path);
         }
         files.push(kustomization_file(&folder, &resources)?);
-        let flux = self.flux(cluster, &folder, &steps);
         files.push(file(format!("{folder}/flux/kustomizations.yaml"), &flux)?);
         let secrets = self.secrets.iter().filter(|it| it.cluster == cluster);
         let external: Vec<Object> = secrets
@@ -210,8 +217,7 @@ pub fn folder_of(cluster: &str) -> String {
 /// An object cannot be written as YAML.
 pub fn vault_files(secrets: &[Object]) -> Result<Vec<OutputFile>, yaml::Error> {
     let one = |secret: &Object| {
-        let mut object = secret.clone();
-        annotate(&mut object);
+        let object = annotated(secret);
         let dot = if object.cluster.is_empty() { "" } else { "." };
         let folder = format!("{}{dot}{}", object.namespace(), object.cluster);
         let path = format!("{VAULTS}/{folder}/{}.yaml", object.name());
@@ -220,7 +226,9 @@ pub fn vault_files(secrets: &[Object]) -> Result<Vec<OutputFile>, yaml::Error> {
             ..file(path, &[object])?
         })
     };
-    secrets.iter().map(one).collect()
+    parallel::map(secrets, PER_THREAD, one)
+        .into_iter()
+        .collect()
 }
 
 fn file(path: String, objects: &[Object]) -> Result<OutputFile, yaml::Error> {
@@ -280,6 +288,12 @@ fn step_name(namespace: &str, workload: &str) -> String {
     } else {
         format!("{workload}.{}", short_hash(&[namespace], 8))
     }
+}
+
+fn annotated(object: &Object) -> Object {
+    let mut object = object.clone();
+    annotate(&mut object);
+    object
 }
 
 /// Tells the tools what they may do with an object.
