@@ -9,7 +9,12 @@
 use std::io;
 use std::sync::OnceLock;
 
+use chain_process::parallel;
+use memmap2::MmapMut;
 use zstd::zstd_safe;
+
+/// Linux aligns a mapping to huge pages only if its length is a multiple of their size.
+const HUGE_PAGE: usize = 2 << 20;
 
 /// Precompiled code of a component.
 #[derive(Debug, Clone, Copy)]
@@ -42,21 +47,38 @@ impl Compressed {
 
     /// Decompresses the code to the start of a page, in memory that is never freed.
     fn decompress(&self) -> io::Result<&'static [u8]> {
-        let page = rustix::param::page_size();
-        let memory = vec![0_u8; self.length + page].leak();
-        let start = memory.as_ptr().align_offset(page);
-        let code = memory
-            .get_mut(start..)
-            .and_then(|rest| rest.get_mut(..self.length))
-            .ok_or_else(|| io::Error::other("cannot align memory"))?;
-        let length = zstd_safe::DCtx::create()
-            .decompress_using_dict(code, self.bytes, DICTIONARY)
-            .map_err(|error| io::Error::other(zstd_safe::get_error_name(error)))?;
-        if length != self.length {
-            return Err(io::Error::other("the code is shorter than expected"));
+        let memory = MmapMut::map_anon(self.length.next_multiple_of(HUGE_PAGE))?;
+        // Huge pages save thousands of page faults. Normal pages work too.
+        #[cfg(target_os = "linux")]
+        let _ = memory.advise(memmap2::Advice::HugePage);
+        let (code, _) = Box::leak(Box::new(memory)).split_at_mut(self.length);
+        let frames = split_frames(self.bytes, code)
+            .ok_or_else(|| io::Error::other("the code does not have the expected length"))?;
+        let results = parallel::map(frames, 1, |(frame, output)| {
+            zstd_safe::DCtx::create().decompress_using_dict(output, frame, DICTIONARY)
+        });
+        for result in results {
+            result.map_err(|error| io::Error::other(zstd_safe::get_error_name(error)))?;
         }
         Ok(code)
     }
+}
+
+/// Pairs each zstd frame with its part of `output`. Returns `None` unless the frames fill `output` exactly.
+fn split_frames<'a>(
+    mut input: &'a [u8],
+    mut output: &'a mut [u8],
+) -> Option<Vec<(&'a [u8], &'a mut [u8])>> {
+    let mut frames = Vec::new();
+    while !input.is_empty() {
+        let frame = input.split_off(..zstd_safe::find_frame_compressed_size(input).ok()?)?;
+        let length = zstd_safe::get_frame_content_size(frame).ok()??;
+        frames.push((
+            frame,
+            output.split_off_mut(..usize::try_from(length).ok()?)?,
+        ));
+    }
+    output.is_empty().then_some(frames)
 }
 
 include!(concat!(env!("OUT_DIR"), "/builtin.rs"));
@@ -116,7 +138,8 @@ mod tests {
 
     #[test]
     fn truncated_code_and_a_wrong_length_are_errors() {
-        let bytes: &'static [u8] = zstd::bulk::compress(b"code", 1).unwrap().leak();
+        let frames = [b"co", b"de"].map(|part| zstd::bulk::compress(part, 1).unwrap());
+        let bytes: &'static [u8] = frames.concat().leak();
         assert_eq!(Compressed::new(bytes, 4).decompress().unwrap(), b"code");
         for length in [3, 5] {
             assert!(Compressed::new(bytes, length).decompress().is_err());

@@ -7,6 +7,7 @@ use std::io::{self, Write as _};
 
 use chain_plugin_toolchain::section;
 use serde_json::Value;
+use zstd::zstd_safe::CParameter;
 
 use crate::folder::Built;
 
@@ -14,19 +15,31 @@ use crate::folder::Built;
 const RELEASE_LEVEL: i32 = 19;
 /// The zstd level for debug builds. It takes less than a second, which is less than linking uncompressed code would take.
 const DEBUG_LEVEL: i32 = 1;
+/// The host decompresses the frames of a plugin in parallel.
+const FRAME_SIZE: usize = 2 << 20;
+/// Above this size, the time for decompression matters more than the compressed size.
+const LARGE_PLUGIN: usize = 8 << 20;
+/// Without shorter matches, a large plugin takes about 17% more space and 30% less time to decompress.
+const MIN_MATCH: u32 = 7;
 
-/// Compresses `code` into one zstd frame with a checksum.
+/// Compresses `code` into independent zstd frames, each with its size and a checksum.
 pub fn compress(code: &[u8], dictionary: &[u8], is_release: bool) -> io::Result<Vec<u8>> {
     let level = if is_release {
         RELEASE_LEVEL
     } else {
         DEBUG_LEVEL
     };
-    let mut encoder = zstd::Encoder::with_ref_prefix(Vec::new(), level, dictionary)?;
-    encoder.include_checksum(true)?;
-    encoder.set_pledged_src_size(Some(code.len() as u64))?;
-    encoder.write_all(code)?;
-    encoder.finish()
+    code.chunks(FRAME_SIZE)
+        .try_fold(Vec::new(), |frames, chunk| {
+            let mut encoder = zstd::Encoder::with_ref_prefix(frames, level, dictionary)?;
+            if code.len() > LARGE_PLUGIN {
+                encoder.set_parameter(CParameter::MinMatch(MIN_MATCH))?;
+            }
+            encoder.include_checksum(true)?;
+            encoder.set_pledged_src_size(Some(chunk.len() as u64))?;
+            encoder.write_all(chunk)?;
+            encoder.finish()
+        })
 }
 
 /// The names of the plugins of a default chain: the first stack by name, and the default plugin of each role in its default
