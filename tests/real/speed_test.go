@@ -42,14 +42,16 @@ func TestSpeed(t *testing.T) {
 func timeCreate(title string) func(*run) {
 	return func(r *run) {
 		start := time.Now()
-		own := r.ownTime("create", "-f", r.file(r.settings), "--wait")
+		own, responses := r.ownTime("create", "-f", r.file(r.settings), "--wait")
 		r.startTraffic()
-		limit := 2 * time.Second
-		if r.protocol == "fabric" {
-			// The own share includes the requests in which the nodes join the channel and install the chaincode.
-			limit += time.Second
+		work := title + ", `create` to first transaction"
+		if r.protocol != "fabric" {
+			r.reportShare(work, time.Since(start), own, 2*time.Second)
+			return
 		}
-		r.reportShare(title+", `create` to first transaction", time.Since(start), own, limit)
+		// The own share includes the requests in which the nodes join the channel and install the chaincode.
+		r.reportShare(work, time.Since(start), own, 3*time.Second)
+		r.report(measurement{Work: work + ": own share without responses", Unit: "s", Value: (own - responses).Seconds(), Limit: 1})
 	}
 }
 
@@ -57,7 +59,7 @@ func timeRestart(title string) func(*run) {
 	return func(r *run) {
 		r.expectReplaced(false, func() {
 			start, nodes := time.Now(), time.Duration(len(r.nodes()))
-			own := r.ownTime("restart", chainName, "--all")
+			own, _ := r.ownTime("restart", chainName, "--all")
 			r.reportShare(title+", `restart --all`, per node", time.Since(start)/nodes, own/nodes, time.Second)
 		})
 	}
@@ -69,7 +71,7 @@ func (r *run) reportShare(work string, total, own, limit time.Duration) {
 }
 
 // ownTime runs a command, and returns the time that it did not spend waiting for pods or for the consensus.
-func (r *run) ownTime(args ...string) time.Duration {
+func (r *run) ownTime(args ...string) (own, responses time.Duration) {
 	start, done := time.Now(), make(chan outcome)
 	go func() { done <- r.try(append(args, timeoutFlag(), "-v=2")...) }()
 	var waits []client.Period

@@ -27,8 +27,12 @@ var (
 //
 // The last pause of each polling loop counts in full, because the node may have been ready at its start. For `create`, all time
 // until the objects are applied counts too.
-func OwnTime(whole Period, podWaits []Period, log string) time.Duration {
-	waits, covered := slices.Clone(podWaits), whole.From
+//
+// responses is the part of own in which the command waits for a node to respond, or for the API server to store a new chain.
+func OwnTime(whole Period, podWaits []Period, log string) (own, responses time.Duration) {
+	waits, storing, applied := slices.Clone(podWaits), whole.From, whole.From
+	isCreate := strings.Contains(log, " step: running create ")
+	var requests []Period
 	kinds, pauses := map[string]string{}, map[string]time.Time{}
 	var healthChecks []time.Time
 	for line := range strings.Lines(log) {
@@ -48,23 +52,32 @@ func OwnTime(whole Period, podWaits []Period, log string) time.Duration {
 		} else if step := stepEnd.FindStringSubmatch(text); step != nil && kinds[step[1]] == "http" {
 			if length, _ := time.ParseDuration(step[2]); length >= blockWait {
 				waits = append(waits, Period{now.Add(-length), now})
+			} else {
+				requests = append(requests, Period{now.Add(-length), now})
 			}
 		} else if strings.HasPrefix(text, "running operation health ") {
 			healthChecks = append(healthChecks, now)
-		} else if strings.HasPrefix(text, "waiting for the nodes") && strings.Contains(log, " step: running create ") {
-			covered = now
+		} else if isCreate && strings.HasPrefix(text, "storing the state") {
+			storing = now
+		} else if isCreate && strings.HasPrefix(text, "waiting for the nodes") {
+			applied = now
 		}
 	}
 	if count := len(healthChecks); count > 2 {
 		waits = append(waits, Period{healthChecks[0], healthChecks[count-2]})
 	}
-	slices.SortFunc(waits, func(a, b Period) int { return a.From.Compare(b.From) })
-	own := whole.To.Sub(whole.From)
-	for _, wait := range waits {
-		if wait.To.After(covered) {
-			own -= min(wait.To.Sub(wait.From), wait.To.Sub(covered))
-			covered = wait.To
+	waited := coveredAfter(applied, waits)
+	return whole.To.Sub(whole.From) - waited, applied.Sub(storing) + coveredAfter(applied, slices.Concat(waits, requests)) - waited
+}
+
+// coveredAfter returns the time after start that lies in at least one of the periods. It sorts them.
+func coveredAfter(start time.Time, periods []Period) (total time.Duration) {
+	slices.SortFunc(periods, func(a, b Period) int { return a.From.Compare(b.From) })
+	for _, period := range periods {
+		if period.To.After(start) {
+			total += min(period.To.Sub(period.From), period.To.Sub(start))
+			start = period.To
 		}
 	}
-	return own
+	return total
 }

@@ -8,6 +8,7 @@ import (
 func TestOwnTimeCountsApplyingShortRequestsAndTheLastPause(t *testing.T) {
 	at := func(second int) time.Time { return time.Date(2026, 1, 1, 0, 0, second, 0, time.UTC) }
 	const log = `2026-01-01T00:00:00.000Z step: running create with version 0.1.0
+2026-01-01T00:00:01.500Z step: storing the state and keys
 2026-01-01T00:00:02.000Z step: waiting for the nodes to become ready
 2026-01-01T00:00:05.000Z step: up step 1: sleep on chain
 2026-01-01T00:00:06.000Z step: up step 2: sleep on chain
@@ -17,7 +18,8 @@ func TestOwnTimeCountsApplyingShortRequestsAndTheLastPause(t *testing.T) {
 2026-01-01T00:00:09.000Z step: up step 4: http on node/a
 2026-01-01T00:00:09.100Z step: up step 4 returned 200 in 100.0ms
 `
-	if own := OwnTime(Period{at(0), at(10)}, []Period{{at(1), at(4)}, {at(3), at(5)}}, log); own != 4*time.Second {
-		t.Errorf("own time is %s", own)
+	own, responses := OwnTime(Period{at(0), at(10)}, []Period{{at(1), at(4)}, {at(3), at(5)}}, log)
+	if own != 4*time.Second || responses != 600*time.Millisecond {
+		t.Errorf("own time is %s, with %s for responses", own, responses)
 	}
 }
