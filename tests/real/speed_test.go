@@ -19,7 +19,8 @@ type measurement struct {
 func (r *run) report(m measurement) {
 	line, err := json.Marshal(m)
 	r.check(err)
-	fmt.Printf("measurement: %s\n", line)
+	// The benchmark reads whole lines, and the previous output may lack a final newline.
+	fmt.Printf("\nmeasurement: %s\n", line)
 }
 
 // TestSpeed measures what users wait for. `make bench` runs it.
