@@ -280,6 +280,46 @@ pub struct Operation {
     pub columns: Vec<String>,
 }
 
+/// What an operation changes. The host locks the chain while such an operation runs.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "lowercase")]
+pub enum Changes {
+    /// The operation administers the running network, for example with a vote or a restart.
+    Network,
+    /// The operation also uses `Act::Amend` or `Act::Renew`. The host does not start it while another rollout is pending.
+    Spec,
+}
+
+impl Operation {
+    /// The keyword in [`args`](Self::args) that declares [`Changes`].
+    pub const CHANGES: &str = "x-chain-changes";
+
+    /// Declares what the operation changes. Queries, consoles and application transactions declare nothing.
+    ///
+    /// ```
+    /// use chain_plugin_sdk::descriptor::{Changes, Operation};
+    ///
+    /// let vote = Operation::default().changing(Changes::Network);
+    /// assert_eq!(vote.args["x-chain-changes"], "network");
+    /// assert_eq!(vote.changes(), Some(Changes::Network));
+    /// ```
+    #[must_use]
+    pub fn changing(mut self, changes: impl Into<Option<Changes>>) -> Self {
+        if let Some(changes) = changes.into() {
+            let mut schema = self.args.as_object().cloned().unwrap_or_default();
+            schema.insert(Self::CHANGES.to_owned(), serde_json::json!(changes));
+            self.args = schema.into();
+        }
+        self
+    }
+
+    /// Returns what the operation declares. A value from a later version counts as [`Changes::Network`].
+    #[must_use]
+    pub fn changes(&self) -> Option<Changes> {
+        Some(Changes::deserialize(self.args.get(Self::CHANGES)?).unwrap_or(Changes::Network))
+    }
+}
+
 /// Higher resource limits for one phase.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", default)]

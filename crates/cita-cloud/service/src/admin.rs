@@ -23,6 +23,7 @@ use serde_json::{Value, json};
 use crate::chain_info::{self, validator_address};
 use crate::query::system_config;
 use crate::{ChainInfo, SUPER_ADMIN, recorded_validators, rpc, v6};
+use chain_plugin_sdk::descriptor::Changes;
 
 /// Gives a node a vote.
 pub const ADD_VALIDATOR: &str = "add-validator";
@@ -112,15 +113,18 @@ impl Signer {
 /// The operations, for the descriptor of a plugin that keeps the item `key` about the super admin's account.
 #[must_use]
 pub fn operations(key: &str) -> Vec<Operation> {
-    let operation = |name: &str, summary: &str, argument: &str, schema: Value| Operation {
-        name: name.to_owned(),
-        summary: summary.to_owned(),
-        args: json!({
-            "type": "object", "additionalProperties": false,
-            "required": [argument], "properties": {argument: schema},
-        }),
-        secrets: vec![key.to_owned()],
-        ..Operation::default()
+    let operation = |name: &str, summary: &str, argument: &str, schema: Value| {
+        Operation {
+            name: name.to_owned(),
+            summary: summary.to_owned(),
+            args: json!({
+                "type": "object", "additionalProperties": false,
+                "required": [argument], "properties": {argument: schema},
+            }),
+            secrets: vec![key.to_owned()],
+            ..Operation::default()
+        }
+        .changing(Changes::Network)
     };
     let vote = |name: &str, summary: &str| {
         let schema =
@@ -130,7 +134,7 @@ pub fn operations(key: &str) -> Vec<Operation> {
             let allow = json!({"type": "boolean", "description": "send the change even if too few validators are running for quorum"});
             all.insert("allowQuorumLoss".to_owned(), allow);
         }
-        operation
+        operation.changing(Changes::Spec)
     };
     vec![
         vote(ADD_VALIDATOR, "add a validator (signed by the super admin)"),

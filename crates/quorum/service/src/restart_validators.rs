@@ -16,6 +16,7 @@ use crate::CHAIN;
 use crate::fault::{refuse, refuse_with};
 use crate::operation::{report, step};
 use crate::probe::{ChainProbe, POLL_INTERVAL_MS, Progress};
+use chain_plugin_sdk::descriptor::Changes;
 
 /// The name of the operation.
 pub const NAME: &str = "restart-validators";
@@ -39,6 +40,7 @@ pub fn operation(container: &str) -> Operation {
         exec: vec![container.to_owned()],
         ..Operation::default()
     }
+    .changing(Changes::Network)
 }
 
 /// Starts the operation for a client that runs as process 1 of `container`.

@@ -9,6 +9,7 @@ use serde_json::{Value, json};
 use crate::facts::{ClientFacts, ClientVotes, Identity, VoteMethods, known};
 use crate::quorum::hook;
 use crate::{CHAIN, CLIENT, timeout};
+use chain_plugin_sdk::descriptor::Changes;
 
 /// The JSON-RPC methods of GoQuorum that concern votes: list, activity, pending, propose, discard.
 const ISTANBUL: [&str; 5] = [
@@ -51,7 +52,8 @@ pub(crate) fn methods(host: &dyn Host, identity: Identity) -> Option<VoteMethods
 
 /// The operations for the descriptor of a client: votes, and the hook `quorum` that lists the validators.
 pub fn operations() -> Vec<Operation> {
-    let vote = |name: &str, summary: &str| Operation {
+    let vote = |name: &str, summary: &str| {
+        Operation {
         name: name.to_owned(),
         summary: summary.to_owned(),
         args: json!({
@@ -68,7 +70,7 @@ pub fn operations() -> Vec<Operation> {
                 },
             },
         }),
-        ..Operation::default()
+        ..Operation::default() }.changing(Changes::Network)
     };
     vec![
         vote(

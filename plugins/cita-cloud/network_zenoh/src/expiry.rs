@@ -48,7 +48,7 @@ pub fn operations() -> Vec<descriptor::Operation> {
         args: schema::of::<Arguments>(),
         ..descriptor::Operation::default()
     };
-    vec![check, renew]
+    vec![check, renew.changing(descriptor::Changes::Spec)]
 }
 
 /// The arguments of `cert-renew`.

@@ -51,6 +51,7 @@ use crate::client::context::OperationContext;
 use crate::client::dial;
 use crate::config::roster::Roster;
 use crate::hooks::AFTER_READY;
+use chain_plugin_sdk::descriptor::Changes;
 
 /// The operation that joins all channels and deploys all chaincodes of the spec.
 pub const BRING_UP: &str = "bring-up";
@@ -59,6 +60,8 @@ pub const BRING_UP: &str = "bring-up";
 struct Operation {
     name: &'static str,
     summary: &'static str,
+    /// `None` for a query or an application transaction.
+    changes: Option<Changes>,
     /// Kind of the subject that it works on; empty for the whole chain.
     kind: &'static str,
     args: fn() -> Value,
@@ -78,6 +81,7 @@ const OPERATIONS: &[Operation] = &[
     Operation {
         name: BRING_UP,
         summary: "join all channels and deploy all chaincodes in the spec",
+        changes: Some(Changes::Network),
         kind: "",
         args: no_args,
         secrets: ADMIN_KEYS,
@@ -86,6 +90,7 @@ const OPERATIONS: &[Operation] = &[
     Operation {
         name: "channel-create",
         summary: "create a channel and join its nodes to it",
+        changes: Some(Changes::Spec),
         kind: "",
         args: amend::channel_args,
         secrets: NO_SECRETS,
@@ -94,6 +99,7 @@ const OPERATIONS: &[Operation] = &[
     Operation {
         name: "channel-join",
         summary: "join the orderers and peers of a channel's organizations to the channel",
+        changes: Some(Changes::Network),
         kind: kind::CHANNEL,
         args: no_args,
         secrets: ADMIN_KEYS,
@@ -102,6 +108,7 @@ const OPERATIONS: &[Operation] = &[
     Operation {
         name: snapshot::NAME,
         summary: "join a peer to a channel from a ledger snapshot",
+        changes: Some(Changes::Network),
         kind: kind::CHANNEL,
         args: snapshot::args,
         secrets: ADMIN_KEYS,
@@ -114,6 +121,7 @@ const OPERATIONS: &[Operation] = &[
     Operation {
         name: "channel-list",
         summary: "list the channels of each orderer and peer, with block heights",
+        changes: None,
         kind: "",
         args: channel_list_args,
         secrets: ADMIN_KEYS,
@@ -122,6 +130,7 @@ const OPERATIONS: &[Operation] = &[
     Operation {
         name: "channel-fetch",
         summary: "save a block of a channel to a file",
+        changes: None,
         kind: kind::CHANNEL,
         args: fetch::args,
         secrets: ADMIN_KEYS,
@@ -132,6 +141,7 @@ const OPERATIONS: &[Operation] = &[
     Operation {
         name: "channel-update",
         summary: "change a channel's batch settings, capabilities, policies or maintenance mode",
+        changes: Some(Changes::Network),
         kind: kind::CHANNEL,
         args: update::args,
         secrets: ADMIN_KEYS,
@@ -144,6 +154,7 @@ const OPERATIONS: &[Operation] = &[
     Operation {
         name: "channel-add-org",
         summary: "add an organization to a channel",
+        changes: Some(Changes::Spec),
         kind: kind::CHANNEL,
         args: members::args,
         secrets: ADMIN_KEYS,
@@ -163,6 +174,7 @@ const OPERATIONS: &[Operation] = &[
     Operation {
         name: "channel-remove-org",
         summary: "remove an organization from a channel",
+        changes: Some(Changes::Spec),
         kind: kind::CHANNEL,
         args: members::args,
         secrets: ADMIN_KEYS,
@@ -175,6 +187,7 @@ const OPERATIONS: &[Operation] = &[
     Operation {
         name: "channel-sign",
         summary: "show and sign a channel update from a file",
+        changes: None,
         kind: kind::CHANNEL,
         args: no_args,
         secrets: ADMIN_KEYS,
@@ -187,6 +200,7 @@ const OPERATIONS: &[Operation] = &[
     Operation {
         name: "channel-submit",
         summary: "submit a signed channel update or signed transactions from files",
+        changes: Some(Changes::Network),
         kind: kind::CHANNEL,
         args: no_args,
         secrets: ADMIN_KEYS,
@@ -199,6 +213,7 @@ const OPERATIONS: &[Operation] = &[
     Operation {
         name: "anchor-set",
         summary: "set the anchor peers of an organization",
+        changes: Some(Changes::Network),
         kind: kind::CHANNEL,
         args: members::anchor_args,
         secrets: ADMIN_KEYS,
@@ -211,6 +226,7 @@ const OPERATIONS: &[Operation] = &[
     Operation {
         name: addresses::NAME,
         summary: "update this party's node addresses in all channels to match the spec",
+        changes: Some(Changes::Network),
         kind: "",
         args: no_args,
         secrets: ADMIN_KEYS,
@@ -222,6 +238,7 @@ const OPERATIONS: &[Operation] = &[
     Operation {
         name: "chaincode-deploy",
         summary: "install, approve and commit a chaincode for this party's organizations",
+        changes: Some(Changes::Network),
         kind: kind::CHAINCODE,
         args: legacy::args,
         secrets: ADMIN_KEYS,
@@ -230,6 +247,7 @@ const OPERATIONS: &[Operation] = &[
     Operation {
         name: "chaincode-package",
         summary: "save a chaincode package to a file and print its ID",
+        changes: None,
         kind: kind::CHAINCODE,
         args: legacy::args,
         secrets: NO_SECRETS,
@@ -238,6 +256,7 @@ const OPERATIONS: &[Operation] = &[
     Operation {
         name: "chaincode-install",
         summary: "install a chaincode on the peers that do not have it",
+        changes: Some(Changes::Network),
         kind: kind::CHAINCODE,
         args: legacy::args,
         secrets: ADMIN_KEYS,
@@ -246,6 +265,7 @@ const OPERATIONS: &[Operation] = &[
     Operation {
         name: "chaincode-approve",
         summary: "approve a chaincode definition for this party's organizations",
+        changes: Some(Changes::Network),
         kind: kind::CHAINCODE,
         args: no_args,
         secrets: ADMIN_KEYS,
@@ -254,6 +274,7 @@ const OPERATIONS: &[Operation] = &[
     Operation {
         name: "chaincode-commit",
         summary: "commit a chaincode definition that has enough approvals",
+        changes: Some(Changes::Network),
         kind: kind::CHAINCODE,
         args: no_args,
         secrets: ADMIN_KEYS,
@@ -262,6 +283,7 @@ const OPERATIONS: &[Operation] = &[
     Operation {
         name: "chaincode-endorse",
         summary: "show and endorse a transaction from a file",
+        changes: None,
         kind: kind::CHANNEL,
         args: no_args,
         secrets: ADMIN_KEYS,
@@ -270,6 +292,7 @@ const OPERATIONS: &[Operation] = &[
     Operation {
         name: "chaincode-upgrade",
         summary: "change the version, image or policy of a chaincode",
+        changes: Some(Changes::Spec),
         kind: kind::CHAINCODE,
         args: steps::upgrade_args,
         secrets: ADMIN_KEYS,
@@ -278,6 +301,7 @@ const OPERATIONS: &[Operation] = &[
     Operation {
         name: "chaincode-invoke",
         summary: "send a transaction to a chaincode and wait until it is committed",
+        changes: None,
         kind: kind::CHAINCODE,
         args: invoke::args,
         secrets: ADMIN_KEYS,
@@ -290,6 +314,7 @@ const OPERATIONS: &[Operation] = &[
     Operation {
         name: "chaincode-query",
         summary: "query a chaincode without sending a transaction",
+        changes: None,
         kind: kind::CHAINCODE,
         args: invoke::args,
         secrets: ADMIN_KEYS,
@@ -300,6 +325,7 @@ const OPERATIONS: &[Operation] = &[
     Operation {
         name: "org-definition",
         summary: "save an organization's definition to a file, so that other parties can add it to a channel",
+        changes: None,
         kind: kind::ORG,
         args: no_args,
         secrets: NO_SECRETS,
@@ -312,6 +338,7 @@ const OPERATIONS: &[Operation] = &[
     Operation {
         name: "orderer-add",
         summary: "start an orderer and add it as a consenter to all channels (Raft, BFT)",
+        changes: Some(Changes::Spec),
         kind: "",
         args: orderers::args,
         secrets: ADMIN_KEYS,
@@ -322,6 +349,7 @@ const OPERATIONS: &[Operation] = &[
     Operation {
         name: "orderer-remove",
         summary: "remove an orderer from all channels and stop it (Raft, BFT)",
+        changes: Some(Changes::Spec),
         kind: kind::ORDERER,
         args: orderers::removal_args,
         secrets: ADMIN_KEYS,
@@ -334,6 +362,7 @@ const OPERATIONS: &[Operation] = &[
     Operation {
         name: "consenter-remove",
         summary: "remove a consenter whose orderer no longer exists from all channels (Raft, BFT)",
+        changes: Some(Changes::Network),
         kind: "",
         args: consenter_remove::args,
         secrets: ADMIN_KEYS,
@@ -344,6 +373,7 @@ const OPERATIONS: &[Operation] = &[
     Operation {
         name: migrate::NAME,
         summary: "migrate all channels from Raft to BFT, or from Kafka to Raft in 1.4",
+        changes: Some(Changes::Spec),
         kind: "",
         args: migrate::args,
         secrets: ADMIN_KEYS,
@@ -354,6 +384,7 @@ const OPERATIONS: &[Operation] = &[
     Operation {
         name: upgrade::NAME,
         summary: "upgrade to the next release: nodes one at a time, then channel capabilities",
+        changes: Some(Changes::Spec),
         kind: "",
         args: upgrade::args,
         secrets: ADMIN_KEYS,
@@ -364,6 +395,7 @@ const OPERATIONS: &[Operation] = &[
     Operation {
         name: "identity-issue",
         summary: "issue an identity to a user or application",
+        changes: Some(Changes::Spec),
         kind: "",
         args: amend::identity_args,
         secrets: NO_SECRETS,
@@ -372,6 +404,7 @@ const OPERATIONS: &[Operation] = &[
     Operation {
         name: register::NAME,
         summary: "register a user or application with an organization's CA server",
+        changes: Some(Changes::Network),
         kind: "",
         args: register::args,
         secrets: CA_PASSWORD,
@@ -380,6 +413,7 @@ const OPERATIONS: &[Operation] = &[
     Operation {
         name: revoke::NAME,
         summary: "revoke a user or peer in all channels of its organization",
+        changes: Some(Changes::Network),
         kind: "",
         args: revoke::args,
         secrets: revoke::SECRETS,
@@ -388,6 +422,7 @@ const OPERATIONS: &[Operation] = &[
     Operation {
         name: profile::NAME,
         summary: "save a connection profile with addresses and certificates for an organization's clients",
+        changes: None,
         kind: kind::ORG,
         args: profile::args,
         secrets: NO_SECRETS,
@@ -396,6 +431,7 @@ const OPERATIONS: &[Operation] = &[
     Operation {
         name: "cert-renew",
         summary: "renew node and user certificates with the same keys, even after they expire",
+        changes: Some(Changes::Spec),
         kind: "",
         args: renew::args,
         secrets: NO_SECRETS,
@@ -429,20 +465,23 @@ pub fn secrets_of(secrets: &[&str]) -> String {
 
 /// The operations as the plugin's descriptor lists them.
 pub fn descriptions() -> impl Iterator<Item = Description> {
-    OPERATIONS.iter().map(|it| Description {
-        name: it.name.to_owned(),
-        summary: it.summary.to_owned(),
-        kind: it.kind.to_owned(),
-        args: (it.args)(),
-        secrets: it.secrets.iter().map(|it| (*it).to_owned()).collect(),
-        secrets_of: secrets_of(it.secrets),
-        exec: match it.name {
-            addresses::NAME => kinds(&[dial::CONTAINER]),
-            BRING_UP => kinds(&[dial::CONTAINER, kind::PEER]),
-            "channel-join" => kinds(&[kind::PEER]),
-            _ => Vec::new(),
-        },
-        ..Description::default()
+    OPERATIONS.iter().map(|it| {
+        Description {
+            name: it.name.to_owned(),
+            summary: it.summary.to_owned(),
+            kind: it.kind.to_owned(),
+            args: (it.args)(),
+            secrets: it.secrets.iter().map(|it| (*it).to_owned()).collect(),
+            secrets_of: secrets_of(it.secrets),
+            exec: match it.name {
+                addresses::NAME => kinds(&[dial::CONTAINER]),
+                BRING_UP => kinds(&[dial::CONTAINER, kind::PEER]),
+                "channel-join" => kinds(&[kind::PEER]),
+                _ => Vec::new(),
+            },
+            ..Description::default()
+        }
+        .changing(it.changes)
     })
 }
 

@@ -22,6 +22,7 @@ use serde_json::{Value, json};
 use self::servers::{Servers, UNREACHABLE};
 use crate::ensemble::{AddedMember, stored_state};
 use crate::{KAFKA, ZOOKEEPER};
+use chain_plugin_sdk::descriptor::Changes;
 
 /// Gives topics their copies; users run it by name.
 pub const REASSIGN: &str = "topics-reassign";
@@ -60,14 +61,16 @@ pub fn operations() -> Vec<Operation> {
             "",
             "",
             &[],
-        ),
+        )
+        .changing(Changes::Network),
         operation(
             FORGET,
             "delete removed ZooKeeper servers from the member list",
             "",
             "",
             &[],
-        ),
+        )
+        .changing(Changes::Spec),
         operation(
             JOIN,
             "start a new ZooKeeper server as a non-voting member until it has synced all data",

@@ -25,6 +25,7 @@ use serde_json::json;
 
 use crate::ca_chain::CaChain;
 use crate::issue::{self, CertificateUse, unix_seconds};
+use chain_plugin_sdk::descriptor::Changes;
 
 /// The operation that writes CSRs.
 pub const REQUEST: &str = "cert-request";
@@ -62,7 +63,8 @@ pub fn operations() -> Vec<Operation> {
                 .to_owned(),
             args: json!({"type": "object", "additionalProperties": false, "properties": {}}),
             ..Operation::default()
-        },
+        }
+        .changing(Changes::Spec),
     ]
 }
 

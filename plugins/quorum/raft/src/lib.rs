@@ -30,6 +30,7 @@ use serde_json::{Value, json};
 pub use crate::membership_change::MembershipChange;
 pub use crate::quorum::RunningOperation;
 use crate::records::{StoredRaftId, is_founding_member};
+use chain_plugin_sdk::descriptor::Changes;
 
 /// The name by which clients know it.
 pub const KIND: &str = "raft";
@@ -76,16 +77,19 @@ fn operations() -> Vec<Operation> {
         hook: hook.to_owned(),
         ..Operation::default()
     };
-    let member = |name: &str, summary: &str| Operation {
-        name: name.to_owned(),
-        summary: summary.to_owned(),
-        args: json!({
-            "type": "object", "additionalProperties": false, "required": ["member"],
-            "properties": {"member": {
-                "type": "string", "description": "node name or Raft ID",
-            }},
-        }),
-        ..Operation::default()
+    let member = |name: &str, summary: &str| {
+        Operation {
+            name: name.to_owned(),
+            summary: summary.to_owned(),
+            args: json!({
+                "type": "object", "additionalProperties": false, "required": ["member"],
+                "properties": {"member": {
+                    "type": "string", "description": "node name or Raft ID",
+                }},
+            }),
+            ..Operation::default()
+        }
+        .changing(Changes::Network)
     };
     vec![
         hook(
@@ -117,8 +121,7 @@ fn operations() -> Vec<Operation> {
                 },
             }),
             ..Operation::default()
-        },
-        with_quorum_option(member(
+        }.changing(Changes::Spec), with_quorum_option(member(
             "raft-remove",
             "remove a Raft member; its Raft ID is never reused",
         )),

@@ -10,7 +10,7 @@ use chain_render::options::{NAME_TAKEN, PREVIOUS_DEFAULT, is_secret, properties,
 use chain_runtime::flags;
 
 /// The keys that begin with `x-chain-` and have a meaning for this host.
-const KEYS: [&str; 14] = [
+const KEYS: [&str; 15] = [
     "x-chain-allow-empty",
     "x-chain-bulk",
     "x-chain-secret",
@@ -18,6 +18,7 @@ const KEYS: [&str; 14] = [
     "x-chain-scope",
     "x-chain-flag",
     "x-chain-addresses",
+    chain_plugin_sdk::descriptor::Operation::CHANGES,
     exclusive::CLAIM_KEY,
     NAME_TAKEN,
     PREVIOUS_DEFAULT,
