@@ -147,6 +147,7 @@ fn command_for(
     for verb in WITH_PLUGIN_FLAGS.into_iter().filter(|verb| wanted(verb)) {
         command = command.mut_subcommand(verb, |sub| spec_flags::augment(sub, catalog, stack));
     }
+    command = command.mut_subcommands(crate::cli::force_unlock::with_flag);
     if program::is_renamed() {
         command = with_renamed_texts(command);
     }

@@ -5,6 +5,7 @@ pub mod change;
 pub mod choice;
 pub mod connect;
 pub mod files;
+pub(crate) mod force_unlock;
 pub mod format;
 pub mod number;
 pub mod passphrase;

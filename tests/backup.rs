@@ -1,5 +1,6 @@
 //! `backup` and `restore` on two real control planes: what the page says, and what must not happen. Volumes are folders
 //! of this machine here, which the pod that copies them sees through a `sh` of the test.
+#![allow(deprecated, reason = "a test forges the lock of another command")]
 
 mod consistency;
 mod encryption;

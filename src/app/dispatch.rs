@@ -83,6 +83,7 @@ pub fn main(args: Vec<OsString>) -> ExitCode {
     chain_cluster::silence::report_to(move |text| warnings.warning(text));
     let mut engine = Engine::new(connect, catalog);
     engine.command = matches.subcommand_name().unwrap_or_default().to_owned();
+    engine.when_busy = crate::cli::force_unlock::when_busy(&matches);
     engine.hook_timeout = typed_timeout(&matches);
     let context = Context {
         progress: ui::events::to(&printer),

@@ -118,6 +118,14 @@ impl Settings {
             style: Style::default(),
         }
     }
+
+    /// Returns whether the command changes a cluster, and therefore locks the chain.
+    pub fn changes_cluster(&self) -> bool {
+        self.dry_run == DryRun::None
+            && !self.options.dry_run
+            && self.folder.is_none()
+            && self.output != Some(Output::Spec)
+    }
 }
 
 impl Change {
@@ -126,6 +134,7 @@ impl Change {
         let options = Options {
             verb,
             wait: self.wait == Some(true),
+            refuse_pending: verb == Verb::Create,
             postpone_hooks: self.wait == Some(false),
             timeout: self.timeout,
             adopt: self.adopt,

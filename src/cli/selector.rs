@@ -3,13 +3,12 @@
 //! The API server cannot do this, because the labels are stored inside the chain's current revision. The parser
 //! is hand-written because `kube` evaluates and prints selectors, but does not parse them.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 
-use kube::core::{Expression, Selector, SelectorExt as _};
+use kube::core::{Expression, Selector};
 
-use chain_cluster::{ClusterStore, Connection};
-use chain_engine::stored::stored_spec::metadata_of;
-use chain_model::state::{Head, Store as _};
+use chain_cluster::Connection;
+use chain_model::state::Head;
 
 /// Parses a Kubernetes label selector, such as `env=prod,tier in (a,b),!test`.
 pub fn parse(text: &str) -> Result<Selector, String> {
@@ -63,10 +62,5 @@ fn value(text: &str) -> Option<String> {
 
 /// Whether the labels of a chain match. `home` is a connection to the chain's primary namespace.
 pub async fn matches(selector: &Selector, home: &Connection, head: &Head) -> anyhow::Result<bool> {
-    if head.revision == 0 {
-        return Ok(selector.matches(&BTreeMap::new()));
-    }
-    let store = ClusterStore::new(home, &head.chain, &head.uid, &home.namespace);
-    let revision = store.read_revision(head.revision).await?;
-    Ok(selector.matches(&metadata_of(home, head, &revision).await?.labels))
+    Ok(chain_engine::status::has_labels(selector, home, head).await?)
 }

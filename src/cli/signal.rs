@@ -1,4 +1,4 @@
-//! Handles Ctrl-C and SIGTERM for commands that must clean up before they exit.
+//! Handles Ctrl-C, SIGTERM and SIGHUP for commands that must clean up before they exit.
 
 use chain_engine::Interrupt;
 
@@ -12,7 +12,11 @@ pub fn listen(printer: &Printer, cleanup: &'static str, consequence: &'static st
     let interrupt = Interrupt::default();
     let (printer, token) = (printer.clone(), interrupt.clone());
     tokio::spawn(async move {
-        signal().await;
+        // A closing terminal may send SIGHUP twice, so only the first signal can be SIGHUP.
+        tokio::select! {
+            () = signal() => {}
+            Some(()) = hangup() => {}
+        }
         printer.note(&format!("interrupted: {cleanup}"));
         token.trigger();
         signal().await;
@@ -33,6 +37,28 @@ async fn signal() {
         _ = tokio::signal::ctrl_c() => {}
         _ = terminate.recv() => {}
     }
+}
+
+/// Waits for SIGHUP. Returns `None` if the signal is ignored, as under `nohup`.
+#[cfg(unix)]
+#[allow(unsafe_code)]
+async fn hangup() -> Option<()> {
+    use tokio::signal::unix::{SignalKind, signal};
+    // SAFETY: all zeros are a valid `sigaction`. With a null action, the call only writes the current action to that value.
+    let handler = unsafe {
+        let mut current: libc::sigaction = std::mem::zeroed();
+        libc::sigaction(libc::SIGHUP, std::ptr::null(), &raw mut current);
+        current.sa_sigaction
+    };
+    if handler == libc::SIG_IGN {
+        return None;
+    }
+    signal(SignalKind::hangup()).ok()?.recv().await
+}
+
+#[cfg(not(unix))]
+async fn hangup() -> Option<()> {
+    None
 }
 
 #[cfg(not(unix))]

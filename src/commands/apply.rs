@@ -12,6 +12,7 @@ use crate::cli::change::{Change, DryRun, Settings};
 use crate::cli::spec_flags::Overlay;
 use crate::ui::Message;
 use chain_engine::change::{FailedRevision, Options};
+use chain_engine::transaction::exclusive;
 use chain_render::chain_update::Verb;
 
 /// Create or update a chain
@@ -52,6 +53,10 @@ pub struct Apply {
 impl Apply {
     /// Applies it.
     pub async fn run(self, context: &mut Context) -> anyhow::Result<bool> {
+        exclusive(self.apply_or_roll_back(context)).await
+    }
+
+    async fn apply_or_roll_back(self, context: &mut Context) -> anyhow::Result<bool> {
         let (flags, mut settings) = self.change.into_settings(Verb::Apply);
         settings.options.wait |= self.rollback_on_failure;
         let input = Input {

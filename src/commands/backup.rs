@@ -97,12 +97,12 @@ pub enum Volumes {
     None,
 }
 
-/// Lets a backup start its stopped node after Ctrl-C or SIGTERM.
+/// Lets a backup start its stopped node after Ctrl-C, SIGTERM or SIGHUP.
 pub(super) fn listen_for_interrupt(printer: &Printer) -> Interrupt {
     signal::listen(
         printer,
         "restarting the stopped nodes before exiting",
-        "a node may remain stopped; the next backup starts it again",
+        "a node may remain stopped; `doctor --fix` or the next change starts it again",
     )
 }
 
@@ -136,8 +136,9 @@ impl Backup {
             allow_quorum_loss: self.allow_quorum_loss,
         };
         let interrupt = listen_for_interrupt(&context.printer);
-        let (engine, progress) = (&mut context.engine, &context.progress);
-        let saving = backup::create(engine, &connection, chain, &request, &interrupt, progress);
+        let saving = context
+            .engine
+            .backup(&chain, &request, &interrupt, &context.progress);
         let (size, file) = (
             size(Box::pin(saving).await?.bytes),
             request.output.display(),

@@ -26,6 +26,8 @@ use crate::cli::spec_flags::Overlay;
 use crate::ui::events::change::print_preview;
 use crate::ui::events::local::print_written;
 use crate::ui::{Printer, events};
+use chain_engine::Error;
+use chain_engine::transaction::exclusive;
 
 /// The arguments that describe a chain.
 pub struct Input {
@@ -44,9 +46,12 @@ pub async fn run(input: Input, settings: &Settings, context: &mut Context) -> an
         flags.extend(folder.separate_secrets.then(|| "--no-secrets".to_owned()));
         Scope::select_folder(flags);
     }
-    let (request, is_stored) = Box::pin(resolve(input, settings, context)).await?;
-    Box::pin(execute(request, is_stored, settings, context)).await?;
-    Ok(true)
+    exclusive(async {
+        let (request, is_stored) = Box::pin(resolve(input, settings, context)).await?;
+        Box::pin(execute(request, is_stored, settings, context)).await?;
+        Ok(true)
+    })
+    .await
 }
 
 /// Changes an existing chain to `file`, which derives from one of its revisions.
@@ -94,6 +99,29 @@ pub async fn resolve(
     {
         bail!("the chain name is `{other}` in the file, but `{name}` on the command line");
     }
+    let flag = engine.connect.namespace.clone();
+    let namespace = match (
+        target.namespace,
+        flag,
+        loaded.file.metadata.namespace.clone(),
+    ) {
+        (None, Some(flag), Some(file)) if flag != file => {
+            bail!("the namespace is `{file}` in the file, but `{flag}` on the command line")
+        }
+        (Some(name), _, _) | (_, Some(name), _) | (_, None, Some(name)) => name,
+        (None, None, None) => namespace_of(&engine.connect)?,
+    };
+    if let Some(reason) = invalid_namespace(&namespace) {
+        bail!("invalid namespace `{namespace}`: {reason}");
+    }
+    // `create` rarely finds a chain, so it locks with its first write.
+    if !files.is_empty() && options.verb == Verb::Apply && settings.changes_cluster() {
+        match engine.lock_for(&loaded.file, progress).await {
+            // An error in the file is reported before an error in the kubeconfig, which recurs when the request is planned.
+            Err(Error::Cluster(_)) => {}
+            result => result?,
+        }
+    }
     loaded.accepted_plugins = options.accept_plugins.iter().cloned().collect();
     let needs_cluster = settings.dry_run != DryRun::Client && settings.output != Some(Output::Spec);
     let source = match &settings.folder {
@@ -118,21 +146,7 @@ pub async fn resolve(
             printer.note(&format!("reading {path} again"));
         }
     }
-    let flag = engine.connect.namespace.clone();
-    let namespace = match (
-        target.namespace,
-        flag,
-        loaded.file.metadata.namespace.clone(),
-    ) {
-        (None, Some(flag), Some(file)) if flag != file => {
-            bail!("the namespace is `{file}` in the file, but `{flag}` on the command line")
-        }
-        (Some(name), _, _) | (_, Some(name), _) | (_, None, Some(name)) => name,
-        (None, None, None) => namespace_of(&engine.connect)?,
-    };
-    if let Some(reason) = invalid_namespace(&namespace) {
-        bail!("invalid namespace `{namespace}`: {reason}");
-    }
+
     let pins = loaded.file.spec.plugins.clone();
     let resolved = resolve_pinned(Inputs { loaded, namespace }, &mut engine.catalog)?;
     plugin_builds::check_accepted(&options.accept_plugins, &resolved)?;

@@ -74,7 +74,7 @@ impl Delete {
             ))?;
         } else if self.dry_run == DryRun::None {
             self.confirm(&plan, printer)?;
-            plan.delete(&context.progress).await?;
+            context.engine.delete(&mut plan, &context.progress).await?;
             printer.line(&self.summary(&plan))?;
         } else {
             self.preview(&plan, printer).await?;

@@ -8,7 +8,7 @@ use clap::Args;
 use jiff::Timestamp;
 use kube::core::Selector;
 
-use super::status::{Selection, show_notices};
+use super::status::show_notices;
 use super::{Context, events, get};
 use crate::cli::selector;
 use crate::ui::{self, Table, age, sanitize};
@@ -16,6 +16,7 @@ use chain_cluster::error::one_line;
 use chain_cluster::status::{ChainColumns, ChainStatus};
 use chain_cluster::{ClusterStore, Connection};
 use chain_engine::run_inputs::now_ms;
+use chain_engine::status::Selection;
 use chain_engine::stored::stored_spec::metadata_of;
 use chain_model::state::{Head, Revision, Store as _};
 use chain_render::manifest::yaml;
@@ -59,8 +60,12 @@ impl Describe {
             all_namespaces: self.all_namespaces,
             selector: self.selector,
         };
-        let seen =
-            Box::pin(selection.read_chains(&context.engine.connect, &connection, printer)).await?;
+        let seen = Box::pin(
+            context
+                .engine
+                .status(&connection, &selection, &context.progress),
+        )
+        .await?;
         for (index, chain) in seen.chains.iter().enumerate() {
             let mut text = Description(if index == 0 { "" } else { "\n\n" }.to_owned());
             text.field("Name", &chain.name);

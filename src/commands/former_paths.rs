@@ -24,3 +24,32 @@ pub mod change {
 pub mod interrupt {
     pub use chain_engine::Interrupt;
 }
+
+/// The nodes that have volumes.
+pub mod node_volumes {
+    pub use chain_engine::backup::volumes::NodeVolumes;
+
+    /// Calls [`chain_engine::backup::volumes::find`].
+    pub async fn find(
+        chain: &super::chain_context::ChainContext,
+        printer: &crate::ui::Printer,
+    ) -> anyhow::Result<Vec<NodeVolumes>> {
+        Ok(chain_engine::backup::volumes::find(chain, &crate::ui::events::to(printer)).await?)
+    }
+}
+
+/// Copies of volumes.
+pub mod volume_copy {
+    use chain_cluster::copy::CopyError;
+    pub use chain_engine::backup::volumes::remove_left_pods;
+
+    pub use crate::ui::events::backup::size;
+
+    /// Calls [`chain_engine::backup::volumes::explain`].
+    pub fn explain(error: anyhow::Error, node: &str) -> anyhow::Error {
+        match error.downcast::<CopyError>() {
+            Ok(error) => chain_engine::backup::volumes::explain(error.into(), node).into(),
+            Err(error) => error,
+        }
+    }
+}

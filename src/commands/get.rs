@@ -221,10 +221,13 @@ impl Row {
         };
         let chain = &head.chain;
         if matches!(head.activity(now_ms), Activity::Interrupted(_)) {
-            let (problem, hint) = (
-                head.unfinished_change(),
-                head.resume_command(&self.namespace),
-            );
+            let leftover = head
+                .leftovers(&self.namespace)
+                .into_iter()
+                .next()
+                .filter(|_| !head.is_unfinished() && !head.is_being_deleted());
+            let finding = leftover.unwrap_or_else(|| head.unfinished_finding(&self.namespace));
+            let (problem, hint) = (finding.message, finding.hint.unwrap_or_default());
             return Some(format!("chain {chain}: {problem}\nhint: {hint}"));
         }
         let hint = head.rollback_hint(&self.namespace)?;

@@ -8,11 +8,11 @@ use anyhow::bail;
 use clap::{Args, ValueEnum};
 
 use super::Context;
-use super::status::Selection;
 use chain_cluster::Connection;
 use chain_cluster::status::ChainStatus;
 use chain_engine::network_graph::{Health, NetworkGraph, Node, Observations};
 use chain_engine::operate::observed_chain::ObservedChain;
+use chain_engine::status::Selection;
 use chain_engine::with_causes;
 use chain_model::state::Head;
 
@@ -62,7 +62,9 @@ impl Graph {
         context.engine.catalog.add_files(&self.plugins)?;
         let connection = Connection::open(&context.engine.connect).await?;
         let selection = Selection::named(self.chain.as_deref());
-        let reading = selection.read_chains(&context.engine.connect, &connection, &context.printer);
+        let reading = context
+            .engine
+            .status(&connection, &selection, &context.progress);
         let seen = Box::pin(reading).await?;
         let [chain] = seen.chains.as_slice() else {
             let names = seen.chains.iter().map(|it| it.name.as_str());

@@ -7,10 +7,14 @@ use clap::Args;
 
 use super::Context;
 use super::change::{self, Input, run_stored};
+use crate::cli::change::Settings;
 use crate::cli::change::{Change, DryRun};
 use crate::cli::files;
 use crate::cli::spec_flags::Overlay;
+use chain_cluster::Connection;
 use chain_engine::target::stored_file;
+use chain_engine::transaction::exclusive;
+use chain_model::spec::ChainFile;
 use chain_model::state::bundle::{Bundle, BundleMetadata};
 use chain_plugin_sdk::descriptor::Descriptor;
 use chain_process::suggestion::suggest;
@@ -72,9 +76,14 @@ pub struct Join {
 impl Join {
     /// Joins.
     pub async fn run(self, context: &mut Context) -> anyhow::Result<bool> {
+        exclusive(self.join(context)).await
+    }
+
+    async fn join(self, context: &mut Context) -> anyhow::Result<bool> {
         let (mut flags, mut settings) = self.change.into_settings(Verb::Apply);
+        settings.options.refuse_pending = true;
         if let (Some(party), Some(chain)) = (self.remove, self.chain.as_deref()) {
-            let Some(file) = stored_file(&context.engine, chain).await? else {
+            let Some(file) = locked_file(chain, &settings, context).await? else {
                 bail!(
                     "chain `{chain}` does not exist in this namespace\nhint: to list the chains, run: {}",
                     suggest!("get")
@@ -99,7 +108,7 @@ impl Join {
             bundle.metadata.party = party;
         }
         let chain = self.chain.unwrap_or_else(|| bundle.metadata.name.clone());
-        if let Some(file) = stored_file(&context.engine, &chain).await? {
+        if let Some(file) = locked_file(&chain, &settings, context).await? {
             if let Some(stack) = &file.spec.stack {
                 let release = file.spec.release.as_ref();
                 adopt_stack(&mut bundle, stack, release, &mut context.engine.catalog);
@@ -129,6 +138,25 @@ impl Join {
         };
         change::run(input, &settings, context).await
     }
+}
+
+/// Locks an existing chain if the command changes it, and returns its file.
+async fn locked_file(
+    chain: &str,
+    settings: &Settings,
+    context: &Context,
+) -> anyhow::Result<Option<ChainFile>> {
+    let engine = &context.engine;
+    if settings.changes_cluster() {
+        engine
+            .lock(
+                &Connection::open(&engine.connect).await?,
+                chain,
+                &context.progress,
+            )
+            .await?;
+    }
+    Ok(stored_file(engine, chain).await?)
 }
 
 /// Assigns a bundle to our stack if one of the two stacks extends the other, because they share roles and facts. Returns whether

@@ -20,7 +20,7 @@ pub mod explain;
 pub mod export;
 pub mod get;
 pub mod graph;
-mod hint;
+
 pub mod history;
 pub mod images;
 pub mod join;
@@ -62,7 +62,6 @@ use crate::ui::{Level, Message, Printer};
 #[doc(hidden)]
 pub use crate::app::main;
 pub use exit::Exit;
-pub(crate) use hint::hint;
 
 /// What every command gets.
 pub struct Context {
@@ -114,4 +113,9 @@ pub(crate) fn without_plugins(level: Level) -> Message {
 /// Leaks a value just before the process exits. Freeing it would take 5% of a run.
 pub(crate) fn leave_to_exit<T>(value: T) {
     std::mem::forget(value);
+}
+
+/// Returns the hint of the first cause that has one.
+pub(crate) fn hint(error: &anyhow::Error) -> Option<String> {
+    chain_engine::hint_of(error.as_ref())
 }

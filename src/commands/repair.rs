@@ -5,7 +5,7 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use chain_cluster::Connection;
-use chain_engine::repair::{Operator, OperatorError, Request, repair};
+use chain_engine::repair::{Operator, OperatorError, Request};
 use chain_plugin_sdk::repair::Plan;
 use chain_runtime::contract::operate::Report;
 use clap::Args;
@@ -79,7 +79,10 @@ impl Repair {
             },
             terminal: Some(&Stdio::interactive(&context.printer)),
         };
-        repair(&context.engine, &chain, &request, &context.progress).await?;
+        context
+            .engine
+            .repair(&chain, &request, &context.progress)
+            .await?;
         Ok(true)
     }
 }

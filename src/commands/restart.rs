@@ -10,6 +10,7 @@ use super::Context;
 use chain_cluster::Connection;
 use chain_engine::change::{Options, Request};
 use chain_engine::node_arguments;
+use chain_engine::transaction::exclusive;
 use chain_model::spec::Stopped;
 use chain_process::suggestion::suggest;
 use chain_render::stopped::{find, stopped};
@@ -52,11 +53,19 @@ pub struct Restart {
 impl Restart {
     /// Restarts them.
     pub async fn run(self, context: &mut Context) -> anyhow::Result<bool> {
+        exclusive(self.restart(context)).await
+    }
+
+    async fn restart(self, context: &mut Context) -> anyhow::Result<bool> {
         context.engine.catalog.add_files(&self.plugins)?;
         let connection = Connection::open(&context.engine.connect).await?;
         let chain = self.chain.as_deref();
         let stored = context
             .read_chain_for(&connection, chain, &self.nodes)
+            .await?;
+        let stored = context
+            .engine
+            .own(&stored, "restart", &context.progress)
             .await?;
         let subjects = &stored.topology.subjects;
         let nodes = node_arguments::without_chain(&self.nodes, &stored.head);

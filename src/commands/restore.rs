@@ -3,7 +3,7 @@
 use std::path::PathBuf;
 use std::time::Duration;
 
-use chain_engine::restore::{self, Request};
+use chain_engine::restore::Request;
 use chain_process::suggestion::suggest;
 use clap::Args;
 
@@ -77,13 +77,13 @@ impl Restore {
             timeout: self.timeout,
             accept_plugins: self.accept_plugin,
         };
-        let plan = restore::plan(&context.engine, request).await?;
+        let plan = context.engine.plan_restore(request).await?;
         let interrupt = signal::listen(
             printer,
             "deleting temporary objects before exiting",
             "run the same command again to resume",
         );
-        let restoring = restore::apply(&mut context.engine, plan, &interrupt, &context.progress);
+        let restoring = context.engine.restore(plan, &interrupt, &context.progress);
         let outcome = Box::pin(restoring).await?;
         let (chain, home) = (outcome.chain, outcome.namespace);
         printer.line(&format!("chain/{chain} restored in namespace {home}"))?;

@@ -8,8 +8,12 @@ use super::Context;
 use super::change::run_stored;
 use crate::cli::change::{DryRun, Settings};
 use crate::cli::number;
+use chain_cluster::Connection;
+use chain_engine::Progress;
 use chain_engine::change::Options;
 use chain_engine::revision::{self, EarlierRevision};
+use chain_engine::stored::home_connection;
+use chain_engine::transaction::exclusive;
 
 /// Roll back a chain to an earlier configuration
 ///
@@ -68,12 +72,25 @@ impl Rollback {
             ..Options::default()
         };
         let settings = Settings::new(options, self.dry_run);
-        roll_back(
-            &self.name,
-            self.revision.or(self.to_revision),
-            settings,
-            context,
-        )
+        exclusive(async {
+            if settings.changes_cluster() {
+                let connection = Connection::open(&context.engine.connect).await?;
+                let home =
+                    home_connection::find(&connection, Some(&self.name), &Progress::default())
+                        .await?;
+                context
+                    .engine
+                    .lock(&home.connection, &self.name, &context.progress)
+                    .await?;
+            }
+            roll_back(
+                &self.name,
+                self.revision.or(self.to_revision),
+                settings,
+                context,
+            )
+            .await
+        })
         .await
     }
 }

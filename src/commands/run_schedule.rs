@@ -8,6 +8,7 @@ use clap::Args;
 
 use super::Context;
 use crate::ui::events::backup::size;
+use chain_engine::transaction::exclusive;
 
 /// Run one schedule of a chain
 #[derive(Debug, Clone, Args)]
@@ -21,7 +22,7 @@ pub struct RunSchedule {
     /// Name of the chain
     #[arg(long, value_name = "NAME")]
     pub chain: String,
-    /// The pod of this run; other schedules wait until it ends
+    /// The pod of this run, which other commands name as the holder of the lock
     #[arg(long, value_name = "NAME")]
     pub pod: String,
 }
@@ -29,6 +30,10 @@ pub struct RunSchedule {
 impl RunSchedule {
     /// Runs the schedule's task.
     pub async fn run(self, context: &mut Context) -> anyhow::Result<bool> {
+        exclusive(self.run_task(context)).await
+    }
+
+    async fn run_task(self, context: &mut Context) -> anyhow::Result<bool> {
         let Context {
             engine,
             printer,

@@ -110,6 +110,7 @@ impl Scale {
             );
         }
         let options = Options {
+            refuse_pending: true,
             wait: self.wait,
             timeout: self.timeout,
             allow_quorum_loss: self.allow_quorum_loss,

@@ -10,6 +10,7 @@ use super::Context;
 use chain_cluster::Connection;
 use chain_engine::change::{Options, Request};
 use chain_engine::node_arguments;
+use chain_engine::transaction::exclusive;
 use chain_render::ResolvedService;
 
 /// Change one setting of a chain
@@ -60,7 +61,7 @@ impl Set {
     /// Changes it.
     pub async fn run(self, context: &mut Context) -> anyhow::Result<bool> {
         match self {
-            Self::Image(command) => command.run(context).await,
+            Self::Image(command) => exclusive(command.run(context)).await,
         }
     }
 }
@@ -72,6 +73,10 @@ impl SetImage {
         let chain = self.chain.as_deref();
         let stored = context
             .read_chain_for(&connection, chain, &self.images)
+            .await?;
+        let stored = context
+            .engine
+            .own(&stored, "set image", &context.progress)
             .await?;
         let words = node_arguments::without_chain(&self.images, &stored.head);
         if words.is_empty() {
@@ -114,6 +119,7 @@ impl SetImage {
         file.spec.services = serde_json::from_value(Value::Object(services))
             .context("the chain's spec is not valid after this change")?;
         let options = Options {
+            refuse_pending: true,
             wait: self.wait,
             timeout: self.timeout,
             allow_quorum_loss: self.allow_quorum_loss,

@@ -1,9 +1,5 @@
 //! `kubectl chain status`: how chains and their nodes are, and why a node is not ready.
 
-mod everywhere;
-mod network;
-pub(super) mod probe;
-mod selection;
 mod watch;
 
 use std::collections::BTreeSet;
@@ -13,8 +9,6 @@ use clap::Args;
 use jiff::Timestamp;
 use kube::core::Selector;
 
-use self::probe::probe;
-pub(super) use self::selection::{SeenChains, Selection};
 use super::Context;
 use crate::cli::format::{Format, Formats};
 use crate::cli::selector;
@@ -22,8 +16,8 @@ use crate::ui::plugin_notes::notices;
 use crate::ui::{self, Level, Message, Printer};
 use chain_cluster::connect::{ConnectFlags, Connection};
 use chain_cluster::status::{ChainColumns, ChainStatus, Fault};
+use chain_engine::status::{SeenChains, Selection, can_be_probed};
 use chain_engine::stored::ChainContext;
-use chain_model::state::{Head, Phase};
 use chain_process::suggestion::{Scope, complete};
 use chain_runtime::SharedPlugin;
 
@@ -112,7 +106,9 @@ async fn look(
     connection: &Connection,
 ) -> anyhow::Result<(Vec<ChainStatus>, ChainColumns)> {
     let selection = command.selection();
-    let reading = selection.read_chains(&context.engine.connect, connection, &context.printer);
+    let reading = context
+        .engine
+        .status(connection, &selection, &context.progress);
     let SeenChains {
         mut chains, heads, ..
     } = reading.await?;
@@ -126,13 +122,16 @@ async fn look(
             Scope::select_chain(&head.chain, &home.namespace);
             let stored =
                 ChainContext::of(&mut context.engine, &home, head, &context.progress).await?;
-            let probe = probe(&stored, chain, &context.printer).await?;
+            let probe = context
+                .engine
+                .probe(&stored, chain, &context.progress)
+                .await?;
             // These hints are printed after all chains are probed, or as JSON, so they get their flags now.
             for mut fault in probe.node_faults.into_iter().chain(probe.network_faults) {
                 fault.hint = fault.hint.map(|hint| complete(&hint).into_owned());
                 chain.faults.push(fault);
             }
-            for Fault { message, hint } in probe.warnings {
+            for Fault { message, hint, .. } in probe.warnings {
                 let warning = Message::new(Level::Warning, message).hint(hint);
                 context.printer.message(&warning);
             }
@@ -142,11 +141,6 @@ async fn look(
         }
     }
     Ok((chains, extra))
-}
-
-/// Whether a chain was created completely and is not deleted.
-pub(super) fn can_be_probed(head: &Head) -> bool {
-    head.revision > 0 && head.phase != Phase::Tombstone
 }
 
 impl Status {
@@ -166,7 +160,10 @@ impl Status {
         printer: &Printer,
     ) -> anyhow::Result<bool> {
         let selection = self.selection();
-        let seen = selection.read_chains(flags, connection, printer).await?;
+        let engine = chain_engine::Engine::new(flags.clone(), chain_runtime::Catalog::default());
+        let seen = engine
+            .status(connection, &selection, &ui::events::to(printer))
+            .await?;
         self.print(printer, &seen.chains, &ChainColumns::new())
     }
 

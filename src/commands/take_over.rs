@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use chain_cluster::Connection;
-use chain_engine::take_over::{Outcome, Request, take_over};
+use chain_engine::take_over::{Outcome, Request};
 use chain_process::suggestion::suggest;
 use clap::Args;
 
@@ -64,8 +64,10 @@ impl TakeOver {
             timeout: self.timeout,
             allow_quorum_loss: self.allow_quorum_loss,
         };
-        let (engine, progress) = (&mut context.engine, &context.progress);
-        let outcome = Box::pin(take_over(engine, &connection, stored, &request, progress)).await?;
+        let outcome = context
+            .engine
+            .take_over(&stored, &request, &context.progress)
+            .await?;
         if let Outcome::Complete {
             has_stopped_workloads,
         } = outcome

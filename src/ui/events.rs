@@ -8,8 +8,10 @@ pub mod change;
 mod connect;
 mod delete;
 mod operate;
+mod status;
 pub mod stored;
 mod take_over;
+mod transaction;
 
 use std::sync::{Mutex, PoisonError};
 
@@ -26,7 +28,7 @@ pub fn to(printer: &Printer) -> Progress {
 /// Like [`to`], with another style for changes.
 pub fn styled(printer: &Printer, style: Style) -> Progress {
     let changes = Mutex::new(ChangeDisplay::new(style));
-    let printer = printer.clone();
+    let (printer, probe) = (printer.clone(), Mutex::default());
     Progress::new(move |event| match event {
         Event::Change(event) => {
             let mut display = changes.lock().unwrap_or_else(PoisonError::into_inner);
@@ -41,6 +43,12 @@ pub fn styled(printer: &Printer, style: Style) -> Progress {
         Event::FolderBreaksQuorum { chain, problem } => {
             local::warn_of_quorum_loss(chain, problem, &printer);
         }
+        Event::Status(event) => status::show(
+            &event,
+            &mut probe.lock().unwrap_or_else(PoisonError::into_inner),
+            &printer,
+        ),
+        Event::Transaction(event) => transaction::show(&event, &printer),
         Event::Stored(event) => stored::show(&event, &printer),
         Event::Operation(event) => operate::show(event, &printer),
         Event::Connect(event) => connect::show(&event, &printer),

@@ -15,7 +15,7 @@ pub mod diagnostic;
 mod distinct_notes;
 pub mod events;
 pub mod external_diff;
-pub mod jsonpath;
+
 pub mod log_lines;
 pub mod object_changes;
 pub mod plugin_notes;
@@ -36,3 +36,5 @@ pub use distinct_notes::{DistinctNotes, cluster_suffix};
 pub use printer::{Capture, Printer, is_broken_pipe};
 pub use progress::Progress;
 pub use table::Table;
+
+pub use chain_engine::jsonpath;

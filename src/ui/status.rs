@@ -201,7 +201,8 @@ fn node_age(node: &NodeStatus, now: Timestamp) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use chain_engine::status::{ContainerStatus, Fault};
+    use chain_engine::finding::Code;
+    use chain_engine::status::ContainerStatus;
     use std::collections::BTreeMap;
 
     fn node(name: &str, why: Option<&str>) -> NodeStatus {
@@ -212,6 +213,7 @@ mod tests {
             state: "running".into(),
         };
         NodeStatus {
+            remedy: chain_engine::finding::Remedy::Manual,
             name: name.into(),
             kind: "node".into(),
             cluster: String::new(),
@@ -289,10 +291,7 @@ mod tests {
             .into();
         let hint = Some("kubectl chain apply c -n team".to_owned());
         chain.nodes[0].hint.clone_from(&hint);
-        let fault = |message: &str| Fault {
-            message: message.to_owned(),
-            hint: hint.clone(),
-        };
+        let fault = |message: &str| Code::ObjectMissing.error(message.to_owned(), hint.clone());
         chain.faults = vec![fault("not there: service/c-0"), fault("more")];
         chain.activity = Some("apply by a@b".to_owned());
         let text = render(

@@ -1,4 +1,5 @@
 //! What the cluster layer promises, on a real control plane. Here: what the tests share.
+#![allow(deprecated, reason = "these tests write to the store directly")]
 
 mod applying;
 mod checks;

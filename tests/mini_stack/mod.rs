@@ -1,6 +1,7 @@
 //! A stack that this repository does not know, made of three plugins that were built outside of its workspace: subjects
 //! of a kind of its own, a genesis that goes client -> consensus -> client, a secret shared by consent, and a hook that
 //! remembers what it was told. Every test runs twice: as the plugins are, and with every stack, role and plugin renamed.
+#![allow(deprecated, reason = "these tests also cover the former way to commit")]
 
 mod births;
 mod command;

@@ -32,6 +32,8 @@ pub(super) async fn find(
     } else {
         let target = if settings.dry_run == DryRun::Client {
             find_if_reachable(name, names_stack, context).await?
+        } else if settings.changes_cluster() {
+            target::locked_in_cluster(engine, name, !names_stack, &context.progress).await?
         } else {
             target::in_cluster(engine, name, !names_stack, &context.progress).await?
         };

@@ -18,13 +18,13 @@ use super::events::{Events, ShownEvent};
 use super::node_log::Homes;
 use super::turns::{PAUSE, Turns, pause_for};
 use crate::commands::Context;
-use crate::commands::status::{SeenChains, Selection};
-use crate::ui::Printer;
+use chain_cluster::Connection;
 use chain_cluster::changes::{Change, watch_changes};
-use chain_cluster::status::{ChainStatus, Fault};
-use chain_cluster::{ClusterError, Connection};
+use chain_cluster::status::ChainStatus;
+use chain_engine::finding::Code;
 use chain_engine::network_graph::{NetworkGraph, Observations, SeenTransaction};
 use chain_engine::operate::observed_chain::ObservedChain;
+use chain_engine::status::{SeenChains, Selection};
 use chain_model::state::{Head, Phase};
 use chain_process::suggestion::suggest;
 
@@ -48,7 +48,7 @@ pub struct Observer<'a> {
     chain: Option<String>,
     board: Arc<Board>,
     homes: Homes,
-    silent: Printer,
+    silent: chain_engine::Progress,
     status: Option<SeenChains>,
     /// Why the status could not be read the last time.
     problem: Option<String>,
@@ -112,7 +112,7 @@ impl<'a> Observer<'a> {
             chain,
             board,
             homes,
-            silent: Printer::silent(),
+            silent: chain_engine::Progress::default(),
             status: None,
             problem: None,
             chains: BTreeMap::new(),
@@ -170,8 +170,10 @@ impl<'a> Observer<'a> {
         let begun = Instant::now();
         self.changed = false;
         let selection = Selection::named(self.chain.as_deref());
-        let reading =
-            selection.read_chains(&self.context.engine.connect, &self.connection, &self.silent);
+        let reading = self
+            .context
+            .engine
+            .status(&self.connection, &selection, &self.silent);
         match Box::pin(reading).await {
             Ok(seen) => {
                 let before = self.status.as_ref().map(node_count);
@@ -188,11 +190,11 @@ impl<'a> Observer<'a> {
             }
             // What was seen before stays on the page, with the reason why it is old. But a namespace without any chain is no failure.
             Err(fault) => {
-                self.changed = fault.downcast_ref::<ClusterError>().is_some();
+                self.changed = matches!(fault, chain_engine::Error::Cluster(_));
                 if !self.changed {
                     self.status = None;
                 }
-                let words = format!("{fault:#}");
+                let words = chain_engine::with_causes(&fault);
                 self.problem = words.lines().next().map(ToOwned::to_owned);
             }
         }
@@ -281,17 +283,15 @@ fn graph(
         Some(nodes) => nodes.graph(chain),
         None => NetworkGraph::new(chain, head, &Observations::default()),
     };
-    graph
-        .faults
-        .extend(observed.refused.iter().map(|(_, why)| Fault {
-            message: format!("cannot query the nodes: {why}"),
-            hint: None,
-        }));
+    graph.faults.extend(
+        observed.refused.iter().map(|(_, why)| {
+            Code::CheckFailed.error(format!("cannot query the nodes: {why}"), None)
+        }),
+    );
     if let Some(Err(message)) = &observed.endpoints {
-        graph.faults.push(Fault {
-            message: message.clone(),
-            hint: None,
-        });
+        graph
+            .faults
+            .push(Code::CheckFailed.error(message.clone(), None));
     }
     graph
 }

@@ -84,6 +84,7 @@ impl ChangeDisplay {
             }
             ChangeEvent::PreflightWarning(found) => warn(&found.message, found.hint.as_deref()),
             ChangeEvent::LostVolume(problem) => warn(&problem.message, problem.hint.as_deref()),
+            ChangeEvent::Upgrading(diff) => plan::print_upgrade(diff, printer),
             ChangeEvent::Planned(summary) => plan::print_summary(summary, printer),
             ChangeEvent::UnresolvedHosts(hosts) => {
                 let (verb, them) = if hosts.len() == 1 { ("does", "it") } else { ("do", "them") };

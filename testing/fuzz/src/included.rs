@@ -12,7 +12,7 @@ pub mod descriptor;
 pub(crate) mod device_id;
 #[path = "../../../crates/host/model/src/spec/image.rs"]
 pub(crate) mod image;
-#[path = "../../../src/ui/jsonpath.rs"]
+#[path = "../../../crates/host/engine/src/jsonpath.rs"]
 pub(crate) mod jsonpath;
 #[path = "../../../crates/host/registry/src/signatures/link.rs"]
 pub(crate) mod link;

@@ -11,7 +11,7 @@ use chain_model::spec::{LoadedSpec, RawFile};
 use chain_model::state::lock::LockRequest;
 use chain_model::state::memory::MemoryStore;
 use chain_model::state::{Head, ItemAddress, Store as _, Vault};
-use chain_render::chain_update::{Prepared, RunSettings, Verb, finish, prepare};
+use chain_render::chain_update::{Prepared, RunSettings, Verb, prepare};
 use chain_render::expand::topology;
 use chain_render::resolve::HOST_KEYS;
 use chain_render::run::{CallOrder, Renewal};
@@ -25,6 +25,7 @@ use serde_json::{Map, Value, json};
 
 use crate::driver::Log;
 use crate::{Diagnostic, Subject};
+use chain_transaction::{Transaction, WhenBusy, amend::amended_spec};
 
 const NAME: &str = "demo";
 
@@ -110,9 +111,11 @@ impl Chain {
 
     /// Applies the spec with a merge patch, as the step `amend` does.
     pub fn amend(&mut self, patch: &Value) -> Result<(), Error> {
-        let mut spec = self.applied.definition.spec.clone();
-        json_patch::merge(&mut spec, patch);
-        self.apply(spec, Renewal::new())
+        let spec = amended_spec(&self.applied.store, patch).now_or_never();
+        self.apply(
+            json!(spec.expect("a store in memory never waits")?),
+            Renewal::new(),
+        )
     }
 
     /// Renews items, each named as `SUBJECT:ITEM`, as the step `renew` does.
@@ -254,10 +257,20 @@ impl Applied {
         };
         let resolved = resolve(inputs, &mut CATALOG.clone())?;
         let (mut store, mut vaults) = (MemoryStore::new(NAME), Vec::new());
+        let lock = LockRequest {
+            holder: "test".to_owned(),
+            by: "test".to_owned(),
+            operation: "apply".to_owned(),
+        };
         if let Some(chain) = previous {
             (store, vaults) = (chain.applied.store.clone(), chain.applied.vaults.clone());
-            let stored = store.load_head().await?.ok_or("the chain is not stored")?;
-            let _ = store.put_head(&chain.head, &stored.version).await?;
+            let transaction = Transaction::begin(&store, lock.clone(), WhenBusy::Fail).await?;
+            transaction
+                .edit(&store, |head| {
+                    head.subjects.clone_from(&chain.head.subjects)
+                })
+                .await?;
+            transaction.end(&store).await?;
         }
         let (granted, consents) = grants(&resolved);
         let run_inputs = RunInputs {
@@ -268,11 +281,7 @@ impl Applied {
             renew,
             call_order: CallOrder::BySubject,
         };
-        let lock = LockRequest {
-            holder: "test".to_owned(),
-            by: "test".to_owned(),
-            operation: "apply".to_owned(),
-        };
+
         let settings = RunSettings {
             runtime: &RUNTIME,
             run_inputs: &run_inputs,
@@ -285,8 +294,7 @@ impl Applied {
             placeholder_addresses: false,
         };
         let mut prepared = prepare(&store, &resolved, Verb::Apply, &settings).await?;
-        let stored = prepared.commit(&store, &resolved, &lock).await?;
-        finish(&store, &prepared.revision, &lock.holder, Some(stored)).await?;
+        prepared.records(&resolved)?.store(&store, lock).await?;
         let stored = store.load_head().await?.ok_or("the chain is not stored")?;
         vaults.append(&mut prepared.outcome.vaults);
         Ok(Self {

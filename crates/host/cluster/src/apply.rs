@@ -2,7 +2,7 @@
 //!
 //! Objects go in waves, each in parallel. What would not change is found by one list per kind and costs no request. An
 //! object that belongs to somebody else is an error, one that is being deleted is waited for, and a field that another
-//! manager owns is an error unless it is forced. Before each wave the operation lock is checked (`fence`). Updates that
+//! manager owns is an error unless it is forced. Before each write the operation lock is checked (`fence`). Updates that
 //! restart pods are sequenced by disruption groups, see `rollout`.
 
 mod applier;
@@ -17,9 +17,7 @@ mod waves;
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use futures::future::join;
 use serde_json::Value;
-use tokio::time::Instant;
 
 use self::items::{items, kinds_of, list_live};
 use self::waves::{WAVE_COUNT, WORKLOAD_WAVE, wave_of};
@@ -147,9 +145,6 @@ impl Applied {
     }
 }
 
-/// How long a check of the lock is trusted: the lock holds for much longer than this and the wave that follows.
-const LOCK_CHECK_VALID_FOR: Duration = Duration::from_secs(5);
-
 /// The live objects of the plan's kinds. Of a large chain they are megabytes, so checks and apply share them.
 ///
 /// # Errors
@@ -189,41 +184,27 @@ pub async fn apply<H: Hooks>(
             wave.push(item);
         }
     }
-    let last = waves.iter().rposition(|wave| !wave.is_empty());
-    let mut lock_checked_at: Option<Instant> = None;
+
     for (wave, todo) in waves.into_iter().enumerate() {
         if todo.is_empty() {
             continue;
         }
-        if lock_checked_at.is_none_or(|at| at.elapsed() > LOCK_CHECK_VALID_FOR) {
-            hooks.fence().await?;
-        }
+
         let (at_once, groups) = if wave == WORKLOAD_WAVE {
             rollout::split_by_restart(&applier, todo).await?
         } else {
             (todo, Vec::new())
         };
         let (at_once, stop_later) = plan.options.stop_order.split(at_once);
-        // The lock is checked for the next wave while this one is under way.
-        let begun = Instant::now();
-        let fence = async {
-            if last == Some(wave) {
-                return Ok(());
-            }
-            hooks.fence().await
-        };
-        let (outcomes, fence) = join(applier.apply_all(&at_once), fence).await;
-        for outcome in outcomes? {
+        for outcome in applier.apply_all(&at_once).await? {
             total.count(outcome);
         }
-        fence?;
-        lock_checked_at = Some(begun);
         for outcome in rollout::update_groups(&applier, groups).await? {
             total.count(outcome);
         }
         for (place, items) in stop_later {
             wait_for_earlier(&applier, place).await?;
-            hooks.fence().await?;
+
             for outcome in applier.apply_all(&items).await? {
                 total.count(outcome);
             }
@@ -253,7 +234,7 @@ pub async fn restart<H: Hooks>(
             message: "the object is missing from the cluster".to_owned(),
         });
     }
-    hooks.fence().await?;
+
     let (at_once, groups) = rollout::split_by_restart(&applier, items.iter().collect()).await?;
     let mut total = Applied::default();
     for outcome in applier.apply_all(&at_once).await? {

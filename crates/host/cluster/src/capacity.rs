@@ -12,6 +12,7 @@ use super::object_api::{ApiKind, show_object};
 use super::preflight::Finding;
 use super::quota::{pod_amounts, quantity};
 use super::request::ListQuery;
+use chain_model::finding::Code;
 use chain_model::state::ObjectId;
 
 /// Resources that machines run out of, with the unit in which they are shown, and its size.
@@ -99,7 +100,7 @@ fn check_machines(
             .collect();
         if !too_large.is_empty() {
             let names: Vec<&str> = too_large.iter().map(String::as_str).collect();
-            findings.push(Finding::error(
+            findings.push(Code::Capacity.error(
                 format!(
                     "no Kubernetes node has enough {resource} for a pod of {}; the largest has {}",
                     super::reasons::list(&names),
@@ -125,7 +126,7 @@ fn check_machines(
         let others = pods.iter().filter(is_other).filter_map(|it| it.get("spec"));
         let used: f64 = others.map(|spec| wanted(&pod_amounts(spec))).sum();
         if needed > all - used {
-            findings.push(Finding::warning(
+            findings.push(Code::Capacity.warning(
                 format!(
                     "the chain requests {} {resource}, but the Kubernetes nodes have only {} available",
                     show(needed),
@@ -170,7 +171,7 @@ fn check_classes(classes: &[Value], objects: &[Value]) -> Vec<Finding> {
     let mut findings: Vec<Finding> = missing
         .iter()
         .map(|class| {
-            Finding::error(
+            Code::Storage.error(
                 format!("storage class `{class}` does not exist"),
                 hint.clone(),
             )
@@ -185,7 +186,7 @@ fn check_classes(classes: &[Value], objects: &[Value]) -> Vec<Finding> {
             cluster: String::new(),
         };
         // A volume that is bound already needs no class.
-        findings.push(Finding::warning(
+        findings.push(Code::Storage.warning(
             format!(
                 "{} has no storage class, and the cluster has no default storage class",
                 show_object(&id)

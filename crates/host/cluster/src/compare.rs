@@ -5,7 +5,10 @@
 //! equal. This finds drift that was made by hand, and fields that we no longer send. When in doubt (the server wrote a
 //! value in another form, e.g. `1000m` as `1`) the answer is "not the same", and a real apply finds out.
 
+mod applied_fields;
 pub mod git_managers;
+
+pub use applied_fields::applied_fields;
 
 use std::borrow::Cow;
 

@@ -12,6 +12,7 @@ use crate::object_api::ApiKind;
 use crate::preflight::Finding;
 use crate::request::ListQuery;
 use crate::{ClusterError, Connection};
+use chain_model::finding::Code;
 
 /// Detects the type of a cluster through API discovery, which every user may read by default.
 ///
@@ -50,7 +51,9 @@ pub async fn check(
         (_, Err(error)) if error.is_fatal() => return Err(error),
         _ => return Ok(None),
     };
-    Ok(Some(Finding::warning(message.to_owned(), hint.to_owned())))
+    Ok(Some(
+        Code::Platform.warning(message.to_owned(), hint.to_owned()),
+    ))
 }
 
 /// Reports the first workload whose node affinity requires an architecture that no Kubernetes node has. Reports nothing if the
@@ -94,7 +97,7 @@ pub async fn check_architectures(
         let hint = format!(
             "add such a Kubernetes node, or use other images; with emulation or an autoscaler, set `placement: {{nodeSelector: {{{ARCHITECTURE}: ARCHITECTURE}}}}`"
         );
-        Finding::error(message, hint)
+        Code::Platform.error(message, hint)
     }))
 }
 

@@ -7,6 +7,7 @@ use serde_json::Value;
 
 use super::labels::meta;
 use super::preflight::Finding;
+use chain_model::finding::Code;
 
 /// What to do about a pod that a namespace does not allow.
 pub(super) const HINT: &str = "use a namespace with a less strict Pod Security level, or images that run without these privileges";
@@ -70,7 +71,7 @@ pub(super) fn violations(object: &Value, level: &str) -> Option<Finding> {
     if wrong.is_empty() {
         return None;
     }
-    Some(Finding::error(
+    Some(Code::Admission.error(
         format!(
             "{}/{}: the pods violate the Pod Security level {level:?} that namespace {:?} enforces: {}",
             kind.to_lowercase(),

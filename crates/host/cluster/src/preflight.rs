@@ -33,6 +33,7 @@ use super::labels::meta;
 use super::object_api::identify;
 use super::quota;
 use super::rights::Right;
+use chain_model::finding::Code;
 
 pub use finding::{Finding, Severity};
 pub use namespaces::{NamespaceState, cluster_uid, ensure_namespace, namespace_state};
@@ -144,7 +145,7 @@ pub async fn before_apply(
         }
         // The node ports were checked above.
         if !error.is_about_node_ports() {
-            findings.push(Finding::error(error.to_string(), error.hint()));
+            findings.push(Code::Admission.error(error.to_string(), error.hint()));
         }
     }
     sort(&mut findings);

@@ -14,6 +14,7 @@ use super::error::ClusterError;
 use super::object_api::{ApiKind, split_api_version};
 use super::preflight::Finding;
 use super::request::ListQuery;
+use chain_model::finding::Code;
 use chain_model::object::is_sidecar;
 use chain_model::state::ObjectId;
 
@@ -229,9 +230,9 @@ fn exceeded(namespace: &str, quota: &Value, added: &Amounts) -> Vec<Finding> {
         let hint = "ask an administrator for a larger quota, or use fewer nodes or fewer resources"
             .to_owned();
         findings.push(if scoped {
-            Finding::warning(message, hint)
+            Code::Quota.warning(message, hint)
         } else {
-            Finding::error(message, hint)
+            Code::Quota.error(message, hint)
         });
     }
     findings

@@ -287,7 +287,6 @@ async fn update_group<H: Hooks>(
                 continue 'group;
             }
             let item = update.todo.remove(at);
-            applier.hooks.fence().await?;
             applier.hooks.before_update(&update.name, &item.id).await?;
             outcomes.push(applier.apply_one(item).await?);
             down.entry(item.id.clone())

@@ -9,6 +9,7 @@ use crate::labels::{annotation, meta};
 use crate::object_api::ApiKind;
 use crate::preflight::Finding;
 use crate::{ClusterError, Connection};
+use chain_model::finding::Code;
 
 const GATEWAY_API: &str = "gateway.networking.k8s.io";
 pub(crate) const OPENSHIFT: &str = "route.openshift.io";
@@ -68,7 +69,9 @@ pub(crate) async fn check_installed(
                     }
                     _ => "install the Gateway API CRDs; TLSRoute requires version 1.5 or later",
                 };
-                return Ok(Some(Finding::error(error.to_string(), hint.to_owned())));
+                return Ok(Some(
+                    Code::Platform.error(error.to_string(), hint.to_owned()),
+                ));
             }
             Err(error) => return Err(error),
         }

@@ -13,7 +13,8 @@ use super::object_api::ApiKind;
 use super::request::{ListQuery, Preconditions};
 use chain_model::spec::names::quantity;
 
-const GROUP: &str = "snapshot.storage.k8s.io";
+/// The API group of snapshots.
+pub const GROUP: &str = "snapshot.storage.k8s.io";
 const API_VERSION: &str = "snapshot.storage.k8s.io/v1";
 /// Annotation of the class that is taken when none is named.
 const DEFAULT_CLASS: &str = "snapshot.storage.kubernetes.io/is-default-class";
@@ -71,7 +72,7 @@ async fn existing(connection: &Connection, kind: &str, name: &str) -> Result<Val
 }
 
 /// The name of the snapshot of a claim, and of the claim that is made of it.
-fn copy_name(claim: &str) -> String {
+pub fn copy_name(claim: &str) -> String {
     format!("{claim}-backup")
 }
 

@@ -23,6 +23,7 @@ use super::error::{ClusterError, one_line};
 use super::heads::{OtherNamespace, OtherNamespaces};
 use super::store::ClusterStore;
 use chain_model::addon::is_addon_kind;
+use chain_model::finding::Finding;
 use chain_model::state::{Head, ObjectId, Store as _};
 
 pub use endpoint::EndpointStatus;
@@ -55,7 +56,7 @@ pub struct ChainStatus {
     pub unreached: Vec<String>,
     /// What is wrong with it, except for its nodes.
     #[serde(skip_serializing_if = "Vec::is_empty")]
-    pub faults: Vec<Fault>,
+    pub faults: Vec<Finding>,
     /// Objects of the current revision that do not exist.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub missing: Vec<ObjectId>,
@@ -74,40 +75,8 @@ pub struct ChainStatus {
     pub schedules: Vec<ScheduleStatus>,
 }
 
-/// Something that is wrong with a chain.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize)]
-#[serde(rename_all = "camelCase")]
-pub struct Fault {
-    /// What.
-    pub message: String,
-    /// How to repair it.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub hint: Option<String>,
-}
-
-impl Fault {
-    /// A problem of a node that `kubectl chain repair` fixes.
-    pub fn needing_repair(message: String, node: &str, chain: &str, home: &str) -> Self {
-        Self {
-            message,
-            hint: Some(repair_command(node, chain, home)),
-        }
-    }
-
-    /// One fault for each node that got an empty volume in place of a deleted one and was not repaired since.
-    pub fn of_lost_volumes(head: &Head, home: &str) -> Vec<Self> {
-        let nodes = head.subjects.iter().filter(|(_, record)| !record.retired);
-        let faults = nodes.filter_map(|(id, _)| {
-            let volumes: Vec<String> = head.lost_volumes(id).into_iter().collect();
-            let name = record::short_name(id);
-            (!volumes.is_empty()).then(|| {
-                let message = format!("{name} lost the data on volume {}", volumes.join(", "));
-                Self::needing_repair(message, name, &head.chain, home)
-            })
-        });
-        faults.collect()
-    }
-}
+/// The former name of [`Finding`].
+pub type Fault = Finding;
 
 /// The command that repairs a node of a chain whose primary namespace is `home`.
 pub fn repair_command(node: &str, chain: &str, home: &str) -> String {
@@ -248,8 +217,8 @@ impl StatusReader<'_> {
                 chain.not_listed.extend(place.forbidden_kinds());
             }
             if let Some(recorded) = recorded.get(name) {
-                recorded.compare(chain, &places);
                 chain.schedules = schedule::schedules(&here, name, self.now_ms);
+                recorded.compare(chain, &places);
             }
             chain.finish();
         }

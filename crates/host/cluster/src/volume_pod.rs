@@ -15,6 +15,8 @@ use super::quota;
 use super::request::{ListQuery, Preconditions};
 use super::wait::{WaitCondition, WaitError, WaitTarget, wait};
 use super::wakeup::Wakeup;
+use crate::labels::label;
+use chain_model::state::ObjectId;
 
 /// Name of its container.
 const CONTAINER: &str = "volumes";
@@ -99,7 +101,7 @@ pub async fn start(
     volumes: VolumePod<'_>,
     timeout: Duration,
 ) -> Result<ExecRequest, WaitError> {
-    let name = format!("{}-volumes", meta(volumes.workload, "name"));
+    let name = name_for(volumes.workload);
     let request = ExecRequest {
         namespace: connection.namespace.clone(),
         pod: name.clone(),
@@ -150,6 +152,38 @@ pub async fn remove(connection: &Connection, request: &ExecRequest) -> Result<()
         wait(connection, namespace, &target, WaitCondition::Gone, timeout).await?;
     }
     Ok(())
+}
+
+/// Returns the name of the pod that mounts the volumes of a workload.
+pub fn name_for(workload: &Value) -> String {
+    format!("{}-volumes", meta(workload, "name"))
+}
+
+/// Deletes a temporary pod, PVC or snapshot of the chain with this UID, and waits for its deletion. Keeps any other object.
+pub async fn remove_temporary(
+    connection: &Connection,
+    id: &ObjectId,
+    uid: &str,
+    timeout: Duration,
+) -> Result<(), ClusterError> {
+    let kind = match connection.kind_of_id(id).await {
+        Err(ClusterError::UnknownKind { .. }) => return Ok(()),
+        kind => kind?,
+    };
+    let object = connection.get(&kind, &id.namespace, &id.name).await?;
+    let Some(object) =
+        object.filter(|object| label(object, UID) == uid && label(object, RECORD) == VOLUMES)
+    else {
+        return Ok(());
+    };
+    let conditions = Preconditions {
+        uid: Some(meta(&object, "uid").to_owned()),
+        resource_version: None,
+    };
+    connection
+        .delete(&kind, &id.namespace, &id.name, &conditions)
+        .await?;
+    crate::apply::wait_gone(connection, &kind, id, timeout).await
 }
 
 /// Removes the pods of a chain that killed runs have left in a namespace. As long as one has a volume, that cannot be deleted,

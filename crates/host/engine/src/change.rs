@@ -12,6 +12,7 @@ mod event;
 mod examine;
 mod failure;
 mod free_values;
+mod health_checks;
 mod hosts;
 mod images;
 mod initial_state;
@@ -20,10 +21,12 @@ mod lost_volumes;
 mod multi_cluster;
 mod options_hook;
 mod part;
+mod pending;
 mod plan;
 mod preflight;
 mod preview;
 mod quorum;
+mod replicas;
 mod reporter;
 mod request;
 mod restart;
@@ -50,6 +53,7 @@ pub use self::plan::Plan;
 use self::plan::Status;
 pub use self::preview::{Comparison, Preview};
 pub use self::quorum::{RemovedVoter, ready_nodes};
+pub(crate) use self::replicas::with_descendants;
 pub(crate) use self::request::PrepareOptions;
 pub use self::request::{Options, Request, ResolvedRequest, SpecOverlay};
 use self::rollout::Rollout;
@@ -58,7 +62,12 @@ pub use self::updates::Updates;
 use crate::operate::cluster_executor::Amendment;
 use crate::plugin_builds::{self, Source};
 use crate::stored::ChainContext;
-use crate::{Engine, ErrorContext as _, Progress, Result};
+use crate::transaction::{self, exclusive};
+use crate::{Engine, Progress, Result};
+use chain_cluster::Connection;
+use chain_model::spec::ChainFile;
+use chain_render::resolve::DEFAULT_NAME;
+use chain_transaction::amend::amended_spec;
 
 /// The result of applying a plan.
 pub struct Outcome {
@@ -109,11 +118,37 @@ impl Engine {
     /// Stores the plan as a revision, and applies and prunes its objects. If this is interrupted, the same request completes it.
     ///
     /// The request is planned again if the plan is unchecked, or if another chain has taken one of its free values since.
-    pub async fn apply(&self, mut plan: Plan, progress: &Progress) -> Result<Outcome> {
+    /// Fails if the chain has changed since it was planned. To rule that out, use [`Engine::change`].
+    pub async fn apply(&self, plan: Plan, progress: &Progress) -> Result<Outcome> {
         if plan.request.options.dry_run {
             return Err(ChangeError::DryRun.into());
         }
+        exclusive(self.apply_exclusively(plan, progress)).await
+    }
+
+    async fn apply_exclusively(&self, mut plan: Plan, progress: &Progress) -> Result<Outcome> {
         loop {
+            if let Some(stored) = plan
+                .prepared
+                .stored
+                .as_ref()
+                .filter(|_| !transaction::is_locked())
+            {
+                self.lock(&plan.chain.primary, &stored.head.chain, progress)
+                    .await?;
+                plan.prepared
+                    .check_head_unchanged(&plan.chain.store)
+                    .await?;
+                if transaction::current()?
+                    .read(&plan.chain.store)
+                    .await?
+                    .head
+                    .subjects
+                    != stored.head.subjects
+                {
+                    plan.status = Status::Unchecked;
+                }
+            }
             match &plan.status {
                 Status::Unchecked => {}
                 Status::StateLost(keys) => plan.recreate_head(keys, progress).await?,
@@ -133,10 +168,36 @@ impl Engine {
         }
     }
 
-    /// Plans a request and applies the plan.
+    /// Locks the chain, plans a request and applies the plan.
     pub async fn change(&self, request: Request, progress: &Progress) -> Result<Outcome> {
-        let plan = Box::pin(self.plan(request, progress)).await?;
-        Box::pin(self.apply(plan, progress)).await
+        exclusive(async {
+            if !request.options.dry_run {
+                self.lock_for(&request.spec.file, progress).await?;
+            }
+            let plan = Box::pin(self.plan(request, progress)).await?;
+            self.apply(plan, progress).await
+        })
+        .await
+    }
+
+    /// Calls [`Engine::lock`] for the chain that a file names, unless the command holds a lock.
+    pub async fn lock_for(&self, file: &ChainFile, progress: &Progress) -> Result<()> {
+        if transaction::is_locked() {
+            return Ok(());
+        }
+        let connection = Connection::open(&self.connect).await?;
+        let home = connection.in_namespace(
+            file.metadata
+                .namespace
+                .as_ref()
+                .unwrap_or(&connection.namespace),
+        );
+        self.lock(
+            &home,
+            file.metadata.name.as_deref().unwrap_or(DEFAULT_NAME),
+            progress,
+        )
+        .await
     }
 
     /// Restarts the pods of the subjects with these IDs, and changes nothing else. Stopped nodes stay stopped.
@@ -146,12 +207,16 @@ impl Engine {
         subjects: &BTreeSet<String>,
         progress: &Progress,
     ) -> Result<()> {
-        let mut plan = Box::pin(self.plan_unchecked(request, progress)).await?;
-        Box::pin(Rollout::new(&mut plan, progress).restart(subjects)).await
+        exclusive(async {
+            self.lock_for(&request.spec.file, progress).await?;
+            let mut plan = Box::pin(self.plan_unchecked(request, progress)).await?;
+            Box::pin(Rollout::new(&mut plan, progress).restart(subjects)).await
+        })
+        .await
     }
 }
 
-/// Merges a patch (RFC 7396) into the spec of a stored chain, or renews items, and applies the result. `command` names the
+/// Merges a patch (RFC 7396) into the latest spec of a chain, or renews items, and applies the result. `command` names the
 /// revision in the history.
 pub async fn amend(
     engine: &Engine,
@@ -161,7 +226,32 @@ pub async fn amend(
     allow_quorum_loss: bool,
     progress: &Progress,
 ) -> Result<()> {
-    let mut file = chain.file().await?;
+    exclusive(async {
+        let chain = engine.own(chain, command, progress).await?;
+        engine.check_may_render(&chain, command).await?;
+        apply_amendment(
+            engine,
+            &chain,
+            amendment,
+            command,
+            allow_quorum_loss,
+            progress,
+        )
+        .await
+    })
+    .await
+}
+
+/// Like [`amend`], for a command that holds the lock and has called [`Engine::check_may_render`].
+pub(crate) async fn apply_amendment(
+    engine: &Engine,
+    chain: &ChainContext,
+    amendment: &Amendment,
+    command: &str,
+    allow_quorum_loss: bool,
+    progress: &Progress,
+) -> Result<()> {
+    let mut file = chain.latest_file().await?;
     let mut options = Options {
         only_stops: matches!(amendment, Amendment::Stop(_)),
         allow_quorum_loss,
@@ -170,16 +260,7 @@ pub async fn amend(
     };
     match amendment {
         Amendment::Spec(patch) | Amendment::Stop(patch) => {
-            let mut spec = serde_json::to_value(&file.spec)?;
-            let before = spec.clone();
-            json_patch::merge(&mut spec, patch);
-            crate::stored::local_folders::complete(&mut spec, &before);
-            let changed = serde_json::from_value(spec)
-                .context("this change makes the chain's spec invalid")?;
-            if chain_render::schedules::is_affected(&file.spec, &changed) {
-                return Err(crate::schedule::ScheduleError::ChangedByPlugin.into());
-            }
-            file.spec = changed;
+            file.spec = amended_spec(&chain.store, patch).await?;
         }
         Amendment::Renew(renewal) => options.renew.clone_from(renewal),
         Amendment::Node { subject, .. } => {

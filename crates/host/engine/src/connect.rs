@@ -19,12 +19,13 @@ use crate::change::{Options, Request};
 use crate::operate::network_hooks::NetworkHooks;
 use crate::stored::ChainContext;
 use crate::stored::address_finder::AddressFinder;
+use crate::transaction::exclusive;
 use crate::{Engine, Event, Progress, Result};
 use chain_model::spec::names::invalid_connect_secret;
 use chain_model::spec::{ChainFile, ConnectSecret};
+use chain_operate::operate::{CONNECT, OperationScope, hooks};
 use chain_process::suggestion::suggest;
 use chain_render::connect::{self as hook, KeySource, secret};
-use chain_render::operate::{CONNECT, OperationScope, hooks};
 
 /// Something that happened while ports were forwarded.
 #[derive(Debug)]
@@ -169,11 +170,16 @@ impl Engine {
         let answer = self
             .connection_settings(chain, &arguments, progress)
             .await?;
-        let mut file = chain.file().await?;
-        let entries = file.spec.connect_secrets.get_or_insert_default();
-        entries.insert(name.to_owned(), entry);
         let command = format!("connect --secret {name}");
-        self.apply_without_restart(file, command, progress).await?;
+        exclusive(async {
+            let mut file = self.own(chain, &command, progress).await?.file().await?;
+            file.spec
+                .connect_secrets
+                .get_or_insert_default()
+                .insert(name.to_owned(), entry);
+            self.apply_without_restart(file, command, progress).await
+        })
+        .await?;
         let paths = answer.files.into_iter().map(|file| file.path);
         Ok(AppliedSecret {
             name: secret::secret_name(&chain.head.chain, name),
@@ -189,20 +195,23 @@ impl Engine {
         name: &str,
         progress: &Progress,
     ) -> Result<()> {
-        let mut file = chain.file().await?;
-        let entries = file.spec.connect_secrets.get_or_insert_default();
-        let short = name.strip_prefix(&secret::secret_name(&chain.head.chain, ""));
-        let removed = entries.remove(name).or_else(|| entries.remove(short?));
-        if removed.is_none() {
-            return Err(ConnectError::UnknownSecret {
-                chain: chain.head.chain.clone(),
-                name: name.to_owned(),
-                known: entries.keys().cloned().collect(),
-            }
-            .into());
-        }
         let command = format!("connect --remove-secret {name}");
-        self.apply_without_restart(file, command, progress).await
+        exclusive(async {
+            let mut file = self.own(chain, &command, progress).await?.file().await?;
+            let entries = file.spec.connect_secrets.get_or_insert_default();
+            let short = name.strip_prefix(&secret::secret_name(&chain.head.chain, ""));
+            let removed = entries.remove(name).or_else(|| entries.remove(short?));
+            if removed.is_none() {
+                return Err(ConnectError::UnknownSecret {
+                    chain: chain.head.chain.clone(),
+                    name: name.to_owned(),
+                    known: entries.keys().cloned().collect(),
+                }
+                .into());
+            }
+            self.apply_without_restart(file, command, progress).await
+        })
+        .await
     }
 
     /// Applies a chain, unless its pods differ from the spec, for example after an interrupted change.
@@ -214,6 +223,7 @@ impl Engine {
     ) -> Result<()> {
         let options = Options {
             command: Some(command),
+            refuse_pending: true,
             ..Options::default()
         };
         let plan = Box::pin(self.plan(Request::new(file, options), progress)).await?;

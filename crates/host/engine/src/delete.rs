@@ -5,20 +5,17 @@ mod targets;
 use std::time::Duration;
 
 use self::targets::Targets;
-use crate::run_inputs::{draw, renew_lock};
 use crate::stored::chain_context::connect_clusters;
+use crate::transaction::{self, edit_head, exclusive};
 use crate::{Engine, Progress, Result};
 use chain_cluster::apply::{Hooks, Outcome};
 use chain_cluster::delete::{check_deletion, delete_objects, purge_records, record_ids};
 use chain_cluster::labels::{GITOPS, KEEP, head_name};
 use chain_cluster::stop_order::StopOrder;
 use chain_cluster::{ClusterError, ClusterStore, Connection};
-use chain_model::state::store::update_head;
-use chain_model::state::{
-    Head, HomeLocation, ObjectId, Phase, Store as _, StoreError, StoredHead, lock,
-};
+use chain_model::state::journal::Journal;
+use chain_model::state::{Head, HomeLocation, ObjectId, Phase, Store as _, StoreError, StoredHead};
 use chain_process::suggestion::{Suggestion, suggest};
-use chain_render::chain_update::acquire;
 
 /// A chain to delete.
 #[derive(Debug, Clone)]
@@ -178,32 +175,41 @@ impl Plan {
         Ok(())
     }
 
-    /// Takes the operation lock and deletes the chain. Updates `from_git`.
+    /// Deletes the chain.
+    #[deprecated(note = "use `Engine::delete`")]
     pub async fn delete(&mut self, progress: &Progress) -> Result<()> {
-        let Some(targets) = &mut self.targets else {
+        let engine = Engine::new(
+            chain_cluster::ConnectFlags::default(),
+            chain_runtime::Catalog::default(),
+        );
+        engine.delete(self, progress).await
+    }
+}
+
+impl Engine {
+    /// Locks and deletes the chain of a plan. Updates the plan's `from_git`.
+    pub async fn delete(&self, plan: &mut Plan, progress: &Progress) -> Result<()> {
+        let Some(targets) = &mut plan.targets else {
             return Ok(());
         };
-        let entropy = draw()?;
-        let lock_request = entropy.lock_request("delete");
-        let locked = acquire(&targets.store, &lock_request, entropy.now_ms).await?;
-        self.from_git = locked.version.is_from_git();
-        let holder = &lock_request.holder;
-        let deleting = async {
+        exclusive(async {
+            let head = self
+                .take_lock(&plan.home, &plan.head.chain, "delete", progress)
+                .await?;
+            // The user has confirmed the deletion of this chain, in these clusters.
+            let head = head
+                .filter(|head| head.uid == plan.head.uid && head.clusters == plan.head.clusters);
+            let head = head
+                .ok_or_else(|| chain_transaction::CommitError::Conflict(plan.head.chain.clone()))?;
+            plan.from_git = transaction::current()?.state().version.is_from_git();
             // Another command may have changed the chain since the plan was made.
-            targets.read_inventory(&self.head).await?;
-            let store = &targets.store;
-            let reporter = Reporter {
-                store,
-                progress,
-                holder,
-            };
-            delete(targets, self.from_git, &reporter).await
-        };
-        let result = Box::pin(deleting).await;
-        if result.is_err() {
-            lock::release(&targets.store, holder).await.ok();
-        }
-        result
+            targets.read_inventory(&head).await?;
+            let (temporary, timeout) = (head.journal().temporary, targets.request.timeout);
+            crate::journal::delete_temporary(&targets.clusters, &head.uid, &temporary, timeout)
+                .await?;
+            delete(targets, plan.from_git, &Reporter { progress }).await
+        })
+        .await
     }
 }
 
@@ -215,14 +221,16 @@ async fn delete(targets: &Targets, from_git: bool, reporter: &Reporter<'_>) -> R
         deleted.map_err(|error| error.of_cluster(plan.cluster))?;
     }
     if !targets.request.purge {
-        update_head(store, |head: &mut Head| {
+        edit_head(store, |head| {
             // A sync brings a chain in Git back, and would not remove the tombstone.
             if !from_git {
                 head.phase = Phase::Tombstone;
                 head.applied = 0;
             }
-            head.lock = None;
-            Ok::<(), StoreError>(())
+            head.edit_journal(Journal::keep_only_repairs);
+            for id in head.stopped_for_backup() {
+                head.mark_for_backup(&id, false);
+            }
         })
         .await?;
         return Ok(());
@@ -232,17 +240,12 @@ async fn delete(targets: &Targets, from_git: bool, reporter: &Reporter<'_>) -> R
         let purged = purge_records(connection, cluster, chain, uid, namespace, reporter).await;
         purged.map_err(|error| error.of_cluster(cluster))?;
     }
-    if let Some(stored) = store.load_head().await? {
-        let _ = store.delete_head(&stored.version).await?;
-    }
-    Ok(())
+    Ok(transaction::current()?.delete(store).await?)
 }
 
-/// Reports each deleted object, and renews the lock.
+/// Reports each deleted object, and checks the lock.
 struct Reporter<'a> {
-    store: &'a ClusterStore,
     progress: &'a Progress,
-    holder: &'a str,
 }
 
 impl Hooks for Reporter<'_> {
@@ -255,6 +258,6 @@ impl Hooks for Reporter<'_> {
     }
 
     async fn fence(&self) -> Result<(), ClusterError> {
-        renew_lock(self.store, self.holder).await
+        Ok(transaction::fence().await?)
     }
 }

@@ -8,6 +8,7 @@ use chain_runtime::contract::Diagnostic;
 use chain_runtime::{Catalog, Runtime};
 
 use crate::{ErrorContext as _, Result};
+use chain_transaction::WhenBusy;
 
 /// Runs the requests of one command. The history of a chain shows all changes of one engine as one revision.
 pub struct Engine {
@@ -19,6 +20,8 @@ pub struct Engine {
     pub command: String,
     /// Replaces the timeouts that hooks declare.
     pub hook_timeout: Option<Duration>,
+    /// What to do if another command is changing the chain.
+    pub when_busy: WhenBusy,
     /// Whether the engine runs a schedule, with only the permissions of the schedule's Role.
     pub(crate) is_scheduled: bool,
     runtime: OnceLock<Runtime>,
@@ -33,6 +36,7 @@ impl Engine {
             catalog,
             command: "apply".to_owned(),
             hook_timeout: None,
+            when_busy: WhenBusy::Fail,
             is_scheduled: false,
             runtime: OnceLock::new(),
             change_id: OnceLock::new(),

@@ -1,5 +1,8 @@
 //! The error of all requests.
 
+use chain_cluster::ClusterError;
+use chain_model::state::{StoreError, lock::LockError};
+use chain_render::chain_update::ChainUpdateError;
 /// The result of a request.
 pub type Result<T, E = Error> = std::result::Result<T, E>;
 
@@ -24,7 +27,7 @@ pub enum Error {
     #[error("{0}")]
     Update(#[from] chain_render::chain_update::ChainUpdateError),
     #[error("{0}")]
-    Operate(#[from] chain_render::operate::OperateError),
+    Operate(#[from] chain_operate::operate::OperateError),
     #[error("{0}")]
     Change(#[from] crate::change::ChangeError),
     #[error("{0}")]
@@ -73,6 +76,12 @@ pub enum Error {
     Exec(#[from] chain_cluster::exec::ExecError),
     #[error("{0}")]
     Wait(#[from] chain_cluster::wait::WaitError),
+    #[error("{0}")]
+    Transaction(#[from] crate::transaction::TransactionError),
+    #[error("{0}")]
+    Amend(#[from] chain_transaction::amend::AmendError),
+    #[error("{0}")]
+    Status(#[from] crate::status::StatusError),
     /// The request has ended early because of its [`Interrupt`](crate::Interrupt).
     #[error("interrupted")]
     Interrupted,
@@ -94,6 +103,25 @@ pub fn with_causes(error: &(dyn std::error::Error + 'static)) -> String {
     let mut texts: Vec<String> = causes.map(ToString::to_string).collect();
     texts.dedup();
     texts.join(": ")
+}
+
+/// Returns the hint of the first cause that has one apart from its message.
+pub fn hint_of(error: &(dyn std::error::Error + 'static)) -> Option<String> {
+    let own = match error.downcast_ref() {
+        Some(ChainUpdateError::Store(store)) => store.hint(),
+        Some(ChainUpdateError::Lock(lock)) => lock.hint(),
+        _ => None,
+    };
+    own.or_else(|| error.downcast_ref::<ClusterError>()?.hint())
+        .or_else(|| error.downcast_ref::<StoreError>()?.hint())
+        .or_else(|| error.downcast_ref::<LockError>()?.hint())
+        .or_else(|| hint_of(error.source()?))
+}
+
+impl From<chain_transaction::CommitError> for Error {
+    fn from(error: chain_transaction::CommitError) -> Self {
+        Self::Update(error.into())
+    }
 }
 
 /// Names the step in which an error occurred.

@@ -10,8 +10,8 @@ use std::path::PathBuf;
 use serde::{Deserialize, Serialize};
 
 use crate::{ErrorContext as _, Result};
+use chain_operate::secrets::Consents;
 use chain_process::own_folder;
-use chain_render::secrets::Consents;
 use chain_render::{Resolved, ResolvedService};
 use chain_runtime::Plugin;
 

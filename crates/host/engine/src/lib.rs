@@ -1,18 +1,23 @@
 //! Creates and operates chains, without a command line.
 //!
 //! An [`Engine`] holds the connection settings and the plugins. It prints nothing: functions report [`Event`]s to a
-//! [`Progress`], and return their results.
+//! [`Progress`], and return their results. Each command is a method of the engine: `engine.stop(&chain, request, progress)`.
+//! A method that changes a chain runs in a [`transaction`].
+
+#![deny(deprecated)]
 
 pub mod backup;
 pub mod change;
 pub mod connect;
 pub mod delete;
+pub mod doctor;
 mod engine;
 mod error;
 pub mod grants;
-mod head;
 pub mod images;
 mod interrupt;
+mod journal;
+pub mod jsonpath;
 pub mod local;
 pub mod network_graph;
 pub mod node_arguments;
@@ -25,13 +30,16 @@ pub mod restore;
 pub mod revision;
 pub mod run_inputs;
 pub mod schedule;
+pub mod status;
 pub mod stop;
 pub mod stored;
 pub mod take_over;
 pub mod target;
+pub mod transaction;
+pub mod wait;
 
-pub use chain_cluster::status;
+pub use chain_model::finding;
 pub use engine::Engine;
-pub use error::{Error, ErrorContext, Result, with_causes};
+pub use error::{Error, ErrorContext, Result, hint_of, with_causes};
 pub use interrupt::Interrupt;
 pub use progress::{Event, Progress};

@@ -11,6 +11,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use serde::Serialize;
 
 use chain_cluster::status::{ChainStatus, EndpointStatus, Fault, NodeStatus};
+use chain_model::finding::Code;
 use chain_model::state::Head;
 
 pub use layout::{Place, SIZE};
@@ -185,10 +186,10 @@ impl NetworkGraph {
             .collect();
         let words = [&status.stack, &status.release].into_iter().flatten();
         let stack: Vec<&str> = words.map(String::as_str).collect();
-        let unreached = status.unreached.iter().map(|reason| Fault {
-            message: reason.clone(),
-            hint: None,
-        });
+        let unreached = status
+            .unreached
+            .iter()
+            .map(|reason| Code::CheckFailed.error(reason.clone(), None));
         Self {
             name: status.name.clone(),
             namespace: status.namespace.clone(),

@@ -22,6 +22,10 @@ pub enum Event<'a> {
     Backup(crate::backup::BackupEvent<'a>),
     /// A node moves between another tool and the chain.
     TakeOver(crate::take_over::TakeOverEvent<'a>),
+    /// A command has found traces of another command.
+    Transaction(crate::transaction::TransactionEvent<'a>),
+    /// The status of chains is being read.
+    Status(crate::status::StatusEvent<'a>),
     /// A node was repaired.
     Repaired(&'a Subject),
     /// A node that was selected for a repair is intact.
@@ -92,6 +96,18 @@ impl<'a> From<crate::backup::BackupEvent<'a>> for Event<'a> {
 impl<'a> From<crate::take_over::TakeOverEvent<'a>> for Event<'a> {
     fn from(event: crate::take_over::TakeOverEvent<'a>) -> Self {
         Self::TakeOver(event)
+    }
+}
+
+impl<'a> From<crate::transaction::TransactionEvent<'a>> for Event<'a> {
+    fn from(event: crate::transaction::TransactionEvent<'a>) -> Self {
+        Self::Transaction(event)
+    }
+}
+
+impl<'a> From<crate::status::StatusEvent<'a>> for Event<'a> {
+    fn from(event: crate::status::StatusEvent<'a>) -> Self {
+        Self::Status(event)
     }
 }
 

@@ -8,22 +8,25 @@ use std::time::Duration;
 use chain_cluster::attach::Terminal;
 use chain_cluster::status::repair_command;
 use chain_cluster::wait::{WaitCondition, WaitError, WaitTarget, wait};
+use chain_operate::operate::{GATE, REPAIR, about, hooks};
+use chain_operate::secrets::Secrets;
 use chain_plugin_sdk::repair::{Arguments, Plan};
 use chain_process::suggestion::{Suggestion, suggest};
-use chain_render::operate::{GATE, REPAIR, about, hooks};
-use chain_render::secrets::Secrets;
 use chain_runtime::contract::Subject;
 use chain_runtime::contract::operate::Report;
 use serde_json::json;
 use tokio::time::Instant;
 
+use self::node_steps::Configuration;
 use self::node_steps::NodeSteps;
-use crate::change::{self, Options, ready_nodes};
-use crate::head::edit_head;
+use crate::backup::{BackupError, volumes};
+use crate::change::ready_nodes;
 use crate::operate::cluster_executor::{Amend as _, Amendment};
 use crate::operate::network_hooks::NetworkHooks;
 use crate::operate::{ServiceOperation, health};
 use crate::stored::{ChainContext, lost_volumes};
+use crate::transaction::edit_head;
+use crate::transaction::exclusive;
 use crate::{Engine, ErrorContext as _, Event, Progress, Result, node_arguments};
 
 /// How long a node gets to start on a new volume before plugins examine it. Some nodes cannot start until they are repaired.
@@ -100,8 +103,38 @@ pub enum RepairError {
     Operator(#[source] OperatorError),
 }
 
-/// Repairs nodes one at a time, and then checks the network. Returns the IDs of the nodes that needed a repair.
+impl Engine {
+    /// Repairs nodes one at a time, and then checks the network. Returns the IDs of the nodes that needed a repair.
+    pub async fn repair(
+        &self,
+        chain: &ChainContext,
+        request: &Request<'_>,
+        progress: &Progress,
+    ) -> Result<Vec<String>> {
+        exclusive(async {
+            let chain = if request.dry_run {
+                chain.clone()
+            } else {
+                self.own(chain, "repair", progress).await?
+            };
+            repair_each(self, &chain, request, progress).await
+        })
+        .await
+    }
+}
+
+/// Repairs nodes.
+#[deprecated(note = "use `Engine::repair`")]
 pub async fn repair(
+    engine: &Engine,
+    chain: &ChainContext,
+    request: &Request<'_>,
+    progress: &Progress,
+) -> Result<Vec<String>> {
+    engine.repair(chain, request, progress).await
+}
+
+async fn repair_each(
     engine: &Engine,
     chain: &ChainContext,
     request: &Request<'_>,
@@ -116,6 +149,7 @@ pub async fn repair(
             node,
             chain: chain.reload(engine).await?,
             reviewed: Plan::default(),
+            configuration: Configuration::default(),
         };
         Box::pin(repair.run()).await?;
         if repair.reviewed.actions.is_empty() && repair.reviewed.losses.is_empty() {
@@ -168,11 +202,15 @@ struct NodeRepair<'a> {
     chain: ChainContext,
     /// The entries that the operator has seen.
     reviewed: Plan,
+    configuration: Configuration,
 }
 
 impl NodeRepair<'_> {
     async fn run(&mut self) -> Result<()> {
         let (id, request) = (&self.node.id, self.request);
+        if !request.dry_run {
+            self.configuration = Box::pin(self.steps().configuration()).await?;
+        }
         let missing = lost_volumes::of_node(&self.chain, id).await?;
         if !missing.is_empty() {
             // The operator sees the losses before the node starts on an empty volume.
@@ -199,18 +237,17 @@ impl NodeRepair<'_> {
             }
             self.chain = self.chain.reload(self.engine).await?;
         }
-        self.steps().start().await?;
-        if !needed.is_empty() {
-            // Applies the chain again, so that its disruption budgets count the votes that the hooks have restored.
-            self.steps().amend(Amendment::Spec(json!({}))).await?;
+        if !needed.is_empty() || self.chain.stopped()?.contains(id) {
+            Box::pin(self.steps().start()).await?;
         }
         self.chain = self.chain.reload(self.engine).await?;
         self.wait_until_ready(request.timeout).await?;
         self.wait_until_caught_up().await?;
-        if !self.chain.head.lost_volumes(id).is_empty() {
-            edit_head(&self.chain.store, |head| head.mark_repaired(id)).await?;
-        }
-        Ok(())
+        let marking = edit_head(&self.chain.store, |head| {
+            head.mark_repaired(id);
+            head.cancel_health_checks(&[id.clone()].into());
+        });
+        Ok(marking.await?)
     }
 
     /// The hooks of one name for this node.
@@ -226,6 +263,7 @@ impl NodeRepair<'_> {
             progress: self.progress,
             chain: &self.chain,
             node: self.node,
+            configuration: &self.configuration,
         }
     }
 
@@ -267,15 +305,27 @@ impl NodeRepair<'_> {
         repair_command(&self.node.name, &chain.chain, &chain.namespace)
     }
 
-    /// Applies the stored spec, which creates the missing PVCs and records the loss.
+    /// Creates the missing PVCs of all selected nodes, because this node may need the others to catch up. Records the loss.
     async fn create_volumes(&mut self) -> Result<()> {
-        let options = Options {
-            timeout: self.request.timeout,
-            command: Some(self.steps().revision_name()),
-            ..Options::default()
-        };
-        let request = change::Request::new(self.chain.file().await?, options);
-        self.engine.change(request, self.progress).await?;
+        let (chain, steps) = (&self.chain, self.steps());
+        let mut lost = lost_volumes::LostVolumes::new();
+        for node in selected_nodes(chain, self.request.nodes)? {
+            lost.insert(
+                node.id.clone(),
+                lost_volumes::of_node(chain, &node.id).await?,
+            );
+        }
+        lost.retain(|_, volumes| !volumes.is_empty());
+        steps
+            .plan()
+            .await?
+            .replace_volumes(&lost, self.progress)
+            .await?;
+        if let Err(crate::Error::Backup(BackupError::NoWorkload(_))) =
+            volumes::workload(chain, self.node).await
+        {
+            steps.amend(Amendment::Spec(json!({}))).await?;
+        }
         self.chain = self.chain.reload(self.engine).await?;
         // The plugins examine a node that does not start, too.
         let _ = self.wait_until_ready(FIRST_START).await;

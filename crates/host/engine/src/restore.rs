@@ -16,7 +16,7 @@ use std::time::Duration;
 use chain_cluster::preflight::ensure_namespace;
 use chain_cluster::{ClusterStore, Clusters, Connection};
 use chain_model::spec::{ChainFile, Stopped};
-use chain_model::state::{ClusterNamespace, Head, HeadCreation, Store as _, SubjectRecord};
+use chain_model::state::{ClusterNamespace, Head, SubjectRecord};
 use chain_process::log_target::STEP;
 
 use self::checks::Stage;
@@ -26,11 +26,12 @@ pub use self::opening::{Verified, unlock, verify};
 use self::starting::Starter;
 use crate::backup::{BackupEvent, Unlock};
 use crate::change::{self, Options};
-use crate::head::edit_head;
 use crate::stored::ChainContext;
 use crate::stored::chain_context::connect_clusters;
 use crate::stored::other_copies::OtherCopy;
 use crate::stored::stored_spec::file_of;
+use crate::transaction::edit_head;
+use crate::transaction::{self, exclusive};
 use crate::{Engine, Interrupt, Progress, Result};
 
 /// What to restore. The chain returns to its original namespace unless the engine's connection names another one.
@@ -92,8 +93,41 @@ pub struct Outcome {
     pub other_copies: Vec<OtherCopy>,
 }
 
-/// Verifies the whole backup, and checks that the chain can be restored. Writes nothing.
+impl Engine {
+    /// Verifies the whole backup, and checks that the chain can be restored. Writes nothing.
+    pub async fn plan_restore(&self, request: Request) -> Result<Plan> {
+        check(self, request).await
+    }
+
+    /// Writes the chain's state, keys and data, and starts its nodes. After an interruption, the same request resumes the restore.
+    pub async fn restore(
+        &mut self,
+        plan: Plan,
+        interrupt: &Interrupt,
+        progress: &Progress,
+    ) -> Result<Outcome> {
+        exclusive(write(self, plan, interrupt, progress)).await
+    }
+}
+
+/// Plans a restore.
+#[deprecated(note = "use `Engine::plan_restore`")]
 pub async fn plan(engine: &Engine, request: Request) -> Result<Plan> {
+    engine.plan_restore(request).await
+}
+
+/// Restores a chain.
+#[deprecated(note = "use `Engine::restore`")]
+pub async fn apply(
+    engine: &mut Engine,
+    plan: Plan,
+    interrupt: &Interrupt,
+    progress: &Progress,
+) -> Result<Outcome> {
+    engine.restore(plan, interrupt, progress).await
+}
+
+async fn check(engine: &Engine, request: Request) -> Result<Plan> {
     tracing::info!(target: STEP, "verifying the backup");
     let mut saved = opening::read(&request.file, &request.unlock)?;
     let (contents, records) = (&saved.contents, &mut saved.records);
@@ -152,8 +186,7 @@ pub async fn plan(engine: &Engine, request: Request) -> Result<Plan> {
     })
 }
 
-/// Writes the chain's state, keys and data, and starts its nodes. After an interruption, the same request resumes the restore.
-pub async fn apply(
+async fn write(
     engine: &mut Engine,
     plan: Plan,
     interrupt: &Interrupt,
@@ -166,15 +199,32 @@ pub async fn apply(
     );
     if plan.stage == Stage::NotBegun {
         create_namespaces(&plan.clusters, &plan.head, progress).await?;
-        if let HeadCreation::Exists(_) = store.create_head(&plan.head).await? {
+        if !transaction::create(
+            store,
+            plan.head.clone(),
+            "restore",
+            connection.user_name().await,
+        )
+        .await?
+        {
             return Err(RestoreError::CreatedMeanwhile { chain, home }.into());
+        }
+    } else {
+        engine
+            .take_lock(connection, &chain, "restore", progress)
+            .await?;
+        if checks::name(store, &plan.head, &home).await? != plan.stage {
+            return Err(RestoreError::AlreadyRestored.into());
         }
     }
     interrupt.check()?;
     original::link(&plan.other_copies, connection, store, progress).await?;
     if plan.stage != Stage::Starting {
         tracing::info!(target: STEP, "writing the state and keys");
-        plan.saved.records.write(store, &plan.head).await?;
+        plan.saved
+            .records
+            .restore(&transaction::current()?, store, &plan.head)
+            .await?;
         // Creates all objects of the chain, without pods.
         let (mut file, mut options) = (plan.file.clone(), plan.request.options());
         file.spec.stopped = Some(Stopped::All(true));

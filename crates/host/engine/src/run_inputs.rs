@@ -1,15 +1,10 @@
 //! What a run takes from its surroundings, once: the time, randomness, a new UID, and the user and host.
 
-use std::time::{SystemTime, UNIX_EPOCH};
-
 use crate::{ErrorContext as _, Result};
-use chain_cluster::ClusterError;
-use chain_model::state::Store;
-use chain_model::state::lock::{self, LockRequest};
+use chain_model::state::lock::LockRequest;
+use chain_operate::secrets::Consents;
 use chain_render::RunInputs;
-use chain_render::chain_update::LOCK_MS;
 use chain_render::run::{CallOrder, Renewal};
-use chain_render::secrets::Consents;
 
 /// Time and randomness of one run.
 #[derive(Debug, Clone)]
@@ -51,23 +46,9 @@ fn random<const N: usize>() -> Result<[u8; N]> {
     Ok(bytes)
 }
 
-/// Renews the operation lock of a run. Fails if another run has taken the lock.
-pub(crate) async fn renew_lock<S: Store>(store: &S, holder: &str) -> Result<(), ClusterError> {
-    lock::renew(store, holder, now_ms().unwrap_or_default(), LOCK_MS).await?;
-    Ok(())
-}
-
 /// Now, in milliseconds since 1970. A test build takes the time from the environment.
 pub fn now_ms() -> Result<u64> {
-    let fixed = std::env::var("CHAIN_TEST_NOW").ok();
-    if cfg!(feature = "crash-points")
-        && let Some(fixed) = fixed.and_then(|text| text.parse().ok())
-    {
-        return Ok(fixed);
-    }
-    let now = SystemTime::now().duration_since(UNIX_EPOCH);
-    let now = now.map_err(std::io::Error::other)?;
-    Ok(u64::try_from(now.as_millis()).unwrap_or(u64::MAX))
+    Ok(chain_process::clock::now_ms())
 }
 
 /// A UUID of version 4.
@@ -110,7 +91,7 @@ impl RunEntropy {
     /// How this run asks for the operation lock of a chain.
     pub fn lock_request(&self, operation: &str) -> LockRequest {
         LockRequest {
-            holder: chain_render::holder::current_process(&self.random),
+            holder: chain_transaction::holder::current_process(&self.random),
             by: self.by.clone(),
             operation: operation.to_owned(),
         }

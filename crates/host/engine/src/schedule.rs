@@ -1,7 +1,6 @@
 //! Runs one entry of `spec.schedules`, in the pod of its `CronJob`.
 
 mod retention;
-mod turn;
 
 use std::path::{Path, PathBuf};
 use std::time::Duration;
@@ -19,8 +18,10 @@ use serde_json::json;
 use self::retention::Series;
 use crate::backup::age::{KeyError, Recipient, parse_recipient};
 use crate::backup::{self, Lock, VolumeMethod};
+use crate::change::ChangeError;
 use crate::operate::{self, operations};
 use crate::stored::ChainContext;
+use crate::transaction::{self, exclusive};
 use crate::{Engine, Interrupt, Progress, Result, change};
 
 /// How long a node may take to stop, start or send data.
@@ -96,8 +97,8 @@ fn recipient(name: &str, key: &str) -> Result<Recipient, ScheduleError> {
 }
 
 impl Run {
-    /// Waits until no other schedule or command is changing the chain, and completes an interrupted backup or renewal. `pod` is
-    /// the pod of this run. From now on, `engine` applies only the kinds that the schedule's Role can write.
+    /// Waits for the lock, and cleans up after an interrupted command. Inside [`exclusive`], the run keeps the lock for its task.
+    /// From now on, `engine` applies only the kinds that the schedule's Role can write.
     pub async fn begin(
         engine: &mut Engine,
         connection: &Connection,
@@ -107,8 +108,20 @@ impl Run {
         progress: &Progress,
     ) -> Result<Self> {
         engine.is_scheduled = true;
-        let is_from_git = turn::wait(connection, chain, pod, progress).await?;
+        engine.command = format!("schedule {name} in pod {pod}");
+        exclusive(Self::read(engine, connection, chain, name, progress)).await
+    }
+
+    async fn read(
+        engine: &mut Engine,
+        connection: &Connection,
+        chain: &str,
+        name: &str,
+        progress: &Progress,
+    ) -> Result<Self> {
+        engine.lock(connection, chain, progress).await?;
         let stored = ChainContext::read(engine, connection, Some(chain), progress).await?;
+        let is_from_git = transaction::current()?.state().version.is_from_git();
         let (chain, name, head) = (chain.to_owned(), name.to_owned(), &stored.head);
         let Some(schedule) = stored.resolved.spec.schedules.get(&name).cloned() else {
             return Err(ScheduleError::Unknown { chain, name }.into());
@@ -121,11 +134,10 @@ impl Run {
         if is_from_git && schedule.renew.is_some() {
             return Err(ScheduleError::FromGit(chain).into());
         }
-        // Another version may render other pods, and would restart all nodes.
-        if stored.revision.tool != VERSION {
-            return Err(ScheduleError::OtherVersion(stored.revision.tool).into());
-        }
-        let chain = Box::pin(finish_rollout(engine, stored, progress)).await?;
+        let chain = match schedule.renew {
+            Some(_) => Box::pin(finish_renewal(engine, stored, progress)).await?,
+            None => stored,
+        };
         Ok(Self {
             name,
             chain,
@@ -160,15 +172,7 @@ impl Run {
             timeout: NODE_TIMEOUT,
             allow_quorum_loss: task.allow_quorum_loss,
         };
-        let connection = self.chain.clusters.of("")?.clone();
-        let saving = backup::create(
-            engine,
-            &connection,
-            self.chain,
-            &request,
-            interrupt,
-            progress,
-        );
+        let saving = engine.backup(&self.chain, &request, interrupt, progress);
         let bytes = Box::pin(saving).await?.bytes;
         let deleted = series.prune(&request.output, task.keep)?;
         Ok(Saved {
@@ -205,34 +209,28 @@ impl Run {
     }
 }
 
-/// Completes the rollout of an interrupted backup or renewal. After such a renewal no certificate looks due, but some nodes
-/// still use their old certificates. Any other unfinished change is left to the user.
-async fn finish_rollout(
+/// Completes the rollout of an interrupted renewal. After such a renewal no certificate looks due, but some nodes still use their
+/// old certificates. Any other pending rollout is left to the user.
+async fn finish_renewal(
     engine: &Engine,
     chain: ChainContext,
     progress: &Progress,
 ) -> Result<ChainContext> {
-    let head = &chain.head;
-    if head.applied >= head.revision {
-        return Ok(chain);
+    let command = format!("run {RENEW_OPERATION}");
+    match engine.check_may_render(&chain, &command).await {
+        Err(crate::Error::Change(ChangeError::UpgradePending(_)))
+            if chain.revision.tool != VERSION =>
+        {
+            return Err(ScheduleError::OtherVersion(chain.revision.tool).into());
+        }
+        result => result?,
     }
-    let command = chain
-        .revision
-        .command
-        .as_ref()
-        .map(|command| command.name.as_str());
-    let is_resumable =
-        |name: &str| name == "backup" || name.strip_prefix("run ") == Some(RENEW_OPERATION);
-    if !command.is_some_and(is_resumable) {
-        let (change, hint) = (
-            head.unfinished_change(),
-            head.resume_command(&chain.resolved.namespace),
-        );
-        return Err(ScheduleError::Unfinished { change, hint }.into());
+    if chain.head.applied >= chain.head.revision {
+        return Ok(chain);
     }
     let options = change::Options {
         timeout: NODE_TIMEOUT,
-        command: command.map(str::to_owned),
+        command: Some(command),
         ..change::Options::default()
     };
     engine

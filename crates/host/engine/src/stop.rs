@@ -1,6 +1,7 @@
-//! Computes the list of stopped nodes in a chain's spec.
+//! Stops and starts nodes. This changes the list of stopped nodes in the spec, and the configuration of no pod.
 
 use std::collections::BTreeSet;
+use std::time::Duration;
 
 use chain_model::spec::{ChainFile, Stopped};
 use chain_render::stopped::{find, stopped};
@@ -8,8 +9,16 @@ use chain_runtime::contract::Subject;
 
 use crate::Result;
 use crate::backup::volumes::remove_left_pods;
-use crate::head::edit_head;
+use crate::change::{Comparison, Options, Preview};
+use crate::status::Selection;
 use crate::stored::ChainContext;
+use crate::stored::{key_check, other_copies::CopySearch};
+use crate::transaction::edit_head;
+use crate::transaction::{exclusive, report_cleanup};
+use crate::wait::{self, Condition};
+use crate::{Engine, Progress, node_arguments};
+use chain_cluster::vaults::KnownSecrets;
+use chain_process::suggestion::suggest;
 
 /// Why nodes cannot be stopped or started.
 #[derive(Debug, thiserror::Error)]
@@ -19,10 +28,237 @@ pub enum SelectionError {
     NoPods(Vec<String>),
     #[error("{node} cannot start alone because it belongs to a stopped group (stopped: {})\nhint: start the group instead", .stopped.join(", "))]
     InStoppedGroup { node: String, stopped: Vec<String> },
+    #[error(
+        "--all selects the whole chain `{chain}` and cannot be combined with {}\nhint: pass either --all or node names",
+        nodes.join(", ")
+    )]
+    AllWithNodes { chain: String, nodes: Vec<String> },
+    #[error(
+        "`{chain}` is the whole chain: all its {pods} pods would stop\nhint: to stop the whole chain, run: {}",
+        suggest!("stop", chain, "--all").in_namespace(home)
+    )]
+    WholeChain {
+        chain: String,
+        pods: usize,
+        home: String,
+    },
+    #[error(
+        "--all would stop all of chain `{chain}`, including nodes outside namespace `{place}`\nhint: to stop the whole chain, run: {}",
+        suggest!("stop", "--all", "--chain", chain).in_namespace(home)
+    )]
+    OutsideNamespace {
+        chain: String,
+        place: String,
+        home: String,
+    },
+}
+
+/// What to stop or start.
+#[derive(Debug, Clone)]
+pub struct Request {
+    /// The names or IDs of nodes or groups, optionally after the chain's name.
+    pub nodes: Vec<String>,
+    /// Selects the whole chain.
+    pub all: bool,
+    /// Only previews the change.
+    pub dry_run: Option<Comparison>,
+    /// Waits until the pods have terminated, or are ready.
+    pub wait: bool,
+    /// The timeout of each wait.
+    pub timeout: Duration,
+    /// Stops nodes even if the chain loses quorum.
+    pub allow_quorum_loss: bool,
+    /// Confirms that a restored copy of the chain will never run again.
+    pub other_copy_is_gone: bool,
+}
+
+/// The result of stopping or starting nodes.
+#[derive(Debug)]
+pub enum Outcome {
+    /// The named selection already had the requested state.
+    Unchanged(String),
+    /// The nodes were stopped or started.
+    Changed,
+    /// The result of a dry run.
+    Previewed(Preview),
+}
+
+impl Engine {
+    /// Stops nodes, and keeps their data.
+    pub async fn stop(
+        &self,
+        chain: &ChainContext,
+        request: &Request,
+        progress: &Progress,
+    ) -> Result<Outcome> {
+        self.switch(chain, request, true, progress).await
+    }
+
+    /// Starts stopped or paused nodes.
+    pub async fn start(
+        &self,
+        chain: &ChainContext,
+        request: &Request,
+        progress: &Progress,
+    ) -> Result<Outcome> {
+        self.switch(chain, request, false, progress).await
+    }
+
+    async fn switch(
+        &self,
+        chain: &ChainContext,
+        request: &Request,
+        stop: bool,
+        progress: &Progress,
+    ) -> Result<Outcome> {
+        let (outcome, remaining) =
+            exclusive(self.switch_exclusively(chain, request, stop, progress)).await?;
+        if request.wait && request.dry_run.is_none() {
+            let condition = match remaining {
+                _ if stop => Condition::Terminated,
+                Stopped::All(false) => Condition::Ready,
+                // With stopped nodes, the network may lack quorum on purpose.
+                _ => Condition::NodesReady,
+            };
+            let request = wait::Request {
+                selection: Selection::named(Some(&chain.head.chain)),
+                condition,
+                timeout: request.timeout,
+            };
+            Box::pin(self.wait(chain.clusters.of("")?, &request, progress)).await?;
+        }
+        Ok(outcome)
+    }
+
+    async fn switch_exclusively(
+        &self,
+        chain: &ChainContext,
+        request: &Request,
+        stop: bool,
+        progress: &Progress,
+    ) -> Result<(Outcome, Stopped)> {
+        let names = request.names(stop, chain)?;
+        let label = names.map_or_else(
+            || format!("chain/{}", chain.head.chain),
+            |names| names.join(", "),
+        );
+        let command = format!("{} {label}", if stop { "stop" } else { "start" });
+        let named = names.map_or(Stopped::All(true), |names| {
+            Stopped::Some(names.iter().cloned().collect())
+        });
+        let owned;
+        let chain = if request.dry_run.is_some() {
+            chain
+        } else {
+            let locked = self.own_as_it_is(chain, &command, progress).await?;
+            let selected = stopped(&named, &locked.topology.subjects)?;
+            report_cleanup(
+                Box::pin(self.clean_up(&locked, &selected, progress)).await,
+                progress,
+            );
+            if request.other_copy_is_gone {
+                let head = &locked.head;
+                let search = CopySearch {
+                    flags: &self.connect,
+                    here: locked.clusters.of("")?,
+                    chain: &head.chain,
+                    uid: &head.uid,
+                };
+                Box::pin(search.forget_missing(head, &locked.store)).await?;
+            }
+            owned = self.own_as_it_is(&locked, &command, progress).await?;
+            &owned
+        };
+        let (subjects, journal) = (&chain.topology.subjects, chain.head.journal());
+        let current = chain.resolved.spec.stopped.clone().unwrap_or_default();
+        let wanted = names.map_or(Ok(Stopped::All(stop)), |names| {
+            changed(names, stop, &current, subjects)
+        })?;
+        let mut nodes = stopped(&named, subjects)?;
+        if names.is_none() && !stop {
+            // A half-repaired node starts only if the user names it.
+            nodes.retain(|id| {
+                !journal.repairing.contains_key(id) && !journal.awaiting_rollout.contains(id)
+            });
+        }
+        // An unfinished revision may not have scaled the nodes yet.
+        let is_settled = chain.head.applied == chain.head.revision
+            && !journal.nodes().any(|id| nodes.contains(id));
+        if wanted == current && is_settled {
+            if !stop {
+                let secrets = KnownSecrets::list(&chain.clusters, &chain.head).await?;
+                key_check::check(&secrets, &chain.head, stop, progress)?;
+            }
+            return Ok((Outcome::Unchanged(label), wanted));
+        }
+        let options = Options {
+            only_stops: stop,
+            timeout: request.timeout,
+            allow_quorum_loss: request.allow_quorum_loss,
+            command: Some(command),
+            ..Options::default()
+        };
+        if let Some(comparison) = request.dry_run {
+            let plan = Box::pin(self.plan_replicas(
+                chain,
+                &nodes,
+                Some(wanted.clone()),
+                options,
+                progress,
+            ))
+            .await?;
+            return Ok((Outcome::Previewed(plan.preview(comparison).await?), wanted));
+        }
+        let plan =
+            Box::pin(self.set_stopped(chain, &nodes, wanted.clone(), options, progress)).await?;
+        plan.finish_hooks(progress).await?;
+        Ok((Outcome::Changed, wanted))
+    }
+}
+
+impl Request {
+    /// Returns the named nodes, or `None` for the whole chain. Only `all` stops the whole chain: its name alone may be a mistake.
+    fn names(
+        &self,
+        stop: bool,
+        stored: &ChainContext,
+    ) -> Result<Option<&[String]>, SelectionError> {
+        let subjects = &stored.topology.subjects;
+        let (chain, home) = (stored.head.chain.clone(), stored.resolved.namespace.clone());
+        let nodes = node_arguments::without_chain(&self.nodes, &stored.head);
+        if !nodes.is_empty() && !nodes.iter().any(|name| is_chain(name, subjects)) {
+            if self.all {
+                return Err(SelectionError::AllWithNodes {
+                    chain,
+                    nodes: nodes.to_vec(),
+                });
+            }
+            return Ok(Some(nodes));
+        }
+        let is_stopped = stored
+            .resolved
+            .spec
+            .stopped
+            .as_ref()
+            .is_some_and(|current| is_whole(current, subjects));
+        if stop && !self.all && !is_stopped {
+            return Err(SelectionError::WholeChain {
+                chain,
+                pods: stored.nodes().count(),
+                home,
+            });
+        }
+        // In a namespace with a part of the chain, `--all` may be meant for that part only.
+        match stored.from.clone().filter(|_| stop) {
+            Some(place) => Err(SelectionError::OutsideNamespace { chain, place, home }),
+            None => Ok(None),
+        }
+    }
 }
 
 /// Returns the chain's file with `wanted` as its stopped nodes. Before a start, removes the pods that an interrupted backup has
 /// left on the volumes.
+#[deprecated(note = "use `Engine::stop` and `Engine::start`")]
 pub async fn stopped_file(stored: &ChainContext, wanted: Stopped, stop: bool) -> Result<ChainFile> {
     if !stop {
         remove_left_pods(stored, &stored.head.stopped_for_backup()).await?;
@@ -34,6 +270,7 @@ pub async fn stopped_file(stored: &ChainContext, wanted: Stopped, stop: bool) ->
 
 /// Keeps the next backup from starting nodes that an interrupted backup has stopped, because the user has now stopped or started
 /// them. `None` selects the whole chain.
+#[deprecated(note = "use `Engine::stop` and `Engine::start`")]
 pub async fn forget_backup(nodes: Option<&[String]>, stored: &ChainContext) -> Result<()> {
     let left = stored.head.stopped_for_backup();
     if left.is_empty() {

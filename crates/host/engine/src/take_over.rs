@@ -17,6 +17,7 @@ use tokio::time::Instant;
 
 use self::member::Member;
 use crate::stored::ChainContext;
+use crate::transaction::exclusive;
 use crate::{Engine, Progress, Result, node_arguments};
 
 /// Pause between two checks.
@@ -110,10 +111,40 @@ pub enum TakeOverError {
     NotCaughtUp(String, Duration, String),
 }
 
-/// Moves nodes of a chain that was read through `connection`.
+impl Engine {
+    /// Moves nodes between another tool and the chain.
+    pub async fn take_over(
+        &self,
+        chain: &ChainContext,
+        request: &Request,
+        progress: &Progress,
+    ) -> Result<Outcome> {
+        exclusive(async {
+            let chain = if request.dry_run {
+                chain.clone()
+            } else {
+                self.own(chain, "take-over", progress).await?
+            };
+            move_nodes(self, chain, request, progress).await
+        })
+        .await
+    }
+}
+
+/// Moves nodes between another tool and the chain.
+#[deprecated(note = "use `Engine::take_over`")]
 pub async fn take_over(
     engine: &mut Engine,
-    connection: &Connection,
+    _connection: &Connection,
+    stored: ChainContext,
+    request: &Request,
+    progress: &Progress,
+) -> Result<Outcome> {
+    engine.take_over(&stored, request, progress).await
+}
+
+async fn move_nodes(
+    engine: &Engine,
     mut stored: ChainContext,
     request: &Request,
     progress: &Progress,
@@ -152,7 +183,7 @@ pub async fn take_over(
             taken.inspect_err(|_| report(Stage::Stranded))?;
         }
         report(Stage::Moved);
-        stored = ChainContext::read(engine, connection, Some(chain), progress).await?;
+        stored = stored.reload(engine).await?;
     }
     if request.dry_run || request.back {
         return Ok(Outcome::Partial);

@@ -73,6 +73,26 @@ pub async fn in_cluster(
     list_others: bool,
     progress: &Progress,
 ) -> Result<Target> {
+    find(engine, name, list_others, false, progress).await
+}
+
+/// Like [`in_cluster`], but calls [`Engine::lock`] before it reads the spec.
+pub async fn locked_in_cluster(
+    engine: &Engine,
+    name: Option<&str>,
+    list_others: bool,
+    progress: &Progress,
+) -> Result<Target> {
+    find(engine, name, list_others, true, progress).await
+}
+
+async fn find(
+    engine: &Engine,
+    name: Option<&str>,
+    list_others: bool,
+    locks: bool,
+    progress: &Progress,
+) -> Result<Target> {
     let connection = Connection::open(&engine.connect).await?;
     let mut target = Target {
         namespace: Some(connection.namespace.clone()),
@@ -84,7 +104,12 @@ pub async fn in_cluster(
     let Some(name) = name.or(default_if_only(&target.others)) else {
         return Ok(target);
     };
-    let (connection, head) = follow_reference(connection, name, progress).await?;
+    let (connection, mut head) = follow_reference(connection, name, progress).await?;
+    let store = ClusterStore::new(&connection, name, "", &connection.namespace);
+    if locks && head.is_some() {
+        Box::pin(engine.lock(&connection, name, progress)).await?;
+        head = store.load_head().await?.map(|stored| stored.head);
+    }
     target.is_stored = Some(head.is_some());
     let Some(head) = head else {
         if list_others {
@@ -102,7 +127,6 @@ pub async fn in_cluster(
         target.file.metadata.name = Some(name.to_owned());
         return Ok(target);
     }
-    let store = ClusterStore::new(&connection, name, "", &connection.namespace);
     let revision = store.read_revision(head.revision).await?;
     target.file = file_of(&connection, &head, &revision).await?;
     target.uid = Some(head.uid);

@@ -1,6 +1,7 @@
 //! The data of a chain: the spec that the user writes, the state that the host stores, and Kubernetes objects as JSON.
 
 pub mod addon;
+pub mod finding;
 pub mod gitops_annotations;
 pub mod node_ports;
 pub mod object;

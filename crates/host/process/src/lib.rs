@@ -1,6 +1,7 @@
 //! Settings that apply to the whole process: threads, proxies, log targets, crash points and suggested commands.
 
 pub mod certificate_error;
+pub mod clock;
 pub mod crash;
 pub mod durable;
 pub mod log_target;

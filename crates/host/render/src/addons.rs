@@ -6,7 +6,8 @@
 pub mod connect;
 pub(crate) mod layout;
 pub(crate) mod subjects;
-pub mod view;
+
+pub use chain_operate::view;
 
 use chain_plugin_sdk::descriptor::Descriptor;
 use chain_runtime::addon::{CONNECT, CREDENTIALS};

@@ -1,9 +1,8 @@
 //! Creates a chain or changes it, up to its records: the head, the vaults with its keys, and a revision.
 //!
 //! [`prepare`] reads the records, runs the pipeline and writes nothing, so that errors in the spec or in a plugin leave no
-//! trace. [`Prepared::commit`] writes the head (phase `forming`), the references to it in other namespaces, the vaults and the
-//! revision, and then the head again (phase `formed`). A run that is interrupted in between is finished by the next one: the
-//! head lists the new subjects, and vaults that exist are used and never made again.
+//! trace. A transaction then stores [`Prepared::records`]. The next run completes an interrupted commit: the state lists the new
+//! subjects, and existing keys are reused.
 
 mod changed_options;
 mod checks;
@@ -16,7 +15,6 @@ mod error;
 mod head;
 mod hosts;
 mod known;
-mod lock;
 mod own_secrets;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -46,12 +44,13 @@ use chain_model::state::store::public_digest;
 use chain_model::state::{ClusterRecord, Head, Inventory, Phase, Revision, Store, StoredHead};
 use chain_runtime::Runtime;
 
-pub use commit::finish;
+pub use chain_transaction::LOCK_MS;
+#[allow(deprecated)]
+pub use commit::{acquire, finish};
 pub use defaults::keep_previous;
 pub use differs::differs;
 pub use error::ChainUpdateError;
 pub use head::record_clusters;
-pub use lock::{LOCK_MS, acquire};
 
 /// How many vaults are read or written at the same time.
 const MAX_CONCURRENT: usize = 64;
@@ -199,7 +198,9 @@ pub async fn prepare_from<S: Store>(
     }
     let effective_stopped =
         stopped::effective_stopped(resolved, before.as_ref(), last.as_ref(), &subjects);
-    let stopped = stopped::stopped(&effective_stopped, &subjects)?;
+    let mut stopped = stopped::stopped(&effective_stopped, &subjects)?;
+    stopped.extend(head.journal().held_down().cloned());
+    head.cancel_health_checks(&stopped);
     let phase = if effective_stopped == Stopped::All(true) {
         Phase::Stopped
     } else {
@@ -302,16 +303,20 @@ pub async fn prepare_from<S: Store>(
         public: public_digest(&outcome.public)?,
         inventory,
     };
-    let is_new = last.as_ref().is_none_or(|last| {
+    let changes_output = last.as_ref().is_none_or(|last| {
         let metadata = |of: &Revision| of.metadata.clone().unwrap_or_default();
         last.spec != revision.spec
             || metadata(last) != metadata(&revision)
-            || last.lock != revision.lock
             || last.public != revision.public
             || last.inventory != revision.inventory
     });
+    let is_new = changes_output || last.as_ref().is_some_and(|last| last.lock != revision.lock);
     if is_new {
         revision.number = head.revision.saturating_add(1);
+    }
+    // Other plugin builds may change the output too. The engine checks that against the live objects, but a folder has none.
+    if changes_output || (is_new && settings.keep_files) {
+        head.require_this_host();
     }
     let changed_options = last
         .as_ref()

@@ -9,11 +9,12 @@ use chain_plugin_sdk::spec::{ExpandSpec, ForeignSpec, NodeSpec, ServiceSpec};
 use serde_json::{Value, json};
 
 use super::cluster_addresses;
-use super::resolve::{Resolved, ResolvedService};
+use super::resolve::Resolved;
 use chain_model::addon::is_addon_kind;
 use chain_model::spec::Source;
 use chain_model::spec::names::{invalid_label, is_system_namespace};
 use chain_model::state::{ClusterNamespace, Head, SubjectRecord};
+use chain_operate::service::service_spec;
 use chain_runtime::contract::{Subject, Topology};
 use chain_runtime::sandbox::EmptyView;
 use chain_runtime::{PluginError, Runtime, Sandbox};
@@ -137,16 +138,6 @@ fn foreign_spec(subject: &Subject) -> ForeignSpec {
 fn stack_services(resolved: &Resolved) -> impl Iterator<Item = ServiceSpec> {
     let services = resolved.services.iter();
     services.filter(|it| !it.is_addon()).map(service_spec)
-}
-
-pub(super) fn service_spec(service: &ResolvedService) -> ServiceSpec {
-    ServiceSpec {
-        role: service.role.clone(),
-        instance: service.instance.clone(),
-        plugin: service.plugin.name().to_owned(),
-        version: service.plugin.descriptor.version.clone(),
-        ports: service.plugin.descriptor.ports.clone(),
-    }
 }
 
 /// The topology of the whole chain. A plugin receives [its part](super::addons::view::topology_for) of it.

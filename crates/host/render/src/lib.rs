@@ -6,11 +6,10 @@
 //! 4. [`shape`] and [`crate::manifest::assemble()`] check what was rendered against the granted permissions and merge it into
 //!    objects.
 //!
-//! `prepare` does all of this in memory. `Prepared::commit` then writes the records of the chain, and only after that does the
-//! caller apply the objects: so a run that is interrupted can be finished by the next one.
+//! `prepare` does all of this in memory. A [`chain_transaction::Transaction`] then stores the records of the chain.
+#![deny(deprecated)]
 
 pub mod addons;
-pub mod chain_hook;
 pub mod chain_schema;
 pub mod chain_update;
 pub mod cluster_addresses;
@@ -23,30 +22,29 @@ mod facts;
 pub mod file_kind;
 pub mod gitops;
 pub mod graph;
-pub mod holder;
 mod init_limits;
 pub mod local_folder;
 pub mod manifest;
-pub mod metrics;
-pub mod observe;
 pub mod offline;
-pub mod operate;
 pub mod options;
 pub mod output_dir;
 pub mod parties;
 pub mod platform;
 pub mod quorum;
-mod refusing;
 pub mod resolve;
 pub mod restore_state;
 pub mod run;
-pub mod run_state;
 pub mod schedules;
-pub mod secrets;
 pub mod shape;
 pub mod stopped;
 mod unused;
 mod user_text;
+
+use chain_operate::refusing;
+
+// These modules were part of this crate, and keep their paths.
+pub use chain_operate::{chain_hook, metrics, observe, operate, run_state, secrets};
+pub use chain_transaction::holder;
 
 pub use resolve::outside::resolve_pinned;
 pub use resolve::{Inputs, ResolveError, Resolved, ResolvedService, resolve};

@@ -9,8 +9,7 @@ mod file;
 mod typed;
 mod violations;
 
-use std::collections::{BTreeMap, BTreeSet};
-use std::fmt;
+use std::collections::BTreeMap;
 use std::path::Path;
 
 use base64::Engine as _;
@@ -20,64 +19,12 @@ use serde_json::{Map, Value};
 
 use self::violations::violations;
 use chain_model::spec::redact::hide_attached_value;
-use chain_plugin_sdk::descriptor::Phase;
 use chain_runtime::nearest;
 
+pub use chain_operate::service::{Options, Secret};
 pub(crate) use file::{locate, read_base64, read_text};
 pub use typed::from_text;
 pub use violations::describe_violation;
-
-/// Text that is never shown.
-#[derive(Clone, PartialEq, Eq)]
-pub struct Secret(pub String);
-
-impl fmt::Debug for Secret {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str("Secret(…)")
-    }
-}
-
-/// Options that fit their schema.
-#[derive(Debug, Clone, Default, PartialEq)]
-pub struct Options {
-    /// What may be shown and stored; defaults filled in.
-    pub public: Map<String, Value>,
-    /// Large files without the keys that `x-chain-bulk` lists, by property.
-    pub abridged: Map<String, Value>,
-    /// What must not be shown or stored, by property.
-    pub secret: BTreeMap<String, Secret>,
-    /// The names of the options that the user set.
-    pub given: BTreeSet<String>,
-}
-
-impl Options {
-    /// Returns the JSON for a call about a subject of this kind. Only `provision` gets secrets, and only a call about the chain
-    /// gets large files in full.
-    pub fn for_call(&self, phase: Phase, kind: &str) -> String {
-        self.to_value(phase == Phase::Provision, kind == "chain")
-            .to_string()
-    }
-
-    /// All options as JSON.
-    pub fn with_secrets(&self) -> String {
-        self.to_value(true, true).to_string()
-    }
-
-    /// Returns the JSON for an operation: without secrets, and with large files abridged.
-    pub fn without_secrets(&self) -> String {
-        self.to_value(false, false).to_string()
-    }
-
-    fn to_value(&self, has_secrets: bool, is_complete: bool) -> Value {
-        let public = self.public.iter().map(|(name, value)| {
-            let abridged = self.abridged.get(name).filter(|_| !is_complete);
-            (name.clone(), abridged.unwrap_or(value).clone())
-        });
-        let secrets = self.secret.iter().filter(|_| has_secrets);
-        let secrets = secrets.map(|(name, Secret(text))| (name.clone(), text.as_str().into()));
-        Value::Object(public.chain(secrets).collect())
-    }
-}
 
 /// What is wrong with one option.
 #[derive(Debug, Clone, PartialEq, Eq)]

@@ -24,9 +24,9 @@ use chain_model::spec::{ChainSpec, ClusterEntry, LoadedSpec, Service, Source, Sp
 use chain_model::state::{ClusterRecord, PluginPin};
 use chain_runtime::{Catalog, PluginError, is_file_name, nearest};
 
+pub use chain_operate::service::{ResolvedService, service_key, split_key};
 pub use paths::SpecFolders;
 pub use selected::SELECTS;
-pub use service::{ResolvedService, service_key, split_key};
 
 /// Keys under `spec` that the host defines. All others are those of the stack's kinds.
 pub const HOST_KEYS: [&str; 18] = [

@@ -15,6 +15,8 @@ use serde_json::{Value, json};
 
 use crate::manifest::{ChainLayout, harden_containers, harden_pod};
 
+pub use chain_transaction::amend::affects_schedules as is_affected;
+
 /// The repository of this program's published image. Only release builds have one.
 pub(crate) const PUBLISHED_IMAGE: Option<&str> = option_env!("CHAIN_IMAGE");
 const RBAC: &str = "rbac.authorization.k8s.io";
@@ -180,13 +182,6 @@ fn pod(key: &str, schedule: &Schedule, spec: &ChainSpec, layout: &ChainLayout) -
     harden_pod(&mut template, Some(&object_name(&layout.chain, key)));
     harden_containers(&mut template);
     template
-}
-
-/// Whether going from `before` to `after` could change what a scheduled pod runs or where it sends backups. Only the user may
-/// make such a change, because the pod can read all keys.
-pub fn is_affected(before: &ChainSpec, after: &ChainSpec) -> bool {
-    let changes_pods = before.images != after.images || before.patches != after.patches;
-    before.schedules != after.schedules || (changes_pods && !after.schedules.is_empty())
 }
 
 #[cfg(test)]

@@ -52,6 +52,25 @@ pub(super) fn print_summary(summary: &Summary, printer: &Printer) {
     }
 }
 
+pub(super) fn print_upgrade(diff: &Diff, printer: &Printer) {
+    let nodes: Vec<&str> = diff
+        .restarts
+        .iter()
+        .map(|(node, _)| node.as_str())
+        .collect();
+    let effect = if nodes.is_empty() {
+        "no node".to_owned()
+    } else {
+        list(&nodes)
+    };
+    let line = format!(
+        "plan: this version of kubectl-chain renders the chain differently, which restarts {effect}"
+    );
+    if printer.is_first(&line) {
+        printer.note(&line);
+    }
+}
+
 /// Prints which pods restart and which objects are kept, and then the differences. Returns true if there are none.
 pub fn print_diff(diff: &Diff, printer: &Printer) -> anyhow::Result<bool> {
     let reasons = diff

@@ -144,6 +144,9 @@ impl<H: Hooks> Applier<'_, H> {
         create_only: bool,
         dry_run: bool,
     ) -> Result<Value, ClusterError> {
+        if !dry_run {
+            self.hooks.fence().await?;
+        }
         let restarted_at = self.plan.options.restarted_at.as_deref();
         let restart = restarted_at.map(|time| restart_of(item, time));
         self.connection

@@ -51,8 +51,7 @@ pub trait Hooks {
     /// Something takes its time, e.g. an object that is being deleted, or a pod that is not ready.
     fn waiting(&self, _id: &ObjectId, _why: &str) {}
 
-    /// Whether this run still holds the operation lock. Called before each wave of writes, each member of a disruption
-    /// group and each prune. Implement it with [`chain_model::state::lock::fence`].
+    /// Whether this run still holds the operation lock. Called before each write, so it should cache its answer briefly.
     fn fence(&self) -> impl Future<Output = Result<(), ClusterError>> {
         async { Ok(()) }
     }

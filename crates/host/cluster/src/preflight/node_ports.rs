@@ -22,6 +22,7 @@ use crate::error::ClusterError;
 use crate::labels::{CHAIN, label};
 use crate::object_api::{ApiKind, identify};
 use crate::request::ListQuery;
+use chain_model::finding::Code;
 use chain_model::node_ports::{is_service, ports_of};
 
 pub use chain_model::node_ports::fixed_node_ports;
@@ -143,7 +144,7 @@ fn duplicates(fixed: &[FixedNodePort]) -> Vec<Finding> {
         };
         if other.place != one.place || other.protocol == one.protocol {
             let FixedNodePort { what, path, .. } = one;
-            findings.push(Finding::error(
+            findings.push(Code::ValueTaken.error(
                 format!(
                     "{what}: {path} is {}/{}, which {} also uses",
                     one.port, one.protocol, other.what

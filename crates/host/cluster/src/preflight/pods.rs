@@ -10,6 +10,7 @@ use crate::error::ClusterError;
 use crate::object_api::show_object;
 use crate::pod_security;
 use crate::volume_pod::INIT as INIT_CONTAINER;
+use chain_model::finding::Code;
 use chain_model::state::ObjectId;
 
 /// The label with the pod security level that a namespace enforces.
@@ -77,7 +78,7 @@ fn refusal_finding(
     );
     // An admission webhook may refuse only pods without an owner, like the one of the dry run.
     if says("denied the request") || says("denied request") || !is_refusal(error) {
-        return Some(Finding::warning(message, None));
+        return Some(Code::Admission.warning(message, None));
     }
     let hint = if says("violates PodSecurity") {
         pod_security::HINT
@@ -90,9 +91,9 @@ fn refusal_finding(
         "change the resources in the chain file (services: {ROLE: {resources: {requests: …, limits: …}}}), or ask an \
          administrator to change the namespace's LimitRange"
     } else {
-        return Some(Finding::error(message, None));
+        return Some(Code::Admission.error(message, None));
     };
-    Some(Finding::error(message, hint.to_owned()))
+    Some(Code::Admission.error(message, hint.to_owned()))
 }
 
 /// Whether the server refused the pod; any other error means that it was not checked.

@@ -8,6 +8,7 @@ use crate::error::ClusterError;
 use crate::object_api::ApiKind;
 use crate::rights::{Right, Rights, role_yaml};
 use crate::routes;
+use chain_model::finding::Code;
 
 /// The rights that applying these kinds needs in a namespace.
 pub fn needed_rights(checks: &ClaimChecks<'_>) -> BTreeSet<Right> {
@@ -79,19 +80,19 @@ fn rights_finding(rights: &Rights, checks: &ClaimChecks<'_>, namespace: &str) ->
             "missing permissions in namespace {namespace:?}: {}; plugins need them to reach pods, so plugin operations may fail",
             join_rights(&out_of_reach)
         );
-        return Some(Finding::warning(message, hint));
+        return Some(Code::Permissions.warning(message, hint));
     }
     let message = format!(
         "missing permissions in namespace {namespace:?}: {}",
         join_rights(&missing)
     );
     Some(if rights.incomplete {
-        Finding::warning(
+        Code::Permissions.warning(
             format!("possibly {message} (the API server cannot list all permissions)"),
             hint,
         )
     } else {
-        Finding::error(message, hint)
+        Code::Permissions.error(message, hint)
     })
 }
 

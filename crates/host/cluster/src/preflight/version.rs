@@ -3,6 +3,7 @@
 use serde_json::Value;
 
 use super::Finding;
+use chain_model::finding::Code;
 
 /// The oldest Kubernetes that is supported: major, minor.
 pub const MINIMUM_KUBERNETES: (u32, u32) = (1, 30);
@@ -18,13 +19,13 @@ pub(super) fn check_version(version: &Value) -> Option<Finding> {
         digits.parse().ok()
     };
     let (Some(major), Some(minor)) = (number("major"), number("minor")) else {
-        return Some(Finding::warning(
+        return Some(Code::Platform.warning(
             "the API server does not report its version".to_owned(),
             None,
         ));
     };
     ((major, minor) < MINIMUM_KUBERNETES).then(|| {
-        Finding::error(
+        Code::Platform.error(
             format!(
                 "the cluster runs Kubernetes {major}.{minor}, but {}.{} or later is required",
                 MINIMUM_KUBERNETES.0, MINIMUM_KUBERNETES.1

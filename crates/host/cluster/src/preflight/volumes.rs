@@ -8,6 +8,7 @@ use super::finding::Finding;
 use crate::apply::{ApplyPlan, Preview};
 use crate::error::ClusterError;
 use crate::labels::meta;
+use chain_model::finding::Code;
 use chain_model::spec::names::quantity;
 
 /// Most claims that one message names.
@@ -124,7 +125,7 @@ impl ImmutableChange {
                 format!("use --storage-size {was} or a larger size"),
             ),
         };
-        Finding::error(message, hint)
+        Code::Storage.error(message, hint)
     }
 }
 

@@ -10,6 +10,7 @@ use super::namespace_objects::NamespaceObjects;
 use super::{entries, text};
 use crate::labels::{CHAIN, KIND, NODE, WORKLOAD, label};
 use crate::readiness;
+use chain_model::finding::Remedy;
 use chain_model::object::is_sidecar;
 
 /// A node of a chain.
@@ -39,6 +40,9 @@ pub struct NodeStatus {
     /// What to do about it, when that is a command of kubectl chain.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub hint: Option<String>,
+    /// The action that `hint` describes.
+    #[serde(skip)]
+    pub remedy: Remedy,
     /// The latest template runs and is ready.
     pub is_ready: bool,
     /// No pod is wanted.
@@ -171,6 +175,7 @@ fn node(set: Option<&Value>, pods: &[&Value], events: &[Value]) -> NodeStatus {
         // A ready pod of an old template does not count as ready, so there can be a reason even then.
         why,
         hint: None,
+        remedy: Remedy::Manual,
         is_ready,
         is_stopped,
         replicas: state.map(|state| state.wanted),

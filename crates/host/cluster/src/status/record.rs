@@ -5,17 +5,19 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde::Deserialize as _;
 
+use super::ScheduleState;
 use super::namespace_objects::{NamespaceObjects, Presence};
-use super::{ChainStatus, Fault, NodeStatus, repair_command};
+use super::{ChainStatus, NodeStatus};
 use crate::error::one_line;
 use crate::live::is_terminating;
 use crate::object_api::show_object;
 use crate::readiness;
 use crate::reasons::list;
 use crate::vaults;
+use chain_model::finding::{Code, Finding, Remedy};
 use chain_model::spec::Stopped;
+use chain_model::state::head::name_of_id;
 use chain_model::state::{Activity, Head, ObjectId, Phase, Revision, StoreError, SubjectRecord};
-use chain_process::suggestion::suggest;
 
 /// A chain as its head and its current revision describe it.
 pub(super) struct RecordedChain<'a> {
@@ -50,16 +52,23 @@ impl RecordedChain<'_> {
             .map(ToOwned::to_owned);
         let now = self.activity(chain);
         if head.phase == Phase::Tombstone {
-            let revive = suggest!("create", head.chain).in_namespace(self.home);
-            chain.fault(
-                "the chain was deleted; its keys and volumes are kept".to_owned(),
-                Some(head.replaced_hint(self.home).unwrap_or(revive.to_string())),
-            );
+            let message = "the chain was deleted; its keys and volumes are kept".to_owned();
+            let replaced = head.replaced_hint(self.home);
+            let remedy = if replaced.is_some() {
+                Remedy::Manual
+            } else {
+                Remedy::Create
+            };
+            chain
+                .faults
+                .push(self.error(Code::ChainDeleted, message, replaced, remedy));
             return;
         }
         let revision = match &self.revision {
             Some(Err(error)) => {
-                chain.fault(one_line(error), error.hint());
+                chain
+                    .faults
+                    .push(Code::CheckFailed.error(one_line(error), error.hint()));
                 None
             }
             Some(Ok(revision)) => {
@@ -80,37 +89,99 @@ impl RecordedChain<'_> {
             };
             for vault in vaults::lost(head, secrets) {
                 let hint = vaults::restore_hint(std::slice::from_ref(&vault));
-                chain.fault(vault.to_string(), Some(hint));
+                chain
+                    .faults
+                    .push(Code::KeysMissing.error(vault.to_string(), hint));
             }
         }
-        chain.faults.extend(Fault::of_lost_volumes(head, self.home));
+        chain
+            .faults
+            .extend(Finding::of_lost_volumes(head, self.home));
         let is_scaled = self.nodes(chain, revision, now, &at);
         // The fault of an interrupted run has a command already.
-        let apply_command = (now == ChangeState::Idle).then(|| self.apply_command(is_scaled));
+        let apply = match (now, head.rollback_target()) {
+            (ChangeState::Idle, revision @ Some(_)) if !is_scaled => Remedy::Rollback { revision },
+            (ChangeState::Idle, _) => Remedy::Apply {
+                force_conflicts: is_scaled,
+            },
+            _ => Remedy::Manual,
+        };
         for node in &mut chain.nodes {
-            if [SCALED, MISSING].contains(&node.status.as_str()) {
-                node.hint.clone_from(&apply_command);
-            } else if now == ChangeState::Idle && !node.is_ready && !node.is_stopped {
-                node.hint = self.rollback_hint(node, revision).or(node.hint.take());
-            }
+            let (lead, remedy) = if [SCALED, MISSING].contains(&node.status.as_str()) {
+                (None, apply.clone())
+            } else if now == ChangeState::Idle
+                && !node.is_ready
+                && !node.is_stopped
+                && let Some(lead) = self.rollback_advice(node, revision)
+            {
+                (
+                    Some(lead.to_owned()),
+                    Remedy::Rollback {
+                        revision: head.rollback_target(),
+                    },
+                )
+            } else {
+                continue;
+            };
+            let finding = self.error(Code::NodeNotReady, String::new(), lead, remedy);
+            (node.hint, node.remedy) = (finding.hint, finding.remedy);
         }
         if let (Some(revision), true) = (revision, now != ChangeState::UnderWay) {
-            objects(chain, revision, self.home, apply_command.as_ref(), &at);
+            objects(chain, revision, &apply, &at);
         }
     }
 
-    /// Adds the run that is changing the chain, or was interrupted, to the status.
+    fn error(&self, code: Code, message: String, lead: Option<String>, remedy: Remedy) -> Finding {
+        code.error(message, lead)
+            .resolved_by(remedy, &self.head.chain, self.home)
+    }
+
+    /// Adds the command that is changing the chain to the status, or what an interrupted command has left.
     fn activity(&self, chain: &mut ChainStatus) -> ChangeState {
-        match self.head.activity(self.now_ms) {
-            Activity::None => return ChangeState::Idle,
-            Activity::UnderWay(lock) => {
-                chain.activity = Some(format!("{} by {}", lock.operation, lock.by));
-                return ChangeState::UnderWay;
-            }
-            Activity::Interrupted(_) => {}
+        let head = self.head;
+        if let Activity::UnderWay(lock) = head.activity(self.now_ms) {
+            chain.activity = Some(lock.to_string());
+            return ChangeState::UnderWay;
         }
-        let hint = self.head.resume_command(self.home);
-        chain.fault(self.head.unfinished_change(), Some(hint));
+        let revision = self
+            .revision
+            .as_ref()
+            .and_then(|revision| revision.as_ref().ok());
+        let command = revision.and_then(|revision| revision.command.as_ref());
+        // After a later revision, the user has taken charge of the nodes that the restore did not start.
+        let is_restoring = head.starting_backup().is_some()
+            && command.is_some_and(|command| command.name == "restore");
+        if head.is_being_deleted() || head.restored_backup().is_some() {
+            chain.faults.push(head.unfinished_finding(self.home));
+            return ChangeState::Interrupted;
+        } else if is_restoring && head.phase != Phase::Tombstone {
+            let message = "the restore was interrupted before it had started all nodes".to_owned();
+            let lead = Some("with the same backup file, run".to_owned());
+            chain
+                .faults
+                .push(self.error(Code::RevisionUnfinished, message, lead, Remedy::Restore));
+            return ChangeState::Interrupted;
+        }
+        chain.faults.extend(head.leftovers(self.home));
+        // A backup by version 0.1.0 holds no lock while it copies a node.
+        let is_scheduled = chain
+            .schedules
+            .iter()
+            .any(|schedule| schedule.status == ScheduleState::Running);
+        for id in head.stopped_for_backup().iter().filter(|_| !is_scheduled) {
+            let message = format!(
+                "a backup by an earlier version has stopped {}, and is still running or was interrupted",
+                name_of_id(id)
+            );
+            let lead = Some("if that backup has ended, run".to_owned());
+            chain
+                .faults
+                .push(self.error(Code::CommandInterrupted, message, lead, Remedy::CleanUp));
+        }
+        if !head.is_unfinished() {
+            return ChangeState::Idle;
+        }
+        chain.faults.push(head.unfinished_finding(self.home));
         ChangeState::Interrupted
     }
 
@@ -123,12 +194,14 @@ impl RecordedChain<'_> {
         at: &impl Fn(&str, &str) -> Option<&'a NamespaceObjects>,
     ) -> bool {
         let stopped = self.stopped(revision);
+        let journal = self.head.journal();
+        let paused: BTreeSet<&str> = journal.nodes().map(String::as_str).collect();
         let pods = || {
             let all = self.head.subjects.iter();
             all.filter(|(_, it)| it.pod && !it.retired)
         };
         let ids: BTreeMap<(&str, &str), &str> = pods()
-            .map(|(id, it)| ((it.kind.as_str(), short_name(id)), id.as_str()))
+            .map(|(id, it)| ((it.kind.as_str(), name_of_id(id)), id.as_str()))
             .collect();
         let mut seen: BTreeSet<&str> = BTreeSet::new();
         // The revision has the stopped nodes, and a run that is under way may not have changed them yet.
@@ -142,7 +215,9 @@ impl RecordedChain<'_> {
             let runs = !stopped.contains(id);
             match node.replicas {
                 None => node.mark_without_workload(),
-                Some(replicas) if is_known && replicas != i64::from(runs) => {
+                Some(replicas)
+                    if is_known && !paused.contains(id) && replicas != i64::from(runs) =>
+                {
                     node.mark_scaled(replicas, runs);
                     scaled = true;
                 }
@@ -154,7 +229,7 @@ impl RecordedChain<'_> {
             !seen.contains(id.as_str()) && at(&it.cluster, &it.namespace).is_some()
         };
         let missing = pods().filter(is_missing);
-        let missing = missing.map(|(id, it)| NodeStatus::missing(short_name(id), it));
+        let missing = missing.map(|(id, it)| NodeStatus::missing(name_of_id(id), it));
         chain.nodes.extend(missing);
         scaled
     }
@@ -168,7 +243,7 @@ impl RecordedChain<'_> {
             Stopped::All(true) => return self.head.subjects.keys().map(String::as_str).collect(),
             Stopped::Some(names) => names,
         };
-        let is_named = |id: &str| names.contains(id) || names.contains(short_name(id));
+        let is_named = |id: &str| names.contains(id) || names.contains(name_of_id(id));
         let above = |id: &str| self.head.subjects.get(id)?.parent.as_deref();
         let ids = self.head.subjects.keys().map(String::as_str);
         ids.filter(|id| {
@@ -180,35 +255,32 @@ impl RecordedChain<'_> {
     }
 
     /// Advises a rollback for a node that is not ready, if the last change has failed or set an image that cannot be pulled.
-    fn rollback_hint(&self, node: &NodeStatus, revision: Option<&Revision>) -> Option<String> {
-        self.head.rollback_hint(self.home).or_else(|| {
-            let reason = format!(
-                "{} {}",
-                node.status,
-                node.why.as_deref().unwrap_or_default()
-            );
-            let command = revision?.command.as_ref()?.name.split(' ').next()?;
-            let follows_change = self.head.revision > 1 && ["apply", "set"].contains(&command);
-            let rollback = suggest!("rollback", self.head.chain).in_namespace(self.home);
-            (follows_change && readiness::is_image_pull_error(&reason))
-                .then(|| format!("if the last change set this image, run: {rollback}"))
-        })
-    }
-
-    /// The command that repairs the chain.
-    fn apply_command(&self, force: bool) -> String {
-        let apply = suggest!("apply", self.head.chain).with(force.then_some("--force-conflicts"));
-        apply.in_namespace(self.home).to_string()
+    fn rollback_advice(
+        &self,
+        node: &NodeStatus,
+        revision: Option<&Revision>,
+    ) -> Option<&'static str> {
+        if self.head.rollback_target().is_some() {
+            return Some("to undo the change, run");
+        }
+        let reason = format!(
+            "{} {}",
+            node.status,
+            node.why.as_deref().unwrap_or_default()
+        );
+        let command = revision?.command.as_ref()?.name.split(' ').next()?;
+        let follows_change =
+            self.head.revision > 1 && ["apply", "set", "start", "stop"].contains(&command);
+        (follows_change && readiness::is_image_pull_error(&reason))
+            .then_some("if the last change set this image, run")
     }
 }
 
-/// Adds the objects of the revision that are missing, or being deleted, to the faults. `apply_command` is the command
-/// that creates them again.
+/// Reports the objects of the revision that are missing or being deleted. The remedy `apply` creates them again.
 fn objects<'a>(
     chain: &mut ChainStatus,
     revision: &Revision,
-    home: &str,
-    apply_command: Option<&String>,
+    apply: &Remedy,
     at: &impl Fn(&str, &str) -> Option<&'a NamespaceObjects>,
 ) {
     let (mut missing, mut leaving) = (Vec::new(), Vec::new());
@@ -222,7 +294,7 @@ fn objects<'a>(
     }
     let has_data = |id: &&ObjectId| id.kind == "PersistentVolumeClaim";
     let (volumes, others): (Vec<_>, Vec<_>) = missing.iter().copied().partition(has_data);
-    chain.fault_for_objects("missing", &others, apply_command.cloned());
+    chain.report_objects(Code::ObjectMissing, "missing", &others, None, apply.clone());
     let mut by_node: BTreeMap<Option<String>, Vec<&ObjectId>> = BTreeMap::new();
     for claim in volumes {
         // A PVC is named WORKLOAD-VOLUME.
@@ -235,18 +307,37 @@ fn objects<'a>(
         claims.or_default().push(claim);
     }
     for (node, claims) in by_node {
-        let hint = apply_command.map(|apply_command| {
-            let repair = node.map(|node| repair_command(&node, &chain.name, home));
-            let command = repair.as_ref().unwrap_or(apply_command);
-            format!("restore the volume from a backup first, or rebuild the node on an empty volume: {command}")
-        });
-        chain.fault_for_objects("missing volume with a node's data", &claims, hint);
+        let lead = "restore the volume from a backup first, or rebuild the node on an empty volume";
+        let (lead, remedy) = match (apply, node) {
+            (Remedy::Manual, _) => (None, Remedy::Manual),
+            (_, Some(node)) => (Some(lead), Remedy::Repair { node }),
+            (_, None) => (Some(lead), apply.clone()),
+        };
+        chain.report_objects(
+            Code::VolumeLost,
+            "missing volume with a node's data",
+            &claims,
+            lead,
+            remedy,
+        );
     }
     let (volumes, others): (Vec<_>, Vec<_>) = leaving.into_iter().partition(has_data);
-    chain.fault_for_objects("being deleted", &others, apply_command.cloned());
+    chain.report_objects(
+        Code::ObjectTerminating,
+        "being deleted",
+        &others,
+        None,
+        apply.clone(),
+    );
     let deleted = "volume with a node's data that will be deleted when its pod terminates";
     let hint = "copy the data now: the deletion cannot be undone";
-    chain.fault_for_objects(deleted, &volumes, Some(hint.to_owned()));
+    chain.report_objects(
+        Code::VolumeLost,
+        deleted,
+        &volumes,
+        Some(hint),
+        Remedy::Manual,
+    );
     chain.missing = missing.into_iter().cloned().collect();
 }
 
@@ -289,22 +380,22 @@ impl NodeStatus {
 }
 
 impl ChainStatus {
-    fn fault(&mut self, message: String, hint: Option<String>) {
-        self.faults.push(Fault { message, hint });
-    }
-
-    /// Adds one fault for several objects, if there are any.
-    fn fault_for_objects(&mut self, what: &str, ids: &[&ObjectId], hint: Option<String>) {
+    /// Adds one error for several objects, if there are any.
+    fn report_objects(
+        &mut self,
+        code: Code,
+        what: &str,
+        ids: &[&ObjectId],
+        lead: Option<&str>,
+        remedy: Remedy,
+    ) {
         if ids.is_empty() {
             return;
         }
         let names: Vec<String> = ids.iter().map(|id| show_object(id)).collect();
         let names: Vec<&str> = names.iter().map(String::as_str).collect();
-        self.fault(format!("{what}: {}", list(&names)), hint);
+        let finding = code.error(format!("{what}: {}", list(&names)), lead.map(str::to_owned));
+        self.faults
+            .push(finding.resolved_by(remedy, &self.name, &self.namespace));
     }
-}
-
-/// The name in an id such as `peer/peer0.org1`.
-pub(super) fn short_name(id: &str) -> &str {
-    id.rsplit('/').next().unwrap_or(id)
 }

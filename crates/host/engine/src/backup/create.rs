@@ -24,7 +24,9 @@ use super::{AgeError, ArchiveWriter, BackupError, Contents, Lock, Records};
 use crate::run_inputs::draw;
 use crate::stored::ChainContext;
 use crate::stored::other_copies::place_of;
+use crate::transaction::{exclusive, fence};
 use crate::{Engine, ErrorContext as _, Interrupt, Progress, Result};
+use chain_model::state::journal::Journal;
 
 /// How to back up a chain.
 pub struct Request {
@@ -78,34 +80,55 @@ pub fn check(chain: &ChainContext) -> Result<()> {
     Ok(())
 }
 
-/// Backs up a chain that was read through `connection`. Nodes that are stopped for the copy are started again, also after an
-/// error or an interruption.
+impl Engine {
+    /// Backs up a chain. Nodes that are paused for the copy are started again, also after an error or an interruption.
+    pub async fn backup(
+        &self,
+        chain: &ChainContext,
+        request: &Request,
+        interrupt: &Interrupt,
+        progress: &Progress,
+    ) -> Result<Outcome> {
+        exclusive(async {
+            let chain = self.own(chain, "backup", progress).await?;
+            write(self, &chain, request, interrupt, progress).await
+        })
+        .await
+    }
+}
+
+/// Backs up a chain.
+#[deprecated(note = "use `Engine::backup`")]
 pub async fn create(
     engine: &mut Engine,
-    connection: &Connection,
-    mut chain: ChainContext,
+    _connection: &Connection,
+    chain: ChainContext,
     request: &Request,
     interrupt: &Interrupt,
     progress: &Progress,
 ) -> Result<Outcome> {
-    check(&chain)?;
+    engine.backup(&chain, request, interrupt, progress).await
+}
+
+async fn write(
+    engine: &Engine,
+    chain: &ChainContext,
+    request: &Request,
+    interrupt: &Interrupt,
+    progress: &Progress,
+) -> Result<Outcome> {
+    check(chain)?;
     // An unwritable file must fail the backup before a node is stopped.
     let target = Target::create(&request.output)?;
-    let pauses = Pauses {
-        engine,
-        chain: &chain,
-        request,
-        progress,
-    };
-    if pauses.start_left_nodes().await? {
-        chain = ChainContext::read(engine, connection, Some(&chain.head.chain), progress).await?;
-    }
-    let nodes = nodes::find(&chain, request, progress).await?;
-    let order = CopyOrder::new(&chain, &nodes, request.timeout).await?;
+    let nodes = nodes::find(chain, request, progress).await?;
+    let order = CopyOrder::new(chain, &nodes, request.timeout).await?;
     let groups = order.groups(&nodes);
     tracing::info!(target: STEP, "reading the state and keys");
-    let records = Records::read(&chain.store, chain.head.clone()).await?;
-    let contents = contents(&chain, &nodes).await?;
+    let mut head = chain.head.clone();
+    head.lock = None;
+    head.edit_journal(Journal::keep_only_repairs);
+    let records = Records::read(&chain.store, head).await?;
+    let contents = contents(chain, &nodes).await?;
     let not_written = format!("{}: the backup was not written", request.output.display());
     let encryptor = match encrypt(target, &request.lock, request.armor) {
         Ok(encryptor) => encryptor,
@@ -123,7 +146,7 @@ pub async fn create(
     records.save(&mut archive).context(&not_written)?;
     let mut copier = Copier {
         request,
-        uid: &chain.head.uid,
+        chain,
         progress,
         interrupt,
         archive: RefCell::new(&mut archive),
@@ -132,7 +155,7 @@ pub async fn create(
     let is_paused = |node: &&Node| node.method == Method::Pause;
     let pauses = Pauses {
         engine,
-        chain: &chain,
+        chain,
         request,
         progress,
     };
@@ -155,6 +178,8 @@ pub async fn create(
     let heights = serde_json::to_vec(&copier.order.heights)?;
     archive.add(HEIGHTS, &heights).context(&not_written)?;
     let target = archive.finish().context(not_written)?;
+    // After a takeover, a node may have run while it was copied.
+    fence().await?;
     let bytes = target.commit(&request.output)?;
     Ok(Outcome { bytes })
 }

@@ -20,11 +20,12 @@ pub mod records;
 mod s3;
 pub(crate) mod storage;
 pub mod target_file;
-pub(crate) mod volumes;
+pub mod volumes;
 
 pub use self::age::{AgeError, Lock, Unlock};
 pub use archive::{ArchiveReader, ArchiveWriter};
 pub use contents::{Contents, Origin, SavedVolume};
+#[allow(deprecated)]
 pub use create::{Outcome, Request, VolumeMethod, check, create};
 pub use error::BackupError;
 pub use event::BackupEvent;

@@ -10,10 +10,12 @@ use serde_json::Value;
 
 use super::ArchiveWriter;
 use chain_cluster::{vault_from_manifest, vault_manifest};
+use chain_model::state::store::NewVault;
 use chain_model::state::store::digest_of;
 use chain_model::state::{
     Head, PublicData, Revision, Store, StoreError, SubjectRecord, Vault, VaultCreation,
 };
+use chain_transaction::{CommitError, Transaction};
 
 /// How many vaults are read or written at once.
 const MAX_CONCURRENT: usize = 16;
@@ -187,10 +189,45 @@ impl Records {
         Ok(head)
     }
 
+    /// Writes all records except the state. Keeps those that an interrupted restore has written.
+    pub(crate) async fn restore<S: Store>(
+        &self,
+        transaction: &Transaction,
+        store: &S,
+        head: &Head,
+    ) -> crate::Result<()> {
+        let folders: Vec<&[u8]> = self.folders.values().map(Vec::as_slice).collect();
+        let (public, revisions): (Vec<_>, Vec<_>) = (
+            self.public.values().collect(),
+            self.revisions.iter().collect(),
+        );
+        transaction
+            .add_records(store, &folders, &public, &revisions)
+            .await?;
+        let vaults = self.vaults.iter().filter_map(|(name, vault)| {
+            Some(NewVault {
+                location: head.subjects.get(&vault.subject)?.location(),
+                name: name.clone(),
+                vault,
+            })
+        });
+        match transaction
+            .add_vaults(store, &vaults.collect::<Vec<_>>())
+            .await
+        {
+            Err(CommitError::ForeignVault { name, .. }) => {
+                Err(RecordsError::OtherKeys(name).into())
+            }
+            result => Ok(result?),
+        }
+    }
+
     /// Writes all but the head into a store. What is there already, from a run before, stays.
     ///
     /// # Errors
     /// Something of the same name is there with other content, or the store refuses.
+    #[deprecated(note = "use `Engine::restore`")]
+    #[allow(deprecated)]
     pub async fn write<S: Store>(&self, store: &S, head: &Head) -> Result<(), RecordsError> {
         for public in self.public.values() {
             store.write_public(public).await?;

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 use std::error::Error as StdError;
+use std::time::Duration;
 
 use chain_cluster::copy::CopyError;
 use chain_cluster::live::{LiveObjects, is_of_chain};
@@ -13,8 +14,10 @@ use chain_runtime::contract::Subject;
 use serde_json::Value;
 
 use super::{BackupError, BackupEvent, SavedVolume};
+use crate::journal;
 use crate::stored::ChainContext;
 use crate::{Error, Progress, Result};
+use chain_cluster::exec::ExecRequest;
 
 /// The exit code of a shell for a missing program.
 const NO_PROGRAM: i32 = 127;
@@ -23,12 +26,15 @@ const SPARSE_UNSUPPORTED: &str = "unknown typeflag: 0x53";
 
 /// A node with volumes.
 pub struct NodeVolumes {
+    /// The node's ID.
     pub id: String,
+    /// The node's name.
     pub name: String,
     /// The connection to the node's cluster and namespace.
     pub connection: Connection,
     /// The live workload.
     pub workload: Value,
+    /// The node's own volumes.
     pub volumes: Vec<SavedVolume>,
 }
 
@@ -62,22 +68,63 @@ impl NodeVolumes {
         }
     }
 
-    /// Adds a hint to the error of a copy if the image lacks a suitable program.
-    pub fn explain(&self, error: Error) -> Error {
-        let node = self.name.clone();
-        let mut causes = std::iter::successors(error.source(), |&cause| cause.source());
-        match causes.find_map(<dyn StdError>::downcast_ref::<CopyError>) {
-            Some(CopyError::Failed {
-                code: NO_PROGRAM, ..
-            }) => {
-                let error = Box::new(error);
-                BackupError::NoTar { node, error }.into()
-            }
-            Some(CopyError::Failed { said, .. }) if said.contains(SPARSE_UNSUPPORTED) => {
-                BackupError::SparseFiles(node).into()
-            }
-            _ => error,
+    /// Returns the ID of an object in the node's namespace.
+    pub(crate) fn object(
+        &self,
+        chain: &ChainContext,
+        group: &str,
+        kind: &str,
+        name: &str,
+    ) -> Option<ObjectId> {
+        Some(object_id(
+            chain.nodes().find(|node| node.id == self.id)?,
+            group,
+            kind,
+            name,
+        ))
+    }
+
+    /// Runs `work` with a temporary pod. Deletes the pod afterward; after a kill, the next command does.
+    pub(crate) async fn with_pod(
+        &self,
+        chain: &ChainContext,
+        pod: VolumePod<'_>,
+        timeout: Duration,
+        work: impl AsyncFnOnce(&ExecRequest) -> Result<()>,
+    ) -> Result<()> {
+        let objects = self
+            .object(chain, "", "Pod", &volume_pod::name_for(&self.workload))
+            .into_iter()
+            .collect();
+        journal::add_temporary(chain, &objects).await?;
+        let working = async {
+            crate::transaction::fence().await?;
+            let pod = volume_pod::start(&self.connection, pod, timeout).await?;
+            crate::transaction::fence().await?;
+            work(&pod).await
+        };
+        let result = Box::pin(working).await;
+        let removed = journal::remove_temporary(chain, &objects, timeout).await;
+        result.map_err(|error| explain(error, &self.name))?;
+        Ok(removed?)
+    }
+}
+
+/// Adds a hint to the error of a copy if the node's image lacks a suitable program.
+pub fn explain(error: Error, node: &str) -> Error {
+    let node = node.to_owned();
+    let mut causes = std::iter::successors(error.source(), |&cause| cause.source());
+    match causes.find_map(<dyn StdError>::downcast_ref::<CopyError>) {
+        Some(CopyError::Failed {
+            code: NO_PROGRAM, ..
+        }) => {
+            let error = Box::new(error);
+            BackupError::NoTar { node, error }.into()
         }
+        Some(CopyError::Failed { said, .. }) if said.contains(SPARSE_UNSUPPORTED) => {
+            BackupError::SparseFiles(node).into()
+        }
+        _ => error,
     }
 }
 
@@ -186,7 +233,7 @@ pub fn workload_id(subject: &Subject) -> Option<ObjectId> {
     Some(object_id(subject, "apps", kind, name))
 }
 
-fn object_id(subject: &Subject, group: &str, kind: &str, name: &str) -> ObjectId {
+pub(crate) fn object_id(subject: &Subject, group: &str, kind: &str, name: &str) -> ObjectId {
     ObjectId {
         group: group.to_owned(),
         kind: kind.to_owned(),

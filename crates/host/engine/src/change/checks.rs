@@ -76,8 +76,8 @@ impl<'a> ClusterChecks<'a> {
         let makes_vaults = !prepared.outcome.vaults.is_empty();
         // Both rounds only read, so they run concurrently. The findings of the first round are reported first.
         let first = async {
-            // A schedule adds no claims, and its Role deliberately lacks the permissions of a full apply.
-            if self.plan.request.is_scheduled {
+            // Neither a schedule nor scaling adds claims, or needs the permissions of a full apply.
+            if self.plan.request.is_scheduled || self.plan.request.scaled.is_some() {
                 return Ok(Vec::new());
             }
             check_claims(

@@ -1,8 +1,8 @@
 //! Lets plugins set options whose values depend on the running chain, such as the time of an upgrade.
 
+use chain_operate::operate::{CHOOSE_OPTIONS, about, hooks};
 use chain_plugin_sdk::change::{ChooseArguments, Chosen};
 use chain_render::exclusive::place_of;
-use chain_render::operate::{CHOOSE_OPTIONS, about, hooks};
 use chain_render::options::{is_secret, properties, validator};
 use serde_json::{Value, json};
 

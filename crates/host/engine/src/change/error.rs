@@ -67,6 +67,27 @@ pub enum ChangeError {
         suggest!("take-over", chain)
     )]
     PredecessorRunning { chain: String, workload: String },
+    #[error(
+        "revision {number} of chain `{chain}` {}, and this command would roll it out\nhint: {}{}",
+        if undo.is_some() { "has failed" } else { "is not completely applied" },
+        review_and_apply(chain),
+        undo.iter().map(|hint| format!("\nhint: {hint}")).collect::<String>()
+    )]
+    RevisionPending {
+        chain: String,
+        number: u32,
+        undo: Option<String>,
+    },
+    #[error(
+        "this version of kubectl-chain renders chain `{0}` differently, and this command would roll that out\nhint: {hint}",
+        hint = review_and_apply(.0)
+    )]
+    UpgradePending(String),
+    #[error(
+        "{node} cannot start because its workload is missing\nhint: {}",
+        review_and_apply(chain)
+    )]
+    NoWorkload { node: String, chain: String },
     /// Too few voters would run. The text has the counts and how to proceed.
     #[error("{0}")]
     QuorumLoss(String),
@@ -101,6 +122,14 @@ pub enum ChangeError {
         revision: FailedRevision,
         source: Box<Error>,
     },
+}
+
+pub(super) fn review_and_apply(chain: &str) -> String {
+    format!(
+        "review the changes with `{}`, then run: {}",
+        suggest!("diff", chain),
+        suggest!("apply", chain)
+    )
 }
 
 /// Returns the error of type `T` that `error` wraps. Looks through added context, but not into the causes of other errors.

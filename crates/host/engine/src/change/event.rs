@@ -40,6 +40,8 @@ pub enum ChangeEvent<'a> {
     LostVolume(&'a Fault),
     /// The preflight checks passed for a change of an existing chain.
     Planned(&'a Summary),
+    /// This binary renders the stored spec differently. These changes do not come from the request.
+    Upgrading(&'a super::Diff),
     /// These new host names do not resolve on this computer.
     UnresolvedHosts(&'a [&'a str]),
     /// A plugin described the effect of its changed options. The text is the plugin's own.

@@ -8,6 +8,7 @@ use chain_process::suggestion::suggest;
 use super::Plan;
 use super::checks::{check_claims, namespace_states};
 use super::part::Part;
+use chain_model::finding::{Code, Remedy};
 
 /// How many differences of one object a finding names.
 const MAX_NAMED: usize = 3;
@@ -20,12 +21,9 @@ impl Plan {
             let mut findings = match Box::pin(self.examine_part(part)).await {
                 Ok(findings) => findings,
                 // One cluster that does not answer does not hide the others.
-                Err(error) => vec![Finding {
-                    severity: Severity::Error,
-                    hint: error.hint(),
-                    message: chain_cluster::error::one_line(&error),
-                    claim: None,
-                }],
+                Err(error) => vec![
+                    Code::CheckFailed.error(chain_cluster::error::one_line(&error), error.hint()),
+                ],
             };
             if !part.cluster.is_empty() {
                 for finding in &mut findings {
@@ -65,14 +63,18 @@ impl Plan {
                 continue;
             };
             let fields = changes::summary(&changes::changes(live, merged), MAX_NAMED);
+            let message = format!(
+                "{} differs from the chain's configuration: {fields}",
+                change.id
+            );
+            let remedy = if part.from_git {
+                Remedy::Manual
+            } else {
+                Remedy::APPLY
+            };
             findings.push(Finding {
-                severity: Severity::Warning,
-                message: format!(
-                    "{} differs from the chain's configuration: {fields}",
-                    change.id
-                ),
-                hint: Some(hint.clone()),
-                claim: None,
+                remedy,
+                ..Code::Drift.warning(message, hint.clone())
             });
         }
         Ok(findings)

@@ -9,11 +9,11 @@ use chain_process::suggestion::{Suggestion, suggest};
 use super::error::wrapped;
 use super::{ChangeError, Plan};
 use crate::Result;
-use crate::head::edit_head;
 use crate::revision::previous_configuration;
+use crate::transaction::edit_head;
 
 /// Commands whose failure a rollback can undo. An operation may have changed the ledger too, so it must be run again instead.
-const REVERSIBLE: [&str; 6] = ["apply", "rollback", "scale", "set", "start", "stop"];
+const REVERSIBLE: [&str; 5] = ["apply", "doctor", "rollback", "scale", "set"];
 
 /// A revision whose rollout failed, and that a rollback can undo.
 #[derive(Debug, Clone)]
@@ -71,7 +71,7 @@ impl Plan {
         let Err(error) = result else {
             let is_verified = self.request.options.wait || applied < number;
             if is_verified && self.prepared.head.has_failed(number) {
-                edit_head(&self.chain.store, |head| head.clear_failure(number)).await?;
+                self.clear_failures().await?;
             }
             return Ok(());
         };
@@ -90,6 +90,21 @@ impl Plan {
             }
             Ok(None) | Err(_) => Err(error),
         }
+    }
+
+    /// Records that the configuration works after all. `stop` and `start` may have copied its revision.
+    async fn clear_failures(&self) -> Result<(), StoreError> {
+        let (store, current) = (&self.chain.store, &self.prepared.revision);
+        for number in (1..=current.number)
+            .rev()
+            .take_while(|number| self.prepared.head.has_failed(*number))
+        {
+            let revision = store.read_revision(number).await;
+            if revision.is_ok_and(|revision| revision.configuration() == current.configuration()) {
+                edit_head(store, |head| head.clear_failure(number)).await?;
+            }
+        }
+        Ok(())
     }
 
     /// Marks the revision as failed, unless its configuration has worked before.

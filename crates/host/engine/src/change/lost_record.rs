@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 
 use chain_cluster::ClusterError;
 use chain_cluster::lost_record::{FoundVault, find};
-use chain_model::state::{Head, HeadCreation, HeadVersion, Phase, Store as _, StoredHead};
+use chain_model::state::{Head, HeadVersion, Phase, Store as _, StoredHead};
 use chain_render::chain_update::{ChainUpdateError, Verb};
 
 use super::{ChangeError, ChangeEvent, Plan};
@@ -72,7 +72,15 @@ impl Plan {
         progress: &Progress,
     ) -> Result<()> {
         let head = recreated_head(&self.prepared.head, keys);
-        if let HeadCreation::Exists(_) = self.chain.store.create_head(&head).await? {
+        let command = &self.request.command;
+        if !crate::transaction::create(
+            &self.chain.store,
+            head.clone(),
+            &command.name,
+            command.user.clone(),
+        )
+        .await?
+        {
             return Err(ChainUpdateError::HeadConflict { chain: head.chain }.into());
         }
         progress.emit(ChangeEvent::StateRecreated(&head.chain));

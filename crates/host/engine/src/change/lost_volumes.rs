@@ -4,11 +4,66 @@ use chain_cluster::status::Fault;
 use chain_model::state::Store as _;
 use chain_runtime::contract::Subject;
 
+use super::disruption::workload;
 use super::{ChangeEvent, Plan};
+use crate::backup::volumes::object_id;
+use crate::stored::lost_volumes::LostVolumes;
 use crate::stored::lost_volumes::{find, needs_repair};
+use crate::transaction::edit_head;
 use crate::{Progress, Result};
+use chain_cluster::object_api::identify;
+use chain_model::state::store::digest_of;
 
 impl Plan {
+    /// Creates an empty PVC for each lost volume, and applies nothing else. The request must not prune.
+    pub(crate) async fn replace_volumes(
+        mut self,
+        lost: &LostVolumes,
+        progress: &Progress,
+    ) -> Result<()> {
+        let mut claims = Vec::new();
+        for (node, volumes) in self
+            .own_subjects()
+            .filter_map(|node| Some((node, lost.get(&node.id)?)))
+        {
+            if needs_repair(&self.prepared.outcome.services, &node.kind) {
+                edit_head(&self.chain.store, |head| {
+                    head.mark_lost_volumes(&node.id, volumes.clone())
+                })
+                .await?;
+            }
+            let names = volumes
+                .iter()
+                .filter_map(|volume| Some(format!("{}-{volume}", workload(node)?.name)));
+            claims.extend(names.map(|name| object_id(node, "", "PersistentVolumeClaim", &name)));
+        }
+        for part in &mut self.parts {
+            part.objects.retain(|object| {
+                identify(object, &part.cluster, &part.connection.namespace)
+                    .is_ok_and(|id| claims.contains(&id))
+            });
+        }
+        self.apply_objects(progress).await
+    }
+
+    /// Returns a digest of the rendered objects that does not depend on which nodes run or vote.
+    pub(crate) fn configuration_digest(&self) -> String {
+        let objects = self.parts.iter().flat_map(|part| &part.objects);
+        let configuration =
+            objects.filter_map(
+                |object| match chain_model::object::text(object, &["kind"]) {
+                    "PodDisruptionBudget" | "CronJob" => None,
+                    _ => object.pointer("/spec/template").or(Some(object)),
+                },
+            );
+        digest_of(
+            configuration
+                .map(ToString::to_string)
+                .collect::<String>()
+                .as_bytes(),
+        )
+    }
+
     /// Marks the nodes that need `repair` in the state that the plan will store, and warns about them.
     pub(super) async fn record_lost_volumes(&mut self, progress: &Progress) -> Result<()> {
         let prepared = &self.prepared;

@@ -14,9 +14,8 @@ use super::part::parts;
 use super::rollout::Rollout;
 use super::{ChangeError, ChangeEvent, Plan};
 use crate::Result;
-use crate::head::edit_head;
-use crate::run_inputs::renew_lock;
 use crate::stored::address_finder::AddressFinder;
+use crate::transaction::edit_head;
 
 /// The pause between two requests for Services that wait for their load balancers.
 const POLL_INTERVAL: Duration = Duration::from_secs(1);
@@ -43,16 +42,17 @@ impl Rollout<'_> {
             chain,
             prepared,
             ..
-        } = &mut *self.plan;
+        } = &*self.plan;
         let is_complete = addresses.awaited.is_empty() && addresses.unreachable.is_empty();
         if is_complete && !remember(&mut prepared.head.clone(), &addresses.observed) {
             return Ok(());
         }
-        prepared
-            .claim(&chain.store, &request.resolved, &self.lock)
+        let records = prepared.records(&request.resolved)?;
+        self.transaction(&records)
+            .await?
+            .claim(&chain.store, &records)
             .await?;
-        let rendered = self.render_with_addresses().await;
-        let prepared = self.unlock_if_failed(rendered).await?;
+        let prepared = self.render_with_addresses().await?;
         self.plan.replace_objects(prepared)
     }
 
@@ -105,7 +105,7 @@ impl Rollout<'_> {
                     .emit(ChangeEvent::WaitingForAddresses(&addresses.awaited));
                 is_reported = true;
             }
-            ServiceReporter(self).fence().await?;
+
             tokio::time::sleep(POLL_INTERVAL).await;
         }
     }
@@ -136,7 +136,7 @@ impl Rollout<'_> {
     }
 }
 
-/// Reports each Service that changed, and renews the lock.
+/// Reports each Service that changed, and checks the lock.
 struct ServiceReporter<'a>(&'a Rollout<'a>);
 
 impl Hooks for ServiceReporter<'_> {
@@ -150,6 +150,6 @@ impl Hooks for ServiceReporter<'_> {
     }
 
     async fn fence(&self) -> Result<(), ClusterError> {
-        renew_lock(&self.0.plan.chain.store, &self.0.lock.holder).await
+        Ok(crate::transaction::fence().await?)
     }
 }

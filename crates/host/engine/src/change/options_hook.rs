@@ -1,10 +1,10 @@
 //! Calls the hooks about changed options: `choose-options` and `before-change`.
 
+use chain_operate::operate::{OperationCall, run_operation};
+use chain_operate::secrets::Secrets;
 use chain_plugin_sdk::descriptor::Operation;
 use chain_render::ResolvedService;
 use chain_render::expand::topology;
-use chain_render::operate::{OperationCall, run_operation};
-use chain_render::secrets::Secrets;
 use chain_runtime::contract::Subject;
 use chain_runtime::contract::operate::Report;
 use serde_json::Value;

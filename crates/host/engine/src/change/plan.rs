@@ -6,9 +6,9 @@ use chain_cluster::lost_record::FoundVault;
 use chain_cluster::prune::PrunePlan;
 use chain_cluster::stop_order::StopOrder;
 use chain_model::state::{Phase, PublicData};
+use chain_operate::operate::OperationScope;
 use chain_render::Resolved;
 use chain_render::chain_update::{Prepared, Verb};
-use chain_render::operate::OperationScope;
 use chain_render::options::name_taken;
 use chain_runtime::contract::{Subject, Topology};
 
@@ -83,7 +83,7 @@ impl Plan {
     }
 
     /// Reads the chain's state and renders its objects. Also returns the pending request for the primary namespace.
-    async fn read(
+    pub(super) async fn read(
         mut request: ResolvedRequest,
         engine: &Engine,
         progress: &Progress,

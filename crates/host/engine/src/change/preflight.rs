@@ -51,6 +51,7 @@ impl Plan {
     ) -> Result<Option<Replacement>> {
         tracing::info!(target: STEP, "running preflight checks");
         self.check_other_copies(engine, progress).await?;
+        Box::pin(self.check_pending(engine, progress)).await?;
         self.record_lost_volumes(progress).await?;
         let finding_keys = self.find_keys_without_state();
         let makes_revision = self.prepared.changed && !self.request.options.dry_run;
@@ -89,7 +90,11 @@ impl Plan {
     }
 
     /// Refuses to start a stopped or deleted chain while a restored copy of it runs.
-    async fn check_other_copies(&self, engine: &Engine, progress: &Progress) -> Result<()> {
+    pub(super) async fn check_other_copies(
+        &self,
+        engine: &Engine,
+        progress: &Progress,
+    ) -> Result<()> {
         let Some(stored) = &self.prepared.stored else {
             return Ok(());
         };

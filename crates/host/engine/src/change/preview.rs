@@ -5,11 +5,10 @@ use std::collections::BTreeMap;
 use chain_cluster::apply::{self, Outcome};
 use chain_cluster::prune;
 use chain_model::state::ObjectId;
-use chain_render::manifest::Finished;
-use serde_json::Value;
 
 use super::Plan;
 use crate::Result;
+use chain_cluster::object_api::identify;
 
 /// Who compares the objects of a dry run with the live objects.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -38,21 +37,16 @@ impl Plan {
     pub async fn preview(&self, comparison: Comparison) -> Result<Preview> {
         let (prepared, absent) = (&self.prepared, &self.preflight.absent);
         // A server dry run fails in a namespace that does not exist yet, but everything in it is new anyway.
-        let is_new = |object: &&Finished| {
-            absent.contains(&(object.cluster().to_owned(), object.namespace().to_owned()))
-        };
-        let (new, others): (Vec<&Finished>, Vec<&Finished>) =
-            prepared.objects.iter().partition(is_new);
-        let mut outcomes: BTreeMap<ObjectId, Outcome> = new
-            .iter()
-            .map(|object| (object.id(), Outcome::Created))
-            .collect();
+        let is_new = |id: &ObjectId| absent.contains(&(id.cluster.clone(), id.namespace.clone()));
+        let new = prepared.revision.inventory.iter().filter(|id| is_new(id));
+        let mut outcomes: BTreeMap<ObjectId, Outcome> =
+            new.map(|id| (id.clone(), Outcome::Created)).collect();
         for part in &self.parts {
-            let objects: Vec<Value> = others
-                .iter()
-                .filter(|object| object.cluster() == part.cluster)
-                .map(|object| object.object().into_owned().value)
-                .collect();
+            let mut objects = part.objects.clone();
+            objects.retain(|object| {
+                !identify(object, &part.cluster, &part.connection.namespace)
+                    .is_ok_and(|id| is_new(&id))
+            });
             let mut plan = self.apply_plan(part);
             plan.objects = &objects;
             let planned = match comparison {

@@ -1,36 +1,21 @@
 //! Connects the code that applies objects to the events, the operation lock and the hooks of plugins.
 
-use std::cell::Cell;
 use std::collections::BTreeSet;
 
 use chain_cluster::apply::{DownLimit, Hooks, Outcome};
 use chain_cluster::{ClusterError, ClusterStore};
 use chain_model::state::ObjectId;
-use chain_render::chain_update;
 
 use super::ChangeEvent;
 use super::rollout::Rollout;
 use crate::operate::hooks::HookRun;
-use crate::run_inputs::{now_ms, renew_lock};
 
 type HookResult<T> = Result<T, Box<dyn std::error::Error + Send + Sync>>;
 
-/// Reports each object, renews the lock before writes, and calls the hooks around restarts.
+/// Reports each object, checks the lock before writes, and calls the hooks around restarts.
 pub(super) struct ApplyReporter<'a> {
     rollout: &'a Rollout<'a>,
     hooks: HookRun<'a, ClusterStore>,
-    lock: Cell<LockState>,
-}
-
-/// Whether the rollout holds the operation lock.
-#[derive(Clone, Copy)]
-enum LockState {
-    /// Nothing was written yet.
-    NotTaken,
-    /// The head was just written, so the first wave needs no renewal.
-    JustTaken,
-    /// The lock was held when the head was last read.
-    Held,
 }
 
 impl<'a> ApplyReporter<'a> {
@@ -41,14 +26,10 @@ impl<'a> ApplyReporter<'a> {
             objects,
             is_repeated,
         });
-        let lock = match rollout.written {
-            Some(_) => LockState::JustTaken,
-            None => LockState::NotTaken,
-        };
+
         Self {
             rollout,
             hooks: rollout.plan.hooks(rollout.progress),
-            lock: Cell::new(lock),
         }
     }
 }
@@ -95,15 +76,6 @@ impl Hooks for ApplyReporter<'_> {
     }
 
     async fn fence(&self) -> Result<(), ClusterError> {
-        let (store, lock) = (&self.rollout.plan.chain.store, &self.rollout.lock);
-        // A rollout that does not get the lock ends, so the lock is held from here on.
-        match self.lock.replace(LockState::Held) {
-            LockState::JustTaken => {}
-            LockState::Held => renew_lock(store, &lock.holder).await?,
-            LockState::NotTaken => {
-                chain_update::acquire(store, lock, now_ms().unwrap_or_default()).await?;
-            }
-        }
-        Ok(())
+        Ok(crate::transaction::fence().await?)
     }
 }

@@ -1,16 +1,17 @@
 //! What a caller asks for, and how the request is rendered into objects.
 
 use std::collections::BTreeMap;
+use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
 use chain_cluster::namespace_of;
 use chain_model::spec::{ChainFile, LoadedSpec};
 use chain_model::state::{ClusterRecord, RevisionCommand, Store, StoredHead};
+use chain_operate::secrets::Consents;
 use chain_render::chain_update::{ChainUpdateError, Prepared, RunSettings, Verb, prepare_from};
 use chain_render::parties::PartyChange;
 use chain_render::run::Renewal;
-use chain_render::secrets::Consents;
 use chain_render::{Inputs, Resolved, resolve_pinned};
 use chain_runtime::{Catalog, Runtime};
 
@@ -69,6 +70,8 @@ pub struct Options {
     pub no_prune: bool,
     /// The change only stops pods, which is allowed even if keys of the chain are lost.
     pub only_stops: bool,
+    /// Fail instead of also rolling out a failed revision, an unfinished revision, or the output of a new binary.
+    pub refuse_pending: bool,
     /// Permissions for this request, each as `PLUGIN=PERMISSION`.
     pub grants: Vec<String>,
     /// Plugins that switch to the build in the catalog.
@@ -97,6 +100,7 @@ impl Default for Options {
             allow_quorum_loss: false,
             no_prune: false,
             only_stops: false,
+            refuse_pending: false,
             grants: Vec::new(),
             accept_plugins: Vec::new(),
             party: None,
@@ -133,6 +137,8 @@ pub struct ResolvedRequest {
     pub(super) hook_timeout: Option<Duration>,
     /// Applies only the kinds that a schedule's Role can write.
     pub(super) is_scheduled: bool,
+    /// If the request only stops or starts subjects, their IDs. They are rendered as if they were not paused.
+    pub(super) scaled: Option<BTreeSet<String>>,
     /// The author of the revision.
     pub(super) command: RevisionCommand,
     pub(super) attempts: Attempts,
@@ -200,6 +206,7 @@ impl ResolvedRequest {
             runtime,
             hook_timeout: engine.hook_timeout,
             is_scheduled: engine.is_scheduled,
+            scaled: None,
             command: RevisionCommand {
                 id,
                 name,
@@ -243,11 +250,14 @@ impl ResolvedRequest {
     /// Like [`ResolvedRequest::prepare`], with a head that is already read. A new chain has none.
     pub(super) async fn prepare_from<S: Store>(
         &self,
-        stored: Option<StoredHead>,
+        mut stored: Option<StoredHead>,
         store: &S,
         verb: Verb,
         options: &PrepareOptions<'_>,
     ) -> Result<Prepared, ChainUpdateError> {
+        if let Some((stored, nodes)) = stored.as_mut().zip(self.scaled.as_ref()) {
+            stored.head.edit_journal(|journal| journal.release(nodes));
+        }
         let mut inputs = self.entropy.run_inputs(self.consents.clone());
         inputs.renew.clone_from(options.renew);
         let settings = RunSettings {

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 
 use chain_cluster::apply;
 use chain_cluster::object_api::identify;
-use chain_model::state::{ObjectId, lock};
+use chain_model::state::ObjectId;
 use serde_json::Value;
 
 use super::disruption::workload;
@@ -33,15 +33,12 @@ impl Rollout<'_> {
         if workloads.is_empty() {
             return Err(ChangeError::NothingToRestart.into());
         }
-        let result = Box::pin(self.restart_workloads(&workloads)).await;
-        self.unlock_if_failed(result).await?;
-        lock::release(&self.plan.chain.store, &self.lock.holder).await?;
-        Ok(())
+        Box::pin(self.restart_workloads(&workloads)).await
     }
 
     async fn restart_workloads(&self, workloads: &BTreeSet<ObjectId>) -> Result<()> {
         let reporter = ApplyReporter::start(self, false);
-        let now = format!("{:.0}", jiff::Timestamp::now());
+        let now = format!("{:.3}", jiff::Timestamp::now());
         for part in &self.plan.parts {
             let is_selected = |object: &&Value| {
                 let id = identify(object, &part.cluster, &part.connection.namespace);

@@ -3,8 +3,7 @@
 use chain_cluster::apply;
 use chain_cluster::preflight::ensure_namespace;
 use chain_cluster::prune::prune;
-use chain_model::state::lock::{self, LockRequest};
-use chain_model::state::{Store as _, StoredHead};
+use chain_model::state::Store as _;
 use chain_process::log_target::STEP;
 use chain_render::chain_update::draining::{is_drained, is_draining};
 use chain_render::chain_update::{self, Verb};
@@ -15,28 +14,36 @@ use super::reporter::ApplyReporter;
 use super::{ChangeEvent, Plan, PrepareOptions};
 use crate::operate::health;
 use crate::stored::ChainContext;
+use crate::transaction::{self, edit_head};
 use crate::{Engine, Progress, Result};
+use chain_transaction::{Commit, CommitError, Transaction};
 
 /// One attempt to apply a plan.
 pub(super) struct Rollout<'a> {
     pub plan: &'a mut Plan,
     pub progress: &'a Progress,
-    /// How this rollout asks for the operation lock.
-    pub lock: LockRequest,
-    /// The head that this rollout wrote last. `None` if it wrote none, or if hooks may have changed the head since.
-    pub written: Option<StoredHead>,
 }
 
 impl<'a> Rollout<'a> {
     pub fn new(plan: &'a mut Plan, progress: &'a Progress) -> Self {
-        let is_create = plan.request.options.verb == Verb::Create;
-        let operation = if is_create { "create" } else { "apply" };
-        Self {
-            lock: plan.request.entropy.lock_request(operation),
-            plan,
-            progress,
-            written: None,
+        Self { plan, progress }
+    }
+
+    /// Returns the command's transaction. For a new chain, the first write begins that transaction.
+    pub async fn transaction(&self, records: &Commit<'_>) -> Result<Transaction> {
+        let (store, command) = (&self.plan.chain.store, &self.plan.request.command);
+        if records.base.is_none()
+            && !transaction::create(
+                store,
+                records.first_head(),
+                &command.name,
+                command.user.clone(),
+            )
+            .await?
+        {
+            return Err(CommitError::Conflict(records.head.chain.clone()).into());
         }
+        transaction::current()
     }
 
     pub async fn run(mut self, engine: &Engine) -> Result<()> {
@@ -62,6 +69,7 @@ impl<'a> Rollout<'a> {
         let mut primary_uid = preflight.primary_uid.take();
         if prepared.writes() && !preflight.unconfirmed.is_empty() {
             for (cluster, name) in &preflight.unconfirmed {
+                transaction::fence().await?;
                 let ensured = ensure_namespace(chain.clusters.of(cluster)?, name).await;
                 let (state, is_created) = ensured.map_err(|error| error.of_cluster(cluster))?;
                 if is_created {
@@ -83,34 +91,43 @@ impl<'a> Rollout<'a> {
         Ok(())
     }
 
-    /// Writes the head, the key Secrets and the revision. For an unchanged chain, only restores each missing reference ConfigMap. Any
-    /// write also takes the lock.
+    /// Writes the head, the key Secrets and the revision. For an unchanged chain, only restores each missing reference ConfigMap.
     async fn write_state(&mut self) -> Result<()> {
-        let Plan {
-            request,
-            chain,
-            prepared,
-            preflight,
-            ..
-        } = &mut *self.plan;
-        let (store, resolved) = (&chain.store, &request.resolved);
-        let lacks_references = std::mem::take(&mut preflight.lacks_references);
+        let lacks_references = std::mem::take(&mut self.plan.preflight.lacks_references);
+        let (store, prepared) = (&self.plan.chain.store, &self.plan.prepared);
+        let records = prepared.records(&self.plan.request.resolved)?;
+        let transaction = self.transaction(&records).await?;
         if prepared.writes() {
-            self.written = Some(prepared.commit(store, resolved, &self.lock).await?);
+            transaction.commit(store, &records).await?;
         } else if lacks_references {
-            self.written = Some(prepared.claim(store, resolved, &self.lock).await?);
+            transaction.claim(store, &records).await?;
         }
         Ok(())
     }
 
     /// Runs the steps that follow the stored revision.
     async fn apply_revision(&mut self, engine: &Engine) -> Result<()> {
-        let called = Box::pin(self.call_hooks_before_apply()).await;
-        self.unlock_if_failed(called).await?;
+        let is_new = self.plan.prepared.changed;
+        Box::pin(self.call_hooks_before_apply()).await?;
         tracing::info!(target: STEP, "applying {} objects", self.plan.prepared.objects.len());
         self.apply_and_prune(false).await?;
+        if !self
+            .plan
+            .prepared
+            .head
+            .journal()
+            .awaiting_rollout
+            .is_empty()
+        {
+            edit_head(&self.plan.chain.store, |head| {
+                head.edit_journal(|journal| journal.awaiting_rollout.clear())
+            })
+            .await?;
+        }
         self.recheck_draining();
         self.wait_until_ready().await?;
+        // A node that an earlier command has left unready must not fail a new revision.
+        Box::pin(self.plan.finish_health_checks(!is_new, self.progress)).await?;
         self.remove_drained().await?;
         tracing::info!(target: STEP, "recording revision {} as applied", self.plan.prepared.revision.number);
         self.finish(engine).await
@@ -134,12 +151,12 @@ impl<'a> Rollout<'a> {
         };
         let prepared = request.prepare(&chain.store, Verb::Apply, &options).await?;
         self.plan.replace_objects(prepared)?;
-        self.written = None;
+
         self.write_state().await
     }
 
     /// Applies the objects, and prunes the objects that are no longer part of the chain.
-    async fn apply_and_prune(&self, is_repeated: bool) -> Result<()> {
+    pub async fn apply_and_prune(&self, is_repeated: bool) -> Result<()> {
         let plan = &*self.plan;
         let reporter = ApplyReporter::start(self, is_repeated);
         let applying = async {
@@ -161,16 +178,6 @@ impl<'a> Rollout<'a> {
         };
         let result = Box::pin(applying).await;
         self.progress.emit(ChangeEvent::ApplyEnded);
-        self.unlock_if_failed(result).await
-    }
-
-    /// Releases the operation lock after a failed step, so that the next command does not have to wait for it.
-    pub async fn unlock_if_failed<T>(&self, result: Result<T>) -> Result<T> {
-        if result.is_err() {
-            lock::release(&self.plan.chain.store, &self.lock.holder)
-                .await
-                .ok();
-        }
         result
     }
 
@@ -213,14 +220,8 @@ impl<'a> Rollout<'a> {
         };
         let result = Box::pin(waiting).await;
         if result.is_err() {
-            // All objects are applied even so. Record that, and release the lock.
-            let finishing = chain_update::finish(
-                &plan.chain.store,
-                &plan.prepared.revision,
-                &self.lock.holder,
-                None,
-            );
-            if let Err(error) = finishing.await {
+            // All objects are applied even so. Record that.
+            if let Err(error) = self.mark_applied().await {
                 self.progress.emit(ChangeEvent::FinishNotRecorded(&error));
             }
         }
@@ -238,26 +239,21 @@ impl<'a> Rollout<'a> {
         if stored.version.is_from_git() || !stored.head.subjects.values().any(is_drained) {
             return Ok(());
         }
-        let rendered = Box::pin(self.render_again()).await;
-        self.unlock_if_failed(rendered).await?;
+        Box::pin(self.render_again()).await?;
         self.apply_and_prune(true).await
     }
 
-    /// Records the revision as applied and releases the lock. With `wait`, then waits until the network is healthy.
-    async fn finish(&mut self, engine: &Engine) -> Result<()> {
-        let Plan {
-            request,
-            chain,
-            prepared,
-            ..
-        } = &*self.plan;
-        chain_update::finish(
-            &chain.store,
-            &prepared.revision,
-            &self.lock.holder,
-            self.written.take(),
-        )
-        .await?;
+    async fn mark_applied(&self) -> Result<()> {
+        let (store, revision) = (&self.plan.chain.store, &self.plan.prepared.revision);
+        Ok(transaction::current()?
+            .mark_applied(store, revision)
+            .await?)
+    }
+
+    /// Records the revision as applied. With `wait`, then waits until the network is healthy.
+    async fn finish(&self, engine: &Engine) -> Result<()> {
+        let Plan { request, chain, .. } = &*self.plan;
+        self.mark_applied().await?;
         if request.options.wait && !request.options.skip_health_check {
             let name = &request.resolved.chain;
             let current = Box::pin(ChainContext::current(engine, &chain.primary, name)).await?;

@@ -1,9 +1,9 @@
 //! The checks that protect a running network. They run after planning and before the first write.
 
 use chain_cluster::predecessor::{Predecessor, Running};
+use chain_operate::operate::{BEFORE_CHANGE, about, hooks};
 use chain_plugin_sdk::change::Arguments;
 use chain_process::log_target::STEP;
-use chain_render::operate::{BEFORE_CHANGE, about, hooks};
 use chain_runtime::contract::Subject;
 use serde_json::json;
 

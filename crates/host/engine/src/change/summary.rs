@@ -9,7 +9,7 @@ use crate::Progress;
 use crate::operate::hooks::HookCall;
 
 /// What a plan changes in an existing chain. Subjects are given by their IDs.
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub struct Summary {
     /// The subjects to add.
     pub add: Vec<String>,

@@ -11,7 +11,7 @@ use chain_render::chain_update::Prepared;
 use chain_render::disruption::AllowedDown;
 
 /// The effect of a change on existing objects.
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub struct Updates {
     /// The number of objects that are updated.
     pub objects: usize,

@@ -50,7 +50,7 @@ impl Plan {
             .collect()
     }
 
-    async fn wait_for_workloads(
+    pub(super) async fn wait_for_workloads(
         &self,
         is_wanted: &dyn Fn(&ObjectId) -> bool,
         progress: &Progress,

@@ -7,7 +7,7 @@ use chain_model::state::directory::DirectoryStore;
 use chain_model::state::{Store, SubjectRecord, Vault};
 use chain_process::parallel;
 use chain_render::Resolved;
-use chain_render::chain_update::{self, Prepared, Verb};
+use chain_render::chain_update::{Prepared, Verb};
 use chain_render::gitops::vault_files;
 use chain_render::manifest::{Finished, Object, yaml};
 use chain_render::output_dir::{Link, OutputDir, OutputFile, manifests_of, subject_files};
@@ -69,8 +69,14 @@ impl Folder {
         let lock_request = request.entropy.lock_request("create");
         // `.gitignore` comes before the first key.
         let gitignore = output.ignore_secrets(&[])?;
-        if prepared.writes() {
-            prepared.commit(&store, resolved, &lock_request).await?;
+        let head = &prepared.head;
+        let mut transaction = None;
+        if prepared.writes() || head.applied < head.revision || head.lock.is_some() {
+            let records = prepared.records(resolved)?;
+            transaction
+                .insert(records.begin(&store, lock_request).await?)
+                .commit(&store, &records)
+                .await?;
         }
         // An earlier run may have stopped after it stored the keys. Read them all, so that no file is missing.
         let vaults = all_vaults(&store).await?;
@@ -94,7 +100,10 @@ impl Folder {
         files.extend(namespace_files(resolved, &namespaces)?);
         let gitignore = output.ignore_secrets(&files)?.or(gitignore);
         let mut paths = output.write(&files)?;
-        chain_update::finish(&store, &prepared.revision, &lock_request.holder, None).await?;
+        if let Some(transaction) = transaction {
+            transaction.mark_applied(&store, &prepared.revision).await?;
+            transaction.end(&store).await?;
+        }
         // The GitOps files contain the final state records, so they come last.
         let applied = namespaces.iter().chain(&objects).collect();
         paths.extend(

@@ -7,6 +7,7 @@ use futures::future::LocalBoxFuture;
 use serde_json::{Value, json};
 
 use super::OperationEvent;
+use crate::transaction;
 use crate::{Progress, Result, with_causes};
 use chain_cluster::attach::{Terminal, attach};
 use chain_cluster::exec::{ExecRequest, exec};
@@ -14,9 +15,8 @@ use chain_cluster::forward::{HttpRequest, PodPort, TlsSettings};
 use chain_cluster::logs::{LogTarget, collect};
 use chain_cluster::wait::{parse_wait, ready_pod, wait};
 use chain_cluster::{Clusters, Connection};
-use chain_model::state::store::update_head;
-use chain_model::state::{Head, Store, StoreError};
-use chain_render::operate::{StepExecutor, done, failure, streams, unknown_act};
+use chain_model::state::Store;
+use chain_operate::operate::{StepExecutor, done, failure, streams, unknown_act};
 use chain_render::run::Renewal;
 use chain_runtime::contract::Subject;
 use chain_runtime::contract::operate::{Failure, Http, Response};
@@ -88,8 +88,9 @@ impl<'a, S> ClusterExecutor<'a, S> {
         found.map_err(|error| failure("not-found", error.to_string()))
     }
 
-    /// The namespace and name of a subject's pod. For a Deployment, that is one of its ready pods.
+    /// Checks the lock, and returns the namespace and name of a subject's pod. For a Deployment, that is one of its ready pods.
     async fn pod(&self, on: &Subject) -> Result<(String, String), Failure> {
+        fence().await?;
         let missing = |what: &str| failure("not-found", format!("`{}` has no {what}", on.id));
         let workload = on.workload.as_deref().unwrap_or_default();
         let name = match workload.split_once('/') {
@@ -112,6 +113,12 @@ impl<'a, S> ClusterExecutor<'a, S> {
         result.map_err(|error| failure("refused", with_causes(&error)))?;
         Ok(done())
     }
+}
+
+async fn fence() -> Result<(), Failure> {
+    transaction::fence()
+        .await
+        .map_err(|error| failure("refused", with_causes(&error)))
 }
 
 impl<S: Store> StepExecutor for ClusterExecutor<'_, S> {
@@ -233,14 +240,15 @@ impl<S: Store> StepExecutor for ClusterExecutor<'_, S> {
     }
 
     async fn remember(&self, on: &Subject, key: &str, state: Value) -> Result<Response, Failure> {
-        update_head(self.store, |head: &mut Head| {
-            if let Some(record) = head.subjects.get_mut(&on.id) {
-                record.state.insert(key.to_owned(), state.clone());
-            }
-            Ok::<(), StoreError>(())
-        })
-        .await
-        .map_err(|error| failure("refused", error.to_string()))?;
+        let stored = if transaction::is_locked() {
+            transaction::edit_head(self.store, |head| {
+                head.set_mark(&on.id, key, Some(state.clone()))
+            })
+            .await
+        } else {
+            chain_transaction::remember(self.store, &on.id, key, &state).await
+        };
+        stored.map_err(|error| failure("refused", error.to_string()))?;
         Ok(done())
     }
 

@@ -59,9 +59,10 @@ pub async fn wait(chain: &ChainContext, timeout: Duration, progress: &Progress) 
 
 /// Converts a diagnostic of a plugin to a health problem.
 pub fn fault(note: Diagnostic) -> Fault {
-    Fault {
-        message: note.message,
-        hint: note.hint,
+    let code = chain_model::finding::Code::of_plugin(&note.code);
+    match note.severity {
+        Severity::Error => code.error(note.message, note.hint),
+        _ => code.warning(note.message, note.hint),
     }
 }
 

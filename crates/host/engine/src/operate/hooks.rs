@@ -12,19 +12,19 @@ use serde_json::Value;
 use super::OperationEvent;
 use super::cluster_executor::ClusterExecutor;
 use crate::grants::Grants;
+use crate::transaction::edit_head;
 use crate::{Event, Progress, Result};
 use chain_cluster::Clusters;
 use chain_cluster::rights::Right;
-use chain_model::state::store::update_head;
 use chain_model::state::{Head, ObjectId, Store, StoreError};
-use chain_render::chain_update::Prepared;
-use chain_render::expand::topology;
-use chain_render::operate::{
+use chain_operate::operate::{
     BACKUP, BEFORE_CHANGE, BEFORE_RESTART, CHOOSE_OPTIONS, GATE, HEALTH, HOOKS, METRICS, OBSERVE,
     OperateError, OperationCall, OperationScope, QUORUM, READY, REPAIR, STATUS, about, hooks,
     run_operation, serves,
 };
-use chain_render::secrets::{Consents, Secrets, SecretsUser};
+use chain_operate::secrets::{Consents, Secrets, SecretsUser};
+use chain_render::chain_update::Prepared;
+use chain_render::expand::topology;
 use chain_render::{Resolved, ResolvedService};
 use chain_runtime::Runtime;
 use chain_runtime::contract::operate::Report;
@@ -102,11 +102,10 @@ impl<S: Store> HookRun<'_, S> {
         }
         for subject in &due {
             self.call_about(hook, subject).await?;
-            update_head(self.store, |head: &mut Head| {
+            edit_head(self.store, |head| {
                 if let Some(record) = head.subjects.get_mut(subject) {
                     record.due.remove(hook);
                 }
-                Ok::<(), StoreError>(())
             })
             .await?;
         }
@@ -192,7 +191,7 @@ impl<S: Store> HookRun<'_, S> {
         if self.operations_about(GATE, &subject.id).next().is_none() {
             return Ok(());
         }
-        update_head(self.store, |head: &mut Head| {
+        edit_head(self.store, |head| {
             if let Some(record) = head.subjects.get_mut(&subject.id) {
                 if is_due {
                     record.due.insert(GATE.to_owned());
@@ -200,7 +199,6 @@ impl<S: Store> HookRun<'_, S> {
                     record.due.remove(GATE);
                 }
             }
-            Ok::<(), StoreError>(())
         })
         .await?;
         Ok(())

@@ -15,10 +15,10 @@ use crate::stored::ChainContext;
 use crate::{Progress, Result, with_causes};
 use chain_cluster::ClusterStore;
 use chain_model::state::StoreError;
-use chain_render::operate::{
+use chain_operate::operate::{
     BACKUP, HEALTH, OperateError, OperationCall, OperationScope, about, hooks, run_operation,
 };
-use chain_render::secrets::{Consents, Secrets, SecretsUser};
+use chain_operate::secrets::{Consents, Secrets, SecretsUser};
 use chain_runtime::contract::operate::Report;
 use chain_runtime::contract::{Diagnostic, Severity};
 
@@ -176,7 +176,7 @@ impl<'a> NetworkHooks<'a> {
             ready: Some(nodes),
             peers: false,
         };
-        let answer = chain_render::observe::observe(
+        let answer = chain_operate::observe::observe(
             &chain.services,
             &scope,
             &args,
@@ -201,7 +201,7 @@ impl<'a> NetworkHooks<'a> {
     pub async fn backup_rules(&self) -> Result<backup::Answer, OperateError> {
         let (chain, scope, args) = (self.chain, self.scope(), json!({}));
         let executor = self.quiet_executor();
-        let answers = chain_render::chain_hook::call::<backup::Answer, _>(
+        let answers = chain_operate::chain_hook::call::<backup::Answer, _>(
             BACKUP,
             &args,
             &chain.services,

@@ -15,10 +15,10 @@ use crate::{Engine, Progress, Result};
 use chain_cluster::Connection;
 use chain_cluster::status::ChainStatus;
 use chain_model::state::Head;
+use chain_operate::observe::{is_observed, observe_with_transactions};
+use chain_operate::operate::{OperateError, OperationScope};
+use chain_operate::secrets::Consents;
 use chain_render::connect::{ConnectError, describe};
-use chain_render::observe::{is_observed, observe_with_transactions};
-use chain_render::operate::{OperateError, OperationScope};
-use chain_render::secrets::Consents;
 
 /// A chain, and what its nodes have reported so far.
 pub struct ObservedChain {

@@ -1,6 +1,7 @@
 //! Runs an operation that a user requests.
 
 use std::borrow::Cow;
+use std::cell::Cell;
 
 use futures::future::LocalBoxFuture;
 use serde_json::{Value, json};
@@ -8,19 +9,24 @@ use serde_json::{Value, json};
 use super::cluster_executor::{Amend, Amendment};
 use super::network_hooks::NetworkHooks;
 use super::{OperationError, OperationEvent, ServiceOperation};
+use crate::Error;
+use crate::change::{ChangeError, Options};
 use crate::run_inputs::draw;
 use crate::stored::ChainContext;
 use crate::stored::address_finder::AddressFinder;
+use crate::transaction::{self, exclusive};
 use crate::{Engine, Progress, Result, change};
 use chain_cluster::attach::Terminal;
 use chain_model::spec::LoadedSpec;
 use chain_model::state::Store as _;
+use chain_operate::operate::{OperationCall, OperationScope, REPAIR, run_operation};
+use chain_operate::secrets::Secrets;
+use chain_plugin_sdk::descriptor::Changes;
 use chain_render::offline::run_offline;
-use chain_render::operate::{OperationCall, OperationScope, REPAIR, run_operation};
-use chain_render::secrets::Secrets;
 use chain_render::{Inputs, Resolved, ResolvedService, resolve};
 use chain_runtime::contract::Blob;
 use chain_runtime::contract::operate::Report;
+use chain_transaction::CommitError;
 
 /// An operation to run.
 pub struct Request<'a> {
@@ -58,6 +64,9 @@ impl<'a> Request<'a> {
 
 impl Engine {
     /// Runs an operation on a stored chain, and applies the changes of the spec that the operation requests.
+    ///
+    /// An operation that declares [`Changes`] holds the lock throughout. Any other operation takes the lock at its first
+    /// amendment, so queries and application transactions run beside other commands.
     pub async fn operate(
         &self,
         chain: &ChainContext,
@@ -76,6 +85,47 @@ impl Engine {
             }
             .into());
         }
+        exclusive(async {
+            let is_hook =
+                ["before-add", "after-ready", "before-remove"].contains(&operation.hook.as_str());
+            if operation.changes().is_none() && !is_hook {
+                return Box::pin(self.run_operation(chain, request, progress)).await;
+            }
+            let chain = self
+                .own(chain, &format!("run {}", operation.name), progress)
+                .await?;
+            let key = request.operation.0.key();
+            let latest = super::operations(&chain.services)
+                .find(|(service, other)| service.key() == key && other.name == operation.name);
+            let latest = latest.filter(|_| {
+                chain
+                    .topology
+                    .subjects
+                    .iter()
+                    .any(|subject| subject.id == request.subject)
+            });
+            let operation =
+                latest.ok_or_else(|| CommitError::Conflict(chain.head.chain.clone()))?;
+            Box::pin(self.run_operation(
+                &chain,
+                Request {
+                    operation,
+                    ..request
+                },
+                progress,
+            ))
+            .await
+        })
+        .await
+    }
+
+    async fn run_operation(
+        &self,
+        chain: &ChainContext,
+        request: Request<'_>,
+        progress: &Progress,
+    ) -> Result<Report> {
+        let (_, operation) = request.operation;
         let network = NetworkHooks::new(chain)?;
         let secrets = network.secrets(request.operation, request.subject).await?;
         let mut topology = Cow::Borrowed(&chain.topology);
@@ -93,7 +143,15 @@ impl Engine {
             command: format!("run {}", operation.name),
             allow_quorum_loss: request.args.get("allowQuorumLoss") == Some(&true.into()),
             progress,
+            may_render: Cell::new(false),
         };
+        // This check precedes the state that the operation stores, which also changes what is rendered.
+        match operation.changes() {
+            // A later refusal could leave the ledger half changed.
+            Some(Changes::Spec) => amender.check().await?,
+            Some(Changes::Network) => drop(amender.check().await),
+            None => {}
+        }
         let mut executor = network.executor(progress, Some(&amender));
         executor.terminal = request.terminal;
         let call = request.into_call(&chain.services, draw()?.seed, secrets);
@@ -131,12 +189,14 @@ struct Amender<'a> {
     command: String,
     allow_quorum_loss: bool,
     progress: &'a Progress,
+    may_render: Cell<bool>,
 }
 
 impl Amend for Amender<'_> {
     fn amend(&self, amendment: Amendment) -> LocalBoxFuture<'_, Result<()>> {
         Box::pin(async move {
-            change::amend(
+            self.check().await?;
+            change::apply_amendment(
                 self.engine,
                 self.chain,
                 &amendment,
@@ -150,11 +210,33 @@ impl Amend for Amender<'_> {
 }
 
 impl Amender<'_> {
+    /// Locks the chain, and checks once that the operation may render it.
+    async fn check(&self) -> Result<()> {
+        if self.may_render.get() {
+            return Ok(());
+        }
+        let latest = self
+            .engine
+            .own(self.chain, &self.command, self.progress)
+            .await?;
+        // A merge patch replaces whole lists, so a patch from an outdated spec would undo the change of another command.
+        let (seen, now) = (&self.chain.revision, &latest.revision);
+        if seen.configuration() != now.configuration() || seen.public != now.public {
+            return Err(CommitError::Conflict(latest.head.chain).into());
+        }
+        Box::pin(self.engine.check_may_render(&latest, &self.command)).await?;
+        self.may_render.set(true);
+        Ok(())
+    }
+
     /// Applies the chain again if the operation changed its voters, so that the disruption budgets match the new quorum.
     async fn update_budgets(&self) -> Result<()> {
         let (engine, before) = (self.engine, self.chain);
         let stored = before.store.load_head().await?;
-        if stored.is_none_or(|stored| stored.head.subjects == before.head.subjects) {
+        let is_foreign = |revision| revision != before.head.revision && !transaction::is_locked();
+        if stored.is_none_or(|stored| {
+            stored.head.subjects == before.head.subjects || is_foreign(stored.head.revision)
+        }) {
             return Ok(());
         }
         let after = before.reload(engine).await?;
@@ -162,7 +244,21 @@ impl Amender<'_> {
         if old == NetworkHooks::new(&after)?.quorums(&[]).await? {
             return Ok(());
         }
-        let same = Amendment::Spec(json!({}));
-        change::amend(engine, &after, &same, &self.command, false, self.progress).await
+        match self.amend(Amendment::Spec(json!({}))).await {
+            Err(Error::Change(
+                ChangeError::RevisionPending { .. } | ChangeError::UpgradePending(_),
+            )) => {
+                // This updates only the budgets.
+                engine
+                    .resume(
+                        &after,
+                        &[].into(),
+                        Options::default().timeout,
+                        self.progress,
+                    )
+                    .await
+            }
+            result => result,
+        }
     }
 }

@@ -1,5 +1,6 @@
 //! The steps that only a `repair` hook may take: stop the node, take data out of use, and start the node again.
 
+use std::cell::RefCell;
 use std::collections::BTreeMap;
 
 use chain_cluster::exec::{ExecRequest, exec};
@@ -11,9 +12,11 @@ use serde_json::json;
 
 use super::{RepairError, Request};
 use crate::backup::volumes::{self, remove_left_pods};
+use crate::change::{Options, Plan, with_descendants};
 use crate::operate::cluster_executor::{Amend, Amendment, NodeStep};
 use crate::stop::changed;
 use crate::stored::ChainContext;
+use crate::transaction::edit_head;
 use crate::{Engine, Progress, Result, change};
 
 /// Moves paths into `.discarded`. The arguments are the paths and, last, the volume's folder. `.` stands for all entries.
@@ -36,6 +39,16 @@ while [ $# -gt 1 ]; do
 	shift
 done"#;
 
+/// What a repair knows about the rendered objects. Most repairs leave them as they are, but a hook may store state that the
+/// node needs in its configuration, such as a new member ID.
+#[derive(Default)]
+pub(super) struct Configuration {
+    /// A digest of the objects before the hooks stored anything.
+    digest: RefCell<String>,
+    /// Whether no other rollout was pending when the repair began.
+    may_render: bool,
+}
+
 /// Changes the chain on behalf of the `repair` hooks of one node.
 #[derive(Clone, Copy)]
 pub(super) struct NodeSteps<'a> {
@@ -44,6 +57,7 @@ pub(super) struct NodeSteps<'a> {
     pub progress: &'a Progress,
     pub chain: &'a ChainContext,
     pub node: &'a Subject,
+    pub configuration: &'a Configuration,
 }
 
 impl Amend for NodeSteps<'_> {
@@ -74,33 +88,111 @@ impl NodeSteps<'_> {
         format!("repair {}", self.node.name)
     }
 
-    /// Starts the node if it is stopped.
-    pub(super) async fn start(self) -> Result<()> {
-        if !self.chain.stopped()?.contains(&self.node.id) {
-            return Ok(());
+    fn options(self) -> Options {
+        Options {
+            timeout: self.request.timeout,
+            allow_quorum_loss: self.request.allow_quorum_loss,
+            no_prune: true,
+            command: Some(self.revision_name()),
+            ..Options::default()
         }
-        remove_left_pods(self.chain, std::slice::from_ref(&self.node.id)).await?;
-        self.apply(&Amendment::Spec(self.stopped_patch(false)?))
+    }
+
+    /// Renders the latest revision.
+    pub(super) async fn plan(self) -> Result<Plan> {
+        let request = change::Request::new(self.chain.latest_file().await?, self.options());
+        Box::pin(self.engine.plan_unchecked(request, &Progress::default())).await
+    }
+
+    /// Returns the configuration from before the repair, which an interrupted command may have begun.
+    pub(super) async fn configuration(self) -> Result<Configuration> {
+        let mut journal = self.chain.head.journal();
+        let digest = match journal.repairing.remove(&self.node.id) {
+            Some(digest) => digest,
+            None if journal.awaiting_rollout.contains(&self.node.id) => String::new(),
+            None => self.plan().await?.configuration_digest(),
+        };
+        let may_render = self
+            .engine
+            .check_may_render(self.chain, &self.revision_name())
             .await
+            .is_ok();
+        Ok(Configuration {
+            digest: digest.into(),
+            may_render,
+        })
+    }
+
+    /// Starts the node if it is stopped, and makes the disruption budgets count the votes that the hooks have restored.
+    pub(super) async fn start(self) -> Result<()> {
+        let (engine, chain, id) = (self.engine, self.chain, &self.node.id);
+        let nodes = with_descendants(chain, id)?;
+        let current = chain.resolved.spec.stopped.clone().unwrap_or_default();
+        let mut wanted = None;
+        if chain_render::stopped::stopped(&current, &chain.topology.subjects)?.contains(id) {
+            // A repair by version 0.1.0 has no journal.
+            remove_left_pods(chain, std::slice::from_ref(id)).await?;
+            wanted = Some(changed(
+                std::slice::from_ref(id),
+                false,
+                &current,
+                &chain.topology.subjects,
+            )?);
+        }
+        if self.plan().await?.configuration_digest() == *self.configuration.digest.borrow() {
+            return match wanted {
+                Some(wanted) => engine
+                    .set_stopped(chain, &nodes, wanted, self.options(), self.progress)
+                    .await
+                    .map(drop),
+                None => {
+                    engine
+                        .resume(chain, &nodes, self.request.timeout, self.progress)
+                        .await
+                }
+            };
+        }
+        // If this command may not render, `apply` or `rollback` starts the node before it restarts any other.
+        let handing_over = edit_head(&chain.store, |head| {
+            head.edit_journal(|journal| {
+                let held = journal.repairing.extract_if(.., |id, _| nodes.contains(id));
+                journal.awaiting_rollout.extend(held.map(|(id, _)| id));
+            });
+        });
+        handing_over.await?;
+        self.apply(&Amendment::Spec(
+            json!({"stopped": wanted.unwrap_or(current)}),
+        ))
+        .await
     }
 
     async fn stop(self) -> Result<()> {
-        self.apply(&Amendment::Stop(self.stopped_patch(true)?))
-            .await?;
+        let digest = self.configuration.digest.borrow().clone();
         let (connection, workload) = volumes::workload(self.chain, self.node).await?;
-        Ok(volume_pod::wait_stopped(&connection, &workload, self.request.timeout).await?)
-    }
 
-    fn stopped_patch(self, stop: bool) -> Result<serde_json::Value> {
-        let current = self.chain.resolved.spec.stopped.clone().unwrap_or_default();
-        let node = std::slice::from_ref(&self.node.id);
-        Ok(json!({"stopped": changed(node, stop, &current, &self.chain.topology.subjects)?}))
+        Box::pin(self.engine.pause(
+            self.chain,
+            &self.node.id,
+            Some(&digest),
+            self.options(),
+            self.progress,
+        ))
+        .await?;
+        Ok(volume_pod::wait_stopped(&connection, &workload, self.request.timeout).await?)
     }
 
     async fn apply(self, amendment: &Amendment) -> Result<()> {
         let (engine, chain, progress) = (self.engine, self.chain, self.progress);
         let (name, allow_quorum_loss) = (self.revision_name(), self.request.allow_quorum_loss);
-        change::amend(engine, chain, amendment, &name, allow_quorum_loss, progress).await
+        if !self.configuration.may_render {
+            engine.check_may_render(chain, &name).await?;
+        }
+        change::apply_amendment(engine, chain, amendment, &name, allow_quorum_loss, progress)
+            .await?;
+        self.configuration
+            .digest
+            .replace(self.plan().await?.configuration_digest());
+        Ok(())
     }
 
     async fn discard(self, volumes: &BTreeMap<String, Vec<String>>) -> Result<()> {
@@ -130,8 +222,7 @@ impl NodeSteps<'_> {
         let is_running = !chain.stopped()?.contains(&self.node.id);
         volume_pod::check(&own.connection, pod, is_running).await?;
         self.stop().await?;
-        let pod = volume_pod::start(&own.connection, pod, self.request.timeout).await?;
-        let moving = async {
+        let move_data = async |pod: &ExecRequest| {
             for ((claim, _), paths) in claims.iter().zip(volumes.values()) {
                 let request = ExecRequest {
                     command: discard_command(paths, claim),
@@ -151,10 +242,8 @@ impl NodeSteps<'_> {
             }
             Ok(())
         };
-        let moved: Result<()> = moving.await;
-        let removed = volume_pod::remove(&own.connection, &pod).await;
-        moved?;
-        Ok(removed?)
+        own.with_pod(chain, pod, self.request.timeout, move_data)
+            .await
     }
 }
 

@@ -1,17 +1,11 @@
-//! Fills the volumes of a stopped chain from its backup, several nodes at a time. The chain is locked meanwhile, because a second
-//! restore would empty the volumes of nodes that the first one has started.
+//! Fills the volumes of a stopped chain from its backup, several nodes at a time.
 
 use std::collections::BTreeMap;
-use std::convert::Infallible;
 use std::io;
-use std::time::Duration;
 
-use chain_cluster::ClusterStore;
 use chain_cluster::exec::ExecRequest;
-use chain_cluster::volume_pod::{self, wait_stopped};
+use chain_cluster::volume_pod::wait_stopped;
 use chain_cluster::volume_stream::VolumeUpload;
-use chain_model::state::lock;
-use chain_render::chain_update::acquire;
 use tokio::sync::mpsc;
 use tokio::task::{JoinHandle, spawn_blocking};
 
@@ -21,12 +15,9 @@ use super::{Request, RestoreError};
 use crate::backup::parallel::Tasks;
 use crate::backup::volumes::{self, NodeVolumes};
 use crate::backup::{AgeError, ArchiveReader, BackupEvent, SavedVolume, part};
-use crate::run_inputs::{draw, renew_lock};
 use crate::stored::ChainContext;
 use crate::{ErrorContext as _, Interrupt, Progress, Result};
 
-/// Pause between two renewals of the lock, which expires after a minute.
-const RENEWAL: Duration = Duration::from_secs(20);
 /// How many parts of one node are decompressed ahead of the upload.
 const READ_AHEAD: usize = 2;
 
@@ -51,37 +42,12 @@ pub(super) async fn fill(
     }
     let filler = Filler {
         request,
-        uid: &chain.head.uid,
+        chain,
         progress,
         interrupt,
         tasks: Tasks::default(),
     };
-    let (store, entropy) = (&chain.store, draw()?);
-    let lock_request = entropy.lock_request("restore");
-    let locked = acquire(store, &lock_request, entropy.now_ms).await?;
-    let work = async {
-        if locked.head.restored_backup() != Some(contents.id.as_str()) {
-            return Err(RestoreError::AlreadyRestored.into());
-        }
-        filler.fill_all(&nodes, saved).await?;
-        // Another command that has taken the lock may have started nodes.
-        lock::fence(store, &lock_request.holder).await?;
-        Ok(())
-    };
-    let outcome = tokio::select! {
-        outcome = Box::pin(work) => outcome,
-        never = keep_lock(store, &lock_request.holder) => match never {},
-    };
-    lock::release(store, &lock_request.holder).await.ok();
-    outcome
-}
-
-/// Renews the lock for as long as it is polled. The caller checks at the end whether the lock was lost.
-async fn keep_lock(store: &ClusterStore, holder: &str) -> Infallible {
-    loop {
-        tokio::time::sleep(RENEWAL).await;
-        renew_lock(store, holder).await.ok();
-    }
+    Box::pin(filler.fill_all(&nodes, saved)).await
 }
 
 fn node_of<'a>(nodes: &'a [NodeVolumes], volume: &SavedVolume) -> Option<&'a NodeVolumes> {
@@ -94,7 +60,7 @@ fn node_of<'a>(nodes: &'a [NodeVolumes], volume: &SavedVolume) -> Option<&'a Nod
 /// Reads a backup once, and passes each part to the task that fills its node.
 struct Filler<'a> {
     request: &'a Request,
-    uid: &'a str,
+    chain: &'a ChainContext,
     progress: &'a Progress,
     interrupt: &'a Interrupt,
     tasks: Tasks,
@@ -160,19 +126,18 @@ impl Filler<'_> {
         let timeout = self.request.timeout;
         wait_stopped(&node.connection, &node.workload, timeout).await?;
         let mounts = node.mounts();
-        let volumes = node.pod(self.uid, &mounts, self.request.image.as_deref());
-        let pod = volume_pod::start(&node.connection, volumes, timeout).await?;
-        let filling = async {
-            for (volume, count) in &data.volumes {
-                self.fill_volume(node, &pod, &volume.claim, *count, &mut parts)
-                    .await?;
-            }
-            Ok(())
+        let volumes = node.pod(&self.chain.head.uid, &mounts, self.request.image.as_deref());
+        let fill = async |pod: &ExecRequest| {
+            let filling = async {
+                for (volume, count) in &data.volumes {
+                    self.fill_volume(node, pod, &volume.claim, *count, &mut parts)
+                        .await?;
+                }
+                Ok(())
+            };
+            self.until_stopped(filling).await
         };
-        let filled = self.until_stopped(filling).await;
-        let removed = volume_pod::remove(&node.connection, &pod).await;
-        filled.map_err(|error| node.explain(error))?;
-        Ok(removed?)
+        node.with_pod(self.chain, volumes, timeout, fill).await
     }
 
     async fn fill_volume(
@@ -190,6 +155,7 @@ impl Filler<'_> {
             let part = parts.recv().await.ok_or_else(|| named(AgeError::Damaged))?;
             let part = part.await.map_err(io::Error::other)?.map_err(named)?;
             bytes += part.len() as u64;
+            crate::transaction::fence().await?;
             if number == 0 {
                 // The first part may be hours into the backup, and proxies close idle connections.
                 upload = Some(VolumeUpload::begin(&node.connection.client, pod, claim).await?);

@@ -30,6 +30,7 @@ pub(super) fn head(saved: &Head, origin: &Origin, home: &str, id: &str) -> Head 
     for subject in head.stopped_for_backup() {
         head.mark_for_backup(&subject, false);
     }
+    head.edit_journal(chain_model::state::journal::Journal::keep_only_repairs);
     head.forget_other_copies();
     head.mark_starting(None);
     head.mark_restored(Some(id));

@@ -5,8 +5,8 @@ use chain_process::suggestion::suggest;
 
 use super::RestoreError;
 use crate::backup::{BackupEvent, Contents, Origin};
-use crate::head::edit_head;
 use crate::stored::other_copies::{CopySearch, Lookup, OtherCopy, place_of};
+use crate::transaction::edit_head;
 use crate::{Engine, Progress, Result};
 
 /// Returns the stopped or deleted copies of the chain in other places.
@@ -73,7 +73,7 @@ pub(super) async fn link(
         .await?;
         let (there, chain) = (&copy.connection, &copy.head.chain);
         let other_store = ClusterStore::new(there, chain, &copy.head.uid, &there.namespace);
-        let marked = edit_head(&other_store, |head| {
+        let marked = crate::transaction::edit_separately(&other_store, "restore", |head| {
             let mut known = head.other_copies::<Origin>();
             known.restored_to.insert(restored.clone());
             head.set_other_copies(&known);

@@ -8,8 +8,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use chain_model::spec::Stopped;
+use chain_operate::observe::is_observed;
 use chain_plugin_sdk::quorum::Group;
-use chain_render::observe::is_observed;
 use chain_render::stopped::stopped;
 use chain_runtime::contract::Subject;
 use tokio::time::Instant;
@@ -17,9 +17,9 @@ use tokio::time::Instant;
 use super::{Plan, RestoreError};
 use crate::backup::BackupEvent;
 use crate::change::{Request, ready_nodes};
-use crate::head::edit_head;
 use crate::operate::network_hooks::{Heights, NetworkHooks, lag, raise};
 use crate::stored::ChainContext;
+use crate::transaction::edit_head;
 use crate::{Engine, Interrupt, Progress, Result};
 
 /// Pause between two checks of the started nodes.
@@ -70,7 +70,8 @@ impl Starter<'_> {
     pub(super) async fn start(&self) -> Result<()> {
         let (plan, chain) = (self.plan, self.chain);
         let named = plan.file.spec.stopped.clone().unwrap_or_default();
-        let left_stopped = stopped(&named, &chain.topology.subjects)?;
+        let mut left_stopped = stopped(&named, &chain.topology.subjects)?;
+        left_stopped.extend(chain.head.journal().held_down().cloned());
         let copied = plan.saved.copied.iter().map(|node| &node.id);
         let live: Vec<&String> = copied.filter(|id| !left_stopped.contains(*id)).collect();
         self.start_quorum(&live, &left_stopped).await?;

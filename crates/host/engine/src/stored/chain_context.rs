@@ -17,6 +17,7 @@ use chain_runtime::contract::{Subject, Topology};
 use chain_runtime::{Catalog, Runtime};
 
 /// One chain, with what operations need of it.
+#[derive(Clone)]
 pub struct ChainContext {
     /// The content of the state ConfigMap.
     pub head: Head,
@@ -168,19 +169,31 @@ impl ChainContext {
         stored_spec::file_of(home, &self.head, &self.revision).await
     }
 
+    /// Returns the file of the latest revision, which the running command may have written since it read this chain.
+    pub(crate) async fn latest_file(&self) -> Result<ChainFile> {
+        let latest = self.store.load_head().await?.map(|stored| stored.head);
+        let Some(head) = latest.filter(|head| head.revision != self.head.revision) else {
+            return self.file().await;
+        };
+        let revision = self.store.read_revision(head.revision).await?;
+        stored_spec::file_of(self.clusters.of("")?, &head, &revision).await
+    }
+
     /// Finds a subject of a kind by its ID, by its name, by the part of its name before the first dot if that is unique, or as
     /// `NAME.PARENT`.
     pub fn subject(&self, kind: &str, name: &str) -> Option<&Subject> {
         named(&self.topology.subjects, kind, name)
     }
 
-    /// Ids of the subjects that are stopped on purpose.
+    /// Ids of the subjects that are stopped on purpose, or paused.
     ///
     /// # Errors
     /// The stored spec names a subject that does not exist.
     pub fn stopped(&self) -> Result<BTreeSet<String>> {
         let named = self.resolved.spec.stopped.clone().unwrap_or_default();
-        Ok(stopped(&named, &self.topology.subjects)?)
+        let mut ids = stopped(&named, &self.topology.subjects)?;
+        ids.extend(self.head.journal().nodes().cloned());
+        Ok(ids)
     }
 
     /// This party's subjects that have a workload.

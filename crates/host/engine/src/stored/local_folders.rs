@@ -11,6 +11,7 @@ use chain_model::spec::LoadedSpec;
 use chain_model::state::store::digest_of;
 use chain_process::own_folder;
 use chain_render::Resolved;
+use chain_transaction::amend::folder_values;
 use serde_json::Value;
 
 /// Paths by digest.
@@ -64,67 +65,4 @@ pub fn restore_paths(uid: &str, loaded: &mut LoadedSpec) -> serde_json::Result<V
     }
     loaded.file.spec = serde_json::from_value(spec)?;
     Ok(restored)
-}
-
-/// Adds `files` to each folder that an operation names only by its digest, from the same key and digest in the spec `before`.
-pub(crate) fn complete(spec: &mut Value, before: &Value) {
-    let known = folder_values(before);
-    let key = |pointer: &str| pointer.rsplit('/').next().map(str::to_owned);
-    for (pointer, digest) in folder_values(spec) {
-        let same = known
-            .iter()
-            .find(|(earlier, other)| *other == digest && key(earlier) == key(&pointer));
-        if let Some(stored) = same.and_then(|(earlier, _)| before.pointer(earlier))
-            && let Some(value) = spec.pointer_mut(&pointer)
-        {
-            value.clone_from(stored);
-        }
-    }
-}
-
-/// Returns the JSON pointer and the digest of each value in `value` that has the form of a folder.
-fn folder_values(value: &Value) -> Vec<(String, String)> {
-    let children: Vec<(String, &Value)> = match value {
-        Value::Array(items) => (0..)
-            .map(|index: usize| index.to_string())
-            .zip(items)
-            .collect(),
-        Value::Object(fields) => {
-            if fields.keys().all(|key| key == "digest" || key == "files")
-                && let Some(Value::String(digest)) = fields.get("digest")
-            {
-                return vec![(String::new(), digest.clone())];
-            }
-            let escape = |key: &str| key.replace('~', "~0").replace('/', "~1");
-            fields
-                .iter()
-                .map(|(key, field)| (escape(key), field))
-                .collect()
-        }
-        _ => Vec::new(),
-    };
-    let below = children.into_iter().flat_map(|(key, child)| {
-        let found = folder_values(child).into_iter();
-        found.map(move |(pointer, digest)| (format!("/{key}{pointer}"), digest))
-    });
-    below.collect()
-}
-
-#[cfg(test)]
-mod tests {
-    use serde_json::json;
-
-    use super::*;
-
-    #[test]
-    fn an_operation_can_name_a_folder_by_its_digest() {
-        let folder = |file: &str| json!({"digest": "d", "files": {file: "text"}});
-        let before = json!({"apps": [{"assets": folder("a"), "source": folder("b")}]});
-        let mut spec = json!({"apps": [{"source": {"digest": "e"}}, {"source": {"digest": "d"}}]});
-        complete(&mut spec, &before);
-        assert_eq!(
-            spec,
-            json!({"apps": [{"source": {"digest": "e"}}, {"source": folder("b")}]})
-        );
-    }
 }

@@ -8,8 +8,8 @@ use chain_cluster::live::{LiveObjects, is_terminating};
 use chain_cluster::object_api::ApiKind;
 use chain_cluster::{ClusterError, Clusters};
 use chain_model::state::ObjectId;
+use chain_operate::operate::{REPAIR, about, hooks};
 use chain_render::ResolvedService;
-use chain_render::operate::{REPAIR, about, hooks};
 use chain_runtime::contract::Subject;
 
 const CLAIM: &str = "PersistentVolumeClaim";

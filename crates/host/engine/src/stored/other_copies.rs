@@ -8,7 +8,6 @@ use crate::backup::Origin;
 use crate::{Progress, Result};
 use chain_cluster::preflight::{NamespaceState, cluster_uid, namespace_state};
 use chain_cluster::{ClusterError, ClusterStore, ConnectFlags, Connection, heads};
-use chain_model::state::store::update_head;
 use chain_model::state::{Head, Phase, Store as _, StoreError};
 use chain_process::suggestion::{Suggestion, suggest};
 
@@ -171,12 +170,7 @@ impl CopySearch<'_> {
                 recorded.restored_to.insert(place);
             }
         }
-        update_head(store, |head: &mut Head| {
-            head.set_other_copies(&recorded);
-            Ok::<(), StoreError>(())
-        })
-        .await?;
-        Ok(())
+        crate::transaction::edit_head(store, |head| head.set_other_copies(&recorded)).await
     }
 
     /// Refuses to start a stopped or deleted chain while another copy runs. `head` names the copies in other clusters, and

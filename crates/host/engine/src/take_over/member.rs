@@ -6,18 +6,18 @@ use chain_cluster::object_api::ApiKind;
 use chain_cluster::predecessor::{Predecessor, Running};
 use chain_cluster::{ClusterError, Connection, watch};
 use chain_model::state::ObjectId;
-use chain_render::operate::{OperationCall, OperationScope, STATUS, about, hooks, run_operation};
-use chain_render::secrets::{Consents, Secrets};
+use chain_operate::operate::{OperationCall, OperationScope, STATUS, about, hooks, run_operation};
+use chain_operate::secrets::{Consents, Secrets};
 use chain_runtime::contract::{Severity, Subject};
 use serde_json::{Value, json};
 use tokio::time::Instant;
 
 use super::{POLL_INTERVAL, TakeOverError};
 use crate::backup::volumes::workload_id;
-use crate::operate::cluster_executor::Amendment;
 use crate::operate::network_hooks::NetworkHooks;
 use crate::stop::changed;
 use crate::stored::ChainContext;
+use crate::transaction::fence;
 use crate::{Engine, Progress, Result, change};
 
 /// A node of the chain, and the workload that it replaces.
@@ -70,6 +70,7 @@ impl Member {
         progress: &Progress,
     ) -> Result<()> {
         let connection = stored.clusters.of(&self.workload.cluster)?;
+        fence().await?;
         self.predecessor.scale(connection, false).await?;
         let left = self
             .predecessor
@@ -99,6 +100,7 @@ impl Member {
         }
         self.set_stopped(engine, stored, true, progress).await?;
         self.wait_until_pod_is_gone(connection, timeout).await?;
+        fence().await?;
         self.predecessor.scale(connection, true).await?;
         if !self
             .predecessor
@@ -124,16 +126,21 @@ impl Member {
         if wanted == current {
             return Ok(());
         }
-        let patch = json!({"stopped": wanted});
-        let amendment = if stop {
-            Amendment::Stop(patch)
-        } else {
-            Amendment::Spec(patch)
-        };
+
         let back = if stop { " --back" } else { "" };
         let command = format!("take-over {}{back}", self.subject.name);
         // The quorum check would count the nodes that have not moved as stopped. The takeover has checked them itself.
-        change::amend(engine, stored, &amendment, &command, true, progress).await
+        let options = change::Options {
+            only_stops: stop,
+            allow_quorum_loss: true,
+            command: Some(command),
+            ..change::Options::default()
+        };
+        let nodes = change::with_descendants(stored, &self.subject.id)?;
+        let plan = engine
+            .set_stopped(stored, &nodes, wanted, options, progress)
+            .await?;
+        plan.finish_hooks(progress).await
     }
 
     async fn wait_until_pod_is_gone(

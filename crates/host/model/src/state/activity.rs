@@ -1,7 +1,14 @@
 //! Whether a command is changing a chain right now, or ended before it was done. Both are read from the head alone.
 
+use super::head::name_of_id;
 use super::head::{Head, Lock, Phase};
+use crate::finding::{Code, Finding, Remedy};
+use crate::reasons::list;
 use chain_process::suggestion::suggest;
+use std::collections::BTreeSet;
+
+/// The hook that checks the health of a restarted node.
+const GATE: &str = "gate";
 
 /// Whether a chain is being changed, or was left in the middle of a change.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -21,19 +28,25 @@ impl Head {
         match &self.lock {
             Some(lock) if lock.expires_ms > now_ms => Activity::UnderWay(lock),
             Some(lock) => Activity::Interrupted(Some(lock)),
-            None if self.is_unfinished() => Activity::Interrupted(None),
+            None if self.is_unfinished() || !self.leftovers("").is_empty() => {
+                Activity::Interrupted(None)
+            }
             None => Activity::None,
         }
     }
 
     /// Whether something of the current revision is still to be written, applied or called.
-    fn is_unfinished(&self) -> bool {
+    pub fn is_unfinished(&self) -> bool {
         match self.phase {
             Phase::Tombstone => false,
             Phase::Forming => true,
             Phase::Formed | Phase::Stopped => {
-                let has_pending_work = |it: &super::SubjectRecord| it.pending || !it.due.is_empty();
-                self.applied < self.revision || self.subjects.values().any(has_pending_work)
+                let has_pending_work = |it: &super::SubjectRecord| {
+                    it.pending || it.due.iter().any(|hook| hook != GATE)
+                };
+                self.applied < self.revision
+                    || self.restored_backup().is_some()
+                    || self.subjects.values().any(has_pending_work)
             }
         }
     }
@@ -41,7 +54,7 @@ impl Head {
     /// Describes a change that did not finish.
     pub fn unfinished_change(&self) -> String {
         match &self.lock {
-            Some(lock) => format!("{} by {} was interrupted", lock.operation, lock.by),
+            Some(lock) => format!("{lock} was interrupted"),
             None if self.has_failed(self.revision) => format!("revision {} failed", self.revision),
             None => "the last change did not finish".to_owned(),
         }
@@ -56,22 +69,134 @@ impl Head {
 
     /// The hint that completes or undoes an unfinished change. `namespace` is the chain's primary namespace.
     pub fn resume_command(&self, namespace: &str) -> String {
-        let chain = &self.chain;
-        let operation = self.lock.as_ref().map(|lock| lock.operation.as_str());
-        if self.restored_backup().is_some() {
-            let restore = suggest!("restore", "FILE").in_namespace(namespace);
-            format!("with the same backup file, run: {restore}")
-        } else if operation == Some("delete") {
-            suggest!("delete", chain)
-                .in_namespace(namespace)
-                .to_string()
+        self.unfinished_finding(namespace).hint.unwrap_or_default()
+    }
+
+    /// Returns the error for a change that did not finish. `home` is the chain's primary namespace.
+    pub fn unfinished_finding(&self, home: &str) -> Finding {
+        let (lead, remedy) = if self.is_being_deleted() {
+            (None, Remedy::Delete)
+        } else if self.restored_backup().is_some() {
+            (
+                Some("with the same backup file, run".to_owned()),
+                Remedy::Restore,
+            )
         } else if self.revision == 0 {
-            let purge = suggest!("delete", chain, "--purge").in_namespace(namespace);
-            format!("run the same `create` command again, or discard the chain: {purge}")
+            let purge = suggest!("delete", self.chain, "--purge").in_namespace(home);
+            (
+                Some(format!(
+                    "run the same `create` command again, or discard the chain: {purge}"
+                )),
+                Remedy::Manual,
+            )
+        } else if let revision @ Some(_) = self.rollback_target() {
+            (
+                Some("to undo the change, run".to_owned()),
+                Remedy::Rollback { revision },
+            )
         } else {
-            let apply = || suggest!("apply", chain).in_namespace(namespace).to_string();
-            self.rollback_hint(namespace).unwrap_or_else(apply)
+            (None, Remedy::APPLY)
+        };
+        let code = if self.has_failed(self.revision) {
+            Code::RevisionFailed
+        } else {
+            Code::RevisionUnfinished
+        };
+        code.error(self.unfinished_change(), lead)
+            .resolved_by(remedy, &self.chain, home)
+    }
+
+    /// Returns whether `delete` holds the lock, or was killed while it held the lock.
+    pub fn is_being_deleted(&self) -> bool {
+        self.phase != Phase::Tombstone
+            && self
+                .lock
+                .as_ref()
+                .is_some_and(|lock| lock.operation == "delete")
+    }
+
+    /// Returns the IDs of the restarted nodes that have not passed their health check.
+    pub fn unchecked_nodes(&self) -> impl Iterator<Item = &String> {
+        let subjects = self
+            .subjects
+            .iter()
+            .filter(|_| self.phase != Phase::Tombstone);
+        subjects
+            .filter(|(_, record)| record.due.contains(GATE))
+            .map(|(id, _)| id)
+    }
+
+    /// Removes the pending health checks of these nodes.
+    pub fn cancel_health_checks(&mut self, nodes: &BTreeSet<String>) {
+        for (_, record) in self
+            .subjects
+            .iter_mut()
+            .filter(|(id, _)| nodes.contains(*id))
+        {
+            record.due.remove(GATE);
         }
+    }
+
+    /// Returns what earlier commands have left behind, apart from an unfinished revision. Call this only if no command is running.
+    pub fn leftovers(&self, home: &str) -> Vec<Finding> {
+        let (journal, mut findings) = (self.journal(), Vec::new());
+        if self.phase == Phase::Tombstone {
+            return findings;
+        }
+        let mut add = |code: Code, message, remedy| {
+            findings.push(
+                code.error(message, None)
+                    .resolved_by(remedy, &self.chain, home),
+            )
+        };
+        if journal.needs_cleanup() {
+            let paused = journal
+                .paused
+                .keys()
+                .map(|id| format!("{} stopped", name_of_id(id)));
+            let left: Vec<String> = paused
+                .chain(journal.temporary.iter().map(ToString::to_string))
+                .collect();
+            let left = list(&left.iter().map(String::as_str).collect::<Vec<_>>());
+            add(
+                Code::CommandInterrupted,
+                format!("{} was interrupted, and left {left}", journal.command),
+                Remedy::CleanUp,
+            );
+        } else if self.lock.is_some() && !self.is_unfinished() && journal.repairing.is_empty() {
+            add(
+                Code::CommandInterrupted,
+                self.unfinished_change(),
+                Remedy::CleanUp,
+            );
+        }
+        for node in journal.repairing.keys().map(|id| name_of_id(id).to_owned()) {
+            add(
+                Code::RepairUnfinished,
+                format!("the repair of {node} was interrupted"),
+                Remedy::Repair { node },
+            );
+        }
+        if self.is_unfinished() {
+            // The rollout that completes the revision does the rest.
+            return findings;
+        }
+        for node in journal.awaiting_rollout.iter().map(|id| name_of_id(id)) {
+            let remedy = self.unfinished_finding(home).remedy;
+            add(
+                Code::RepairUnfinished,
+                format!("{node} is stopped until it gets the configuration from its repair"),
+                remedy,
+            );
+        }
+        for node in self.unchecked_nodes().map(|id| name_of_id(id)) {
+            add(
+                Code::HealthCheckPending,
+                format!("{node} has not passed its health check since its restart"),
+                Remedy::CleanUp,
+            );
+        }
+        findings
     }
 }
 

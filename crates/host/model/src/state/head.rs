@@ -35,7 +35,7 @@ pub struct VaultRef {
 
 /// The stored record of one subject: the fields that must never change, and its vaults.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(rename_all = "camelCase")]
+#[serde(rename_all = "camelCase", remote = "Self")]
 pub struct SubjectRecord {
     /// Kind that the stack declares.
     pub kind: String,
@@ -136,7 +136,7 @@ pub struct ClusterRecord {
 pub struct Lock {
     /// Random id of the run, so that a run recognises its own lock.
     pub holder: String,
-    /// For people: user@host.
+    /// The Kubernetes user and the local user: `alice from alice@laptop`.
     pub by: String,
     /// The command, e.g. `apply`.
     pub operation: String,
@@ -147,10 +147,17 @@ pub struct Lock {
     pub expires_ms: u64,
 }
 
+/// Names the command and its user: `apply by alice`.
+impl std::fmt::Display for Lock {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        write!(f, "{} by {}", self.operation, self.by)
+    }
+}
+
 /// The record of one chain, stored in its home namespace. Each other namespace that the chain uses, of whatever
 /// cluster, has a [`HomeReference`](super::HomeReference).
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
-#[serde(rename_all = "camelCase")]
+#[serde(rename_all = "camelCase", remote = "Self")]
 pub struct Head {
     /// [`SCHEMA`] of the host that wrote it.
     pub schema: u32,
@@ -222,7 +229,7 @@ impl Head {
 }
 
 /// The name `peer0.org1` in an id such as `peer/peer0.org1`.
-fn name_of_id(id: &str) -> &str {
+pub fn name_of_id(id: &str) -> &str {
     id.rsplit('/').next().unwrap_or(id)
 }
 

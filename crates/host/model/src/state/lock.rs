@@ -1,8 +1,8 @@
 //! The operation lock: who is changing a chain right now. It lies in the head.
 //!
 //! The head's compare-and-swap makes one of two takers win. A lock expires by itself, so a killed client blocks nobody
-//! for long; therefore whoever holds it renews it while working, and asks [`fence`] before each wave of writes whether
-//! it is still the holder. Time is given by the caller, in milliseconds since 1970.
+//! for long. Commands hold the lock through `chain_transaction::Transaction`.
+#![allow(deprecated, reason = "the deprecated functions write to a store")]
 
 use super::head::{Head, Lock};
 use super::store::{Store, StoreError, StoredHead, update_head};
@@ -50,7 +50,7 @@ impl LockError {
     pub fn hint(&self) -> Option<String> {
         match self {
             Self::Held { .. } => {
-                Some("wait for that change to finish, then run the same command again; if that process was killed, its lock expires automatically".into())
+                Some("wait for that command to finish, then run yours again; the lock of a killed command expires within a minute\nto cancel that command instead, add --force-unlock to yours".into())
             }
             Self::Lost { .. } => Some("run the same command again".into()),
             Self::Gone { chain } => Some(format!("run: {}", suggest!("create", chain))),
@@ -90,7 +90,8 @@ fn format_time(ms: u64) -> String {
         .map_or_else(|| "an unknown time".to_owned(), |t| format!("{t:.0}"))
 }
 
-fn held(head: &Head, lock: &Lock) -> LockError {
+/// Returns the error for a lock that another command holds.
+pub fn held(head: &Head, lock: &Lock) -> LockError {
     LockError::Held {
         chain: head.chain.clone(),
         by: lock.by.clone(),
@@ -104,6 +105,7 @@ fn held(head: &Head, lock: &Lock) -> LockError {
 ///
 /// # Errors
 /// [`LockError::Held`] while another run's lock has not expired.
+#[deprecated(note = "use `chain_transaction::Transaction`")]
 pub async fn acquire<S: Store>(
     store: &S,
     claim: &LockRequest,
@@ -130,6 +132,7 @@ pub async fn acquire<S: Store>(
 ///
 /// # Errors
 /// [`LockError::Held`] or [`LockError::Lost`].
+#[deprecated(note = "use `chain_transaction::Transaction`")]
 pub async fn renew<S: Store>(
     store: &S,
     holder: &str,
@@ -152,6 +155,7 @@ pub async fn renew<S: Store>(
 ///
 /// # Errors
 /// The head cannot be read or written.
+#[deprecated(note = "use `chain_transaction::Transaction`")]
 pub async fn release<S: Store>(store: &S, holder: &str) -> Result<(), LockError> {
     let result = update_head(store, |head| {
         if head.lock.as_ref().is_some_and(|l| l.holder == holder) {

@@ -11,7 +11,7 @@ use super::head::Head;
 use super::store::KEPT_REVISIONS;
 use chain_process::suggestion::suggest;
 
-/// Of a subject that a backup has stopped.
+/// Of a subject that a backup by version 0.1.0 has stopped in the spec. Later versions use the journal.
 const BACKUP: &str = "chain.dev/backup";
 /// Of the chain: the id of the backup that is being restored.
 const RESTORE: &str = "chain.dev/restore";
@@ -23,10 +23,10 @@ const COPIES: &str = "chain.dev/copies";
 const LOST_VOLUMES: &str = "chain.dev/lost-volumes";
 /// Of the chain: the revisions whose nodes failed, each with the revision to return to.
 const FAILURES: &str = "chain.dev/failed-revisions";
-/// Of the chain: the pod of the latest scheduled run.
+/// Of the chain: the pod of the latest scheduled run of version 0.1.0, which holds the lock only between its copies.
 const SCHEDULED_POD: &str = "chain.dev/scheduled-pod";
 /// The id of the chain as a subject.
-const CHAIN: &str = "chain";
+pub(super) const CHAIN: &str = "chain";
 
 /// The places of other copies of a chain, which have the same keys.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -161,11 +161,12 @@ impl Head {
         self.subjects.get(subject)?.state.get(key)
     }
 
-    fn parsed_mark<T: DeserializeOwned>(&self, subject: &str, key: &str) -> Option<T> {
+    pub(super) fn parsed_mark<T: DeserializeOwned>(&self, subject: &str, key: &str) -> Option<T> {
         T::deserialize(self.mark(subject, key)?).ok()
     }
 
-    fn set_mark(&mut self, subject: &str, key: &str, value: Option<Value>) {
+    /// Sets or removes one entry in the state of a subject. Does nothing for an unknown subject.
+    pub fn set_mark(&mut self, subject: &str, key: &str, value: Option<Value>) {
         if let Some(record) = self.subjects.get_mut(subject) {
             match value {
                 Some(value) => record.state.insert(key.to_owned(), value),

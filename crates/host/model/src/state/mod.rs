@@ -10,12 +10,14 @@ pub mod bundle;
 pub mod directory;
 pub mod head;
 pub mod home_reference;
+pub mod journal;
 pub mod labels;
 pub mod lock;
 pub mod marks;
 pub mod memory;
 pub mod revision;
 pub mod store;
+mod unknown_fields;
 pub mod vault;
 
 pub use activity::Activity;

@@ -3,6 +3,9 @@
 //! A store promises: `create_head` and `create_vault` never overwrite; `put_head` changes what was read or nothing
 //! (compare-and-swap); vaults, revisions and public parts never change once written; a vault that is listed and cannot
 //! be read, or whose digest differs, is an error and never "not there". A head of a newer host is never written over.
+//!
+//! Only `chain_transaction` calls the methods that write. They are deprecated so that the compiler rejects any other caller.
+#![allow(deprecated, reason = "the deprecated functions call each other")]
 
 mod error;
 
@@ -149,12 +152,14 @@ pub trait Store: Send + Sync {
     fn load_head(&self) -> impl Future<Output = Result<Option<StoredHead>, StoreError>> + Send;
 
     /// Claims the name. Exactly one of several callers gets `Created`.
+    #[deprecated(note = "write through `chain_transaction::Transaction`")]
     fn create_head(
         &self,
         head: &Head,
     ) -> impl Future<Output = Result<HeadCreation, StoreError>> + Send;
 
     /// Replaces the head that was read under `version`.
+    #[deprecated(note = "write through `chain_transaction::Transaction`")]
     fn put_head(
         &self,
         head: &Head,
@@ -163,6 +168,7 @@ pub trait Store: Send + Sync {
 
     /// Deletes the head: the last step of `delete --purge`. Does nothing if there is none; a conflict if it is not the
     /// one that was read.
+    #[deprecated(note = "write through `chain_transaction::Transaction`")]
     fn delete_head(
         &self,
         version: &HeadVersion,
@@ -171,6 +177,7 @@ pub trait Store: Send + Sync {
     /// Writes a home reference into each of these namespaces but the home; each comes with the kinds of its objects
     /// there. Does nothing where this store knows that an equal one stands. A store without namespaces, such as a
     /// folder, needs none.
+    #[deprecated(note = "write through `chain_transaction::Transaction`")]
     fn write_home_references(
         &self,
         head: &Head,
@@ -208,6 +215,7 @@ pub trait Store: Send + Sync {
     ) -> impl Future<Output = Result<Option<Vault>, StoreError>> + Send;
 
     /// Writes a vault under a new name; never over another.
+    #[deprecated(note = "write through `chain_transaction::Transaction`")]
     fn create_vault(
         &self,
         location: ClusterNamespace<'_>,
@@ -216,6 +224,7 @@ pub trait Store: Send + Sync {
     ) -> impl Future<Output = Result<VaultCreation, StoreError>> + Send;
 
     /// Like [`Store::create_vault`] for several vaults. The results are in the order of `vaults`.
+    #[deprecated(note = "write through `chain_transaction::Transaction`")]
     fn create_vaults(
         &self,
         vaults: &[NewVault<'_>],
@@ -235,6 +244,7 @@ pub trait Store: Send + Sync {
     ) -> impl Future<Output = Result<PublicData, StoreError>> + Send;
 
     /// Writes a public part under its own digest, which is returned. Writing it twice is no fault.
+    #[deprecated(note = "write through `chain_transaction::Transaction`")]
     fn write_public(
         &self,
         public: &PublicData,
@@ -245,6 +255,7 @@ pub trait Store: Send + Sync {
     -> impl Future<Output = Result<Vec<u8>, StoreError>> + Send;
 
     /// Writes the archive of a packed folder under its digest. This is idempotent.
+    #[deprecated(note = "write through `chain_transaction::Transaction`")]
     fn write_folder(&self, archive: &[u8]) -> impl Future<Output = Result<(), StoreError>> + Send;
 
     /// Reads one revision.
@@ -255,6 +266,7 @@ pub trait Store: Send + Sync {
 
     /// Writes a revision, before the head moves to it. What an interrupted run left under a number that the head does
     /// not know yet is replaced; a revision that the head knows never is.
+    #[deprecated(note = "write through `chain_transaction::Transaction`")]
     fn write_revision(
         &self,
         revision: &Revision,
@@ -265,6 +277,7 @@ pub trait Store: Send + Sync {
 
     /// Deletes the [obsolete](super::revision::obsolete) revisions up to `current`, and the public parts and folders
     /// that none of the rest names.
+    #[deprecated(note = "write through `chain_transaction::Transaction`")]
     fn collect_revisions(
         &self,
         current: u32,
@@ -276,6 +289,7 @@ pub trait Store: Send + Sync {
 ///
 /// # Errors
 /// No head, a newer host's head, what `change` says, or [`StoreError::Busy`].
+#[deprecated(note = "write through `chain_transaction::Transaction`")]
 pub async fn update_head<S, E, F>(store: &S, mut change: F) -> Result<StoredHead, E>
 where
     S: Store,
@@ -318,6 +332,15 @@ pub fn public_digest(public: &PublicData) -> Result<String, StoreError> {
 
 /// This host's version.
 const THIS_HOST: &str = env!("CARGO_PKG_VERSION");
+
+impl Head {
+    /// Keeps earlier versions from changing the chain, because they would undo the output of this version.
+    pub fn require_this_host(&mut self) {
+        if semver(&self.minimum_host) < semver(THIS_HOST) {
+            THIS_HOST.clone_into(&mut self.minimum_host);
+        }
+    }
+}
 
 /// Fails when this host may not write over a home reference.
 pub fn check_home_reference(there: &HomeReference) -> Result<(), StoreError> {

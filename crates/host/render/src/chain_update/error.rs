@@ -6,11 +6,13 @@ use crate::manifest::Problem;
 use crate::parties::PartyError;
 use crate::run::PipelineError;
 use crate::stopped::StopError;
+use chain_model::state::CurrentHolder;
 use chain_model::state::StoreError;
 use chain_model::state::labels::head_name;
 use chain_model::state::lock::LockError;
 use chain_process::suggestion::{Suggestion, suggest};
 use chain_runtime::PluginError;
+use chain_transaction::CommitError;
 
 /// Why a chain could not be formed or changed.
 #[derive(Debug, thiserror::Error)]
@@ -156,5 +158,27 @@ fn shown(problem: &Problem, files: &BTreeMap<String, String>) -> String {
 impl From<PluginError> for ChainUpdateError {
     fn from(fault: PluginError) -> Self {
         Self::Pipeline(fault.into())
+    }
+}
+
+impl From<CommitError> for ChainUpdateError {
+    fn from(error: CommitError) -> Self {
+        match error {
+            CommitError::Store(error) | CommitError::Lock(LockError::Store(error)) => {
+                Self::Store(error)
+            }
+            CommitError::Lock(error) => Self::Lock(error),
+            CommitError::Conflict(chain) => Self::HeadConflict { chain },
+            CommitError::Claimed(CurrentHolder {
+                claim,
+                chain,
+                namespace,
+            }) => Self::Claimed {
+                claim,
+                chain,
+                namespace,
+            },
+            CommitError::ForeignVault { name, subject } => Self::ForeignVault { name, subject },
+        }
     }
 }

@@ -88,6 +88,13 @@ pub(super) fn update_subjects(head: &mut Head, subjects: &[Subject], resolved: &
         }
         record.retired = retired;
     }
+    let removed = head
+        .journal()
+        .nodes()
+        .filter(|id| !wanted.contains(id.as_str()))
+        .cloned()
+        .collect();
+    head.edit_journal(|journal| journal.release(&removed));
     for subject in subjects.iter().filter(|subject| !subject.foreign) {
         let next = head.next.entry(subject.kind.clone()).or_default();
         *next = (*next).max(subject.ordinal.saturating_add(1));

@@ -70,7 +70,8 @@ impl NodeChanges {
             .iter()
             .filter_map(|it| Some((it.id.clone(), public.facts.get(&it.id)?.clone())))
             .collect();
-        let off = stopped_by(last, subjects);
+        let mut off = stopped_by(last, subjects);
+        off.extend(before.journal().held_down().cloned());
         let ids = pods().map(|it| &it.id);
         let (old, new): (BTreeSet<&String>, BTreeSet<&String>) = ids.partition(|id| had(id));
         let (stopping, starting): (Vec<&String>, Vec<&String>) = old

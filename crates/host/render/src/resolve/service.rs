@@ -3,55 +3,12 @@
 use std::collections::BTreeMap;
 use std::path::PathBuf;
 
-use serde_json::{Map, Value};
+use serde_json::Map;
 
-use super::{ResolveError, STACK_ROLE};
-use crate::options::{self, Options};
+use super::{ResolveError, ResolvedService, STACK_ROLE};
+use crate::options::{self};
 use chain_model::spec::{ChainSpec, LoadedSpec, Service, Services};
 use chain_runtime::SharedPlugin;
-
-/// A role with its plugin, options and images.
-#[derive(Debug, Clone)]
-pub struct ResolvedService {
-    /// Role; `stack` for the stack plugin itself.
-    pub role: String,
-    /// Instance: the role's name when it is the only one.
-    pub instance: String,
-    /// The plugin.
-    pub plugin: SharedPlugin,
-    /// Its options.
-    pub options: Options,
-    /// Image references by the names in its descriptor.
-    pub images: Vec<(String, String)>,
-    /// Kubernetes `resources` of its main container; null for the descriptor's.
-    pub resources: Value,
-}
-
-impl ResolvedService {
-    /// Whether this is an add-on. Its instance is then the add-on's name.
-    pub fn is_addon(&self) -> bool {
-        self.role == chain_runtime::addon::ROLE
-    }
-
-    /// `role`, or `role/instance` when the instance has a name of its own.
-    pub fn key(&self) -> String {
-        service_key(&self.role, &self.instance)
-    }
-}
-
-/// `role`, or `role/instance` when the instance has a name of its own.
-pub fn service_key(role: &str, instance: &str) -> String {
-    if role == instance {
-        role.to_owned()
-    } else {
-        format!("{role}/{instance}")
-    }
-}
-
-/// Role and instance of a key that [`service_key`] made.
-pub fn split_key(key: &str) -> (&str, &str) {
-    key.split_once('/').unwrap_or((key, key))
-}
 
 /// What stands under `services.stack`: images and resources of the stack's own containers. Its plugin is `spec.stack`, its
 /// options are `spec.options`.

@@ -14,7 +14,7 @@ use chain_model::state::lock::LockRequest;
 use chain_model::state::memory::MemoryStore;
 use chain_model::state::{ClusterRecord, Vault};
 use chain_render::Resolved;
-use chain_render::chain_update::{RunSettings, Verb, finish, prepare};
+use chain_render::chain_update::{RunSettings, Verb, prepare};
 use chain_render::manifest::Finished;
 use chain_render::resolve::service_key;
 use chain_render::run::{CallOrder, Outcome, RunInputs};
@@ -59,7 +59,7 @@ pub async fn check(
     let setting = |run_inputs| settings(runtime, run_inputs, &granted, &clusters);
     let [seed, later_seed] = SEEDS;
     let first = run_inputs(resolved, seed, CREATED_MS, 1, CallOrder::BySubject);
-    let mut before = prepare(&store, resolved, Verb::Create, &setting(&first)).await?;
+    let before = prepare(&store, resolved, Verb::Create, &setting(&first)).await?;
     objects::check_merged(parts, &before.objects, check);
     for (service, message) in predictable::find(resolved, vaults, &before.outcome.vaults) {
         let plugin = plugin_of(resolved, &service);
@@ -70,8 +70,8 @@ pub async fn check(
         by: NAMESPACE.to_owned(),
         operation: "check".to_owned(),
     };
-    before.commit(&store, resolved, &claim).await?;
-    finish(&store, &before.revision, &claim.holder, None).await?;
+    let stored = before.records(resolved)?.store(&store, claim).await;
+    stored.map_err(chain_render::chain_update::ChainUpdateError::from)?;
     let an_hour_later = CREATED_MS + 3_600_000;
     let later = run_inputs(resolved, later_seed, an_hour_later, 1, CallOrder::BySubject);
     let after = prepare(&store, resolved, Verb::Apply, &setting(&later)).await?;

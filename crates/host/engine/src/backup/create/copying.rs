@@ -15,12 +15,14 @@ use crate::backup::parallel::Tasks;
 use crate::backup::storage::Target;
 use crate::backup::volumes::NodeVolumes;
 use crate::backup::{ArchiveWriter, BackupEvent, SavedVolume, part};
+use crate::journal;
+use crate::stored::ChainContext;
 use crate::{ErrorContext as _, Interrupt, Progress, Result};
 
 /// Copies nodes into an archive.
 pub(super) struct Copier<'a> {
     pub request: &'a Request,
-    pub uid: &'a str,
+    pub chain: &'a ChainContext,
     pub progress: &'a Progress,
     pub interrupt: &'a Interrupt,
     pub archive: RefCell<&'a mut ArchiveWriter<Target>>,
@@ -31,7 +33,7 @@ impl Copier<'_> {
     /// Checks that the server would accept the pod that copies a node.
     pub(super) async fn check(&self, node: &Node) -> Result<()> {
         let (own, mounts) = (&node.own, node.own.mounts());
-        let pod = own.pod(self.uid, &mounts, self.request.image.as_deref());
+        let pod = own.pod(&self.chain.head.uid, &mounts, self.request.image.as_deref());
         let checked = volume_pod::check(&own.connection, pod, node.method == Method::Pause).await;
         checked.context(format!(
             "cannot create the pod that copies the data of {}; no node was stopped",
@@ -65,9 +67,31 @@ impl Copier<'_> {
             volume_pod::wait_stopped(&own.connection, &own.workload, self.request.timeout).await?;
             return self.copy_claims(own, &own.mounts(), failed).await;
         };
+        let copies = |volume: &SavedVolume| {
+            let kinds = [
+                ("", "PersistentVolumeClaim"),
+                (snapshots::GROUP, "VolumeSnapshot"),
+            ]
+            .into_iter();
+            kinds
+                .filter_map(|(group, kind)| {
+                    own.object(
+                        self.chain,
+                        group,
+                        kind,
+                        &snapshots::copy_name(&volume.claim),
+                    )
+                })
+                .collect()
+        };
+        for volume in &own.volumes {
+            journal::add_temporary(self.chain, &copies(volume)).await?;
+        }
         let copied = self.copy_snapshots(own, classes, failed).await;
         for volume in &own.volumes {
-            if let Err(error) = snapshots::remove(&own.connection, &volume.claim).await {
+            if let Err(error) =
+                journal::remove_temporary(self.chain, &copies(volume), self.request.timeout).await
+            {
                 let event = BackupEvent::SnapshotLeft(&volume.claim, &error);
                 self.progress.emit(event);
             }
@@ -83,7 +107,13 @@ impl Copier<'_> {
     ) -> Result<()> {
         let (mut mounts, timeout) = (node.mounts(), self.request.timeout);
         for ((original, claim), class) in mounts.iter_mut().zip(classes) {
-            let copying = snapshots::copy(&node.connection, original, class, self.uid, timeout);
+            let copying = snapshots::copy(
+                &node.connection,
+                original,
+                class,
+                &self.chain.head.uid,
+                timeout,
+            );
             *claim = self.interrupt.during(copying).await?;
         }
         self.copy_claims(node, &mounts, failed).await
@@ -95,13 +125,14 @@ impl Copier<'_> {
         mounts: &[(String, String)],
         failed: &Interrupt,
     ) -> Result<()> {
-        let pod = node.pod(self.uid, mounts, self.request.image.as_deref());
-        let pod = volume_pod::start(&node.connection, pod, self.request.timeout).await?;
-        let saving = failed.during(self.save(node, &pod));
-        let copied = self.interrupt.during(saving).await;
-        let removed = volume_pod::remove(&node.connection, &pod).await;
-        copied.map_err(|error| node.explain(error))?;
-        Ok(removed?)
+        let pod = node.pod(&self.chain.head.uid, mounts, self.request.image.as_deref());
+        let save = async |pod: &ExecRequest| {
+            self.interrupt
+                .during(failed.during(self.save(node, pod)))
+                .await
+        };
+        node.with_pod(self.chain, pod, self.request.timeout, save)
+            .await
     }
 
     async fn save(&self, node: &NodeVolumes, pod: &ExecRequest) -> Result<()> {

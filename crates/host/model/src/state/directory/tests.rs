@@ -1,4 +1,5 @@
 //! Every store keeps the same promises; a folder keeps some more.
+#![allow(deprecated, reason = "these tests write to the store directly")]
 
 use std::collections::BTreeMap;
 

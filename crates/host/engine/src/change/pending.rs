@@ -1,0 +1,161 @@
+//! Finds what only `apply` and `rollback` may roll out: a failed or unfinished revision, and the output of another binary.
+
+use serde_json::Value;
+
+use super::{ChangeError, ChangeEvent, Diff, Options, Plan, Request};
+use crate::stored::ChainContext;
+use crate::stored::stored_spec::file_of;
+use crate::{Engine, Progress, Result};
+use chain_cluster::{ClusterStore, Connection};
+use chain_model::state::{Head, Revision, Store as _};
+use chain_runtime::recorded::was_built_in;
+
+/// The latest revision of a chain.
+struct Latest<'a> {
+    home: &'a Connection,
+    store: &'a ClusterStore,
+    head: &'a Head,
+    revision: &'a Revision,
+}
+
+impl Engine {
+    /// Returns whether another version, or another build of a built-in plugin, has rendered a revision.
+    pub(crate) fn is_other_build(&self, revision: &Revision) -> bool {
+        let mut built_in = revision
+            .lock
+            .values()
+            .filter(|pin| was_built_in(revision, &pin.plugin));
+        revision.tool != env!("CARGO_PKG_VERSION")
+            || built_in.any(|pin| {
+                self.catalog
+                    .known(&pin.plugin)
+                    .is_ok_and(|plugin| plugin.digest != pin.digest)
+            })
+    }
+
+    /// Returns whether this binary would change the objects of a chain without any change of its spec.
+    pub(crate) async fn has_pending_upgrade(&self, chain: &ChainContext) -> Result<bool> {
+        Ok(Latest::of(chain)?.upgrade(self, &[]).await?.is_some())
+    }
+
+    /// Fails if rendering the chain would roll out more than `command` asks for.
+    pub(crate) async fn check_may_render(&self, chain: &ChainContext, command: &str) -> Result<()> {
+        let latest = Latest::of(chain)?;
+        latest.check_finished(command, &chain.revision.spec).await?;
+        latest.check_same_output(self, &[]).await
+    }
+}
+
+impl<'a> Latest<'a> {
+    fn of(chain: &'a ChainContext) -> Result<Self> {
+        Ok(Self {
+            home: chain.clusters.of("")?,
+            store: &chain.store,
+            head: &chain.head,
+            revision: &chain.revision,
+        })
+    }
+
+    /// Refuses a revision that has not reached all objects, unless `command` has made it or `wanted` replaces all of its changes.
+    async fn check_finished(&self, command: &str, wanted: &Value) -> Result<()> {
+        let (head, revision) = (self.head, self.revision);
+        let is_own = revision
+            .command
+            .as_ref()
+            .is_some_and(|author| author.name == command);
+        if is_own || head.applied >= head.revision {
+            return Ok(());
+        }
+        if let Ok(working) = self.store.read_revision(head.applied).await {
+            let changes = json_patch::diff(&working.spec, &revision.spec);
+            let mut paths = changes
+                .iter()
+                .map(|change| change.path().as_str())
+                .filter(|path| !path.starts_with("/stopped"))
+                .peekable();
+            if paths.peek().is_some()
+                && paths.all(|path| wanted.pointer(path) != revision.spec.pointer(path))
+            {
+                return Ok(());
+            }
+        }
+        let (chain, number, undo) = (
+            head.chain.clone(),
+            head.revision,
+            head.rollback_hint(&self.home.namespace),
+        );
+        Err(ChangeError::RevisionPending {
+            chain,
+            number,
+            undo,
+        }
+        .into())
+    }
+
+    async fn check_same_output(&self, engine: &Engine, grants: &[String]) -> Result<()> {
+        match self.upgrade(engine, grants).await? {
+            Some(_) => Err(ChangeError::UpgradePending(self.head.chain.clone()).into()),
+            None => Ok(()),
+        }
+    }
+
+    /// Returns what this binary would change without any change of the spec.
+    async fn upgrade(&self, engine: &Engine, grants: &[String]) -> Result<Option<Diff>> {
+        if !engine.is_other_build(self.revision) {
+            return Ok(None);
+        }
+        let options = Options {
+            dry_run: true,
+            no_prune: true,
+            grants: grants.to_vec(),
+            ..Options::default()
+        };
+        let request = Request::new(file_of(self.home, self.head, self.revision).await?, options);
+        let plan = Box::pin(engine.plan_unchecked(request, &Progress::default())).await?;
+        let diff = Box::pin(plan.diff()).await?;
+        // An object that is only missing is no change of the output.
+        let differs = plan.prepared.revision.inventory != self.revision.inventory
+            || diff.changes.iter().any(|change| change.live.is_some());
+        Ok(differs.then_some(diff))
+    }
+}
+
+impl Plan {
+    /// Refuses a pending rollout if the request asks for that. Otherwise, reports the effect of a new binary, and keeps earlier
+    /// binaries from undoing that effect.
+    pub(super) async fn check_pending(
+        &mut self,
+        engine: &Engine,
+        progress: &Progress,
+    ) -> Result<()> {
+        // A chain that is being created, recreated or restored has no running pods to protect.
+        let stored = self.prepared.stored.as_ref();
+        let Some(stored) =
+            stored.filter(|stored| stored.head.applied > 0 && !stored.version.is_from_git())
+        else {
+            return Ok(());
+        };
+        let (store, options) = (&self.chain.store, &self.request.options);
+        let revision = &store.read_revision(stored.head.revision).await?;
+        let latest = Latest {
+            home: &self.chain.primary,
+            store,
+            head: &stored.head,
+            revision,
+        };
+        if options.refuse_pending {
+            latest
+                .check_finished(&self.request.command.name, &self.prepared.revision.spec)
+                .await?;
+            return latest.check_same_output(engine, &options.grants).await;
+        }
+        match latest.upgrade(engine, &options.grants).await {
+            Ok(None) => return Ok(()),
+            Ok(Some(diff)) => progress.emit(ChangeEvent::Upgrading(&diff)),
+            // The request may be what makes the chain valid again. Assume that the output differs.
+            Err(_) => {}
+        }
+        self.prepared.head.require_this_host();
+        Ok(())
+    }
+}

@@ -1,0 +1,396 @@
+//! Stops, starts and pauses nodes without changing their configuration.
+//!
+//! The chain is rendered, but only the replicas, the limits of the disruption budgets and the suspension of schedules are taken
+//! from the result. All other fields keep their live values, so neither a failed revision nor a new binary reaches a pod.
+//!
+//! A node is in the journal whenever it may be down although the spec wants it to run. So a cleanup undoes a killed `stop`, and
+//! completes a killed `start`.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+
+use serde_json::{Value, json};
+
+use super::checks::ClusterChecks;
+use super::disruption::workload;
+use super::rollout::Rollout;
+use super::{ChangeError, ChangeEvent, Options, Plan, Request, Summary, Updates};
+use crate::stored::ChainContext;
+use crate::transaction::{self, edit_head};
+use crate::{Engine, Progress, Result};
+use chain_cluster::compare::{applied_fields, is_unchanged};
+use chain_cluster::object_api::{ApiKind, identify};
+use chain_cluster::readiness::readiness;
+use chain_cluster::{apply, live::is_of_chain};
+use chain_model::object::{get, set, text};
+use chain_model::spec::Stopped;
+use chain_model::state::head::name_of_id;
+use chain_model::state::{ObjectId, Phase, Revision, Store as _};
+use chain_render::stopped::stopped;
+
+/// Returns the fields of a kind that depend on which nodes are stopped.
+fn scaled_fields(kind: &str) -> &'static [&'static [&'static str]] {
+    match kind {
+        "StatefulSet" | "Deployment" => &[&["spec", "replicas"]],
+        "CronJob" => &[&["spec", "suspend"]],
+        "PodDisruptionBudget" => &[
+            &["spec", "minAvailable"],
+            &["spec", "maxUnavailable"],
+            &["metadata", "annotations", "kubernetes.io/description"],
+        ],
+        _ => &[],
+    }
+}
+
+/// Returns our fields of the live object, with the scaled fields of the rendered object.
+fn rescaled(id: &ObjectId, live: &Value, rendered: &Value) -> Value {
+    let mut patch = json!({
+        "apiVersion": ApiKind::known(&id.group, &id.kind).map(|kind| kind.api_version()),
+        "kind": id.kind,
+        "metadata": {"name": id.name, "namespace": id.namespace},
+    });
+    let mut object = applied_fields(live);
+    for path in scaled_fields(&id.kind) {
+        let wanted = get(rendered, path);
+        if let Some((name, parent)) = path.split_last().filter(|_| wanted != get(&object, path)) {
+            set(
+                &mut patch,
+                parent,
+                name,
+                wanted.cloned().unwrap_or_default(),
+            );
+        }
+    }
+    json_patch::merge(&mut object, &patch);
+    object
+}
+
+impl Engine {
+    /// Renders the latest revision with another list of stopped nodes, and keeps only what scales `nodes`.
+    pub(crate) async fn plan_replicas(
+        &self,
+        chain: &ChainContext,
+        nodes: &BTreeSet<String>,
+        stopped: Option<Stopped>,
+        options: Options,
+        progress: &Progress,
+    ) -> Result<Plan> {
+        let mut file = chain.latest_file().await?;
+        let changes_spec = stopped.is_some();
+        file.spec.stopped = stopped.or(file.spec.stopped);
+        let options = Options {
+            no_prune: true,
+            ..options
+        };
+        let mut request = self.resolve(Request::new(file, options), progress).await?;
+        request.scaled = Some(nodes.clone());
+        let (mut plan, namespace) = Box::pin(Plan::read(request, self, progress)).await?;
+        let changed = plan.keep_replicas(nodes).await?;
+        if changes_spec {
+            plan.prepared.check_not_from_git()?;
+            plan.check_other_copies(self, progress).await?;
+            Box::pin(ClusterChecks::new(&plan, progress).run(namespace)).await?;
+            progress.emit(ChangeEvent::Planned(&plan.scaling_summary(changed)));
+        }
+        Box::pin(plan.check_safety(progress)).await?;
+        Ok(plan)
+    }
+
+    /// Stops `nodes` if `options.only_stops` is set, or else starts them. Stores `stopped` in a new revision.
+    pub(crate) async fn set_stopped(
+        &self,
+        chain: &ChainContext,
+        nodes: &BTreeSet<String>,
+        stopped: Stopped,
+        options: Options,
+        progress: &Progress,
+    ) -> Result<Plan> {
+        let (stops, waits) = (options.only_stops, options.wait);
+        let mut plan =
+            Box::pin(self.plan_replicas(chain, nodes, Some(stopped), options, progress)).await?;
+        if stops {
+            plan.record_pause().await?;
+            plan.apply_objects(progress).await?;
+            plan.store_stopped(nodes, &BTreeSet::new()).await?;
+            return Ok(plan);
+        }
+        let starting = plan
+            .own_subjects()
+            .filter(|node| nodes.contains(&node.id) && node.workload.is_some());
+        let starting: BTreeSet<String> = starting.map(|node| node.id.clone()).collect();
+        plan.store_stopped(nodes, &starting).await?;
+        plan.apply_objects(progress).await?;
+        release(chain, nodes).await?;
+        plan.check_workloads_exist(&starting)?;
+        if waits {
+            plan.pass_health_checks(&starting, progress).await?;
+        }
+        Ok(plan)
+    }
+
+    /// Stops a node and the nodes below it, and leaves the spec as it is. With `repair`, no cleanup starts them.
+    pub(crate) async fn pause(
+        &self,
+        chain: &ChainContext,
+        node: &str,
+        repair: Option<&str>,
+        options: Options,
+        progress: &Progress,
+    ) -> Result<()> {
+        let current = chain.resolved.spec.stopped.clone().unwrap_or_default();
+        let wanted =
+            crate::stop::changed(&[node.to_owned()], true, &current, &chain.topology.subjects)?;
+        let (nodes, options) = (
+            with_descendants(chain, node)?,
+            Options {
+                only_stops: true,
+                ..options
+            },
+        );
+        let mut plan =
+            Box::pin(self.plan_replicas(chain, &nodes, Some(wanted), options, progress)).await?;
+        if let Some(digest) = repair {
+            let stopping = plan
+                .prepared
+                .changes
+                .stopping
+                .iter()
+                .map(String::as_str)
+                .chain([node]);
+            let entries = stopping.map(|id| (id.to_owned(), digest.to_owned()));
+            edit_head(&chain.store, |head| {
+                head.edit_journal(|journal| journal.repairing.extend(entries.clone()))
+            })
+            .await?;
+        } else {
+            plan.record_pause().await?;
+        }
+        plan.apply_objects(progress).await
+    }
+
+    /// Ends the pause of these nodes, and updates the disruption budgets. Waits for each node that was ready before its pause.
+    pub(crate) async fn resume(
+        &self,
+        chain: &ChainContext,
+        nodes: &BTreeSet<String>,
+        timeout: Duration,
+        progress: &Progress,
+    ) -> Result<()> {
+        let state = transaction::current()?.read(&chain.store).await?;
+        if state.version.is_from_git() {
+            return release(chain, nodes).await;
+        }
+        let options = Options {
+            timeout,
+            ..Options::default()
+        };
+        let mut plan = Box::pin(self.plan_replicas(chain, nodes, None, options, progress)).await?;
+        plan.apply_objects(progress).await?;
+        release(chain, nodes).await?;
+        let mut awaited = state.head.journal().paused;
+        awaited.retain(|id, was_ready| {
+            *was_ready && nodes.contains(id) && !plan.prepared.changes.stopped.contains(id)
+        });
+        plan.pass_health_checks(&awaited.into_keys().collect(), progress)
+            .await
+    }
+}
+
+/// Returns the IDs of a node and of all subjects that stop with it.
+pub(crate) fn with_descendants(chain: &ChainContext, node: &str) -> Result<BTreeSet<String>> {
+    Ok(stopped(
+        &Stopped::Some([node.to_owned()].into()),
+        &chain.topology.subjects,
+    )?)
+}
+
+async fn release(chain: &ChainContext, nodes: &BTreeSet<String>) -> Result<()> {
+    Ok(edit_head(&chain.store, |head| {
+        head.edit_journal(|journal| journal.release(nodes))
+    })
+    .await?)
+}
+
+impl Plan {
+    /// Replaces the rendered objects with rescaled live objects. Returns how many of them change.
+    async fn keep_replicas(&mut self, nodes: &BTreeSet<String>) -> Result<usize> {
+        let prepared = &mut self.prepared;
+        prepared.changes.added.clear();
+        prepared.changes.removed.clear();
+        prepared.changed_options.clear();
+        let selected = self.own_subjects().filter(|node| nodes.contains(&node.id));
+        let workloads: BTreeSet<ObjectId> = selected.filter_map(workload).collect();
+        // An unfinished revision may not have pruned a node yet. That node stops and starts with the whole chain.
+        let unpruned = self
+            .prepared
+            .previous
+            .difference(&self.prepared.revision.inventory);
+        let unpruned = unpruned.filter(|id| id.group == "apps" && nodes.contains("chain"));
+        let replicas =
+            json!({"spec": {"replicas": u8::from(self.prepared.phase != Phase::Stopped)}});
+        let mut parts = std::mem::take(&mut self.parts);
+        let mut changed = 0;
+        for part in &mut parts {
+            part.objects
+                .retain(|object| !scaled_fields(text(object, &["kind"])).is_empty());
+            let live = apply::list(&part.connection, &self.apply_plan(part)).await;
+            let live = live.map_err(|error| error.of_cluster(&part.cluster))?;
+            let mut wanted: BTreeMap<ObjectId, Value> = unpruned
+                .clone()
+                .map(|id| (id.clone(), replicas.clone()))
+                .collect();
+            for object in std::mem::take(&mut part.objects) {
+                let id = identify(&object, &part.cluster, &part.connection.namespace)?;
+                if id.group != "apps" || workloads.contains(&id) {
+                    wanted.insert(id, object);
+                }
+            }
+            for (id, rendered) in wanted {
+                if let Some(live) = live
+                    .get(&id)
+                    .filter(|live| is_of_chain(live, &self.chain.uid))
+                {
+                    let object = rescaled(&id, live, &rendered);
+                    changed += usize::from(!is_unchanged(&object, live));
+                    part.objects.push(object);
+                }
+            }
+            part.listed = Some((live, std::time::Instant::now()));
+        }
+        self.parts = parts;
+        // After an unfinished revision or a pause, only the workload shows whether a stop costs a vote.
+        let runs = |workload: &Value| readiness(workload).wanted > 0;
+        let stopping = self.own_subjects().filter(|node| {
+            nodes.contains(&node.id)
+                && self.prepared.changes.stopped.contains(&node.id)
+                && self.live_workload(node).is_some_and(runs)
+        });
+        self.prepared.changes.stopping = stopping.map(|node| node.id.clone()).collect();
+        Ok(changed)
+    }
+
+    fn scaling_summary(&self, objects: usize) -> Summary {
+        let changes = &self.prepared.changes;
+        Summary {
+            stop: changes.stopping.iter().cloned().collect(),
+            start: changes.starting.iter().cloned().collect(),
+            updates: Some(Updates {
+                objects,
+                ..Updates::default()
+            }),
+            ..Summary::default()
+        }
+    }
+
+    fn live_workload(&self, node: &chain_runtime::contract::Subject) -> Option<&Value> {
+        let id = workload(node)?;
+        self.parts
+            .iter()
+            .find_map(|part| part.listed.as_ref()?.0.get(&id))
+    }
+
+    fn check_workloads_exist(&self, nodes: &BTreeSet<String>) -> Result<(), ChangeError> {
+        let missing = self
+            .own_subjects()
+            .find(|node| nodes.contains(&node.id) && self.live_workload(node).is_none());
+        missing.map_or(Ok(()), |node| {
+            Err(ChangeError::NoWorkload {
+                node: name_of_id(&node.id).to_owned(),
+                chain: self.prepared.head.chain.clone(),
+            })
+        })
+    }
+
+    /// Adds the nodes that the plan stops to the journal.
+    async fn record_pause(&self) -> Result<()> {
+        let stopping = self
+            .own_subjects()
+            .filter(|node| self.prepared.changes.stopping.contains(&node.id));
+        let is_ready = |workload| readiness(workload).available > 0;
+        let entries: Vec<_> = stopping
+            .map(|node| {
+                (
+                    node.id.clone(),
+                    self.live_workload(node).is_some_and(is_ready),
+                )
+            })
+            .collect();
+        let recording = edit_head(&self.chain.store, |head| {
+            head.edit_journal(|journal| {
+                let held: BTreeSet<String> = journal.nodes().cloned().collect();
+                journal
+                    .paused
+                    .extend(entries.iter().filter(|(id, _)| !held.contains(id)).cloned());
+            });
+        });
+        Ok(recording.await?)
+    }
+
+    /// Applies the objects of the plan, and stores nothing.
+    pub(super) async fn apply_objects(&mut self, progress: &Progress) -> Result<()> {
+        Box::pin(Rollout::new(self, progress).apply_and_prune(false)).await
+    }
+
+    /// Stores a copy of the latest revision with the plan's list of stopped nodes. The copy is as unfinished or failed as the
+    /// original. The same write of the state ends the pause of `nodes`, and records `starting` as paused.
+    async fn store_stopped(
+        &self,
+        nodes: &BTreeSet<String>,
+        starting: &BTreeSet<String>,
+    ) -> Result<()> {
+        let (store, planned, transaction) = (
+            &self.chain.store,
+            &self.prepared.revision,
+            transaction::current()?,
+        );
+        let before = &self.prepared.head;
+        let (latest, user) = tokio::join!(
+            store.read_revision(before.revision),
+            self.chain.primary.user_name()
+        );
+        let mut revision = Revision {
+            created_ms: planned.created_ms,
+            by: planned.by.clone(),
+            command: planned.command.clone(),
+            ..latest?
+        };
+        revision
+            .command
+            .iter_mut()
+            .for_each(|command| command.user.clone_from(&user));
+        let stopped = planned.spec.get("stopped");
+        if stopped != revision.spec.get("stopped") {
+            revision.number += 1;
+            json_patch::merge(&mut revision.spec, &json!({"stopped": stopped}));
+            transaction
+                .add_records(store, &[], &[], &[&revision])
+                .await?;
+        }
+        let is_applied = before.applied == before.revision;
+        let storing = edit_head(store, |head| {
+            (head.revision, head.phase) = (revision.number, self.prepared.phase);
+            if is_applied {
+                head.applied = revision.number;
+            }
+            if let Some(target) = before.rollback_target() {
+                head.mark_failure(revision.number, target);
+            }
+            head.cancel_health_checks(&self.prepared.changes.stopped);
+            // A stopped node still needs the rest of its repair.
+            head.edit_journal(|journal| {
+                journal.paused.retain(|id, _| !nodes.contains(id));
+                journal.release(starting);
+            });
+            head.edit_journal(|journal| {
+                journal
+                    .paused
+                    .extend(starting.iter().map(|id| (id.clone(), false)))
+            });
+        });
+        storing.await?;
+        if is_applied {
+            transaction.trim_history(store, revision.number).await?;
+        }
+        Ok(())
+    }
+}

@@ -1,0 +1,345 @@
+//! Diagnoses a chain, and applies the remedies that risk nothing.
+
+mod certificates;
+mod clocks;
+mod identities;
+mod schedules;
+
+use std::collections::BTreeSet;
+
+use crate::change::{self, Options};
+use crate::status::{ChainStatus, NodeStatus, Probe, Selection, StatusEvent, can_be_probed};
+use crate::stored::{ChainContext, home_connection};
+use crate::transaction::{WhenBusy, exclusive};
+use crate::{Engine, Error, Progress, Result, hint_of, with_causes};
+use chain_cluster::Connection;
+use chain_model::finding::{Code, Finding, Remedy};
+use chain_model::reasons::{Reason, group_by_reason};
+use chain_model::state::Head;
+use chain_process::suggestion::{self, suggest};
+use chain_transaction::CommitError;
+
+const FIX: &str = "doctor --fix";
+
+/// What to diagnose.
+#[derive(Debug, Clone, Default)]
+pub struct Request {
+    /// The chain, if the namespace has several.
+    pub chain: Option<String>,
+    /// Also queries the nodes.
+    pub probe: bool,
+    /// First cleans up after an interrupted command, recreates missing objects and finishes an interrupted change.
+    pub fix: bool,
+}
+
+/// The findings about a chain.
+#[derive(Debug)]
+pub struct Diagnosis {
+    /// The chain's name.
+    pub chain: String,
+    /// The chain's primary namespace.
+    pub namespace: String,
+    /// The errors, and then the warnings.
+    pub findings: Vec<Finding>,
+}
+
+impl Engine {
+    /// Diagnoses a chain. The engine then uses the plugin builds that the chain records.
+    pub async fn doctor(
+        &mut self,
+        connection: &Connection,
+        request: &Request,
+        progress: &Progress,
+    ) -> Result<Diagnosis> {
+        let found = home_connection::find(connection, request.chain.as_deref(), progress).await?;
+        let (home, chain) = (found.connection, found.head.chain);
+        if request.fix && !exclusive(self.fix(&home, &chain, progress)).await? {
+            progress.emit(StatusEvent::NothingToFix);
+        }
+        let (status, head) = self.status_of(&home, &chain, progress).await?;
+        let mut findings = of_status(&status);
+        findings.extend(schedules::of_status(&status));
+        findings.extend(identities::check(&home, &head, std::slice::from_ref(&status)).await?);
+        if can_be_probed(&head) {
+            match ChainContext::of(self, &home, head, progress).await {
+                Ok(stored) => {
+                    if request.probe {
+                        findings.extend(of_probe(self.probe(&stored, &status, progress).await?));
+                    }
+                    findings.extend(certificates::check(&stored));
+                    findings.extend(
+                        schedules::missing_objects(&home, &stored.resolved.spec.schedules).await,
+                    );
+                    findings.extend(clocks::check(&stored, std::slice::from_ref(&status)).await);
+                    let compared = Box::pin(self.compare(&stored, progress)).await;
+                    findings.extend(compared.unwrap_or_else(|error| vec![of_error(&error)]));
+                }
+                Err(error) => findings.push(of_error(&error)),
+            }
+        }
+        // Objects differ from the revision while a command changes them.
+        if findings
+            .iter()
+            .any(|finding| [Code::CommandRunning, Code::CommandInterrupted].contains(&finding.code))
+        {
+            findings.retain(|finding| finding.code != Code::Drift);
+        }
+        findings.sort_by_key(|finding| std::cmp::Reverse(finding.severity));
+        for hint in findings
+            .iter_mut()
+            .filter_map(|finding| finding.hint.as_mut())
+        {
+            *hint = suggestion::complete(hint).into_owned();
+        }
+        let mut seen = BTreeSet::new();
+        findings.retain(|finding| seen.insert(finding.message.clone()));
+        Ok(Diagnosis {
+            chain,
+            namespace: home.namespace,
+            findings,
+        })
+    }
+
+    async fn status_of(
+        &self,
+        home: &Connection,
+        chain: &str,
+        progress: &Progress,
+    ) -> Result<(ChainStatus, Head)> {
+        let selection = Selection::named(Some(chain));
+        let mut seen = self.status(home, &selection, progress).await?;
+        let head = seen.heads.pop().map(|(_, head)| head);
+        seen.chains
+            .pop()
+            .zip(head)
+            .ok_or_else(|| selection.no_chain(home, &[]))
+    }
+
+    /// Returns whether there was something to fix.
+    async fn fix(&mut self, home: &Connection, name: &str, progress: &Progress) -> Result<bool> {
+        let quiet = &Progress::default();
+        // The status of a locked chain omits missing objects, so it is read first.
+        let (status, seen) = self.status_of(home, name, quiet).await?;
+        let applies = is_safe_to_apply(&status);
+        let cleans_up = remedies(&status).any(|remedy| *remedy == Remedy::CleanUp)
+            || status.activity.is_some()
+            || self.when_busy == WhenBusy::TakeOver;
+        if !applies && !cleans_up {
+            return Ok(false);
+        }
+        let Some(head) = self
+            .take_lock(home, name, FIX, progress)
+            .await?
+            .filter(can_be_probed)
+        else {
+            return Ok(true);
+        };
+        if applies && !chain_transaction::has_same_records(&head, &seen) {
+            return Err(CommitError::Conflict(head.chain).into());
+        }
+        let chain = ChainContext::of(self, home, head, quiet).await?;
+        Box::pin(self.clean_up(&chain, &BTreeSet::new(), progress)).await?;
+        let options = Options {
+            command: Some(FIX.to_owned()),
+            ..Options::default()
+        };
+        let request = change::Request::new(chain.latest_file().await?, options);
+        if applies && !self.has_pending_upgrade(&chain.reload(self).await?).await? {
+            progress.emit(StatusEvent::Reapplying(name));
+            self.change(request, progress).await?;
+            return Ok(true);
+        }
+        if chain.head.unchecked_nodes().next().is_some() && !chain.head.is_unfinished() {
+            self.plan_unchecked(request, quiet)
+                .await?
+                .finish_health_checks(false, progress)
+                .await?;
+        }
+        Ok(cleans_up)
+    }
+
+    /// Renders the stored spec, and compares the result with the cluster.
+    async fn compare(&self, stored: &ChainContext, progress: &Progress) -> Result<Vec<Finding>> {
+        let options = Options {
+            dry_run: true,
+            ..Options::default()
+        };
+        let request = change::Request::new(stored.file().await?, options);
+        let mut findings = self
+            .plan_unchecked(request, progress)
+            .await?
+            .examine()
+            .await;
+        let (head, home) = (&stored.head, &stored.resolved.namespace);
+        let is_drift =
+            |finding: &Finding| finding.code == Code::Drift && finding.remedy == Remedy::APPLY;
+        if let revision @ Some(_) = head.rollback_target() {
+            // Nodes that a failed rollout did not reach differ from the revision, and must not be updated.
+            for finding in findings.iter_mut().filter(|finding| is_drift(finding)) {
+                (finding.hint, finding.remedy) =
+                    (head.rollback_hint(home), Remedy::Rollback { revision });
+            }
+        } else if self.is_other_build(&stored.revision) && findings.iter().any(is_drift) {
+            findings.retain(|finding| !is_drift(finding));
+            let message =
+                "the chain's objects differ from what this version of kubectl-chain renders"
+                    .to_owned();
+            let lead = format!(
+                "review the changes with `{}`, then run",
+                suggest!("diff", head.chain)
+            );
+            findings.push(Code::UpgradePending.warning(message, lead).resolved_by(
+                Remedy::APPLY,
+                &head.chain,
+                home,
+            ));
+        }
+        Ok(findings)
+    }
+}
+
+/// If no request reaches any node, the nodes' state is unknown, and only their pods can be judged.
+fn of_probe(mut probe: Probe) -> Vec<Finding> {
+    if probe.is_unreachable {
+        let reason = probe.node_faults.first().map_or("", |fault| &fault.message);
+        let message = format!("cannot check the network because no node is reachable: {reason}");
+        probe
+            .warnings
+            .push(Code::CheckFailed.warning(message, None));
+        probe.node_faults.clear();
+    }
+    [probe.network_faults, probe.node_faults, probe.warnings].concat()
+}
+
+fn of_error(error: &Error) -> Finding {
+    let text = with_causes(error);
+    match text.split_once("\nhint: ") {
+        Some((message, hint)) => Code::CheckFailed.error(message.to_owned(), hint.to_owned()),
+        None => Code::CheckFailed.error(text, hint_of(error)),
+    }
+}
+
+/// Returns what `status` shows: missing objects and keys, interrupted commands, and nodes that are not ready.
+fn of_status(chain: &ChainStatus) -> Vec<Finding> {
+    let mut findings = chain.faults.clone();
+    findings.extend(
+        chain
+            .unreached
+            .iter()
+            .map(|reason| Code::CheckFailed.error(reason.clone(), None)),
+    );
+    findings.extend(chain.activity.iter().map(|command| {
+        let hint = "check again when that command has ended; the lock of a killed command expires within a minute";
+        Code::CommandRunning.warning(format!("{command} is in progress"), hint.to_owned())
+    }));
+    let waiting: Vec<&NodeStatus> = chain
+        .nodes
+        .iter()
+        .filter(|node| !node.is_ready && !node.is_stopped)
+        .collect();
+    let Some(example) = waiting
+        .iter()
+        .find(|node| node.hint.is_some())
+        .or(waiting.first())
+    else {
+        return findings;
+    };
+    let hint = example.hint.clone().unwrap_or_else(|| {
+        let logs = suggest!("logs", example.name, "--chain", chain.name, "--tail", "20");
+        format!(
+            "see `{logs}` and `{}`",
+            suggest!("events", "--chain", chain.name)
+        )
+    });
+    let reason = |node: &&NodeStatus| {
+        let own = [
+            node.workload.as_str(),
+            node.ip.as_deref().unwrap_or_default(),
+        ];
+        Reason::new(node.why.as_deref().unwrap_or(&node.status), &own)
+    };
+    let reasons: Vec<Reason> = waiting.iter().map(reason).collect();
+    for line in group_by_reason(waiting.iter().map(|node| node.name.as_str()).zip(&reasons)) {
+        findings.push(Finding {
+            remedy: example.remedy.clone(),
+            ..Code::NodeNotReady.error(line, hint.clone())
+        });
+    }
+    findings
+}
+
+/// Returns the remedies that a status advises.
+fn remedies(status: &ChainStatus) -> impl Iterator<Item = &Remedy> {
+    let of_nodes = status.nodes.iter().map(|node| (&node.hint, &node.remedy));
+    let advice = of_nodes.chain(
+        status
+            .faults
+            .iter()
+            .map(|fault| (&fault.hint, &fault.remedy)),
+    );
+    advice.filter_map(|(hint, remedy)| hint.as_ref().and(Some(remedy)))
+}
+
+/// Returns whether a status advises `apply`, and nothing that needs a decision, such as lost keys or data.
+fn is_safe_to_apply(status: &ChainStatus) -> bool {
+    let mut others = remedies(status)
+        .filter(|remedy| **remedy != Remedy::CleanUp)
+        .peekable();
+    others.peek().is_some() && others.all(|remedy| *remedy == Remedy::APPLY)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn status(remedies: &[Remedy]) -> ChainStatus {
+        let finding = Code::ObjectMissing.error(
+            "missing".to_owned(),
+            "kubectl chain apply c -n n".to_owned(),
+        );
+        let faults = remedies.iter().cloned().map(|remedy| Finding {
+            remedy,
+            ..finding.clone()
+        });
+        ChainStatus {
+            name: "c".to_owned(),
+            faults: faults.collect(),
+            ..ChainStatus::default()
+        }
+    }
+
+    #[test]
+    fn the_remedy_decides_what_is_fixed_and_not_the_hint() {
+        assert!(is_safe_to_apply(&status(&[Remedy::APPLY, Remedy::CleanUp])));
+        for remedies in [
+            &[][..],
+            &[Remedy::Apply {
+                force_conflicts: true,
+            }],
+            &[Remedy::APPLY, Remedy::Manual],
+            &[Remedy::Rollback { revision: Some(1) }],
+        ] {
+            assert!(!is_safe_to_apply(&status(remedies)), "{remedies:?}");
+        }
+    }
+
+    #[test]
+    fn nodes_with_one_reason_share_a_finding() {
+        let node = |name: &str| NodeStatus {
+            name: name.to_owned(),
+            workload: format!("c-{name}"),
+            why: Some(format!("pod c-{name}-0: ImagePullBackOff")),
+            ..NodeStatus::default()
+        };
+        let chain = ChainStatus {
+            nodes: vec![node("a"), node("b")],
+            ..status(&[])
+        };
+        let hint =
+            "see `kubectl chain logs a --chain c --tail 20` and `kubectl chain events --chain c`";
+        assert_eq!(
+            of_status(&chain),
+            [Code::NodeNotReady.error("a, b: ImagePullBackOff".to_owned(), hint.to_owned())]
+        );
+    }
+}

@@ -1,0 +1,76 @@
+//! Reads the status of chains from their objects, and from their nodes.
+
+mod everywhere;
+mod network;
+mod probe;
+mod selection;
+
+use std::collections::BTreeSet;
+use std::time::Duration;
+
+use crate::{Engine, Progress, Result};
+use chain_cluster::{ClusterError, Connection};
+use chain_model::state::{Head, Phase};
+use chain_process::suggestion::suggest;
+
+pub use self::probe::Probe;
+pub use self::selection::{SeenChains, Selection, has_labels};
+pub use chain_cluster::status::*;
+
+/// Something that happened while a status was read or awaited.
+#[derive(Debug)]
+pub enum StatusEvent<'a> {
+    /// Only this namespace is shown, because the primary namespace cannot be read.
+    PartialView(&'a str, &'a ClusterError),
+    /// This namespace cannot be read.
+    NamespaceSkipped(&'a str, &'a ClusterError),
+    /// The user may not list these resources.
+    NotListed(&'a [&'a str]),
+    /// These nodes are being probed.
+    ProbeStarted(&'a BTreeSet<String>),
+    /// The probe of this node has ended.
+    Probed(&'a str),
+    /// All probes have ended, or were canceled.
+    ProbeEnded,
+    /// A condition is not met yet, for this reason.
+    Waiting(&'a str),
+    /// `doctor --fix` applies the stored spec of this chain.
+    Reapplying(&'a str),
+    /// `doctor --fix` has changed nothing.
+    NothingToFix,
+}
+
+/// Why there is no status, or not the awaited status.
+#[derive(Debug, thiserror::Error)]
+#[allow(missing_docs, reason = "each variant has a message")]
+pub enum StatusError {
+    #[error("{0}")]
+    NoChain(String),
+    #[error("timed out after {timeout:?}: {reason}\nhint: for details, run: {}", suggest!("status").with(chain))]
+    Timeout {
+        timeout: Duration,
+        reason: String,
+        chain: Option<String>,
+    },
+}
+
+impl Engine {
+    /// Reads the selected chains without querying their nodes. Fails if there are none.
+    pub async fn status(
+        &self,
+        connection: &Connection,
+        selection: &Selection,
+        progress: &Progress,
+    ) -> Result<SeenChains> {
+        let seen = Box::pin(selection.read_matching(&self.connect, connection, progress)).await?;
+        if seen.chains.is_empty() {
+            return Err(selection.no_chain(connection, &seen.deleted));
+        }
+        Ok(seen)
+    }
+}
+
+/// Returns whether a chain was created completely and is not deleted.
+pub fn can_be_probed(head: &Head) -> bool {
+    head.revision > 0 && head.phase != Phase::Tombstone
+}

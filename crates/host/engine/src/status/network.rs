@@ -1,0 +1,104 @@
+//! Checks whether the network as a whole can commit transactions.
+
+use std::collections::BTreeSet;
+
+use crate::network_graph::id_of;
+use crate::operate::health;
+use crate::operate::network_hooks::NetworkHooks;
+use crate::stored::ChainContext;
+use chain_cluster::reasons::list;
+use chain_cluster::status::ChainStatus;
+use chain_model::finding::{Code, Finding, Remedy};
+use chain_operate::operate::{REPAIR, about, hooks};
+use chain_runtime::contract::Severity;
+
+/// Returns the faults and the warnings about the network.
+pub(super) async fn check(
+    stored: &ChainContext,
+    network: &NetworkHooks<'_>,
+    status: &ChainStatus,
+) -> crate::Result<(Vec<Finding>, Vec<Finding>)> {
+    let (chain, home) = (&stored.head.chain, &stored.resolved.namespace);
+    let running = stored.running()?;
+    if running.is_empty() && stored.nodes().next().is_some() {
+        let replaced = stored.head.replaced_hint(home);
+        let remedy = if replaced.is_some() {
+            Remedy::Manual
+        } else {
+            Remedy::Start { nodes: Vec::new() }
+        };
+        let message = "the chain is stopped, so it commits no transactions".to_owned();
+        let fault = Code::ChainStopped
+            .error(message, replaced)
+            .resolved_by(remedy, chain, home);
+        return Ok((vec![fault], Vec::new()));
+    }
+    let mut faults = stopped_quorums(stored, network, &running).await?;
+    let crashing = status
+        .nodes
+        .iter()
+        .filter(|node| !node.is_ready && !node.is_stopped && node.restarts > 0);
+    for node in crashing {
+        let mut repairs = hooks(&stored.services, REPAIR);
+        let is_reported = !stored.head.lost_volumes(&id_of(node)).is_empty();
+        if !is_reported && repairs.any(|(_, operation)| about(operation) == node.kind) {
+            let message = format!(
+                "{} keeps restarting; its data may be lost or unusable",
+                node.name
+            );
+            faults.push(Finding {
+                code: Code::NodeCrashing,
+                ..Finding::needing_repair(message, &node.name, chain, home)
+            });
+        }
+    }
+    let with_pod = status.nodes.iter().filter(|node| node.pod.is_some());
+    let with_pod: BTreeSet<String> = with_pod
+        .map(id_of)
+        .filter(|id| running.contains(id))
+        .collect();
+    let mut warnings = Vec::new();
+    for note in network.health(&with_pod).await {
+        if note.severity == Severity::Error {
+            faults.push(health::fault(note));
+        } else {
+            warnings.push(health::fault(note));
+        }
+    }
+    Ok((faults, warnings))
+}
+
+/// One fault for each consensus that lacks a quorum because voters were stopped on purpose.
+async fn stopped_quorums(
+    stored: &ChainContext,
+    network: &NetworkHooks<'_>,
+    running: &BTreeSet<String>,
+) -> crate::Result<Vec<Finding>> {
+    let (chain, home) = (&stored.head.chain, &stored.resolved.namespace);
+    let stopped: Vec<_> = stored
+        .nodes()
+        .filter(|node| !running.contains(&node.id))
+        .collect();
+    if stopped.is_empty() {
+        return Ok(Vec::new());
+    }
+    let running: Vec<String> = running.iter().cloned().collect();
+    let quorums = network.quorums(&running).await?.into_iter();
+    let faults = quorums.filter_map(|quorum| {
+        let voters = stopped
+            .iter()
+            .filter(|node| quorum.voters.contains(&node.id));
+        let names: Vec<&str> = voters.clone().map(|node| node.name.as_str()).collect();
+        let off = quorum.weight(voters.map(|node| &node.id));
+        let is_lost = quorum.total().saturating_sub(off) < quorum.threshold();
+        (!names.is_empty() && is_lost).then(|| {
+            let required = chain_render::quorum::requirement(&quorum, &quorum.voters);
+            let message = format!("no quorum: {required} must run; stopped: {}", list(&names));
+            let nodes = names.iter().map(|name| (*name).to_owned()).collect();
+            Code::NoQuorum
+                .error(message, None)
+                .resolved_by(Remedy::Start { nodes }, chain, home)
+        })
+    });
+    Ok(faults.collect())
+}

@@ -1,0 +1,432 @@
+//! `status --probe` and `doctor`: what the nodes report through the hooks `status` and `health` of their plugins.
+//!
+//! All nodes are asked at once. A node that does not answer, or for which its plugin reports an error, is a fault,
+//! whatever its pod looks like; everything else that a plugin notes is a warning.
+
+use std::cell::Cell;
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+
+use futures::future::{join, join_all};
+use futures::stream::{self, StreamExt as _};
+use serde_json::Value;
+
+use super::{StatusEvent, network};
+use crate::operate::network_hooks::NetworkHooks;
+use crate::stored::ChainContext;
+use crate::{Engine, Progress};
+use chain_cluster::forward::TlsSettings;
+use chain_cluster::reasons::{Reason, group_by_reason};
+use chain_cluster::status::{ChainStatus, ExtraColumns};
+use chain_model::finding::{self, Code, Finding};
+use chain_operate::operate::{
+    OperateError, OperationCall, STATUS, StepExecutor, about, hooks, run_operation,
+};
+use chain_operate::secrets::Secrets;
+use chain_render::addons::view::kind_for;
+use chain_runtime::contract::operate::{Failure, Http, Report, Response};
+use chain_runtime::contract::{Severity, Subject};
+
+/// Nodes that are asked at once.
+const AT_ONCE: usize = 64;
+
+/// A cell of a node that was not asked.
+const NOT_ASKED: &str = "-";
+
+/// What the status hook returned for one node.
+struct NodeReply {
+    name: String,
+    report: Result<Report, OperateError>,
+    /// Whether anything in its pod answered, if anything was asked.
+    answers: bool,
+    /// Whether each request failed before it reached a program: the port is closed, or port forwarding is not permitted.
+    is_unreachable: bool,
+}
+
+/// What the nodes of a chain report.
+#[derive(Default)]
+pub struct Probe {
+    /// The columns that plugins add to the table.
+    pub columns: ExtraColumns,
+    /// Problems of single nodes.
+    pub node_faults: Vec<Finding>,
+    /// Problems of the network as a whole.
+    pub network_faults: Vec<Finding>,
+    /// What may become a problem.
+    pub warnings: Vec<Finding>,
+    /// Whether no request reached any node, so that `node_faults` says nothing about the nodes themselves.
+    pub is_unreachable: bool,
+}
+
+/// Reports the end of a probe when it is dropped, so that a canceled probe ends too.
+struct ProbeGuard<'a>(&'a Progress);
+
+impl Drop for ProbeGuard<'_> {
+    fn drop(&mut self) {
+        self.0.emit(StatusEvent::ProbeEnded);
+    }
+}
+
+impl Engine {
+    /// Asks the nodes of a chain that have a pod.
+    ///
+    /// # Errors
+    /// The user's grants or the stored spec cannot be read.
+    pub async fn probe(
+        &self,
+        stored: &ChainContext,
+        chain: &ChainStatus,
+        progress: &Progress,
+    ) -> crate::Result<Probe> {
+        let network = NetworkHooks::new(stored)?;
+        let running = chain.nodes.iter().filter(|node| node.pod.is_some());
+        let running: BTreeSet<String> = running.map(|node| node.name.clone()).collect();
+        progress.emit(StatusEvent::ProbeStarted(&running));
+        let guard = ProbeGuard(progress);
+        let all = hooks(&stored.services, STATUS).map(|(service, operation)| {
+            let (running, network) = (&running, &network);
+            async move {
+                let own = stored.topology.subjects.iter().filter(|it| !it.foreign);
+                let subjects: Vec<&Subject> = own
+                    .filter(|it| kind_for(service, it) == Some(about(operation)))
+                    .collect();
+                let asked = subjects.iter().filter(|it| running.contains(&it.name));
+                let asked = asked.map(|subject| async {
+                    let start = OperationCall {
+                        service,
+                        services: &stored.services,
+                        operation,
+                        subject: &subject.id,
+                        args: serde_json::json!({}),
+                        files: Vec::new(),
+                        seed: [0; 32],
+                        // Showing a status needs no key.
+                        secrets: Secrets::default(),
+                    };
+                    let reply = ask(stored, network, start, subject).await;
+                    progress.emit(StatusEvent::Probed(&subject.name));
+                    reply
+                });
+                let replies: Vec<NodeReply> = stream::iter(asked).buffered(AT_ONCE).collect().await;
+                let names = subjects.into_iter().map(|it| it.name.clone());
+                (
+                    operation.columns.as_slice(),
+                    names.collect::<Vec<_>>(),
+                    replies,
+                )
+            }
+        });
+        let (all, checked) = join(join_all(all), network::check(stored, &network, chain)).await;
+        drop(guard);
+        let mut columns = ExtraColumns::new();
+        for (headers, names, replies) in &all {
+            fill(&mut columns, headers, names, replies);
+        }
+        let replies: Vec<NodeReply> = all
+            .into_iter()
+            .flat_map(|(_, _, replies)| replies)
+            .collect();
+        let is_unreachable =
+            !replies.is_empty() && replies.iter().all(|reply| reply.is_unreachable);
+        let (node_faults, mut warnings) = classify(replies);
+        let (network_faults, network_warnings) = checked?;
+        warnings.extend(network_warnings.into_iter().filter(|_| !is_unreachable));
+        Ok(Probe {
+            columns,
+            node_faults,
+            network_faults,
+            warnings,
+            is_unreachable,
+        })
+    }
+}
+
+async fn ask(
+    chain: &ChainContext,
+    network: &NetworkHooks<'_>,
+    start: OperationCall<'_>,
+    subject: &Subject,
+) -> NodeReply {
+    let probe = ProbeExecutor {
+        executor: &network.quiet_executor(),
+        node: &subject.id,
+        is_asked: Cell::new(false),
+        answers: Cell::new(false),
+        is_reached: Cell::new(false),
+    };
+    let report = run_operation(start, &network.scope(), &chain.runtime, &probe).await;
+    let is_asked = probe.is_asked.into_inner();
+    NodeReply {
+        name: subject.name.clone(),
+        report,
+        answers: probe.answers.into_inner() || !is_asked,
+        is_unreachable: is_asked && !probe.is_reached.into_inner(),
+    }
+}
+
+/// Puts a value into each column for each node: `?` where the plugin gives none.
+fn fill(columns: &mut ExtraColumns, headers: &[String], names: &[String], replies: &[NodeReply]) {
+    let tables: BTreeMap<&str, Value> = replies
+        .iter()
+        .map(|it| {
+            let table = it.report.as_ref().ok();
+            let table = table.and_then(|it| serde_json::from_str(&it.table).ok());
+            (it.name.as_str(), table.unwrap_or_default())
+        })
+        .collect();
+    for header in headers {
+        let values = names.iter().map(|name| {
+            let value = match tables.get(name.as_str()) {
+                None => NOT_ASKED.to_owned(),
+                Some(table) => match table.get(header) {
+                    None => "?".to_owned(),
+                    Some(Value::String(text)) => text.clone(),
+                    Some(other) => other.to_string(),
+                },
+            };
+            (name.clone(), value)
+        });
+        // Pods of different kinds may fill one column.
+        match columns.iter_mut().find(|(known, _)| known == header) {
+            Some((_, all)) => all.extend(values),
+            None => columns.push((header.clone(), values.collect())),
+        }
+    }
+}
+
+/// Splits the notes about nodes into faults and warnings, each once for all nodes with it.
+fn classify(replies: impl IntoIterator<Item = NodeReply>) -> (Vec<Finding>, Vec<Finding>) {
+    let (mut faults, mut warnings) = (ProbeNotes::default(), ProbeNotes::default());
+    for NodeReply {
+        name,
+        report,
+        answers,
+        ..
+    } in replies
+    {
+        let mut explained = false;
+        match report {
+            Err(fault) => {
+                explained = true;
+                faults.add(Code::NodeUnresponsive, &name, &fault.to_string(), None);
+            }
+            Ok(report) => {
+                for note in report.notes {
+                    // A warning about a node that did not answer explains that fault.
+                    let is_fault = note.severity == Severity::Error || !answers;
+                    explained |= is_fault;
+                    let notes = if is_fault { &mut faults } else { &mut warnings };
+                    notes.add(Code::of_plugin(&note.code), &name, &note.message, note.hint);
+                }
+            }
+        }
+        if !answers && !explained {
+            faults.add(Code::NodeUnresponsive, &name, "it does not respond", None);
+        }
+    }
+    (
+        faults.into_findings(finding::Severity::Error).collect(),
+        warnings.into_findings(finding::Severity::Warning).collect(),
+    )
+}
+
+/// Notes about nodes, grouped by their code and hint.
+#[derive(Default)]
+struct ProbeNotes(Vec<((Code, Option<String>), Vec<(String, Reason)>)>);
+
+impl ProbeNotes {
+    fn add(&mut self, code: Code, name: &str, message: &str, hint: Option<String>) {
+        let group = (code, hint);
+        let note = (name.to_owned(), Reason::new(message, &[name]));
+        match self.0.iter_mut().find(|(known, _)| *known == group) {
+            Some((_, all)) => all.push(note),
+            None => self.0.push((group, vec![note])),
+        }
+    }
+
+    fn into_findings(self, severity: finding::Severity) -> impl Iterator<Item = Finding> {
+        self.0.into_iter().flat_map(move |((code, hint), notes)| {
+            let lines = group_by_reason(notes.iter().map(|(name, it)| (name.as_str(), it)));
+            lines
+                .into_iter()
+                .map(move |message| code.clone().finding(severity, message, hint.clone()))
+        })
+    }
+}
+
+/// Runs the steps of a status hook. It prints none of them, since the table shows the result, and records whether the
+/// node answers.
+struct ProbeExecutor<'a, A> {
+    executor: &'a A,
+    node: &'a str,
+    is_asked: Cell<bool>,
+    answers: Cell<bool>,
+    is_reached: Cell<bool>,
+}
+
+impl<A> ProbeExecutor<'_, A> {
+    fn note<T>(&self, on: &Subject, answer: Result<T, Failure>) -> Result<T, Failure> {
+        if on.id == self.node {
+            self.is_asked.set(true);
+            self.answers.set(self.answers.get() || answer.is_ok());
+            let kind = answer.as_ref().err().map(|failure| failure.kind.as_str());
+            let is_reached =
+                !matches!(kind, Some("refused" | "forbidden" | "not-found" | "broken"));
+            self.is_reached.set(self.is_reached.get() || is_reached);
+        }
+        answer
+    }
+}
+
+impl<A: StepExecutor> StepExecutor for ProbeExecutor<'_, A> {
+    async fn exec(
+        &self,
+        on: &Subject,
+        container: &str,
+        command: &[String],
+        stdin: &[u8],
+        tty: bool,
+        timeout: Duration,
+    ) -> Result<Response, Failure> {
+        let answer = self
+            .executor
+            .exec(on, container, command, stdin, tty, timeout);
+        self.note(on, answer.await)
+    }
+
+    async fn http(
+        &self,
+        on: &Subject,
+        port: u16,
+        request: &Http,
+        tls: Option<TlsSettings>,
+        timeout: Duration,
+    ) -> Result<Response, Failure> {
+        let answer = self.executor.http(on, port, request, tls, timeout);
+        self.note(on, answer.await)
+    }
+
+    async fn logs(
+        &self,
+        on: &Subject,
+        container: &str,
+        since_ms: u64,
+        limit: u32,
+        timeout: Duration,
+    ) -> Result<Response, Failure> {
+        self.executor
+            .logs(on, container, since_ms, limit, timeout)
+            .await
+    }
+
+    async fn wait(
+        &self,
+        on: &Subject,
+        condition: &Value,
+        timeout: Duration,
+    ) -> Result<Response, Failure> {
+        self.executor.wait(on, condition, timeout).await
+    }
+
+    async fn remember(&self, on: &Subject, key: &str, state: Value) -> Result<Response, Failure> {
+        self.executor.remember(on, key, state).await
+    }
+
+    async fn amend(&self, patch: Value) -> Result<Response, Failure> {
+        self.executor.amend(patch).await
+    }
+
+    async fn renew(&self, on: &Subject, items: &[String]) -> Result<Response, Failure> {
+        self.executor.renew(on, items).await
+    }
+
+    fn now_ms(&self) -> u64 {
+        self.executor.now_ms()
+    }
+
+    fn says(&self, _: &Subject, _: &str) {}
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use chain_runtime::contract::Diagnostic;
+
+    fn reply(name: &str, severity: Severity, message: &str, answers: bool) -> NodeReply {
+        let note = Diagnostic {
+            severity,
+            code: "status".to_owned(),
+            path: String::new(),
+            message: message.to_owned(),
+            hint: Some("see its log".to_owned()),
+        };
+        NodeReply {
+            name: name.to_owned(),
+            report: Ok(Report {
+                text: String::new(),
+                table: format!(r#"{{"HEIGHT": "{}", "PEERS": 3}}"#, name.len()),
+                files: Vec::new(),
+                notes: (!message.is_empty()).then_some(note).into_iter().collect(),
+            }),
+            answers,
+            is_unreachable: false,
+        }
+    }
+
+    #[test]
+    fn a_node_that_is_silent_or_stands_still_is_a_fault_and_all_else_a_warning() {
+        let stands = "height 7 does not grow";
+        let all = [
+            reply("node0", Severity::Error, stands, true),
+            reply("node1", Severity::Error, stands, true),
+            reply("node2", Severity::Warning, "it expires soon", true),
+            reply("node3", Severity::Warning, "connection refused", false),
+            reply("node4", Severity::Warning, "", false),
+            reply("node5", Severity::Warning, "", true),
+        ];
+        let (faults, warnings) = classify(all);
+        let faults: Vec<&str> = faults.iter().map(|it| it.message.as_str()).collect();
+        assert_eq!(
+            faults,
+            [
+                "node0, node1: height 7 does not grow",
+                "node3: connection refused",
+                "node4: it does not respond"
+            ]
+        );
+        let warning = Finding {
+            message: "node2: it expires soon".to_owned(),
+            hint: Some("see its log".to_owned()),
+        };
+        assert_eq!(warnings, [warning]);
+    }
+
+    #[test]
+    fn a_column_says_who_was_not_asked_and_who_gave_nothing() {
+        let mut columns = ExtraColumns::new();
+        let names = ["a", "bc", "d"].map(str::to_owned);
+        let mut broken = reply("d", Severity::Info, "", true);
+        broken.report = Ok(Report {
+            text: String::new(),
+            table: "?".to_owned(),
+            files: Vec::new(),
+            notes: Vec::new(),
+        });
+        let all = [reply("bc", Severity::Info, "", true), broken];
+        fill(
+            &mut columns,
+            &["HEIGHT".to_owned(), "PEERS".to_owned()],
+            &names,
+            &all,
+        );
+        let cells = |at: usize| {
+            columns[at]
+                .1
+                .values()
+                .map(String::as_str)
+                .collect::<Vec<_>>()
+        };
+        assert_eq!(cells(0), ["-", "2", "?"]);
+        assert_eq!(cells(1), ["-", "3", "?"]);
+    }
+}

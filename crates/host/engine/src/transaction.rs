@@ -1,0 +1,363 @@
+//! One command owns a chain from its first read to its last write.
+//!
+//! [`exclusive`] marks the extent of a command. The first [`Engine::lock`] inside takes the lock, and nested requests share it. A
+//! task renews the lock until the command ends. If the lock is lost, the command is canceled.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use futures::future::LocalBoxFuture;
+use tokio::sync::watch;
+use tokio::task::JoinSet;
+
+use crate::backup::BackupEvent;
+use crate::run_inputs::draw;
+use crate::stored::{ChainContext, StoredError};
+use crate::{Engine, Error, Progress, Result};
+use chain_cluster::{ClusterStore, Connection};
+use chain_model::object::text;
+use chain_model::state::lock::{LockError, LockRequest};
+use chain_model::state::{Head, Lock, ObjectId, Store, StoreError};
+use chain_process::log_target::STEP;
+use chain_transaction::Transaction;
+
+pub use chain_transaction::WhenBusy;
+
+/// How often a schedule tries to take the lock.
+const POLL_INTERVAL: Duration = Duration::from_secs(3);
+
+tokio::task_local! {
+    static SESSION: watch::Sender<Option<Arc<Session>>>;
+}
+
+/// The lock of the running command.
+struct Session {
+    transaction: Transaction,
+    store: ClusterStore,
+    /// Dropping this ends the renewal.
+    _renewal: JoinSet<()>,
+}
+
+/// What a command found of another command.
+#[derive(Debug)]
+pub enum TransactionEvent<'a> {
+    /// The command that held this lock was killed, or has now lost the lock.
+    Replaced(&'a Lock),
+    /// A temporary object of an earlier command is being deleted.
+    Deleting(&'a ObjectId),
+    /// These nodes are being started, because the named command has left them stopped.
+    Resuming(&'a [&'a str], &'a str),
+    /// The cleanup failed. The command continues, and the next command tries again.
+    CleanupFailed(&'a Error),
+}
+
+/// Why a command does not own its chain.
+#[derive(Debug, thiserror::Error)]
+#[allow(missing_docs, reason = "each variant has a message")]
+pub enum TransactionError {
+    #[error("this command has lost its lock, and was canceled")]
+    Lost(#[source] LockError),
+    #[error("the command has finished, but cannot release its lock, which expires within a minute")]
+    NotReleased(#[source] StoreError),
+    #[error(
+        "chain {chain:?} is being changed by the schedule in pod {pod}\nhint: wait for that pod to finish, or delete the pod"
+    )]
+    ScheduleRunning { chain: String, pod: String },
+    #[error(
+        "a chain must be locked inside `exclusive`, and each transaction can lock only one chain"
+    )]
+    OutOfScope,
+}
+
+/// Runs `command` as one transaction. Each method of [`Engine`] does that by itself; use this function to combine several calls.
+pub fn exclusive<'a, T: 'a, E: From<Error> + 'a>(
+    command: impl Future<Output = Result<T, E>> + 'a,
+) -> LocalBoxFuture<'a, Result<T, E>> {
+    let command: LocalBoxFuture<'a, _> = Box::pin(command);
+    Box::pin(async move {
+        if SESSION.try_with(|_| ()).is_ok() {
+            return command.await;
+        }
+        let (slot, mut opened) = watch::channel(None::<Arc<Session>>);
+        let loss = async {
+            let session = opened.wait_for(Option::is_some).await.ok()?.clone()?;
+            Some(session.transaction.lost().await)
+        };
+        let result = tokio::select! {
+            biased;
+            Some(reason) = loss => return Err(Error::from(TransactionError::Lost(reason)).into()),
+            result = SESSION.scope(slot.clone(), command) => result,
+        };
+        let released = match slot.send_replace(None) {
+            Some(session) => session.transaction.end(&session.store).await,
+            None => Ok(()),
+        };
+        let value = result?;
+        released.map_err(|error| Error::from(TransactionError::NotReleased(error)))?;
+        Ok(value)
+    })
+}
+
+fn session() -> Option<Arc<Session>> {
+    SESSION
+        .try_with(|slot| slot.borrow().clone())
+        .ok()
+        .flatten()
+}
+
+/// Returns the transaction of the running command.
+pub(crate) fn current() -> Result<Transaction> {
+    Ok(session()
+        .ok_or(TransactionError::OutOfScope)?
+        .transaction
+        .clone())
+}
+
+/// Returns whether the running command holds a lock.
+pub(crate) fn is_locked() -> bool {
+    session().is_some()
+}
+
+/// Call this before each write and each plugin step. It never returns if the lock is lost, because the command is then canceled.
+pub(crate) async fn fence() -> Result<(), StoreError> {
+    match session() {
+        Some(session) => unless_lost(session.transaction.check(&session.store).await).await,
+        None => Ok(()),
+    }
+}
+
+/// Changes the chain's state in the running transaction, or else in a transaction of its own.
+pub(crate) async fn edit_head<S: Store>(
+    store: &S,
+    edit: impl FnMut(&mut Head),
+) -> Result<(), StoreError> {
+    match session() {
+        Some(session) => unless_lost(session.transaction.edit(store, edit).await).await,
+        None => edit_separately(store, "apply", edit).await,
+    }
+}
+
+/// Changes the state of a chain that the running command does not own. Fails if that chain is locked.
+pub(crate) async fn edit_separately<S: Store>(
+    store: &S,
+    command: &str,
+    edit: impl FnMut(&mut Head),
+) -> Result<(), StoreError> {
+    let editing = async {
+        let transaction =
+            Transaction::begin(store, draw()?.lock_request(command), WhenBusy::Fail).await?;
+        transaction.edit(store, edit).await?;
+        Result::<()>::Ok(transaction.end(store).await?)
+    };
+    editing.await.map_err(|error| match error {
+        Error::Store(error) | Error::Lock(LockError::Store(error)) => error,
+        error => StoreError::Backend {
+            action: format!("lock chain {:?}", store.chain()),
+            hint: None,
+            source: error.into(),
+        },
+    })
+}
+
+/// Keeps a command that has lost its lock from running its error paths, which may write too.
+async fn unless_lost(result: Result<(), LockError>) -> Result<(), StoreError> {
+    match result {
+        Ok(()) => Ok(()),
+        Err(LockError::Store(error)) => Err(error),
+        Err(_) => std::future::pending().await,
+    }
+}
+
+fn lock_request(command: &str, user: Option<String>) -> Result<LockRequest> {
+    let mut request = draw()?.lock_request(command);
+    if let Some(user) = user {
+        request.by = format!("{user} from {}", request.by);
+    }
+    Ok(request)
+}
+
+fn start_session(transaction: Transaction, store: ClusterStore) -> Result<()> {
+    let (mut renewal, copies) = (JoinSet::new(), (transaction.clone(), store.clone()));
+    renewal.spawn(async move { copies.0.keep_alive(&copies.1).await });
+    let session = Some(Arc::new(Session {
+        transaction,
+        store,
+        _renewal: renewal,
+    }));
+    SESSION
+        .try_with(|slot| drop(slot.send_replace(session)))
+        .map_err(|_| TransactionError::OutOfScope.into())
+}
+
+/// Creates the state record of a new chain, and holds its lock. Returns false if the name is taken.
+pub(crate) async fn create(
+    store: &ClusterStore,
+    head: Head,
+    command: &str,
+    user: Option<String>,
+) -> Result<bool> {
+    if is_locked() {
+        return Err(TransactionError::OutOfScope.into());
+    }
+    let Some(transaction) = Transaction::create(store, lock_request(command, user)?, head).await?
+    else {
+        return Ok(false);
+    };
+    start_session(transaction, store.clone())?;
+    Ok(true)
+}
+
+impl Engine {
+    /// Locks a chain until the end of the enclosing [`exclusive`], and cleans up after an interrupted command. Call this before
+    /// you read a spec that you will change. Does nothing if `home` is not the primary namespace of such a chain.
+    pub async fn lock(&self, home: &Connection, chain: &str, progress: &Progress) -> Result<()> {
+        let is_first = !is_locked();
+        let head = self.take_lock(home, chain, &self.command, progress).await?;
+        if is_first && head.is_some_and(|head| crate::journal::needs_cleanup(&head)) {
+            let cleaning = async {
+                self.clean_up(
+                    &ChainContext::current(self, home, chain).await?,
+                    &[].into(),
+                    progress,
+                )
+                .await
+            };
+            report_cleanup(Box::pin(cleaning).await, progress);
+        }
+        Ok(())
+    }
+
+    /// Like [`Engine::lock`], for a chain that was read earlier. Returns the latest state of the chain.
+    pub async fn own(
+        &self,
+        chain: &ChainContext,
+        command: &str,
+        progress: &Progress,
+    ) -> Result<ChainContext> {
+        let is_first = !is_locked();
+        let chain = self.own_as_it_is(chain, command, progress).await?;
+        if !is_first || !crate::journal::needs_cleanup(&chain.head) {
+            return Ok(chain);
+        }
+        report_cleanup(
+            Box::pin(self.clean_up(&chain, &[].into(), progress)).await,
+            progress,
+        );
+        self.own_as_it_is(&chain, command, progress).await
+    }
+
+    /// Like [`Engine::own`], without the cleanup.
+    pub(crate) async fn own_as_it_is(
+        &self,
+        chain: &ChainContext,
+        command: &str,
+        progress: &Progress,
+    ) -> Result<ChainContext> {
+        let name = &chain.head.chain;
+        let head = self
+            .take_lock(chain.clusters.of("")?, name, command, progress)
+            .await?;
+        let head = head
+            .filter(|head| head.uid == chain.head.uid)
+            .ok_or_else(|| StoredError::Deleted(name.clone()))?;
+        if head.revision == chain.head.revision && head.subjects == chain.head.subjects {
+            return Ok(ChainContext {
+                head,
+                ..chain.clone()
+            });
+        }
+        Ok(ChainContext {
+            from: chain.from.clone(),
+            ..chain.reload(self).await?
+        })
+    }
+
+    /// Takes the lock unless the command holds it, and returns the latest state. A schedule waits for the lock.
+    pub(crate) async fn take_lock(
+        &self,
+        home: &Connection,
+        chain: &str,
+        command: &str,
+        progress: &Progress,
+    ) -> Result<Option<Head>> {
+        let store = ClusterStore::new(home, chain, "", &home.namespace);
+        match SESSION.try_with(|slot| slot.borrow().clone()) {
+            Ok(None) => {}
+            Ok(Some(session))
+                if (session.store.chain(), session.store.namespace())
+                    == (chain, store.namespace()) =>
+            {
+                return Ok(Some(session.transaction.read(&store).await?.head));
+            }
+            _ => return Err(TransactionError::OutOfScope.into()),
+        }
+        tracing::info!(target: STEP, "locking chain {chain}");
+        let mut reported = String::new();
+        loop {
+            let holder = match Box::pin(self.try_lock(home, &store, command, progress)).await {
+                Err(Error::Lock(LockError::Held { operation, by, .. })) if self.is_scheduled => {
+                    format!("{operation} by {by}")
+                }
+                Err(Error::Transaction(TransactionError::ScheduleRunning { pod, .. }))
+                    if self.is_scheduled =>
+                {
+                    format!("pod {pod}")
+                }
+                result => return result,
+            };
+            if holder != reported {
+                progress.emit(BackupEvent::WaitingForTurn(&holder));
+                reported = holder;
+            }
+            tokio::time::sleep(POLL_INTERVAL).await;
+        }
+    }
+
+    async fn try_lock(
+        &self,
+        home: &Connection,
+        store: &ClusterStore,
+        command: &str,
+        progress: &Progress,
+    ) -> Result<Option<Head>> {
+        let (stored, user) = tokio::join!(store.load_head(), home.user_name());
+        let head = match stored {
+            Ok(Some(stored)) => stored.head,
+            Ok(None) | Err(StoreError::HomeElsewhere { .. }) => return Ok(None),
+            Err(error) => return Err(error.into()),
+        };
+        // This comes before the lock, which would make such a run fail at its next step.
+        if let Some(pod) = head
+            .scheduled_pod()
+            .filter(|_| self.when_busy == WhenBusy::Fail)
+            && is_running(home, pod).await?
+        {
+            let (chain, pod) = (head.chain.clone(), pod.to_owned());
+            return Err(TransactionError::ScheduleRunning { chain, pod }.into());
+        }
+        let transaction =
+            Transaction::begin(store, lock_request(command, user)?, self.when_busy).await?;
+        if let Some(lock) = transaction.replaced() {
+            progress.emit(TransactionEvent::Replaced(lock));
+        }
+        let head = transaction.state().head;
+        start_session(transaction, store.clone())?;
+        Ok(Some(head))
+    }
+}
+
+/// Reports a failed cleanup. It must not block the command, which may be the remedy.
+pub(crate) fn report_cleanup(result: Result<()>, progress: &Progress) {
+    if let Err(error) = result {
+        progress.emit(TransactionEvent::CleanupFailed(&error));
+    }
+}
+
+async fn is_running(connection: &Connection, pod: &str) -> Result<bool> {
+    let kind = connection.kind_of("v1", "Pod").await?;
+    let pod = match connection.get(&kind, &connection.namespace, pod).await {
+        Err(error) if error.is_forbidden() => None,
+        pod => pod?,
+    };
+    Ok(pod.is_some_and(|pod| !matches!(text(&pod, &["status", "phase"]), "Succeeded" | "Failed")))
+}

@@ -1,0 +1,111 @@
+//! Waits until chains meet a condition.
+
+mod condition;
+
+use std::collections::BTreeSet;
+use std::time::Duration;
+
+use tokio::time::Instant;
+
+pub use self::condition::Condition;
+use crate::operate::health;
+use crate::status::{SeenChains, Selection, StatusError, StatusEvent, can_be_probed};
+use crate::stored::ChainContext;
+use crate::{Engine, Progress};
+use chain_cluster::Connection;
+
+const POLL_INTERVAL: Duration = Duration::from_millis(500);
+
+/// The time that one check gets even if the timeout has passed.
+const MIN_CHECK_TIME: Duration = Duration::from_secs(10);
+
+/// What to wait for.
+#[derive(Debug, Clone)]
+pub struct Request {
+    /// The chains.
+    pub selection: Selection,
+    /// The condition that each chain must meet.
+    pub condition: Condition,
+    /// How long to wait. Zero checks once.
+    pub timeout: Duration,
+}
+
+impl Engine {
+    /// Waits until all selected chains meet the condition, and returns their names.
+    ///
+    /// # Errors
+    /// The timeout expires, the first check fails, or no chain exists and the condition needs one.
+    pub async fn wait(
+        &self,
+        connection: &Connection,
+        request: &Request,
+        progress: &Progress,
+    ) -> crate::Result<BTreeSet<String>> {
+        let (selection, condition, timeout) =
+            (&request.selection, &request.condition, request.timeout);
+        let start = Instant::now();
+        let remaining = || timeout.saturating_sub(start.elapsed());
+        let (silent, mut reported) = (Progress::default(), BTreeSet::new());
+        let mut names: BTreeSet<String> = selection.chain.iter().cloned().collect();
+        let mut is_first = true;
+        let seen = loop {
+            let reading = selection.read_matching(
+                &self.connect,
+                connection,
+                if is_first { progress } else { &silent },
+            );
+            let limit = remaining().max(MIN_CHECK_TIME);
+            let reason = match tokio::time::timeout(limit, Box::pin(reading)).await {
+                Ok(Ok(seen)) => {
+                    names.extend(seen.chains.iter().map(|chain| chain.name.clone()));
+                    match unmet(condition, selection, &seen, connection)? {
+                        Some(reason) => reason,
+                        None => break seen,
+                    }
+                }
+                Ok(Err(error)) if is_first => return Err(error),
+                Ok(Err(error)) => crate::with_causes(&error),
+                Err(_) => "the API server does not respond".to_owned(),
+            };
+            if remaining().is_zero() {
+                let chain = selection.chain.clone();
+                return Err(StatusError::Timeout {
+                    timeout,
+                    reason,
+                    chain,
+                }
+                .into());
+            }
+            if reported.insert(reason.clone()) {
+                progress.emit(StatusEvent::Waiting(&reason));
+            }
+            is_first = false;
+            tokio::time::sleep(POLL_INTERVAL.min(remaining())).await;
+        };
+        if *condition == Condition::Ready {
+            for (home, head) in seen.heads.iter().filter(|(_, head)| can_be_probed(head)) {
+                let chain = ChainContext::current(self, home, &head.chain).await?;
+                Box::pin(health::wait(&chain, remaining(), progress)).await?;
+            }
+        }
+        Ok(names)
+    }
+}
+
+/// Returns why the first of the chains does not meet the condition, or `None` if all do.
+fn unmet(
+    condition: &Condition,
+    selection: &Selection,
+    seen: &SeenChains,
+    connection: &Connection,
+) -> crate::Result<Option<String>> {
+    match (condition, seen.chains.is_empty()) {
+        (Condition::Deleted, true) => Ok(None),
+        (Condition::Created, true) => Ok(Some("the chain does not exist".to_owned())),
+        (_, true) => Err(selection.no_chain(connection, &seen.deleted)),
+        (_, false) => Ok(seen.chains.iter().find_map(|chain| {
+            let reason = condition.unmet(chain)?;
+            Some(format!("chain/{}: {reason}", chain.name))
+        })),
+    }
+}

@@ -1,0 +1,238 @@
+//! A problem that `status`, `doctor`, a preflight check or a plugin has found.
+
+use std::fmt;
+
+use serde::Serialize;
+
+use crate::state::Head;
+use crate::state::head::name_of_id;
+use chain_process::suggestion::{Suggestion, suggest};
+
+/// How serious a finding is.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize)]
+#[serde(rename_all = "lowercase")]
+pub enum Severity {
+    /// A deleted chain has reserved a value. A default value is replaced, but a value that the user has set is accepted.
+    #[serde(rename = "warning")]
+    Reserved,
+    /// Something may fail.
+    Warning,
+    /// Something has failed or will fail.
+    Error,
+}
+
+/// The kind of a finding. Scripts match these names in JSON output, so they never change.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize)]
+#[serde(rename_all = "kebab-case")]
+#[non_exhaustive]
+#[allow(missing_docs, reason = "docs/reference/findings.md explains each code")]
+pub enum Code {
+    Admission,
+    Capacity,
+    CertificateExpiry,
+    ChainDeleted,
+    ChainStopped,
+    CheckFailed,
+    ClockSkew,
+    CommandInterrupted,
+    CommandRunning,
+    Drift,
+    DuplicateIdentity,
+    HealthCheckPending,
+    KeysMissing,
+    NoQuorum,
+    NodeCrashing,
+    NodeNotReady,
+    NodeUnresponsive,
+    ObjectMissing,
+    ObjectTerminating,
+    Permissions,
+    Platform,
+    Quota,
+    RepairUnfinished,
+    RevisionFailed,
+    RevisionUnfinished,
+    Schedule,
+    Storage,
+    UpgradePending,
+    ValueTaken,
+    VolumeLost,
+    /// `plugin/` and the plugin's own code.
+    #[serde(untagged)]
+    Plugin(String),
+}
+
+impl Code {
+    /// Returns the code for a diagnostic of a plugin.
+    pub fn of_plugin(code: &str) -> Self {
+        Self::Plugin(format!("plugin/{code}"))
+    }
+
+    /// Creates a finding without a typed remedy.
+    pub fn finding(
+        self,
+        severity: Severity,
+        message: String,
+        hint: impl Into<Option<String>>,
+    ) -> Finding {
+        Finding {
+            severity,
+            code: self,
+            message,
+            hint: hint.into(),
+            remedy: Remedy::Manual,
+            claim: None,
+        }
+    }
+
+    /// Creates an error without a typed remedy.
+    pub fn error(self, message: String, hint: impl Into<Option<String>>) -> Finding {
+        self.finding(Severity::Error, message, hint)
+    }
+
+    /// Creates a warning without a typed remedy.
+    pub fn warning(self, message: String, hint: impl Into<Option<String>>) -> Finding {
+        self.finding(Severity::Warning, message, hint)
+    }
+}
+
+/// The action that resolves a finding.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize)]
+#[serde(
+    tag = "type",
+    rename_all = "kebab-case",
+    rename_all_fields = "camelCase"
+)]
+#[non_exhaustive]
+#[allow(missing_docs, reason = "each variant is named after its command")]
+pub enum Remedy {
+    /// A person must read the hint and decide.
+    #[default]
+    Manual,
+    /// `doctor --fix` cleans up after an interrupted command.
+    CleanUp,
+    Apply {
+        force_conflicts: bool,
+    },
+    Rollback {
+        revision: Option<u32>,
+    },
+    Repair {
+        node: String,
+    },
+    /// Without nodes, the whole chain starts.
+    Start {
+        nodes: Vec<String>,
+    },
+    Run {
+        operation: String,
+    },
+    Create,
+    Delete,
+    Restore,
+}
+
+impl Remedy {
+    /// A plain `apply`.
+    pub const APPLY: Self = Self::Apply {
+        force_conflicts: false,
+    };
+
+    /// Returns the command for a chain whose primary namespace is `home`.
+    pub fn command(&self, chain: &str, home: &str) -> Option<Suggestion> {
+        let command = match self {
+            Self::Manual => return None,
+            Self::CleanUp => suggest!("doctor", chain, "--fix"),
+            Self::Apply { force_conflicts } => {
+                suggest!("apply", chain).with(force_conflicts.then_some("--force-conflicts"))
+            }
+            Self::Rollback { revision } => {
+                suggest!("rollback", chain).with(revision.map(|number| number.to_string()))
+            }
+            Self::Repair { node } => suggest!("repair", node, "--chain", chain),
+            Self::Start { nodes } if nodes.is_empty() => suggest!("start", chain, "--all"),
+            Self::Start { nodes } => suggest!("start").with(nodes).with(["--chain", chain]),
+            Self::Run { operation } => suggest!("run", operation, "--chain", chain),
+            Self::Create => suggest!("create", chain),
+            Self::Delete => suggest!("delete", chain),
+            Self::Restore => suggest!("restore", "FILE"),
+        };
+        Some(command.in_namespace(home))
+    }
+}
+
+/// A problem, and how to resolve it.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize)]
+pub struct Finding {
+    /// How serious the problem is.
+    pub severity: Severity,
+    /// The kind of problem.
+    pub code: Code,
+    /// What is wrong.
+    pub message: String,
+    /// The remedy as text, which may have several lines.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub hint: Option<String>,
+    /// The remedy for programs.
+    #[serde(rename = "action")]
+    pub remedy: Remedy,
+    /// The exclusive value that another chain has.
+    #[serde(skip)]
+    pub claim: Option<String>,
+}
+
+impl Finding {
+    /// Creates an error without a specific code.
+    #[deprecated(note = "use `Code::error`")]
+    pub fn error(message: String, hint: impl Into<Option<String>>) -> Self {
+        Code::CheckFailed.error(message, hint)
+    }
+
+    /// Creates the error for an exclusive value that is in use, such as a node port.
+    pub fn taken(claim: String, message: String) -> Self {
+        Self {
+            claim: Some(claim),
+            ..Code::ValueTaken.error(message, None)
+        }
+    }
+
+    /// Sets the remedy, and appends its command to the hint.
+    #[must_use]
+    pub fn resolved_by(mut self, remedy: Remedy, chain: &str, home: &str) -> Self {
+        if let Some(command) = remedy.command(chain, home) {
+            self.hint = Some(
+                self.hint
+                    .map_or_else(|| command.to_string(), |lead| format!("{lead}: {command}")),
+            );
+        }
+        Self { remedy, ..self }
+    }
+
+    /// Creates the error for a node that has lost data.
+    pub fn needing_repair(message: String, node: &str, chain: &str, home: &str) -> Self {
+        let node = node.to_owned();
+        Code::VolumeLost
+            .error(message, None)
+            .resolved_by(Remedy::Repair { node }, chain, home)
+    }
+
+    /// Returns an error for each node that got an empty volume in place of a deleted one, and is not repaired yet.
+    pub fn of_lost_volumes(head: &Head, home: &str) -> Vec<Self> {
+        let nodes = head.subjects.iter().filter(|(_, record)| !record.retired);
+        let findings = nodes.filter_map(|(id, _)| {
+            let volumes: Vec<String> = head.lost_volumes(id).into_iter().collect();
+            let name = name_of_id(id);
+            (!volumes.is_empty()).then(|| {
+                let message = format!("{name} lost the data on volume {}", volumes.join(", "));
+                Self::needing_repair(message, name, &head.chain, home)
+            })
+        });
+        findings.collect()
+    }
+}
+
+impl fmt::Display for Finding {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(&self.message)
+    }
+}

@@ -1,0 +1,14 @@
+//! The interpreter of plugin operations. It calls a plugin turn by turn, checks each step, and passes the step to a
+//! [`StepExecutor`](operate::StepExecutor). It needs no cluster, so rendering and the simulators use it too.
+#![deny(deprecated)]
+
+pub mod chain_hook;
+pub mod metrics;
+pub mod observe;
+pub mod operate;
+pub mod refusing;
+pub mod restore_state;
+pub mod run_state;
+pub mod secrets;
+pub mod service;
+pub mod view;

@@ -1,0 +1,41 @@
+//! Where the pods of a chain serve metrics, and what they mean: the hook `metrics` of plugins. No node is asked.
+
+use chain_plugin_sdk::metrics::Answer;
+use serde_json::json;
+
+use super::chain_hook::call;
+use super::operate::{METRICS, OperateError, OperationScope};
+use super::refusing::{NOT_ASKED, Refusing};
+use crate::service::ResolvedService;
+use chain_runtime::Runtime;
+use chain_runtime::contract::Diagnostic;
+
+/// The remarks of plugins, each with the plugin's name.
+pub type Notes = Vec<(String, Diagnostic)>;
+
+/// Calls all `metrics` hooks. Empty when the chain has none.
+///
+/// # Errors
+/// A plugin failed, or its answer is none.
+pub async fn metrics(
+    services: &[ResolvedService],
+    scope: &OperationScope<'_>,
+    runtime: &Runtime,
+) -> Result<(Answer, Notes), OperateError> {
+    let none = json!({});
+    let answers = call::<Answer, Refusing>(METRICS, &none, services, scope, runtime, &NOT_ASKED);
+    let (mut all, mut notes) = (Answer::default(), Notes::new());
+    for answer in answers.await? {
+        let Answer {
+            endpoints,
+            alerts,
+            panels,
+        } = answer.table;
+        all.endpoints.extend(endpoints);
+        all.alerts.extend(alerts);
+        all.panels.extend(panels);
+        let own = answer.notes.into_iter();
+        notes.extend(own.map(|note| (answer.plugin.clone(), note)));
+    }
+    Ok((all, notes))
+}

@@ -1,0 +1,581 @@
+//! Runs operations of plugins. In each turn the plugin returns steps, the host carries them out, and passes the outcomes to the
+//! next turn.
+//!
+//! Steps run in parallel. Exec, logs and http reach the plugin's own containers and ports (and ports that are
+//! open to clients); what a step may not do comes back as the outcome `forbidden`, and the plugin goes on from there.
+
+mod error;
+mod step_log;
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::future::Future;
+use std::sync::Arc;
+use std::time::Duration;
+
+use chain_plugin_sdk::descriptor::{Operation, Phase};
+use futures::future::FutureExt as _;
+use futures::stream::{FuturesUnordered, StreamExt as _};
+use serde_json::{Value, json};
+use tokio::sync::Mutex;
+
+use self::step_log::StepLog;
+use super::restore_state::{operation_states, restore_facts, restore_public_data};
+use super::run_state::{RunState, ServiceView};
+use super::secrets::{Consents, Secrets, WHOLE_CHAIN};
+use crate::service::ResolvedService;
+use crate::view::{hide_in_arguments, topology_for};
+use chain_model::state::{Head, PublicData};
+use chain_model::tls::{Identity, TlsSettings};
+use chain_process::log_target::STEP;
+use chain_runtime::contract::operate::{
+    Act, Failure, Outcome, Report, Request, Response, Step, Turn,
+};
+use chain_runtime::contract::{Ref, Subject, Topology};
+use chain_runtime::{GuestView as _, Runtime, Sandbox};
+
+pub use error::OperateError;
+
+/// Most turns of one operation, so that an endless one fails. Asking hundreds of nodes once a second for as long as an operation
+/// may wait takes some ten thousand.
+pub const MOST_TURNS: usize = 100_000;
+/// The hook that is called between two restarts in a disruption group; the next one waits until it succeeds.
+pub const GATE: &str = "gate";
+/// The hook that tells whether changed options can hold for a chain that runs.
+pub const BEFORE_CHANGE: &str = "before-change";
+/// The hook that sets options whose values depend on the running chain.
+pub const CHOOSE_OPTIONS: &str = "choose-options";
+/// The hook that tells whether a node should be restarted after the others of its group.
+pub const BEFORE_RESTART: &str = "before-restart";
+/// The hook that is called before a chain is reported as ready.
+pub const READY: &str = "ready";
+/// The hook that `status` calls.
+pub const STATUS: &str = "status";
+/// The hook that tells who votes, and how many of them must run.
+pub const QUORUM: &str = "quorum";
+/// The hook that tells where metrics are served, and what they mean.
+pub const METRICS: &str = "metrics";
+/// The hook that tells heights, leaders and connections, to people who look.
+pub const OBSERVE: &str = "observe";
+/// The hook that checks whether the network as a whole can commit transactions.
+pub const HEALTH: &str = "health";
+/// The hook that says how to get a consistent backup.
+pub const BACKUP: &str = "backup";
+/// The hook that `repair` calls.
+pub const REPAIR: &str = "repair";
+/// The hook that describes how applications connect to a chain.
+pub const CONNECT: &str = "connect";
+/// The hooks: when the host calls an operation by itself.
+pub const HOOKS: [&str; 16] = [
+    "before-add",
+    "after-ready",
+    BACKUP,
+    BEFORE_CHANGE,
+    "before-remove",
+    BEFORE_RESTART,
+    CHOOSE_OPTIONS,
+    CONNECT,
+    GATE,
+    HEALTH,
+    METRICS,
+    OBSERVE,
+    QUORUM,
+    READY,
+    REPAIR,
+    STATUS,
+];
+/// Longest time that one step may take.
+pub const LONGEST_STEP: Duration = Duration::from_hours(1);
+
+/// Carries out the steps of operations. One implementation talks to a cluster; tests simulate nodes.
+pub trait StepExecutor {
+    /// Runs a program in a container of the subject's pod.
+    fn exec(
+        &self,
+        on: &Subject,
+        container: &str,
+        command: &[String],
+        stdin: &[u8],
+        tty: bool,
+        timeout: Duration,
+    ) -> impl Future<Output = Result<Response, Failure>>;
+
+    /// Sends an HTTP request to a port of the subject's pod.
+    fn http(
+        &self,
+        on: &Subject,
+        port: u16,
+        request: &chain_runtime::contract::operate::Http,
+        tls: Option<TlsSettings>,
+        timeout: Duration,
+    ) -> impl Future<Output = Result<Response, Failure>>;
+
+    /// Reads a container's log.
+    fn logs(
+        &self,
+        on: &Subject,
+        container: &str,
+        since_ms: u64,
+        limit: u32,
+        timeout: Duration,
+    ) -> impl Future<Output = Result<Response, Failure>>;
+
+    /// Waits for an object of the chain.
+    fn wait(
+        &self,
+        on: &Subject,
+        condition: &Value,
+        timeout: Duration,
+    ) -> impl Future<Output = Result<Response, Failure>>;
+
+    /// Remembers this plugin's state about the subject, durably.
+    fn remember(
+        &self,
+        on: &Subject,
+        key: &str,
+        state: Value,
+    ) -> impl Future<Output = Result<Response, Failure>>;
+
+    /// Merges a patch into the user's spec and runs the whole pipeline for what changed.
+    fn amend(&self, patch: Value) -> impl Future<Output = Result<Response, Failure>>;
+
+    /// Makes items of a subject again, and runs the whole pipeline for what changed.
+    fn renew(
+        &self,
+        on: &Subject,
+        items: &[String],
+    ) -> impl Future<Output = Result<Response, Failure>>;
+
+    /// Carries out an act of a kind that `host-features` lists.
+    fn other(
+        &self,
+        _on: &Subject,
+        kind: &str,
+        _argument: Value,
+    ) -> impl Future<Output = Result<Response, Failure>> {
+        std::future::ready(Err(unknown_act(kind)))
+    }
+
+    /// Lets time pass.
+    fn sleep(&self, duration: Duration) -> impl Future<Output = ()> {
+        tokio::time::sleep(duration)
+    }
+
+    /// Receives the warnings that the plugin logged, including the reads that the host refused, when the operation has ended.
+    fn warned(&self, _warnings: Vec<String>) {}
+
+    /// Now, in milliseconds since 1970.
+    fn now_ms(&self) -> u64;
+
+    /// Tells the user what a step does.
+    fn says(&self, on: &Subject, text: &str);
+}
+
+/// What an operation is started with.
+pub struct OperationCall<'a> {
+    /// The service whose plugin it is.
+    pub service: &'a ResolvedService,
+    /// All services, for their ports.
+    pub services: &'a [ResolvedService],
+    /// The operation, as the descriptor has it.
+    pub operation: &'a Operation,
+    /// The subject that it is about.
+    pub subject: &'a str,
+    /// Arguments as JSON.
+    pub args: Value,
+    /// Files that the user named.
+    pub files: Vec<chain_runtime::contract::Blob>,
+    /// 32 fresh bytes.
+    pub seed: [u8; 32],
+    /// The secrets that it may use.
+    pub secrets: Secrets,
+}
+
+/// What is known of the chain while an operation runs.
+pub struct OperationScope<'a> {
+    /// The topology.
+    pub topology: &'a Topology,
+    /// Facts and results of the current revision.
+    pub public: &'a PublicData,
+    /// The head, for remembered state.
+    pub head: Option<&'a Head>,
+    /// Permissions that the user granted, by plugin.
+    pub granted: &'a BTreeMap<String, BTreeSet<String>>,
+    /// Secrets that a plugin may take from another, see [`Consents`].
+    pub consents: &'a Consents,
+}
+
+/// Runs an operation to its end.
+pub async fn run_operation<A: StepExecutor>(
+    start: OperationCall<'_>,
+    scope: &OperationScope<'_>,
+    runtime: &Runtime,
+    executor: &A,
+) -> Result<Report, OperateError> {
+    let operation = Box::pin(run_in_sandbox(start, scope, runtime, executor));
+    chain_runtime::address_space::when_available(operation).await
+}
+
+async fn run_in_sandbox<A: StepExecutor>(
+    start: OperationCall<'_>,
+    scope: &OperationScope<'_>,
+    runtime: &Runtime,
+    executor: &A,
+) -> Result<Report, OperateError> {
+    let service = start.service;
+    let plugin = service.plugin.name().to_owned();
+    let operation = start.operation;
+    let view = operation_view(service, operation, scope, start.secrets);
+    let topology = topology_for(service, scope.topology, None);
+    let scope = &OperationScope {
+        topology: &topology,
+        ..*scope
+    };
+    let mut args = start.args;
+    if !operation.hook.is_empty() {
+        hide_in_arguments(service, &mut args);
+    }
+    let request = Request {
+        operation: operation.name.clone(),
+        subject: start.subject.to_owned(),
+        role: service.role.clone(),
+        instance: service.instance.clone(),
+        options: service.options.without_secrets(),
+        args: args.to_string(),
+        files: start.files,
+        now_ms: executor.now_ms(),
+        seed: start.seed.to_vec(),
+    };
+    tracing::info!(target: STEP, "running operation {} of {plugin} for {}", operation.name, start.subject);
+    view.about(start.subject);
+    let sandbox = Sandbox::new(runtime, &service.plugin, Arc::clone(&view) as _)?;
+    let mut run = sandbox.start(scope.topology, &request)?;
+    let none = BTreeSet::new();
+    let granted = scope.granted.get(service.plugin.name()).unwrap_or(&none);
+    let allowed = AllowedTargets::new(service, start.services, operation, granted);
+    let changing = Mutex::new(());
+    let mut under_way = FuturesUnordered::new();
+    let mut log = StepLog::new(operation);
+    let mut asked = 0;
+    let mut outcomes = Vec::new();
+    for _ in 0..MOST_TURNS {
+        let end = match run.next(&outcomes)? {
+            Turn::Steps(steps) => {
+                for (step, number) in steps.into_iter().zip(asked..) {
+                    log.start(number, &step, &mut run);
+                    let work = run_step(step, scope, &allowed, &view, service, executor, &changing);
+                    under_way.push(work.map(move |outcome| (number, outcome)));
+                    asked = number + 1;
+                }
+                let Some(first) = under_way.next().await else {
+                    return Err(OperateError::Idle {
+                        operation: operation.name.clone(),
+                        plugin,
+                    });
+                };
+                outcomes = vec![first];
+                // Pass on all other steps that have ended by now, too.
+                while let Some(Some(more)) = under_way.next().now_or_never() {
+                    outcomes.push(more);
+                }
+                for (number, outcome) in &outcomes {
+                    log.finish(*number, outcome, &mut run);
+                }
+                continue;
+            }
+            Turn::Done(report) => Ok(report),
+            Turn::Failed(diagnostics) => Err(OperateError::Failed {
+                operation: operation.name.clone(),
+                plugin,
+                diagnostics,
+            }),
+        };
+        // Let steps that are under way end before the operation does.
+        while let Some((number, outcome)) = under_way.next().await {
+            log.finish(number, &outcome, &mut run);
+        }
+        executor.warned(view.warnings());
+        return end;
+    }
+    Err(OperateError::Endless {
+        operation: operation.name.clone(),
+        plugin,
+    })
+}
+
+/// What the plugin may read while its operation runs: the records, and the secrets that it may use.
+fn operation_view(
+    service: &ResolvedService,
+    operation: &Operation,
+    scope: &OperationScope<'_>,
+    secrets: Secrets,
+) -> Arc<ServiceView> {
+    let run_state = Arc::new(RunState::new(
+        &scope.topology.subjects,
+        operation_states(scope.head),
+        Some(Arc::new(secrets)),
+    ));
+    restore_public_data(&run_state, scope.public);
+    for (subject, services) in &scope.public.facts {
+        // They were checked against each other when they were given.
+        let _ = restore_facts(&run_state, subject, services);
+    }
+    let view = ServiceView::new(run_state, service, Phase::Operate, scope.consents);
+    Arc::new(view.for_whole_chain(operation.secrets_of == WHOLE_CHAIN))
+}
+
+/// Which containers and ports the steps of an operation may use.
+struct AllowedTargets {
+    containers: BTreeSet<String>,
+    ports: BTreeMap<String, u16>,
+}
+
+impl AllowedTargets {
+    /// A container is reached if it is the plugin's main one and nobody else's, or if the user granted `exec:<container>`;
+    /// a port if the plugin alone declares its number, if it is open to clients, or if its own plugin names the role among its
+    /// operators.
+    fn new(
+        service: &ResolvedService,
+        services: &[ResolvedService],
+        operation: &Operation,
+        granted: &BTreeSet<String>,
+    ) -> Self {
+        // The ports and containers of an add-on must not hide those of the stack, or of another add-on.
+        let visible = || {
+            let all = services.iter();
+            all.filter(|other| !other.is_addon() || other.key() == service.key())
+        };
+        let others = || visible().filter(|other| other.key() != service.key());
+        let own = service.plugin.descriptor.container.clone();
+        let own_alone = others().all(|other| other.plugin.descriptor.container != own);
+        let containers = operation
+            .exec
+            .iter()
+            .filter(|name| {
+                (**name == own && own_alone) || granted.contains(&format!("exec:{name}"))
+            })
+            .cloned()
+            .collect();
+        let own_ports = service.plugin.descriptor.ports.iter().filter(|port| {
+            others()
+                .flat_map(|other| &other.plugin.descriptor.ports)
+                .all(|theirs| theirs.number != port.number && theirs.name != port.name)
+        });
+        let open = visible()
+            .flat_map(|other| &other.plugin.descriptor.ports)
+            .filter(|port| port.reach == "clients" || port.operators.contains(&service.role));
+        let ports = own_ports
+            .chain(open)
+            .map(|port| (port.name.clone(), port.number))
+            .collect();
+        Self { containers, ports }
+    }
+}
+
+/// The failure of a step.
+pub fn failure(kind: &str, message: impl Into<String>) -> Failure {
+    Failure {
+        kind: kind.to_owned(),
+        message: message.into(),
+    }
+}
+
+/// The failure of a step that this host does not know.
+pub fn unknown_act(kind: &str) -> Failure {
+    failure("unsupported", format!("this host knows no act `{kind}`"))
+}
+
+/// An answer without a body.
+pub fn done() -> Response {
+    Response {
+        code: 0,
+        body: Vec::new(),
+        more: "{}".to_owned(),
+    }
+}
+
+/// Carries out a step, and notes when it ended. A step that changes the chain holds `changing`, so no other step starts meanwhile.
+async fn run_step<A: StepExecutor>(
+    step: Step,
+    scope: &OperationScope<'_>,
+    allowed: &AllowedTargets,
+    view: &ServiceView,
+    service: &ResolvedService,
+    executor: &A,
+    changing: &Mutex<()>,
+) -> Outcome {
+    let changes_chain = matches!(step.act, Act::Amend(_) | Act::Renew(_) | Act::Other(_));
+    let _guard = changes_chain.then_some(changing.lock().await);
+    let answer = carry_out(step, scope, allowed, view, service, executor).await;
+    Outcome {
+        at_ms: executor.now_ms(),
+        answer,
+    }
+}
+
+/// Checks that the plugin may do what a step asks for, and does it.
+async fn carry_out<A: StepExecutor>(
+    step: Step,
+    scope: &OperationScope<'_>,
+    allowed: &AllowedTargets,
+    view: &ServiceView,
+    service: &ResolvedService,
+    executor: &A,
+) -> Result<Response, Failure> {
+    let on = scope
+        .topology
+        .subjects
+        .iter()
+        .find(|subject| subject.id == step.on)
+        .ok_or_else(|| failure("not-found", format!("no subject `{}`", step.on)))?;
+    if on.foreign {
+        return Err(failure(
+            "forbidden",
+            format!("`{}` is of another party", step.on),
+        ));
+    }
+    if !step.says.is_empty() {
+        executor.says(on, &step.says);
+    }
+    let timeout = match step.timeout_ms {
+        0 => Duration::from_secs(30),
+        given => Duration::from_millis(u64::from(given)).min(LONGEST_STEP),
+    };
+    let json = |text: &str| {
+        serde_json::from_str::<Value>(text).map_err(|fault| failure("invalid", fault.to_string()))
+    };
+    let contained = |container: &str| {
+        if allowed.containers.contains(container) {
+            return Ok(());
+        }
+        let plugin = service.plugin.name();
+        Err(failure(
+            "forbidden",
+            format!("plugin {plugin} may not reach container `{container}`"),
+        ))
+    };
+    match step.act {
+        Act::Exec(exec) => {
+            contained(&exec.container)?;
+            executor
+                .exec(
+                    on,
+                    &exec.container,
+                    &exec.command,
+                    &exec.stdin,
+                    exec.tty,
+                    timeout,
+                )
+                .await
+        }
+        Act::Http(http) => {
+            let port = allowed.ports.get(&http.port).copied().ok_or_else(|| {
+                failure(
+                    "forbidden",
+                    format!(
+                        "plugin {} may not reach port `{}`",
+                        service.plugin.name(),
+                        http.port
+                    ),
+                )
+            })?;
+            let tls = http
+                .tls
+                .as_ref()
+                .map(|tls| settings(tls, view))
+                .transpose()?;
+            executor.http(on, port, &http, tls, timeout).await
+        }
+        Act::Logs(logs) => {
+            contained(&logs.container)?;
+            executor
+                .logs(on, &logs.container, logs.since_ms, logs.limit, timeout)
+                .await
+        }
+        Act::Sleep(ms) => {
+            executor
+                .sleep(Duration::from_millis(u64::from(ms)).min(LONGEST_STEP))
+                .await;
+            Ok(done())
+        }
+        Act::Wait(condition) => executor.wait(on, &json(&condition)?, timeout).await,
+        Act::Remember(state) => executor.remember(on, &service.key(), json(&state)?).await,
+        Act::Amend(patch) => executor.amend(json(&patch)?).await,
+        Act::Renew(items) => executor.renew(on, &items).await,
+        Act::Other((kind, argument)) => {
+            let argument = json(&argument).unwrap_or_default();
+            executor.other(on, &kind, argument).await
+        }
+    }
+}
+
+/// The TLS settings of a request. The plugin only refers to the client's key: it goes from the vault to the connection, and no
+/// plugin sees it.
+fn settings(
+    tls: &chain_runtime::contract::operate::Tls,
+    view: &ServiceView,
+) -> Result<TlsSettings, Failure> {
+    let bytes = |from: &Ref| {
+        view.kept(from)
+            .map_err(|why| failure("forbidden", why))?
+            .ok_or_else(|| {
+                failure(
+                    "not-found",
+                    format!(
+                        "secret `{}` of {} for {} is not available to this operation; list it under `secrets` in the descriptor",
+                        from.name, from.role, from.subject
+                    ),
+                )
+            })
+    };
+    let identity = match &tls.identity {
+        Some((certificates, key)) => Some(Identity {
+            certificates: bytes(certificates)?,
+            key: bytes(key)?,
+        }),
+        None => None,
+    };
+    Ok(TlsSettings {
+        server_name: tls.server_name.clone(),
+        roots: tls.roots.clone(),
+        identity,
+    })
+}
+
+/// The operations for `hook`, each with its service.
+pub fn hooks<'a>(
+    services: &'a [ResolvedService],
+    hook: &'a str,
+) -> impl Iterator<Item = (&'a ResolvedService, &'a Operation)> {
+    services.iter().flat_map(move |service| {
+        service
+            .plugin
+            .descriptor
+            .operations
+            .iter()
+            .filter(move |it| it.hook == hook)
+            .map(move |it| (service, it))
+    })
+}
+
+/// The kind of subject that an operation is about.
+pub fn about(operation: &Operation) -> &str {
+    if operation.kind.is_empty() {
+        "chain"
+    } else {
+        &operation.kind
+    }
+}
+
+/// Whether a hook is due for subjects of `kind`: it is about them, or covers them.
+pub fn serves(operation: &Operation, kind: &str) -> bool {
+    about(operation) == kind || operation.covers.iter().any(|it| it == kind)
+}
+
+/// The response for a program that ended, with its exit code, stdout and stderr.
+pub fn streams(code: i32, stdout: Vec<u8>, stderr: &[u8]) -> Response {
+    Response {
+        code,
+        body: stdout,
+        more: json!({"stderr": String::from_utf8_lossy(stderr)}).to_string(),
+    }
+}

@@ -1,0 +1,116 @@
+//! A plugin in its role, with its options and images.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::fmt;
+
+use chain_plugin_sdk::descriptor::Phase;
+use chain_plugin_sdk::spec::ServiceSpec;
+use chain_runtime::SharedPlugin;
+use serde_json::{Map, Value};
+
+/// A role with its plugin, options and images.
+#[derive(Debug, Clone)]
+pub struct ResolvedService {
+    /// Role; `stack` for the stack plugin itself.
+    pub role: String,
+    /// Instance: the role's name when it is the only one.
+    pub instance: String,
+    /// The plugin.
+    pub plugin: SharedPlugin,
+    /// Its options.
+    pub options: Options,
+    /// Image references by the names in its descriptor.
+    pub images: Vec<(String, String)>,
+    /// Kubernetes `resources` of its main container; null for the descriptor's.
+    pub resources: Value,
+}
+
+impl ResolvedService {
+    /// Whether this is an add-on. Its instance is then the add-on's name.
+    pub fn is_addon(&self) -> bool {
+        self.role == chain_runtime::addon::ROLE
+    }
+
+    /// `role`, or `role/instance` when the instance has a name of its own.
+    pub fn key(&self) -> String {
+        service_key(&self.role, &self.instance)
+    }
+}
+
+/// `role`, or `role/instance` when the instance has a name of its own.
+pub fn service_key(role: &str, instance: &str) -> String {
+    if role == instance {
+        role.to_owned()
+    } else {
+        format!("{role}/{instance}")
+    }
+}
+
+/// Role and instance of a key that [`service_key`] made.
+pub fn split_key(key: &str) -> (&str, &str) {
+    key.split_once('/').unwrap_or((key, key))
+}
+
+/// Describes a service to plugins.
+pub fn service_spec(service: &ResolvedService) -> ServiceSpec {
+    ServiceSpec {
+        role: service.role.clone(),
+        instance: service.instance.clone(),
+        plugin: service.plugin.name().to_owned(),
+        version: service.plugin.descriptor.version.clone(),
+        ports: service.plugin.descriptor.ports.clone(),
+    }
+}
+
+/// Text that is never shown.
+#[derive(Clone, PartialEq, Eq)]
+pub struct Secret(pub String);
+
+impl fmt::Debug for Secret {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("Secret(…)")
+    }
+}
+
+/// Options that fit their schema.
+#[derive(Debug, Clone, Default, PartialEq)]
+pub struct Options {
+    /// What may be shown and stored; defaults filled in.
+    pub public: Map<String, Value>,
+    /// Large files without the keys that `x-chain-bulk` lists, by property.
+    pub abridged: Map<String, Value>,
+    /// What must not be shown or stored, by property.
+    pub secret: BTreeMap<String, Secret>,
+    /// The names of the options that the user set.
+    pub given: BTreeSet<String>,
+}
+
+impl Options {
+    /// Returns the JSON for a call about a subject of this kind. Only `provision` gets secrets, and only a call about the chain
+    /// gets large files in full.
+    pub fn for_call(&self, phase: Phase, kind: &str) -> String {
+        self.to_value(phase == Phase::Provision, kind == "chain")
+            .to_string()
+    }
+
+    /// All options as JSON.
+    pub fn with_secrets(&self) -> String {
+        self.to_value(true, true).to_string()
+    }
+
+    /// Returns the JSON for an operation: without secrets, and with large files abridged.
+    pub fn without_secrets(&self) -> String {
+        self.to_value(false, false).to_string()
+    }
+
+    /// Returns the options as JSON. Large files are abridged unless `is_complete` is set.
+    pub fn to_value(&self, has_secrets: bool, is_complete: bool) -> Value {
+        let public = self.public.iter().map(|(name, value)| {
+            let abridged = self.abridged.get(name).filter(|_| !is_complete);
+            (name.clone(), abridged.unwrap_or(value).clone())
+        });
+        let secrets = self.secret.iter().filter(|_| has_secrets);
+        let secrets = secrets.map(|(name, Secret(text))| (name.clone(), text.as_str().into()));
+        Value::Object(public.chain(secrets).collect())
+    }
+}

@@ -1,0 +1,68 @@
+//! The part of a chain that one plugin sees. Only an add-on sees its own subjects.
+
+use std::borrow::Cow;
+
+use chain_model::addon::{is_addon_kind, owner, owner_of_id};
+use chain_runtime::contract::{Subject, Topology};
+use serde_json::{Value, json};
+
+use crate::service::ResolvedService;
+use crate::service::service_spec;
+
+/// The kind with which an add-on selects all pods of any stack.
+const NODE: &str = "node";
+
+/// Returns the kind that a subject has for a plugin, or `None` if the plugin does not see the subject.
+pub fn kind_for<'a>(service: &ResolvedService, subject: &'a Subject) -> Option<&'a str> {
+    let kind = subject.kind.as_str();
+    if is_addon_kind(kind) {
+        return is_own(service, owner(kind, &subject.name)).then_some(kind);
+    }
+    let lists = |kind: &str| {
+        let mut listed = service.plugin.descriptor.on.values().flatten();
+        listed.any(|it| it == kind)
+    };
+    let is_node = service.is_addon() && subject.workload.is_some() && lists(NODE) && !lists(kind);
+    Some(if is_node { NODE } else { kind })
+}
+
+fn is_own(service: &ResolvedService, addon: Option<&str>) -> bool {
+    service.is_addon() && addon == Some(service.instance.as_str())
+}
+
+/// Returns the topology as a plugin sees it. An add-on receives `connect` as `extra.connect`.
+pub fn topology_for<'a>(
+    service: &ResolvedService,
+    all: &'a Topology,
+    connect: Option<&Value>,
+) -> Cow<'a, Topology> {
+    if !service.is_addon() && !all.subjects.iter().any(|it| is_addon_kind(&it.kind)) {
+        return Cow::Borrowed(all);
+    }
+    let mut seen = all.clone();
+    seen.subjects.retain_mut(|subject| {
+        let kind = kind_for(service, subject).map(ToOwned::to_owned);
+        kind.map(|kind| subject.kind = kind).is_some()
+    });
+    if service.is_addon() {
+        let mut extra: Value = serde_json::from_str(&all.extra).unwrap_or_default();
+        chain_model::object::push(&mut extra, &[], "services", json!(service_spec(service)));
+        if let Some(connect) = connect {
+            chain_model::object::set(&mut extra, &[], "connect", connect.clone());
+        }
+        seen.extra = extra.to_string();
+    }
+    Cow::Owned(seen)
+}
+
+/// Removes the subjects that a plugin does not see from the lists of IDs in a hook's arguments.
+pub(crate) fn hide_in_arguments(service: &ResolvedService, arguments: &mut Value) {
+    for key in ["ready", "running"] {
+        if let Some(Value::Array(ids)) = arguments.get_mut(key) {
+            ids.retain(|id| {
+                let addon = id.as_str().and_then(owner_of_id);
+                addon.is_none() || is_own(service, addon)
+            });
+        }
+    }
+}

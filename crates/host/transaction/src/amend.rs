@@ -1,0 +1,108 @@
+//! Changes of the spec that an operation requests.
+
+use serde_json::Value;
+
+use chain_model::spec::ChainSpec;
+use chain_model::state::{Store, StoreError};
+
+/// Why an amendment is refused.
+#[derive(Debug, thiserror::Error)]
+#[allow(missing_docs, reason = "each variant has a message")]
+pub enum AmendError {
+    #[error(transparent)]
+    Store(#[from] StoreError),
+    #[error("this change makes the chain's spec invalid")]
+    Invalid(#[from] serde_json::Error),
+    #[error(
+        "plugins cannot change `schedules`, or the `images` and `patches` of a chain with schedules"
+    )]
+    AffectsSchedules,
+}
+
+/// Returns the spec of the latest revision with a merge patch (RFC 7396) applied.
+pub async fn amended_spec<S: Store>(store: &S, patch: &Value) -> Result<ChainSpec, AmendError> {
+    let number = store
+        .load_head()
+        .await?
+        .map_or(0, |stored| stored.head.revision);
+    let latest: ChainSpec = serde_json::from_value(store.read_revision(number).await?.spec)?;
+    let before = serde_json::to_value(&latest)?;
+    let mut spec = before.clone();
+    json_patch::merge(&mut spec, patch);
+    complete_folders(&mut spec, &before);
+    let amended = serde_json::from_value(spec)?;
+    if affects_schedules(&latest, &amended) {
+        return Err(AmendError::AffectsSchedules);
+    }
+    Ok(amended)
+}
+
+/// Whether going from `before` to `after` could change what a scheduled pod runs or where it sends backups. Only the user may
+/// make such a change, because the pod can read all keys.
+pub fn affects_schedules(before: &ChainSpec, after: &ChainSpec) -> bool {
+    let changes_pods = before.images != after.images || before.patches != after.patches;
+    before.schedules != after.schedules || (changes_pods && !after.schedules.is_empty())
+}
+
+/// Adds `files` to each folder that an operation names only by its digest, from the same key and digest in the spec `before`.
+fn complete_folders(spec: &mut Value, before: &Value) {
+    let known = folder_values(before);
+    let key = |pointer: &str| pointer.rsplit('/').next().map(str::to_owned);
+    for (pointer, digest) in folder_values(spec) {
+        let same = known
+            .iter()
+            .find(|(earlier, other)| *other == digest && key(earlier) == key(&pointer));
+        if let Some(stored) = same.and_then(|(earlier, _)| before.pointer(earlier))
+            && let Some(value) = spec.pointer_mut(&pointer)
+        {
+            value.clone_from(stored);
+        }
+    }
+}
+
+/// Returns the JSON pointer and the digest of each value in `value` that has the form of a folder.
+pub fn folder_values(value: &Value) -> Vec<(String, String)> {
+    let children: Vec<(String, &Value)> = match value {
+        Value::Array(items) => (0..)
+            .map(|index: usize| index.to_string())
+            .zip(items)
+            .collect(),
+        Value::Object(fields) => {
+            if fields.keys().all(|key| key == "digest" || key == "files")
+                && let Some(Value::String(digest)) = fields.get("digest")
+            {
+                return vec![(String::new(), digest.clone())];
+            }
+            let escape = |key: &str| key.replace('~', "~0").replace('/', "~1");
+            fields
+                .iter()
+                .map(|(key, field)| (escape(key), field))
+                .collect()
+        }
+        _ => Vec::new(),
+    };
+    let below = children.into_iter().flat_map(|(key, child)| {
+        let found = folder_values(child).into_iter();
+        found.map(move |(pointer, digest)| (format!("/{key}{pointer}"), digest))
+    });
+    below.collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    #[test]
+    fn an_operation_can_name_a_folder_by_its_digest() {
+        let folder = |file: &str| json!({"digest": "d", "files": {file: "text"}});
+        let before = json!({"apps": [{"assets": folder("a"), "source": folder("b")}]});
+        let mut spec = json!({"apps": [{"source": {"digest": "e"}}, {"source": {"digest": "d"}}]});
+        complete_folders(&mut spec, &before);
+        assert_eq!(
+            spec,
+            json!({"apps": [{"source": {"digest": "e"}}, {"source": folder("b")}]})
+        );
+    }
+}

@@ -1,0 +1,290 @@
+//! Writes a revision in an order that survives a kill: the state record with the new subjects, the references in other
+//! namespaces, the keys and the revision, and then the state record that names them.
+
+use std::collections::BTreeSet;
+
+use futures::future::{try_join, try_join3};
+
+use crate::{Transaction, WhenBusy};
+use chain_model::state::home_reference::kinds_by_namespace;
+use chain_model::state::lock::{LockError, LockRequest};
+use chain_model::state::store::NewVault;
+use chain_model::state::{
+    CurrentHolder, Head, Inventory, ObjectId, Phase, PublicData, Revision, Store, StoreError,
+    VaultCreation, VaultRef,
+};
+
+/// The records of one rendered revision.
+pub struct Commit<'a> {
+    /// The state from which the revision was rendered. A new chain has none.
+    pub base: Option<&'a Head>,
+    /// The state with the new subjects.
+    pub head: &'a Head,
+    /// The revision. It is written only if its number is new.
+    pub revision: &'a Revision,
+    /// The public data of the revision.
+    pub public: &'a PublicData,
+    /// The archives of the revision's folders.
+    pub folders: Vec<&'a [u8]>,
+    /// The new keys.
+    pub vaults: Vec<NewVault<'a>>,
+    /// The keys that an interrupted command has written, but not listed in the state.
+    pub found: Vec<NewVault<'a>>,
+    /// The values that no other chain may have.
+    pub claims: &'a BTreeSet<String>,
+    /// The claims to compare with those of other chains.
+    pub contested: BTreeSet<String>,
+    /// The objects of earlier revisions that may still exist.
+    pub previous: &'a Inventory,
+    /// The phase after the commit.
+    pub phase: Phase,
+    /// The chain's fingerprint.
+    pub fingerprint: Option<&'a str>,
+}
+
+/// Why a revision was not stored.
+#[derive(Debug, thiserror::Error)]
+#[allow(missing_docs, reason = "each variant has a message")]
+pub enum CommitError {
+    #[error(transparent)]
+    Store(#[from] StoreError),
+    #[error(transparent)]
+    Lock(#[from] LockError),
+    #[error("chain `{0}` has changed since it was read")]
+    Conflict(String),
+    #[error("{:?} is claimed by chain `{}`", .0.claim, .0.chain)]
+    Claimed(CurrentHolder),
+    #[error("key Secret `{name}` of {subject} belongs to another chain")]
+    ForeignVault { name: String, subject: String },
+}
+
+impl Commit<'_> {
+    /// Returns the first state to write. It has the claims of both the last revision and this one.
+    pub fn first_head(&self) -> Head {
+        let mut head = self.head.clone();
+        let claims: BTreeSet<&String> = self.head.claims.iter().chain(self.claims).collect();
+        head.claims = claims.into_iter().cloned().collect();
+        head
+    }
+
+    /// Locks the chain, or creates its state record. Nothing renews this lock, so use it only for a short write.
+    pub async fn begin<S: Store>(
+        &self,
+        store: &S,
+        request: LockRequest,
+    ) -> Result<Transaction, CommitError> {
+        if self.base.is_some() {
+            return Ok(Transaction::begin(store, request, WhenBusy::Fail).await?);
+        }
+        Transaction::create(store, request, self.first_head())
+            .await?
+            .ok_or_else(|| self.conflict())
+    }
+
+    /// Stores the revision as applied, in a transaction of its own. This suits a chain that has no cluster.
+    pub async fn store<S: Store>(
+        &self,
+        store: &S,
+        request: LockRequest,
+    ) -> Result<(), CommitError> {
+        let transaction = self.begin(store, request).await?;
+        transaction.commit(store, self).await?;
+        transaction.mark_applied(store, self.revision).await?;
+        Ok(transaction.end(store).await?)
+    }
+
+    fn conflict(&self) -> CommitError {
+        CommitError::Conflict(self.head.chain.clone())
+    }
+
+    fn objects(&self) -> impl Iterator<Item = &ObjectId> {
+        self.revision.inventory.iter().chain(self.previous)
+    }
+
+    /// Makes the state name the keys and the revision.
+    fn complete(&self, head: &mut Head) {
+        for NewVault { name, vault, .. } in self.vaults.iter().chain(&self.found) {
+            if let Some(record) = head.subjects.get_mut(&vault.subject)
+                && record.vaults.iter().all(|known| known.name != *name)
+            {
+                let (name, digest) = (name.clone(), vault.digest());
+                record.vaults.push(VaultRef { name, digest });
+            }
+        }
+        for record in head.subjects.values_mut() {
+            record.pending = false;
+        }
+        head.revision = self.revision.number;
+        head.phase = self.phase;
+        head.fingerprint = self.fingerprint.map(str::to_owned);
+        head.claims = self.claims.iter().cloned().collect();
+        head.group_kinds = self.objects().map(ObjectId::group_kind).collect();
+    }
+}
+
+impl Transaction {
+    /// Does the first writes of [`commit`](Self::commit): the state with the new subjects and claims, and the references to it.
+    pub async fn claim<S: Store>(&self, store: &S, commit: &Commit<'_>) -> Result<(), CommitError> {
+        let first = commit.first_head();
+        if let Some(base) = commit.base {
+            let claiming = self.update(store, |head| {
+                if !has_same_records(head, base) && !has_same_records(head, &first) {
+                    return Err(commit.conflict());
+                }
+                *head = rebase(first.clone(), base, head);
+                Ok(())
+            });
+            claiming.await?;
+        }
+        let kinds = kinds_by_namespace(&first, commit.objects());
+        Ok(store.write_home_references(&first, &kinds).await?)
+    }
+
+    /// Stores a revision and its keys. Fails if the state has changed since the revision was rendered.
+    pub async fn commit<S: Store>(
+        &self,
+        store: &S,
+        commit: &Commit<'_>,
+    ) -> Result<(), CommitError> {
+        self.claim(store, commit).await?;
+        let records = async {
+            if commit.revision.number > commit.head.revision {
+                self.add_records(store, &commit.folders, &[commit.public], &[commit.revision])
+                    .await?;
+            }
+            Ok(())
+        };
+        let claims = async {
+            if commit.contested.is_empty() {
+                return Ok(());
+            }
+            let holder = store
+                .find_claim_holder(commit.head, &commit.contested)
+                .await?;
+            holder.map_or(Ok(()), |holder| Err(CommitError::Claimed(holder)))
+        };
+        let written = try_join3(self.add_vaults(store, &commit.vaults), records, claims).await;
+        if let Err(CommitError::Claimed(_)) = &written {
+            // Give up the new claims, so that one of the two chains succeeds in its next attempt.
+            self.edit(store, |head| head.claims.clone_from(&commit.head.claims))
+                .await?;
+        }
+        written?;
+        Ok(self.edit(store, |head| commit.complete(head)).await?)
+    }
+
+    /// Writes immutable records. They have no effect until the state names them.
+    pub async fn add_records<S: Store>(
+        &self,
+        store: &S,
+        folders: &[&[u8]],
+        public: &[&PublicData],
+        revisions: &[&Revision],
+    ) -> Result<(), LockError> {
+        let data = async {
+            for archive in folders {
+                self.check(store).await?;
+                store.write_folder(archive).await?;
+            }
+            for data in public {
+                self.check(store).await?;
+                store.write_public(data).await?;
+            }
+            Ok(())
+        };
+        let revisions = async {
+            for revision in revisions {
+                self.check(store).await?;
+                store.write_revision(revision).await?;
+            }
+            Ok(())
+        };
+        try_join(data, revisions).await.map(drop)
+    }
+
+    /// Writes key Secrets. Fails if one of them exists with other keys.
+    pub async fn add_vaults<S: Store>(
+        &self,
+        store: &S,
+        vaults: &[NewVault<'_>],
+    ) -> Result<(), CommitError> {
+        self.check(store).await?;
+        for (NewVault { name, vault, .. }, result) in
+            vaults.iter().zip(store.create_vaults(vaults).await?)
+        {
+            if let VaultCreation::Exists(existing) = result
+                && existing.digest() != vault.digest()
+            {
+                let (name, subject) = (name.clone(), vault.subject.clone());
+                return Err(CommitError::ForeignVault { name, subject });
+            }
+        }
+        Ok(())
+    }
+
+    /// Records that the objects of a revision are applied and pruned, and deletes obsolete revisions.
+    pub async fn mark_applied<S: Store>(
+        &self,
+        store: &S,
+        revision: &Revision,
+    ) -> Result<(), LockError> {
+        let head = self.read(store).await?.head;
+        let kinds: BTreeSet<String> = revision
+            .inventory
+            .iter()
+            .map(ObjectId::group_kind)
+            .collect();
+        if head.revision != revision.number
+            || (head.applied == revision.number && head.group_kinds == kinds)
+        {
+            return Ok(());
+        }
+        self.trim_history(store, revision.number).await?;
+        store
+            .write_home_references(&head, &kinds_by_namespace(&head, &revision.inventory))
+            .await?;
+        let marking = self.edit(store, |head| {
+            head.applied = revision.number;
+            head.group_kinds.clone_from(&kinds);
+        });
+        marking.await
+    }
+
+    /// Deletes the revisions that are obsolete once `applied` is applied.
+    pub async fn trim_history<S: Store>(&self, store: &S, applied: u32) -> Result<(), LockError> {
+        if applied > 1 {
+            self.check(store).await?;
+            store.collect_revisions(applied).await?;
+        }
+        Ok(())
+    }
+}
+
+/// Returns whether two states are equal except for the lock, the marks and the state of plugins.
+pub fn has_same_records(one: &Head, other: &Head) -> bool {
+    let records = |head: &Head| {
+        let mut head = head.clone();
+        head.lock = None;
+        head.subjects
+            .values_mut()
+            .for_each(|record| record.state.clear());
+        head
+    };
+    records(one) == records(other)
+}
+
+/// Adds to `wanted` the lock of `latest`, and each mark or plugin state that has changed since `base`.
+fn rebase(mut wanted: Head, base: &Head, latest: &Head) -> Head {
+    wanted.lock.clone_from(&latest.lock);
+    for (id, before) in &base.subjects {
+        let Some(now) = latest.subjects.get(id) else {
+            continue;
+        };
+        for key in before.state.keys().chain(now.state.keys()) {
+            if before.state.get(key) != now.state.get(key) {
+                wanted.set_mark(id, key, now.state.get(key).cloned());
+            }
+        }
+    }
+    wanted
+}

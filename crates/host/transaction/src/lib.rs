@@ -1,0 +1,16 @@
+//! Locks a chain and writes its state, in a cluster, a folder or memory.
+//!
+//! The write methods of [`Store`](chain_model::state::Store) are deprecated for all other crates, and the host's crates deny
+//! deprecated calls. So the compiler rejects a state write that does not go through this crate.
+#![allow(deprecated, reason = "only this crate writes to a store")]
+
+pub mod amend;
+mod commit;
+pub mod holder;
+mod transaction;
+
+pub use commit::{Commit, CommitError, has_same_records};
+pub use transaction::{LOCK_MS, Transaction, WhenBusy, remember};
+
+#[cfg(test)]
+mod tests;

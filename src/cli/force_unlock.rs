@@ -1,0 +1,66 @@
+//! `--force-unlock`, which every command that changes a chain accepts.
+
+use clap::{Arg, ArgAction, ArgMatches, Command};
+
+use chain_engine::transaction::WhenBusy;
+
+const ID: &str = "host.force-unlock";
+const FLAG: &str = "force-unlock";
+const COMMANDS: [&str; 17] = [
+    "apply",
+    "backup",
+    "connect",
+    "create",
+    "delete",
+    "doctor",
+    "image",
+    "join",
+    "repair",
+    "restart",
+    "restore",
+    "rollback",
+    "run",
+    "scale",
+    "start",
+    "stop",
+    "take-over",
+];
+
+/// Adds the flag to a command that takes the lock. A plugin's flag with the same name takes precedence.
+pub(crate) fn with_flag(command: Command) -> Command {
+    let name = command.get_name();
+    if name == "set" {
+        return command.mut_subcommands(with_flag);
+    }
+    if !COMMANDS.contains(&name)
+        || command
+            .get_arguments()
+            .any(|arg| arg.get_long() == Some(FLAG))
+    {
+        return command;
+    }
+    let flag = Arg::new(ID).long(FLAG).action(ArgAction::SetTrue);
+    let flag = flag.help("Cancel any other command that is changing the chain");
+    let flag = if name == "doctor" {
+        flag.requires("fix")
+    } else {
+        flag
+    };
+    let heading = command
+        .get_arguments()
+        .find(|arg| arg.get_long() == Some("timeout"))
+        .and_then(Arg::get_help_heading);
+    let flag = flag.help_heading(clap::builder::Resettable::from(
+        heading.map(|heading| clap::builder::Str::from(heading.to_owned())),
+    ));
+    command.arg(flag)
+}
+
+/// Returns what a parsed command line asks for.
+pub(crate) fn when_busy(matches: &ArgMatches) -> WhenBusy {
+    match (matches.try_get_one(ID), matches.subcommand()) {
+        (Ok(Some(true)), _) => WhenBusy::TakeOver,
+        (_, Some((_, inner))) => when_busy(inner),
+        _ => WhenBusy::Fail,
+    }
+}

@@ -1,0 +1,43 @@
+//! Prints the events of `status`, `wait` and `doctor`.
+
+use super::stored::note_partial_view;
+use crate::ui::{Printer, Progress, sanitize};
+use chain_cluster::error::one_line;
+use chain_engine::status::StatusEvent;
+
+/// `probe` is the display of the running probe.
+pub(super) fn show(event: &StatusEvent<'_>, probe: &mut Option<Progress>, printer: &Printer) {
+    match *event {
+        StatusEvent::PartialView(namespace, error) => {
+            note_partial_view(namespace, &one_line(error), printer)
+        }
+        StatusEvent::NamespaceSkipped(namespace, error) => {
+            printer.warning(&format!("namespace {namespace}: {}", one_line(error)))
+        }
+        StatusEvent::NotListed(kinds) => printer.note(&format!(
+            "skipped resources that you have no permission to list: {}",
+            kinds.join(", ")
+        )),
+        StatusEvent::ProbeStarted(nodes) => {
+            *probe = printer
+                .err_is_terminal()
+                .then(|| Progress::new(printer, nodes))
+        }
+        StatusEvent::Probed(node) => {
+            if let Some(probe) = probe {
+                probe.done(node);
+                probe.show();
+            }
+        }
+        StatusEvent::ProbeEnded => *probe = None,
+        StatusEvent::Waiting(reason) => {
+            printer.note(&format!("waiting: {}", sanitize::one_line(reason)))
+        }
+        StatusEvent::Reapplying(chain) => printer.note(&format!(
+            "reapplying the stored configuration of chain {chain}"
+        )),
+        StatusEvent::NothingToFix => {
+            printer.note("found nothing that is safe to fix automatically")
+        }
+    }
+}

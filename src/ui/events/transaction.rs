@@ -1,0 +1,25 @@
+//! Prints what a command has found of another command.
+
+use crate::ui::{Level, Message, Printer, sanitize};
+use chain_engine::transaction::TransactionEvent;
+use chain_engine::with_causes;
+use chain_model::reasons::list;
+
+pub(super) fn show(event: &TransactionEvent<'_>, printer: &Printer) {
+    let note = match *event {
+        TransactionEvent::Replaced(lock) => format!("took over the lock: {lock} did not finish"),
+        TransactionEvent::Deleting(id) => format!("deleting the temporary {id}"),
+        TransactionEvent::Resuming(nodes, command) => format!(
+            "starting {}, which an interrupted {command} left stopped",
+            list(nodes)
+        ),
+        TransactionEvent::CleanupFailed(error) => {
+            let text = format!(
+                "cannot clean up after an earlier command: {}",
+                with_causes(error)
+            );
+            return printer.message(&Message::new(Level::Warning, text));
+        }
+    };
+    printer.note(&sanitize::one_line(&note));
+}
