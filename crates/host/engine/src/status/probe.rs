@@ -394,10 +394,10 @@ mod tests {
                 "node4: it does not respond"
             ]
         );
-        let warning = Finding {
-            message: "node2: it expires soon".to_owned(),
-            hint: Some("see its log".to_owned()),
-        };
+        let warning = Code::of_plugin("status").warning(
+            "node2: it expires soon".to_owned(),
+            "see its log".to_owned(),
+        );
         assert_eq!(warnings, [warning]);
     }
 

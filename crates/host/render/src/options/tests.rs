@@ -1,6 +1,7 @@
 use serde_json::json;
 
 use super::*;
+use chain_plugin_sdk::descriptor::Phase;
 
 fn schema() -> Value {
     json!({"type": "object", "properties": {
