@@ -3,6 +3,10 @@
 //! Each API write and each file write passes two points. With the cargo feature `crash-points`, the process exits with
 //! [`EXIT_CODE`] at the point whose number is in `CHAIN_CRASH_AT` (counted from 1), and every point passed is appended
 //! as a line to the file named by `CHAIN_CRASH_COUNT`. Without the feature nothing of this is compiled in.
+//!
+//! `CHAIN_HOLD_AT` holds the command at a point instead: the process creates the file `CHAIN_HOLD_FILE`, and continues when
+//! the test removes that file. The value `7` is the seventh point, and `2,after,POST` is the second point whose name contains
+//! both words. Background tasks, such as the renewal of the lock, pass no points and keep running.
 
 use std::fmt;
 
@@ -19,6 +23,9 @@ pub fn point(name: fmt::Arguments<'_>) {
 
     static PASSED: AtomicU64 = AtomicU64::new(0);
 
+    if tokio::task::try_id().is_some() {
+        return;
+    }
     let number = PASSED.fetch_add(1, Ordering::SeqCst) + 1;
     if let Some(path) = std::env::var_os("CHAIN_CRASH_COUNT") {
         let line = format!("{number} {name}\n");
@@ -38,6 +45,28 @@ pub fn point(name: fmt::Arguments<'_>) {
         // No unwinding and no destructors: as a kill would have it.
         std::process::exit(EXIT_CODE);
     }
+    if is_hold_point(&name.to_string())
+        && let Some(file) = std::env::var_os("CHAIN_HOLD_FILE")
+        && std::fs::write(&file, "").is_ok()
+    {
+        while std::path::Path::new(&file).exists() {
+            std::thread::sleep(std::time::Duration::from_millis(20));
+        }
+    }
+}
+
+/// Counts the points that have the words of `CHAIN_HOLD_AT`, and returns whether this point also has its number.
+#[cfg(feature = "crash-points")]
+fn is_hold_point(name: &str) -> bool {
+    use std::sync::atomic::{AtomicU64, Ordering};
+
+    static MATCHED: AtomicU64 = AtomicU64::new(0);
+
+    let selector = std::env::var("CHAIN_HOLD_AT").unwrap_or_default();
+    let mut words = selector.split(',');
+    let number = words.next().and_then(|number| number.parse().ok());
+    words.all(|word| name.contains(word))
+        && number == Some(MATCHED.fetch_add(1, Ordering::SeqCst) + 1)
 }
 
 /// Passes one crash point: nothing, in this build.
