@@ -73,10 +73,10 @@ endif
 			passed, failed, ignored, programs }' $(TARGET)/test.log; \
 	exit $$status
 
-## test-all            Run the tests, and stop the host at every write instead of a sample
+## test-all            Run the tests with every crash point instead of a sample, and with more generated scenarios
 .PHONY: test-all
 test-all:
-	@CHAIN_TEST_SAMPLE=all $(MAKE) --no-print-directory test
+	@CHAIN_TEST_SAMPLE=all CHAIN_TEST_SEEDS=0-26 CHAIN_TEST_STEPS=20 $(MAKE) --no-print-directory test
 
 ## test-real           Run both test suites with real nodes; see docs/contributing/testing.md
 .PHONY: test-real

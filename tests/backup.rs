@@ -27,7 +27,7 @@ use crate::support::plane;
 
 /// The example of the specification of age.
 const PRIVATE: &str = "AGE-SECRET-KEY-1GFPYYSJZGFPYYSJZGFPYYSJZGFPYYSJZGFPYYSJZGFPYYSJZGFPQ4EGAEX";
-const PUBLIC: &str = "age1zvkyg2lqzraa2lnjvqej32nkuu0ues2s82hzrye869xeexvn73equnujwj";
+pub const PUBLIC: &str = "age1zvkyg2lqzraa2lnjvqej32nkuu0ues2s82hzrye869xeexvn73equnujwj";
 
 /// The folder with the volumes of a plane: `NAMESPACE/CLAIM`. None in a cluster that is not the test's own.
 fn volumes(plane: &ControlPlane) -> Option<PathBuf> {
@@ -70,7 +70,7 @@ async fn write_data(store: &std::path::Path, of: &Operator) {
     }
 }
 
-fn write_keys(of: &Operator) {
+pub fn write_keys(of: &Operator) {
     of.write_file("key.txt", &format!("# a comment\n{PRIVATE}\n"));
     of.write_file("backup.pub", &format!("{PUBLIC}\n"));
 }

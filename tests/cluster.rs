@@ -20,6 +20,7 @@ mod dashboard;
 mod fabric;
 mod logs_follow;
 mod quorum;
+mod scenarios;
 
 #[allow(dead_code, reason = "the other test program uses the rest")]
 mod support {

@@ -26,7 +26,8 @@ case $2 in
 esac
 "#;
 
-fn furnish(folder: &Path) {
+/// Writes the `bash` of brokers and `ZooKeeper` servers into a folder of exec stubs.
+pub fn furnish(folder: &Path) {
     fs::create_dir_all(folder).unwrap();
     fs::write(folder.join("replicas"), "0").unwrap();
     fs::write(folder.join("config"), "").unwrap();

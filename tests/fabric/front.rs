@@ -6,7 +6,7 @@
 //! the pod's own certificate, and hand whole requests to the model.
 
 use std::collections::BTreeMap;
-use std::path::PathBuf;
+use std::path::Path;
 use std::process::Child;
 use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
@@ -57,7 +57,8 @@ pub enum Reply {
     Silence,
 }
 
-fn now_ms() -> u64 {
+/// Milliseconds since 1970.
+pub fn now_ms() -> u64 {
     let since = SystemTime::now().duration_since(UNIX_EPOCH).unwrap();
     u64::try_from(since.as_millis()).unwrap()
 }
@@ -153,27 +154,57 @@ impl Running {
     }
 
     /// Leads the pod's ports here. Whatever was in the folder may have gone with an earlier pod of this name.
-    fn lead(&self, pods: &std::path::Path) {
+    fn lead(&self, pods: &Path) {
         let folder = pods.join(&self.pod.namespace).join(&self.pod.name);
-        let ports = folder.join("ports");
-        // The folder may go meanwhile: then the next look writes again.
-        let _ = std::fs::create_dir_all(&ports);
         for it in &self.listening {
-            let file = ports.join(it.number.to_string());
-            let said = it.here.to_string();
-            if std::fs::read_to_string(&file).ok() != Some(said.clone()) {
-                let new = ports.join(".new");
-                let _ = std::fs::write(&new, said).and_then(|()| std::fs::rename(&new, &file));
-            }
+            route(&folder, it.number, it.here);
         }
     }
 }
 
-/// Begins a node for each pod of a chain, and ends it with the pod, for ever.
-async fn follow(shared: Arc<Shared>, connection: Connection, chain: String, pods: PathBuf) {
-    let mut running: BTreeMap<String, Running> = BTreeMap::new();
-    loop {
-        let found = mounts::pods(&connection, &chain).await;
+/// Routes a port of the pod with this folder to a local port. Call it repeatedly: the control plane may remove the folder.
+pub fn route(pod: &Path, port: u16, local: u16) {
+    let ports = pod.join("ports");
+    let (file, new) = (ports.join(port.to_string()), ports.join(".new"));
+    if std::fs::read_to_string(&file).ok() != Some(local.to_string()) {
+        let _ = std::fs::create_dir_all(&ports);
+        let _ = std::fs::write(&new, local.to_string()).and_then(|()| std::fs::rename(&new, &file));
+    }
+}
+
+/// The nodes of the model that have a pod.
+pub struct Nodes {
+    shared: Arc<Shared>,
+    running: BTreeMap<String, Running>,
+}
+
+impl Nodes {
+    /// A model without nodes.
+    pub fn new(release: Release) -> Self {
+        let shared = Arc::new(Shared {
+            ledger: Mutex::new(Ledger::empty(release, now_ms())),
+            trouble: Mutex::default(),
+            parties: Mutex::default(),
+        });
+        Self {
+            shared,
+            running: BTreeMap::new(),
+        }
+    }
+
+    /// The model.
+    pub fn ledger(&self) -> MutexGuard<'_, Ledger> {
+        self.shared.ledger.lock().unwrap()
+    }
+
+    /// Starts a node for each pod in `found`, and stops all other nodes. `pods` is the control plane's folder of pods.
+    pub async fn update(
+        &mut self,
+        connection: &Connection,
+        found: BTreeMap<String, Pod>,
+        pods: &Path,
+    ) {
+        let Self { shared, running } = self;
         running.retain(|uid, it| {
             let stays = found.contains_key(uid);
             if !stays && it.pod.kind != kind::SERVER {
@@ -183,24 +214,23 @@ async fn follow(shared: Arc<Shared>, connection: Connection, chain: String, pods
         });
         for (uid, pod) in found {
             if let Some(known) = running.get(&uid) {
-                known.lead(&pods);
+                known.lead(pods);
                 continue;
             }
             if pod.kind == kind::SERVER {
                 let listening = vec![listener::listen_as_chaincode().await];
                 let server = Running { pod, listening };
-                server.lead(&pods);
+                server.lead(pods);
                 running.insert(uid, server);
                 continue;
             }
             // What it mounts may come a moment later.
-            if let Some(container) = mounts::container(&connection, &pod).await {
-                let begun = Running::start(&shared, pod, &container).await;
-                begun.lead(&pods);
+            if let Some(container) = mounts::container(connection, &pod).await {
+                let begun = Running::start(shared, pod, &container).await;
+                begun.lead(pods);
                 running.insert(uid, begun);
             }
         }
-        tokio::time::sleep(Duration::from_millis(100)).await;
     }
 }
 
@@ -218,19 +248,16 @@ impl Front {
             .enable_all()
             .build()
             .unwrap();
-        let shared = Arc::new(Shared {
-            ledger: Mutex::new(Ledger::empty(release, now_ms())),
-            trouble: Mutex::default(),
-            parties: Mutex::default(),
-        });
-        let (flags, chain, given) = (
-            plane.flags("default"),
-            chain.to_owned(),
-            Arc::clone(&shared),
-        );
+        let mut nodes = Nodes::new(release);
+        let shared = Arc::clone(&nodes.shared);
+        let (flags, chain) = (plane.flags("default"), chain.to_owned());
         runtime.spawn(async move {
             let connection = Connection::open(&flags).await.unwrap();
-            follow(given, connection, chain, pods).await;
+            loop {
+                let found = mounts::pods(&connection, &chain).await;
+                nodes.update(&connection, found, &pods).await;
+                tokio::time::sleep(Duration::from_millis(100)).await;
+            }
         });
         Some(Self {
             shared,

@@ -2,14 +2,14 @@
 //! what is refused before anything is written; and operations, with a model of Fabric behind the pods.
 
 mod apart;
-mod brokers;
+pub mod brokers;
 mod combinations;
 mod consenters;
 mod folders;
-mod front;
+pub mod front;
 mod listener;
 mod live;
-mod mounts;
+pub mod mounts;
 mod namespaces;
 mod parties;
 mod refused;

@@ -44,21 +44,27 @@ pub async fn pods(connection: &Connection, chain: &str) -> BTreeMap<String, Pod>
     };
     // A control plane that stops ends whoever asks it.
     let all = connection.list(&kind, "", query).await.unwrap_or_default();
-    all.into_iter()
-        .filter(|it| text(it, "/status/phase") == "Running")
-        .filter(|it| it.pointer("/metadata/deletionTimestamp").is_none())
+    of_nodes(
+        all.iter()
+            .filter(|it| text(it, "/status/phase") == "Running"),
+    )
+}
+
+/// The orderers, peers and chaincode servers among `pods` that are not terminating, by UID.
+pub fn of_nodes<'a>(pods: impl Iterator<Item = &'a Value>) -> BTreeMap<String, Pod> {
+    pods.filter(|it| it.pointer("/metadata/deletionTimestamp").is_none())
         .filter_map(|it| {
-            let kind = text(&it, "/metadata/labels/chain.dev~1kind").to_owned();
-            let node = text(&it, "/metadata/labels/chain.dev~1node");
+            let kind = text(it, "/metadata/labels/chain.dev~1kind").to_owned();
+            let node = text(it, "/metadata/labels/chain.dev~1node");
             let pod = Pod {
                 id: format!("{kind}/{node}"),
-                namespace: text(&it, "/metadata/namespace").to_owned(),
-                name: text(&it, "/metadata/name").to_owned(),
+                namespace: text(it, "/metadata/namespace").to_owned(),
+                name: text(it, "/metadata/name").to_owned(),
                 spec: it["spec"].clone(),
                 kind,
             };
             let known = ["orderer", "peer", "server"].contains(&pod.kind.as_str());
-            known.then(|| (text(&it, "/metadata/uid").to_owned(), pod))
+            known.then(|| (text(it, "/metadata/uid").to_owned(), pod))
         })
         .collect()
 }

@@ -59,7 +59,7 @@ pub async fn with_own_plane(name: &str, test: impl AsyncFnOnce(&ControlPlane)) {
 }
 
 /// Starts a control plane in a folder whose name has the id of this process.
-fn start(suffix: &str) -> PathBuf {
+pub fn start(suffix: &str) -> PathBuf {
     let parent = Path::new(env!("CARGO_TARGET_TMPDIR"));
     let run = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/controlplane/run");
     // Remove what earlier test runs left behind.

@@ -37,6 +37,8 @@ pub struct Cluster {
     pub removals: u32,
     /// Whether no leader is elected. A leader that loses its quorum keeps its role.
     pub leaderless: bool,
+    /// The leader, if it is not the first voter.
+    pub elected: Option<u16>,
     /// The public keys of the members that are down.
     pub inactive: BTreeSet<String>,
     proposed: Vec<Change>,
@@ -102,9 +104,10 @@ impl Cluster {
 
     fn role(&self, number: u16) -> &'static str {
         let leader = self.members.iter().find(|(_, member)| !member.learner);
+        let leader = self.elected.or(leader.map(|(number, _)| *number));
         match self.members.get(&number) {
             _ if self.leaderless => "",
-            _ if leader.is_some_and(|(leader, _)| *leader == number) => "minter",
+            _ if leader == Some(number) => "minter",
             Some(member) if member.learner => "learner",
             _ => "verifier",
         }

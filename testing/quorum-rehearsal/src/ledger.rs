@@ -85,7 +85,7 @@ impl Ledger {
                     Some(first) if number >= *first => format!("{number}-of-{on}"),
                     _ => format!("{number}-of-all"),
                 };
-                json!({"number": quantity(number), "hash": hash, "timestamp": quantity(self.time_ms / 1000)})
+                json!({"number": quantity(number), "hash": hash, "miner": self.proposers.get(&number), "timestamp": quantity(self.time_ms / 1000)})
             }
             "istanbul_getSignersFromBlock" => json!({"author": self.proposers.get(&number)}),
             _ => return None,

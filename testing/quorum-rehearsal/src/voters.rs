@@ -1,4 +1,4 @@
-//! A model of votes on validators and signers, with the JSON-RPC methods `istanbul_*` and `clique_*`. A proposal of a node counts
+//! A model of votes on validators and signers, with the JSON-RPC methods `istanbul_*`, `qbft_*` and `clique_*`. A proposal of a node counts
 //! as its vote in every block until the node discards it.
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -27,10 +27,12 @@ enum Verb {
 
 fn verb(method: &str) -> Option<Verb> {
     Some(match method {
-        "istanbul_getValidators" | "clique_getSigners" => Verb::List,
-        "istanbul_candidates" | "clique_proposals" => Verb::Pending,
-        "istanbul_propose" | "clique_propose" => Verb::Propose,
-        "istanbul_discard" | "clique_discard" => Verb::Discard,
+        "istanbul_getValidators" | "clique_getSigners" | "qbft_getValidatorsByBlockNumber" => {
+            Verb::List
+        }
+        "istanbul_candidates" | "clique_proposals" | "qbft_getPendingVotes" => Verb::Pending,
+        "istanbul_propose" | "clique_propose" | "qbft_proposeValidatorVote" => Verb::Propose,
+        "istanbul_discard" | "clique_discard" | "qbft_discardValidatorVote" => Verb::Discard,
         _ => return None,
     })
 }

@@ -1,0 +1,171 @@
+//! The chains from which scenarios start.
+
+use std::collections::BTreeSet;
+use std::sync::Mutex;
+
+use chain_cluster::object_api::ApiKind;
+use fabric_service::Release;
+use serde_json::json;
+
+use super::RUNTIME;
+use super::snapshot::{items, label, text, unpack};
+use crate::backup::PUBLIC;
+use crate::support::operator::Operator;
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub enum Stack {
+    /// Besu or GoQuorum with QBFT.
+    Qbft,
+    /// GoQuorum with Raft.
+    Raft,
+    Fabric(Release),
+    Cita,
+}
+
+pub enum Origin {
+    /// `create` with these entries of `spec`.
+    Created(&'static str),
+    /// The running objects of an earlier release, in `tests/fixtures/released`. Their names and namespaces are fixed, so a
+    /// scenario holds the mutex.
+    Released(Mutex<()>),
+}
+
+pub struct Chain {
+    pub id: &'static str,
+    pub stack: Stack,
+    pub origin: Origin,
+    /// The names of the nodes, separated by spaces.
+    pub nodes: &'static str,
+}
+
+const THREE: &str = "node0 node1 node2";
+const FOUR: &str = "node0 node1 node2 node3";
+
+#[rustfmt::skip]
+pub static CHAINS: [Chain; 9] = [
+    created("besu", Stack::Qbft, FOUR, "stack: evm, nodes: 4"),
+    created("goquorum", Stack::Qbft, "node0 node1 node2 node3 gateway", concat!(
+        "stack: quorum, nodes: 4, services: {consensus: {plugin: qbft}}, ",
+        "addons: [{name: gateway, plugin: gateway}]")),
+    created("raft", Stack::Raft, THREE, "stack: quorum, nodes: 3, services: {consensus: {plugin: raft}}"),
+    created("fabric", Stack::Fabric(Release::V2_5), "peer0.org1 peer1.org1 orderer0.orderer orderer1.orderer orderer2.orderer",
+        "stack: fabric, orgs: 1, peers: 2, orderers: 3, channels: [{name: ch}], options: {namespaces: one}"),
+    created("cita", Stack::Cita, THREE, "release: '6.7', nodes: 3, expose: {type: ClusterIP}"),
+    released("qr-22a52ba", Stack::Raft, THREE),
+    released("ev-3021653", Stack::Qbft, FOUR),
+    released("c67-3021653", Stack::Cita, THREE),
+    released("fb3-889bc2a", Stack::Fabric(Release::V3_1),
+        "peer0.a889bc2a peer0.b889bc2a orderer0.o889bc2a orderer1.o889bc2a orderer2.o889bc2a orderer3.o889bc2a"),
+];
+
+pub const fn created(
+    id: &'static str,
+    stack: Stack,
+    nodes: &'static str,
+    spec: &'static str,
+) -> Chain {
+    let origin = Origin::Created(spec);
+    Chain {
+        id,
+        stack,
+        origin,
+        nodes,
+    }
+}
+
+const fn released(id: &'static str, stack: Stack, nodes: &'static str) -> Chain {
+    let origin = Origin::Released(Mutex::new(()));
+    Chain {
+        id,
+        stack,
+        origin,
+        nodes,
+    }
+}
+
+impl Chain {
+    pub fn find(id: &str) -> &'static Self {
+        let found = CHAINS.iter().find(|chain| chain.id == id);
+        found.unwrap_or_else(|| panic!("unknown chain `{id}`"))
+    }
+
+    pub fn is_fabric(&self) -> bool {
+        matches!(self.stack, Stack::Fabric(_))
+    }
+
+    pub fn is_bft(&self) -> bool {
+        matches!(self.stack, Stack::Qbft | Stack::Fabric(Release::V3_1))
+    }
+
+    pub fn has_addon(&self) -> bool {
+        self.nodes.contains("gateway")
+    }
+
+    /// A schedule's image has only the built-in plugins.
+    pub fn has_schedules(&self) -> bool {
+        matches!(self.origin, Origin::Created(_)) && !self.has_addon()
+    }
+
+    /// Whether the current plugins render other pods than the release that created the chain.
+    pub fn renders_differently(&self) -> bool {
+        self.id.ends_with("22a52ba") || self.id.ends_with("3021653")
+    }
+
+    /// The text of `chain.yaml`. The schedules never fire; the step `run-schedule` plays their pods.
+    pub fn file(&self, name: &str, spec: &str) -> String {
+        let schedule = |task: &str, settings| json!({"cron": "0 0 29 2 *", "image": "chain:1", task: settings});
+        let mut schedules = json!({});
+        if self.has_schedules() {
+            let backup =
+                json!({"url": "s3://backups", "recipients": [PUBLIC], "copyImage": "busybox"});
+            schedules["backup"] = schedule("backup", backup);
+            if self.is_fabric() {
+                schedules["renew"] = schedule("renew", json!({"daysBefore": 30}));
+            }
+        }
+        format!("metadata: {{name: {name}}}\nspec: {{{spec}, schedules: {schedules}}}")
+    }
+
+    /// Writes the objects of an earlier release as that release did: records with POST, and the rest with server-side apply.
+    pub fn load(&self, user: &Operator) {
+        let objects =
+            unpack(&std::fs::read(format!("tests/fixtures/released/{}.json.gz", self.id)).unwrap());
+        let namespaces: BTreeSet<&str> = items(&objects)
+            .map(|object| text(&object["metadata"]["namespace"]))
+            .collect();
+        let apply = |objects: Vec<_>| {
+            let list = json!({"apiVersion": "v1", "kind": "List", "items": objects});
+            kubectl(
+                "apply --server-side --field-manager=kubectl-chain --validate=false -f -",
+                list.to_string(),
+            );
+        };
+        let namespace =
+            |name| json!({"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": name}});
+        apply(namespaces.into_iter().map(namespace).collect());
+        let (manifests, records): (Vec<_>, _) = items(&objects)
+            .cloned()
+            .partition(|object| label(object, "record").is_empty());
+        for record in &records {
+            let kind = ApiKind::known("", text(&record["kind"])).unwrap();
+            let namespace = text(&record["metadata"]["namespace"]);
+            RUNTIME
+                .block_on(user.admin.create(&kind, namespace, record))
+                .unwrap();
+        }
+        apply(manifests);
+    }
+}
+
+/// Runs kubectl as the admin of the scenarios' control plane.
+pub fn kubectl(arguments: &str, stdin: String) {
+    let mut command = assert_cmd::Command::new("kubectl");
+    command
+        .env("KUBECONFIG", &super::PLANE.kubeconfig)
+        .timeout(super::TIMEOUT);
+    command
+        .args(arguments.split(' '))
+        .write_stdin(stdin)
+        .assert()
+        .success();
+}

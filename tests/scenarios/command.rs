@@ -1,0 +1,118 @@
+//! What a command line promises: the settings that it changes, and the pods that it may touch.
+
+use super::snapshot::{BAD_IMAGE, Snapshot};
+
+/// How much of a chain a command may change, from least to most.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Scope {
+    /// Nothing. It takes no lock.
+    Query,
+    /// No pod template and no plugin pin.
+    Pods,
+    /// Its own part of the spec.
+    Amendment,
+    /// Everything, including a failed revision and the output of a new binary.
+    Rollout,
+}
+
+/// A command line without `kubectl chain`, the chain's name and the namespace.
+#[derive(Clone, PartialEq, Eq)]
+pub struct Command(pub String);
+
+impl Command {
+    pub fn words(&self) -> Vec<&str> {
+        self.0.split_whitespace().collect()
+    }
+
+    pub fn verb(&self) -> &str {
+        self.words()[0]
+    }
+
+    pub fn has(&self, word: &str) -> bool {
+        self.words().contains(&word)
+    }
+
+    pub fn names(&self, node: &str) -> bool {
+        self.has(node) || self.has("--all")
+    }
+
+    pub fn scope(&self) -> Scope {
+        match self.words()[..] {
+            _ if self.0.contains("--dry-run") => Scope::Query,
+            ["doctor", ..] if self.has("--fix") => Scope::Amendment,
+            [
+                "doctor" | "status" | "diff" | "logs" | "events" | "describe" | "history" | "get",
+                ..,
+            ]
+            | ["run", "status" | "channel-list", ..] => Scope::Query,
+            ["apply" | "rollback" | "restore" | "delete", ..] => Scope::Rollout,
+            ["create" | "scale" | "set", ..]
+            | ["run", "identity-issue" | "cert-renew", ..]
+            | ["run-schedule", "renew", ..] => Scope::Amendment,
+            _ => Scope::Pods,
+        }
+    }
+
+    /// The entries of [`Snapshot::settings`] after a success. An empty value stands for no entry.
+    pub fn sets(&self, chain: &Snapshot) -> Vec<(String, &str)> {
+        match self.words()[..] {
+            _ if self.scope() == Scope::Query => Vec::new(),
+            ["set", "image", assignment, ..] => {
+                let (role, image) = assignment.split_once('=').unwrap();
+                vec![(format!("image {role}"), image)]
+            }
+            ["scale" | "apply", flag @ ("--nodes" | "--peers"), count, ..] => {
+                vec![(flag.replace("--", "count "), count)]
+            }
+            ["run", "identity-issue", name, ..] => vec![(name.replace("name=", "user "), "yes")],
+            [verb @ ("stop" | "start" | "repair"), ..] => {
+                let value = if verb == "stop" { "yes" } else { "" };
+                let nodes = chain.nodes().filter(|node| self.names(node));
+                nodes
+                    .map(|node| (format!("stopped {node}"), value))
+                    .collect()
+            }
+            _ => Vec::new(),
+        }
+    }
+
+    /// Whether the command's own change may reach the pod template of a node.
+    pub fn configures(&self, node: &str) -> bool {
+        match self.words()[..] {
+            _ if self.scope() == Scope::Query => false,
+            _ if self.scope() == Scope::Rollout => true,
+            ["set", "image", role, ..] if role.starts_with("peer=") => node.starts_with("peer"),
+            ["set", ..] => node.starts_with("node"),
+            ["scale", ..] => !node.starts_with("orderer"),
+            ["run", "cert-renew", ..] => true,
+            _ => false,
+        }
+    }
+
+    /// Whether the command may delete the pod of a node whose template stays the same.
+    pub fn interrupts(&self, node: &str) -> bool {
+        match self.verb() {
+            "stop" | "restart" | "repair" => self.names(node),
+            _ => self.has("backup"),
+        }
+    }
+
+    /// Whether the user asks for an outage.
+    pub fn may_break_quorum(&self) -> bool {
+        self.verb() == "delete"
+            || (self.verb() == "stop" && self.has("--all"))
+            || self.has("--allow-quorum-loss")
+    }
+
+    /// Whether the command may fail although the chain is healthy, current and completely running.
+    pub fn may_fail(&self, chain: &Snapshot) -> bool {
+        let nodes = chain.revision["spec"]["nodes"].as_u64();
+        let removes_voter =
+            |(key, count): &(String, &str)| key == "count nodes" && count.parse().ok() < nodes;
+        self.0.contains(BAD_IMAGE)
+            || self.has("--timeout")
+            || self.verb() == "rollback"
+            || self.sets(chain).iter().any(removes_voter)
+            || (self.has("node4") && !chain.has_replica("node4"))
+    }
+}

@@ -1,0 +1,327 @@
+//! Generates sequences of steps from seeds, runs them, and reduces those that fail.
+
+use std::collections::BTreeMap;
+use std::io::Write as _;
+use std::panic::{AssertUnwindSafe, catch_unwind};
+use std::sync::Mutex;
+use std::time::Instant;
+
+use sha2::{Digest as _, Sha256};
+
+use super::chains::{CHAINS, Chain, Stack};
+use super::invariants::Violation;
+use super::world::World;
+
+/// A weight, the chains to which a template applies, and the template. [`Generator::expand`] replaces its placeholders.
+type Choice = (usize, fn(&Chain) -> bool, &'static str);
+
+const ALL: fn(&Chain) -> bool = |_| true;
+const FABRIC: fn(&Chain) -> bool = Chain::is_fabric;
+const QBFT: fn(&Chain) -> bool = |chain| chain.stack == Stack::Qbft;
+
+#[rustfmt::skip]
+const STEPS: &[Choice] = &[
+    (30, ALL, "{command}"),
+    (14, ALL, "kill {point} {command}"),
+    (3, ALL, "kill {1-3},after,POST,pod/ backup"),
+    (2, ALL, "hangup {point} backup"),
+    (8, ALL, "hold {point} {command} / {command}"),
+    (2, ALL, "hold {1-3},after,POST,pod/ backup / {command}"),
+    (2, ALL, "hold {point} {command} / {query}"),
+    (3, ALL, "hold {1-4},after {command} / {takeover} --force-unlock"),
+    (3, FABRIC, "hold input run identity-issue name=guest{1-99} org={org} / scale {size}"),
+    (6, ALL, "set image {role}=example/neverready:{tag}"),
+    (4, ALL, "stall {node}"),
+    (4, ALL, "lose-volume {node}"),
+    (2, ALL, "lose-volume {node}; kill {point} repair {same-node}"),
+    (2, ALL, "recreate {1-80}"),
+    (2, ALL, "purge-restore {1-160}"),
+    (12, ALL, "heal"),
+];
+
+/// The commands that change a chain. `command.rs` defines what each may change.
+#[rustfmt::skip]
+const COMMANDS: &[Choice] = &[
+    (2, ALL, "create"),
+    (3, ALL, "apply"),
+    (1, ALL, "apply {size}"),
+    (3, ALL, "scale {size}"),
+    (3, ALL, "set image {role}=example/good{1-3}:{tag}"),
+    (2, ALL, "rollback"),
+    (5, ALL, "stop {node}"),
+    (1, ALL, "stop --all"),
+    (2, ALL, "start {same-node}"),
+    (3, ALL, "start --all"),
+    (3, ALL, "restart {node}"),
+    (1, ALL, "restart --all"),
+    (4, ALL, "backup"),
+    (2, ALL, "repair {same-node}"),
+    (2, ALL, "doctor --fix"),
+    (2, Chain::has_schedules, "run-schedule backup"),
+    (1, |chain| chain.has_schedules() && chain.is_fabric(), "run-schedule renew"),
+    (3, FABRIC, "run identity-issue name=guest{1-99} org={org}"),
+    (2, FABRIC, "run cert-renew {org}"),
+    (2, FABRIC, "run channel-update ch batchTimeout={1-5}s"),
+    (2, QBFT, "run add-validator node4"),
+    (1, QBFT, "run remove-validator node4"),
+];
+
+const QUERIES: &[Choice] = &[
+    (1, ALL, "status"),
+    (1, ALL, "apply --dry-run=server"),
+    (2, FABRIC, "run channel-list"),
+    (2, |chain| !chain.is_fabric(), "run status node0"),
+];
+
+struct Generator {
+    chain: &'static Chain,
+    /// A hash chain, so that a seed gives the same steps on every platform and with every version of the dependencies.
+    state: [u8; 32],
+    last_node: &'static str,
+}
+
+impl Generator {
+    fn below(&mut self, limit: usize) -> usize {
+        self.state = Sha256::digest(self.state).into();
+        usize::from(u16::from_be_bytes([self.state[0], self.state[1]])) % limit
+    }
+
+    fn one_of(&mut self, templates: &[&str]) -> String {
+        let index = self.below(templates.len());
+        self.expand(templates[index])
+    }
+
+    fn choose(&mut self, choices: &[Choice]) -> String {
+        let choices = choices.iter().filter(|(_, applies, _)| applies(self.chain));
+        let templates: Vec<&str> = choices
+            .flat_map(|(weight, _, template)| vec![*template; *weight])
+            .collect();
+        self.one_of(&templates)
+    }
+
+    fn expand(&mut self, template: &str) -> String {
+        let Some((start, rest)) = template.split_once('{') else {
+            return template.to_owned();
+        };
+        let (placeholder, rest) = rest.split_once('}').unwrap();
+        let nodes: Vec<&str> = self.chain.nodes.split(' ').collect();
+        let (role, size) = match self.chain.stack {
+            Stack::Qbft => ("client", "--nodes {4-5}"),
+            Stack::Raft => ("client", "--nodes {3-4}"),
+            Stack::Cita => ("controller", "--nodes {3-4}"),
+            Stack::Fabric(_) => ("peer", "--peers {2-3}"),
+        };
+        let value = match placeholder {
+            "command" => self.choose(COMMANDS),
+            "query" => self.choose(QUERIES),
+            "takeover" => self.one_of(&["apply", "doctor --fix", "restart {node}", "stop {node}"]),
+            // Most commands pass few points, and some pass many.
+            "point" => self.one_of(&["{1-6}", "{2-10}", "{4-20}", "{8-50}"]),
+            "node" => {
+                self.last_node = nodes[self.below(nodes.len())];
+                self.last_node.to_owned()
+            }
+            "same-node" => self.last_node.to_owned(),
+            "org" => nodes[0].replace("peer0.", ""),
+            "role" => role.to_owned(),
+            // GoQuorum reads its version from the tag.
+            "tag" if self.chain.stack == Stack::Raft || self.chain.id == "goquorum" => {
+                "24.4.1".to_owned()
+            }
+            "tag" => "test".to_owned(),
+            "size" => self.expand(size),
+            range => {
+                let (low, high) = range.split_once('-').unwrap();
+                let [low, high] = [low, high].map(|bound| bound.parse::<usize>().unwrap());
+                (low + self.below(high - low + 1)).to_string()
+            }
+        };
+        format!("{start}{value}{}", self.expand(rest))
+    }
+}
+
+#[derive(Clone)]
+struct Scenario {
+    chain: &'static Chain,
+    steps: Vec<String>,
+}
+
+struct Report {
+    /// The number of steps that ran, including a step that failed.
+    steps: usize,
+    violation: Option<Violation>,
+    log: String,
+    counts: BTreeMap<String, usize>,
+}
+
+impl Scenario {
+    fn generate(seed: usize, length: usize) -> Self {
+        let chain = &CHAINS[seed % CHAINS.len()];
+        let mut generator = Generator {
+            chain,
+            state: Sha256::digest(seed.to_string()).into(),
+            last_node: chain.nodes.split(' ').next().unwrap(),
+        };
+        let steps: Vec<String> = (1..length).map(|_| generator.choose(STEPS)).collect();
+        Self::parse(&format!("{}: {}; heal", chain.id, steps.join("; ")))
+    }
+
+    fn parse(text: &str) -> Self {
+        let (chain, steps) = text.split_once(':').expect("expected `CHAIN: STEP; STEP`");
+        Self {
+            chain: Chain::find(chain.trim()),
+            steps: steps
+                .split(';')
+                .map(|step| step.trim().to_owned())
+                .collect(),
+        }
+    }
+
+    fn replay(&self) -> String {
+        format!(
+            "CHAIN_TEST_REPLAY='{}: {}'",
+            self.chain.id,
+            self.steps.join("; ")
+        )
+    }
+
+    fn run(&self) -> Report {
+        let (mut steps, mut world) = (0, None);
+        let result = catch_unwind(AssertUnwindSafe(|| {
+            let world = world.insert(World::new(self.chain));
+            self.steps.iter().find_map(|step| {
+                steps += 1;
+                world.step(step).err()
+            })
+        }));
+        let message = "the test panicked".to_owned();
+        let violation = result.unwrap_or(Some(Violation {
+            rule: "harness",
+            message,
+        }));
+        let (log, counts) = world
+            .map(|world| (world.log.clone(), world.counts.clone()))
+            .unwrap_or_default();
+        Report {
+            steps,
+            violation,
+            log,
+            counts,
+        }
+    }
+
+    /// Removes ever smaller runs of steps, as long as the rest breaks the same rule. The failing step stays.
+    fn reduce(&mut self, rule: &str) {
+        let mut size = self.steps.len().saturating_sub(1);
+        while size > 0 {
+            let mut start = 0;
+            while start + size < self.steps.len() {
+                let mut shorter = self.clone();
+                shorter.steps.drain(start..start + size);
+                let report = shorter.run();
+                if report
+                    .violation
+                    .is_some_and(|violation| violation.rule == rule)
+                {
+                    shorter.steps.truncate(report.steps);
+                    *self = shorter;
+                } else {
+                    start += size;
+                }
+            }
+            size /= 2;
+        }
+    }
+}
+
+fn setting(name: &str) -> Option<String> {
+    std::env::var(format!("CHAIN_TEST_{name}")).ok()
+}
+
+/// Prints at once, also when the test passes.
+fn print(text: &str) {
+    writeln!(std::io::stderr().lock(), "{text}").unwrap();
+}
+
+/// The scenarios that the environment selects, with their titles.
+fn selected() -> Vec<(String, Scenario)> {
+    if let Some(lines) = setting("REPLAY") {
+        return lines
+            .lines()
+            .map(|line| ("replay".to_owned(), Scenario::parse(line)))
+            .collect();
+    }
+    let length = setting("STEPS").map_or(8, |steps| steps.parse().unwrap());
+    let seeds = setting("SEEDS").unwrap_or("0-8".to_owned());
+    let seeds = seeds.split(',').flat_map(|range| {
+        let (first, last) = range.split_once('-').unwrap_or((range, range));
+        first.parse().unwrap()..=last.parse().unwrap()
+    });
+    seeds
+        .map(|seed| (format!("seed {seed}"), Scenario::generate(seed, length)))
+        .collect()
+}
+
+fn run_and_print(title: &str, mut scenario: Scenario) -> Report {
+    let (started, is_replay) = (Instant::now(), setting("REPLAY").is_some());
+    let report = scenario.run();
+    if is_replay || report.violation.is_some() {
+        print(&report.log);
+    }
+    let summary = format!(
+        "{title} ({}): {} steps in {:.0?}",
+        scenario.chain.id,
+        report.steps,
+        started.elapsed()
+    );
+    let Some(Violation { rule, message }) = &report.violation else {
+        print(&summary);
+        return report;
+    };
+    scenario.steps.truncate(report.steps);
+    print(&format!(
+        "{summary}: FAILED [{rule}] {message}\n  {}",
+        scenario.replay()
+    ));
+    if setting("REDUCE").map_or(!is_replay, |value| value != "0") {
+        scenario.reduce(rule);
+        print(&format!("{title} reduced:\n  {}", scenario.replay()));
+    }
+    report
+}
+
+#[test]
+fn generated_scenarios_keep_the_invariants() {
+    let queue = Mutex::new(selected().into_iter());
+    let work = || {
+        let scenarios = std::iter::from_fn(|| queue.lock().unwrap().next());
+        scenarios
+            .map(|(title, scenario)| run_and_print(&title, scenario))
+            .collect::<Vec<_>>()
+    };
+    let jobs = setting("JOBS").map_or(3, |jobs| jobs.parse().unwrap());
+    let reports: Vec<Report> = std::thread::scope(|scope| {
+        let workers: Vec<_> = (0..jobs).map(|_| scope.spawn(work)).collect();
+        workers
+            .into_iter()
+            .flat_map(|worker| worker.join().unwrap())
+            .collect()
+    });
+    let mut counts = BTreeMap::<&str, usize>::new();
+    for (event, count) in reports.iter().flat_map(|report| &report.counts) {
+        *counts.entry(event).or_default() += count;
+    }
+    let steps: usize = reports.iter().map(|report| report.steps).sum();
+    print(&format!(
+        "{steps} steps in {} scenarios: {counts:?}",
+        reports.len()
+    ));
+    let failed = reports
+        .iter()
+        .filter(|report| report.violation.is_some())
+        .count();
+    assert!(
+        steps > 0 && failed == 0,
+        "{failed} scenarios failed; their seeds and steps are printed above"
+    );
+}

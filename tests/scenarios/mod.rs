@@ -1,0 +1,69 @@
+//! Runs sequences of commands and faults through the binary, and checks invariants after each step.
+//! `docs/contributing/testing.md` describes the notation and the settings.
+
+mod chains;
+mod command;
+mod generator;
+mod invariants;
+mod network;
+mod nodes;
+mod process;
+mod regressions;
+mod servers;
+mod snapshot;
+mod world;
+
+use std::os::unix::fs::PermissionsExt as _;
+use std::path::PathBuf;
+use std::sync::LazyLock;
+use std::time::{Duration, Instant};
+
+use tokio::runtime::Runtime;
+
+use crate::support::plane::{self, ControlPlane};
+
+/// Runs the simulated nodes and the API requests. The scenarios themselves are synchronous.
+static RUNTIME: LazyLock<Runtime> = LazyLock::new(|| Runtime::new().unwrap());
+
+/// The `sh` of every pod. Scripts run on this computer, so only those that copy or discard volume data run at all: others
+/// would signal processes. Volumes are the folders `store/NAMESPACE/CLAIM`, and the claim is a script's last argument.
+const SHELL: &str = r#"#!/bin/sh
+[ "$CONTAINER_NAME" = volumes ] || exit 0
+for claim; do :; done
+store=${0%/exec/sh}/store/$POD_NAMESPACE
+mkdir -p "$store/$claim" && cd "$store" || exit
+case $2 in *'discard()'*) (shift 3; echo "$@" >>"$claim.discarded") ;; esac
+exec /bin/sh "$@"
+"#;
+
+/// Scenarios need pods that run nothing, and fixed namespaces. So they always have a control plane of their own.
+static PLANE: LazyLock<ControlPlane> = LazyLock::new(|| {
+    let kubeconfig = plane::start("-scenarios");
+    write_program(&kubeconfig.with_file_name("exec").join("sh"), SHELL);
+    ControlPlane { kubeconfig }
+});
+
+/// The limit for anything that is expected to finish.
+const TIMEOUT: Duration = Duration::from_mins(2);
+
+fn plane_folder(name: &str) -> PathBuf {
+    PLANE.kubeconfig.with_file_name(name)
+}
+
+fn write_program(path: &std::path::Path, script: &str) {
+    std::fs::create_dir_all(path.parent().unwrap()).unwrap();
+    std::fs::write(path, script).unwrap();
+    std::fs::set_permissions(path, std::fs::Permissions::from_mode(0o755)).unwrap();
+}
+
+/// Polls until `is_done` returns true. Panics after [`TIMEOUT`].
+fn wait_until(what: &str, mut is_done: impl FnMut() -> bool) {
+    let started = Instant::now();
+    while !is_done() {
+        assert!(
+            started.elapsed() < TIMEOUT,
+            "timed out waiting until {what}"
+        );
+        std::thread::sleep(Duration::from_millis(20) + started.elapsed() / 20);
+    }
+}

@@ -1,0 +1,189 @@
+//! The consensus of a simulated chain, and the answers of Besu, GoQuorum and CITA-Cloud nodes.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use cita_cloud_formats::protobuf::{
+    BlockHeader, BlockNumber, CompactBlock, Hash, Message as _, NetworkStatusResponse, SystemConfig,
+};
+use quorum_rehearsal::cluster::Cluster;
+use quorum_rehearsal::ledger::Ledger;
+use quorum_rehearsal::voters::Voters;
+use serde_json::{Value, json};
+
+use super::chains::{Chain, Stack};
+use super::snapshot::{entries, name_in, text};
+use crate::fabric::front::now_ms;
+
+/// Nodes are given by their names.
+pub struct Network {
+    chain: &'static Chain,
+    /// The address or key by which the consensus knows each node.
+    pub identities: BTreeMap<String, String>,
+    /// The nodes whose processes work.
+    pub running: BTreeSet<String>,
+    /// GoQuorum Raft members without their logs, with the highest Raft ID at the time of the loss.
+    lost_logs: BTreeMap<String, u16>,
+    ledger: Ledger,
+    voters: Voters,
+    raft: Cluster,
+}
+
+impl Network {
+    pub fn new(chain: &'static Chain) -> Self {
+        Self {
+            chain,
+            identities: BTreeMap::new(),
+            running: BTreeSet::new(),
+            lost_logs: BTreeMap::new(),
+            ledger: Ledger::default(),
+            voters: Voters::default(),
+            raft: Cluster::default(),
+        }
+    }
+
+    /// Reads the identities of new nodes. The nodes of the first call are the voters of the genesis block.
+    pub fn learn(&mut self, facts: &Value) {
+        let is_genesis = self.identities.is_empty();
+        for (id, facts) in entries(facts) {
+            let identity = match self.chain.stack {
+                Stack::Qbft => facts["client"]["nodeAddress"].as_str(),
+                Stack::Raft => facts["client"]["nodeId"].as_str(),
+                Stack::Cita => facts["consensus"]["validatorAddress"].as_str(),
+                Stack::Fabric(_) => id.strip_prefix("orderer/"),
+            };
+            self.identities
+                .extend(identity.map(|identity| (name_in(id).to_owned(), identity.to_lowercase())));
+        }
+        if is_genesis {
+            self.voters.members = self.identities.values().cloned().collect();
+            self.raft = Cluster::of(self.identities.values().cloned());
+            self.ledger.genesis_hash = text(&facts["chain"]["client"]["genesisHash"]).into();
+        }
+    }
+
+    fn running_voters(&self) -> Vec<(String, String)> {
+        let nodes = self.identities.clone().into_iter();
+        nodes
+            .filter(|(node, identity)| {
+                self.running.contains(node) && self.voters.members.contains(identity)
+            })
+            .collect()
+    }
+
+    /// Whether blocks can be produced without the node `absent`.
+    pub fn has_quorum_without(&self, absent: &str) -> bool {
+        let voters = self.voters.members.len();
+        let needed = if self.chain.is_bft() {
+            (2 * voters).div_ceil(3)
+        } else {
+            voters / 2 + 1
+        };
+        self.running_voters()
+            .iter()
+            .filter(|(node, _)| node != absent)
+            .count()
+            >= needed.max(1)
+    }
+
+    pub fn has_quorum(&self) -> bool {
+        self.has_quorum_without("")
+    }
+
+    /// Produces a block and applies votes, if the network has a quorum.
+    pub fn advance(&mut self) {
+        if !self.has_quorum() {
+            return;
+        }
+        self.ledger.try_block(now_ms(), &self.running_voters(), 0);
+        self.voters.block(&self.identities);
+        if self.chain.stack == Stack::Raft {
+            self.raft.apply_proposals();
+            self.raft.elected = self.raft.number(&self.running_voters()[0].1);
+            let members = self.raft.members.values();
+            self.voters.members = members.map(|member| member.node_id.clone()).collect();
+        }
+    }
+
+    pub fn lose_volume(&mut self, node: &str) {
+        if self.chain.stack == Stack::Raft {
+            self.lost_logs.insert(node.to_owned(), self.raft.highest);
+        }
+    }
+
+    /// Whether a Raft member has lost its log, and its pod does not have a new Raft ID yet.
+    pub fn crashes(&self, node: &str, pod: &Value) -> bool {
+        self.lost_logs.get(node).is_some_and(|highest| {
+            let containers = pod["spec"]["containers"].to_string();
+            let (_, rest) = containers
+                .split_once("--raftjoinexisting")
+                .unwrap_or_default();
+            let mut numbers = rest.split(|c: char| !c.is_ascii_digit());
+            numbers.find_map(|digits| digits.parse().ok()) <= Some(*highest)
+        })
+    }
+
+    /// The response of a node to a request, or `None` if the node is down.
+    pub fn answer(&mut self, node: &str, path: &str, body: &[u8]) -> Option<Vec<u8>> {
+        self.running.get(node)?;
+        if self.chain.stack == Stack::Cita {
+            let message = self.grpc(name_in(path), &body[5..])?;
+            let length = u32::try_from(message.len()).unwrap().to_be_bytes();
+            return Some([&[0][..], &length, &message].concat());
+        }
+        let mut reply =
+            |call: &Value| match self.json_rpc(node, text(&call["method"]), &call["params"]) {
+                Ok(result) => json!({"id": call["id"], "result": result}),
+                Err(message) => {
+                    json!({"id": call["id"], "error": {"code": -32000, "message": message}})
+                }
+            };
+        let response = match serde_json::from_slice(body).ok()? {
+            Value::Array(calls) => calls.iter().map(reply).collect(),
+            call => reply(&call),
+        };
+        Some(response.to_string().into())
+    }
+
+    fn json_rpc(&mut self, node: &str, method: &str, params: &Value) -> Result<Value, String> {
+        let down = self
+            .identities
+            .iter()
+            .filter(|(node, _)| !self.running.contains(*node));
+        self.raft.inactive = down.map(|(_, key)| key.clone()).collect();
+        if let Some(answer) = self.raft.answer(&self.identities[node], method, params) {
+            return answer;
+        }
+        let peers = self.identities.len() - self.raft.inactive.len() - 1;
+        let answer = self.voters.answer(node, method, params);
+        let answer = answer.or_else(|| self.ledger.answer(node, peers, method, params));
+        answer.ok_or_else(|| format!("the method {method} does not exist"))
+    }
+
+    fn grpc(&self, method: &str, request: &[u8]) -> Option<Vec<u8>> {
+        let address = |digits: &String| hex::decode(digits).unwrap();
+        let (block_number, peer_count) = (self.ledger.height, self.running.len() as u64);
+        Some(match method {
+            "GetBlockNumber" => BlockNumber { block_number }.encode_to_vec(),
+            "GetNetworkStatus" => NetworkStatusResponse { peer_count }.encode_to_vec(),
+            "GetBlockHash" => Hash {
+                hash: [b"block", request].concat(),
+            }
+            .encode_to_vec(),
+            "GetBlockByNumber" => {
+                let header = Some(BlockHeader {
+                    timestamp: self.ledger.time_ms,
+                    proposer: address(&self.running_voters().first()?.1),
+                    ..BlockHeader::default()
+                });
+                CompactBlock { header, body: None }.encode_to_vec()
+            }
+            "GetSystemConfig" => SystemConfig {
+                block_interval: 3,
+                validators: self.voters.members.iter().map(address).collect(),
+                ..SystemConfig::default()
+            }
+            .encode_to_vec(),
+            _ => return None,
+        })
+    }
+}

@@ -1,0 +1,185 @@
+//! Runs a simulated node behind each pod of a chain. It sees every pod event in order, so it notices even a short loss of quorum.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::{Arc, Mutex};
+use std::time::Duration;
+
+use chain_cluster::Connection;
+use chain_plugin_sdk::repair::DISCARD_DATA;
+use fabric_rehearsal::driver::Responder as _;
+use futures::StreamExt as _;
+use k8s_openapi::api::core::v1::Pod;
+use kube::runtime::watcher::{Config, Event, watcher};
+use serde_json::{Value, json};
+
+use super::chains::{Chain, Stack};
+use super::network::Network;
+use super::plane_folder;
+use super::servers::Server;
+use super::snapshot::{
+    BAD_IMAGE, Objects, Snapshot, claims_of, has_image, is_terminating, label, path_of,
+};
+use crate::fabric::{front, mounts};
+
+pub struct Nodes {
+    pub network: Arc<Mutex<Network>>,
+    /// The nodes that still ran when the network lost its quorum. The scenario takes the value after each step.
+    pub quorum_loss: Option<BTreeSet<String>>,
+    /// The nodes that have a working pod, but lack data that they cannot fetch by themselves.
+    pub damaged: BTreeSet<String>,
+    had_quorum: bool,
+    stack: Stack,
+    /// The pods whose containers run, by node.
+    pods: Objects,
+    fabric: Option<front::Nodes>,
+    servers: BTreeMap<String, Server>,
+}
+
+/// A node starts when its pod is scheduled, so that it listens by the time the pod is ready.
+fn runs(pod: &Value) -> bool {
+    pod["spec"]["nodeName"].is_string() && !is_terminating(pod) && !has_image(pod, BAD_IMAGE)
+}
+
+fn uid(pod: &Value) -> &Value {
+    &pod["metadata"]["uid"]
+}
+
+fn subject_of(pod: &Value) -> String {
+    format!("{}/{}", label(pod, "kind"), label(pod, "node"))
+}
+
+/// Keeps `nodes` up to date with the pods of the chain `name`, and produces blocks.
+pub async fn follow(nodes: Arc<tokio::sync::Mutex<Nodes>>, connection: Connection, name: String) {
+    let config = Config::default().labels(&format!("chain.dev/chain={name}"));
+    let mut events = watcher(kube::Api::<Pod>::all(connection.client.clone()), config).boxed();
+    let mut known = BTreeSet::new();
+    loop {
+        let (pod, exists) =
+            match tokio::time::timeout(Duration::from_millis(50), events.next()).await {
+                Ok(Some(Ok(Event::Apply(pod) | Event::InitApply(pod)))) => (json!(pod), true),
+                Ok(Some(Ok(Event::Delete(pod)))) => (json!(pod), false),
+                _ => (Value::Null, false),
+            };
+        let mut nodes = nodes.lock().await;
+        if !pod.is_null() {
+            let node = label(&pod, "node").to_owned();
+            if !known.contains(&node) {
+                let snapshot = Snapshot::read(&connection, &name).await;
+                nodes.network.lock().unwrap().learn(&snapshot.facts);
+                known.extend(snapshot.nodes().map(str::to_owned));
+            }
+            if exists && runs(&pod) {
+                nodes.apply_discards(&pod);
+                nodes.pods.insert(node, pod);
+            } else if nodes.pods.get(&node).map(uid) == Some(uid(&pod)) {
+                nodes.pods.remove(&node);
+            }
+        }
+        nodes.listen(&connection).await;
+        nodes.advance();
+    }
+}
+
+impl Nodes {
+    pub fn new(chain: &'static Chain) -> Self {
+        Self {
+            network: Arc::new(Mutex::new(Network::new(chain))),
+            quorum_loss: None,
+            damaged: BTreeSet::new(),
+            had_quorum: false,
+            stack: chain.stack,
+            pods: Objects::new(),
+            fabric: match chain.stack {
+                Stack::Fabric(release) => Some(front::Nodes::new(release)),
+                _ => None,
+            },
+            servers: BTreeMap::new(),
+        }
+    }
+
+    /// Whether the simulation has seen the pods of this snapshot.
+    pub fn has_seen(&self, snapshot: &Snapshot) -> bool {
+        let running = snapshot.pods.values().filter(|pod| runs(pod));
+        running.map(uid).eq(self.pods.values().map(uid))
+    }
+
+    pub fn lose_volume(&self, pod: &Value) {
+        self.network.lock().unwrap().lose_volume(label(pod, "node"));
+        if let Some(fabric) = &self.fabric {
+            fabric.ledger().lose_volume(&subject_of(pod));
+        }
+    }
+
+    /// Passes the paths that `repair` has discarded, as [`super::SHELL`] recorded them, to a Fabric node that starts.
+    fn apply_discards(&self, pod: &Value) {
+        for claim in claims_of(pod) {
+            let file = plane_folder("store").join(format!("{claim}.discarded"));
+            if let (Some(fabric), Ok(paths)) = (&self.fabric, std::fs::read_to_string(&file)) {
+                let paths: Vec<&str> = paths.split_whitespace().collect();
+                let argument = json!({"volumes": {"ledger": paths}}).to_string();
+                fabric
+                    .ledger()
+                    .other(&subject_of(pod), DISCARD_DATA, &argument)
+                    .unwrap();
+                std::fs::remove_file(file).unwrap();
+            }
+        }
+    }
+
+    /// Routes the ports of the pods to their nodes.
+    async fn listen(&mut self, connection: &Connection) {
+        let folder = plane_folder("pods");
+        if let Some(fabric) = &mut self.fabric {
+            let pods = mounts::of_nodes(self.pods.values());
+            return fabric.update(connection, pods, &folder).await;
+        }
+        for (node, pod) in self
+            .pods
+            .iter()
+            .filter(|(_, pod)| label(pod, "kind") == "node")
+        {
+            if !self.servers.contains_key(node) {
+                let (network, name) = (Arc::clone(&self.network), node.clone());
+                let server = Server::start(self.stack == Stack::Cita, move |request| {
+                    network
+                        .lock()
+                        .unwrap()
+                        .answer(&name, request.uri().path(), request.body())
+                });
+                self.servers.insert(node.clone(), server.await);
+            }
+
+            for port in [8545, 50000, 50004] {
+                front::route(&folder.join(path_of(pod)), port, self.servers[node].port);
+            }
+        }
+    }
+
+    fn is_damaged(&self, node: &str, pod: &Value) -> bool {
+        let Some(fabric) = &self.fabric else {
+            return self.network.lock().unwrap().crashes(node, pod);
+        };
+        let (mut ledger, id) = (fabric.ledger(), subject_of(pod));
+        ledger.log(&id).is_some_and(|panic| !panic.is_empty())
+            || ledger
+                .peers
+                .get(&id)
+                .is_some_and(|peer| peer.channels.is_empty())
+            || ledger
+                .orderers
+                .get(&id)
+                .is_some_and(|orderer| orderer.channels.is_empty())
+    }
+
+    pub fn advance(&mut self) {
+        let nodes = self.pods.keys().cloned();
+        let (damaged, running) = nodes.partition(|node| self.is_damaged(node, &self.pods[node]));
+        let mut network = self.network.lock().unwrap();
+        (self.damaged, network.running) = (damaged, running);
+        network.advance();
+        if self.had_quorum && !network.has_quorum() {
+            self.quorum_loss = Some(network.running.clone());
+        }
+        self.had_quorum = network.has_quorum();
+    }
+}

@@ -1,0 +1,242 @@
+//! Fixed sequences for bugs that have occurred. Each step also checks the invariants.
+
+use chain_rehearsal::TextAssertions as _;
+use fabric_service::Release;
+use serde_json::json;
+
+use super::chains::{Chain, Stack, created};
+use super::process::{Outcome, Process};
+use super::snapshot::{BAD_IMAGE, has_image};
+use super::world::World;
+use super::{plane_folder, wait_until};
+use crate::fabric::front::now_ms;
+
+/// A backup that has paused its first node, and has created the pod that copies the volumes.
+const COPYING_BACKUP: &str = "1,after,POST,pod/ backup";
+
+fn start(chain: &str) -> World {
+    World::new(Chain::find(chain))
+}
+
+impl World {
+    /// Runs a step whose commands must end with these exit codes, and returns their output.
+    #[track_caller]
+    fn expect(&mut self, step: &str, codes: &[i32]) -> String {
+        let outcomes = self.step(step).unwrap();
+        let found: Vec<i32> = outcomes.iter().filter_map(|outcome| outcome.code).collect();
+        assert_eq!(found, codes, "{step}");
+        outcomes.into_iter().map(|outcome| outcome.output).collect()
+    }
+
+    #[track_caller]
+    fn assert_healthy(&mut self) {
+        self.expect("heal", &[]);
+    }
+}
+
+#[test]
+fn stop_and_backup_do_not_spread_a_bad_image() {
+    let mut world = start("fabric");
+    world.expect("set image peer=example/neverready:test", &[1]);
+    assert!(has_image(&world.now.template("peer0.org1"), BAD_IMAGE));
+    world.expect("stop peer0.org1", &[0]);
+    world.step("backup").unwrap();
+    let refusal = world.expect("run identity-issue name=guest org=org1", &[1]);
+    refusal.assert_contains("kubectl chain diff");
+    world.step("heal").unwrap();
+}
+
+#[test]
+fn only_apply_rolls_out_the_output_of_a_new_binary() {
+    let mut world = start("ev-3021653");
+    for step in ["backup", "stop node3", "start node3", "restart node0"] {
+        world.expect(step, &[0]);
+    }
+    assert!(world.user.home.path().join("backup.age").exists());
+    let refusal = world.expect("scale --nodes 5", &[1]);
+    refusal.assert_contains("kubectl chain diff");
+    refusal.assert_contains("kubectl chain apply");
+    world
+        .expect("apply", &[0])
+        .assert_contains("this version of kubectl-chain");
+    world.assert_healthy();
+}
+
+#[test]
+fn an_operation_does_not_prune_the_peer_that_a_teammate_adds() {
+    let mut world = start("fabric");
+    let step = "hold input run identity-issue name=guest org=org1 / apply --peers 3";
+    let outcomes = world.step(step).unwrap();
+    assert!(outcomes[1].succeeded());
+    assert_eq!(world.now.has_replica("peer2.org1"), outcomes[0].succeeded());
+}
+
+#[test]
+fn an_operation_that_amends_twice_keeps_both_changes() {
+    static KAFKA: Chain = created(
+        "kafka",
+        Stack::Fabric(Release::V1_4),
+        "",
+        "stack: fabric, release: '1.4', orgs: 1, peers: 1, orderers: 1, kafkas: 1, zookeepers: 1, channels: [{name: ch}], \
+         options: {namespaces: one}, services: {orderer: {plugin: orderer_kafka}, kafka: {plugin: kafka_zookeeper}}",
+    );
+    crate::fabric::brokers::furnish(&plane_folder("exec"));
+    let mut world = World::new(&KAFKA);
+    world.succeed("run consensus-migrate").unwrap();
+    world.settle();
+    assert_eq!(
+        world.now.revision["spec"]["services"]["orderer"]["plugin"],
+        "orderer_raft"
+    );
+    assert!(
+        world
+            .now
+            .workloads
+            .keys()
+            .eq(["orderer0.orderer", "peer0.org1"])
+    );
+}
+
+#[test]
+fn a_rollout_keeps_its_lock_while_it_waits() {
+    let mut world = start("raft");
+    let line = "set image client=example/neverready:24.4.1 --timeout 5m";
+    let _rollout = Process::start(&world, line, &[("CHAIN_TEST_LOCK_MS", "6000")]);
+    wait_until("the rollout waits", || {
+        world
+            .read()
+            .pods
+            .values()
+            .any(|pod| has_image(pod, BAD_IMAGE))
+    });
+    let expires_ms = world.read().head["lock"]["expiresMs"].as_u64().unwrap();
+    wait_until("the lock would have expired", || now_ms() > expires_ms);
+    assert!(
+        !world
+            .run("doctor --no-probe")
+            .output
+            .contains("interrupted")
+    );
+    world
+        .run("apply --timeout 1s")
+        .output
+        .assert_contains("is being changed by");
+}
+
+#[test]
+fn other_commands_are_refused_during_a_backup() {
+    let mut world = start("fabric");
+    let line = "backup --as alice --as-group system:masters";
+    let mut backup = Process::start(&world, line, &[("CHAIN_HOLD_AT", "1,after,POST,pod/")]);
+    assert!(backup.reaches_hold_point());
+    for line in [
+        "backup -o second.age",
+        "restart peer1.org1",
+        "run cert-renew org1",
+    ] {
+        let Outcome { code, output, .. } = world.run(line);
+        assert_eq!(code, Some(1), "{line}");
+        for expected in ["is being changed by", "alice", "backup"] {
+            output.assert_contains(expected);
+        }
+    }
+    assert!(world.finish(backup).succeeded());
+    world.settle();
+    world.assert_healthy();
+}
+
+#[test]
+fn a_killed_backup_is_reported_and_cleaned_up() {
+    let mut world = start("raft");
+    for cleanup in ["doctor --fix", "restart node2"] {
+        world.expect(&format!("kill {COPYING_BACKUP}"), &[]);
+        assert_eq!(
+            (world.now.pods.len(), world.now.temporary_pods.len()),
+            (2, 1)
+        );
+        world
+            .expect("status", &[1])
+            .assert_contains("was interrupted");
+        let remedy = format!("kubectl chain doctor {} --fix", world.name);
+        world.expect("doctor", &[1]).assert_contains(&remedy);
+        world.expect(cleanup, &[0]);
+        world.assert_healthy();
+    }
+    assert_eq!(world.now.head["revision"], 1);
+}
+
+#[test]
+fn a_backup_cleans_up_after_sighup() {
+    let mut world = start("raft");
+    world.step(&format!("hangup {COPYING_BACKUP}")).unwrap();
+    assert_eq!(world.counts["signal"], 1);
+    world.assert_healthy();
+}
+
+#[test]
+fn the_error_of_a_restart_that_timed_out_can_be_cleared() {
+    let mut world = start("raft");
+    for remedy in ["heal", "apply", "doctor --fix"] {
+        world.expect("stall node1", &[1]);
+        world.expect(remedy, &[0]);
+        world.assert_healthy();
+    }
+}
+
+#[test]
+fn an_upgrade_raises_the_minimum_version() {
+    let mut world = start("qr-22a52ba");
+    world.expect("apply", &[0]);
+    assert_ne!(world.now.head["minimumHost"], "0.1.0");
+    assert_eq!(world.now.head["minimumHost"], world.now.revision["tool"]);
+}
+
+#[test]
+fn unknown_state_fields_are_preserved() {
+    let mut world = start("raft");
+    let mut head = world.now.head.clone();
+    head["future"] = json!({"kept": true});
+    let patch = json!({"data": {"head.json": head.to_string()}}).to_string();
+    world.user.kubectl(
+        &["patch", "configmap", &format!("chain-{}", world.name), "-p"],
+        &patch,
+    );
+    for step in ["stop node0", "start node0", "scale --nodes 4"] {
+        world.expect(step, &[0]);
+        assert_eq!(world.now.head["future"], head["future"], "{step}");
+    }
+}
+
+#[test]
+fn a_takeover_cancels_the_former_holder() {
+    let mut world = start("raft");
+    world.expect(
+        &format!("hold {COPYING_BACKUP} / apply --force-unlock"),
+        &[1, 0],
+    );
+    assert!(!world.user.home.path().join("backup.age").exists());
+    world.assert_healthy();
+}
+
+#[test]
+fn a_schedule_waits_for_a_backup() {
+    let mut world = start("raft");
+    world.expect(
+        &format!("hold {COPYING_BACKUP} / run-schedule backup"),
+        &[0, 0],
+    );
+    world.assert_healthy();
+}
+
+#[test]
+fn queries_need_no_lock() {
+    let mut world = start("raft");
+    for query in [
+        "run status node1",
+        "status",
+        "doctor",
+        "apply --dry-run=server",
+    ] {
+        world.expect(&format!("hold 1,after restart node0 / {query}"), &[0, 0]);
+    }
+}

@@ -1,0 +1,368 @@
+//! One chain with its simulated nodes, and the steps that act on it.
+
+mod faults;
+
+use std::collections::BTreeMap;
+use std::sync::atomic::{AtomicU32, Ordering};
+use std::sync::{Arc, MutexGuard, PoisonError};
+use std::time::Instant;
+
+use chain_cluster::Connection;
+use rustix::process::Signal;
+use tokio::task::JoinHandle;
+
+use super::chains::{Chain, Origin, kubectl};
+use super::command::{Command, Scope};
+use super::invariants::{Checked, Transition, require};
+use super::nodes::{self, Nodes};
+use super::process::{Outcome, Process};
+use super::servers::Server;
+use super::snapshot::{BAD_IMAGE, Snapshot, is_ready, text};
+use super::{PLANE, RUNTIME, wait_until};
+use crate::support::hints::suggested;
+use crate::support::operator::Operator;
+
+const MAX_REMEDIES: usize = 5;
+
+pub struct World {
+    pub name: String,
+    pub user: Operator,
+    pub bucket: Server,
+    /// The chain after the last step.
+    pub now: Snapshot,
+    /// The steps and the output of their commands.
+    pub log: String,
+    /// How often each command had each result, and how often each fault was injected.
+    pub counts: BTreeMap<String, usize>,
+    chain: &'static Chain,
+    nodes: Arc<tokio::sync::Mutex<Nodes>>,
+    simulation: JoinHandle<()>,
+    unfinished: Vec<Command>,
+    /// The nodes that lost their volumes, until `doctor` is clean again.
+    lost: Vec<String>,
+    is_outdated: bool,
+    started: Instant,
+    _fixture: Option<MutexGuard<'static, ()>>,
+}
+
+impl World {
+    /// Starts a healthy chain.
+    pub fn new(chain: &'static Chain) -> Self {
+        static COUNT: AtomicU32 = AtomicU32::new(0);
+        let mut user = RUNTIME.block_on(Operator::new(&PLANE, "scenario"));
+        crate::backup::write_keys(&user);
+        let (name, fixture) = match &chain.origin {
+            Origin::Created(_) => (format!("s{}", COUNT.fetch_add(1, Ordering::Relaxed)), None),
+            Origin::Released(mutex) => {
+                user.admin = RUNTIME
+                    .block_on(Connection::open(&PLANE.flags("default")))
+                    .unwrap();
+                let guard = mutex.lock().unwrap_or_else(PoisonError::into_inner);
+                (chain.id.split('-').next().unwrap().to_owned(), Some(guard))
+            }
+        };
+        let nodes = Arc::new(tokio::sync::Mutex::new(Nodes::new(chain)));
+        let mut world = Self {
+            simulation: RUNTIME.spawn(nodes::follow(
+                Arc::clone(&nodes),
+                user.admin.clone(),
+                name.clone(),
+            )),
+            name,
+            user,
+            bucket: RUNTIME.block_on(Server::bucket()),
+            now: Snapshot::default(),
+            log: String::new(),
+            counts: BTreeMap::new(),
+            chain,
+            nodes,
+            unfinished: Vec::new(),
+            lost: Vec::new(),
+            is_outdated: chain.renders_differently(),
+            started: Instant::now(),
+            _fixture: fixture,
+        };
+        world.create().unwrap();
+        world.counts.clear();
+        world
+    }
+
+    fn create(&mut self) -> Checked {
+        if self.chain.has_addon() {
+            let gateway = concat!(env!("CARGO_MANIFEST_DIR"), "/sample-plugins/gateway");
+            std::os::unix::fs::symlink(gateway, self.user.home.path().join("gateway")).unwrap();
+            self.succeed("plugin install ./gateway --grant connect")?;
+        }
+        if let Origin::Created(spec) = self.chain.origin {
+            self.user
+                .write_file("chain.yaml", &self.chain.file(&self.name, spec));
+            self.succeed("create -f chain.yaml --wait")?;
+        } else {
+            wait_until("the previous copy is deleted", || {
+                let left = self.read();
+                left.pods.is_empty() && left.claims.is_empty()
+            });
+            self.chain.load(&self.user);
+            if self.chain.is_fabric() {
+                self.settle();
+                self.succeed("run bring-up")?;
+            }
+        }
+        self.settle();
+        require!(
+            "progress",
+            self.defects().is_empty(),
+            "the new chain has defects: {:?}",
+            self.defects()
+        );
+        Ok(())
+    }
+
+    /// Runs one step and checks the invariants. Returns the results of the step's commands in the order in which they ended.
+    pub fn step(&mut self, step: &str) -> Checked<Vec<Outcome>> {
+        self.log += &format!("== {step}\n");
+        let (kind, rest) = step.split_once(' ').unwrap_or((step, ""));
+        let (point, line) = rest.split_once(' ').unwrap_or((rest, ""));
+        let outcomes = match kind {
+            "heal" => return self.heal(),
+            "kill" => vec![self.signal(point, line, Signal::KILL)],
+            "hangup" => vec![self.signal(point, line, Signal::HUP)],
+            "hold" => self.overlap(point, line)?,
+            "stall" => vec![self.stalled_restart(rest)],
+            "lose-volume" => self.lose_volume(rest),
+            "recreate" | "purge-restore" => self.replace(kind == "purge-restore", point)?,
+            _ if self.is_intact()
+                && !Command(step.to_owned()).may_fail(&self.now)
+                && !self.must_refuse(step) =>
+            {
+                vec![self.succeed(step)?]
+            }
+            _ => vec![self.run(step)],
+        };
+        self.check(&outcomes)?;
+        if !self.defects().is_empty() {
+            self.diagnose()?;
+        }
+        Ok(outcomes)
+    }
+
+    pub fn read(&self) -> Snapshot {
+        RUNTIME.block_on(Snapshot::read(&self.user.admin, &self.name))
+    }
+
+    /// Waits for the controllers and the simulated nodes, and updates [`Self::now`].
+    pub fn settle(&mut self) {
+        wait_until("the pods match their StatefulSets", || {
+            assert!(!self.simulation.is_finished(), "the simulation panicked");
+            self.now = self.read();
+            self.now.is_settled() && self.nodes.blocking_lock().has_seen(&self.now)
+        });
+        self.nodes.blocking_lock().advance();
+    }
+
+    /// Why `doctor` must not be clean.
+    pub fn defects(&self) -> Vec<String> {
+        let (mut defects, nodes) = (self.now.defects(), self.nodes.blocking_lock());
+        defects.extend(
+            nodes
+                .damaged
+                .iter()
+                .map(|node| format!("{node} lacks its data")),
+        );
+        if !nodes.network.lock().unwrap().has_quorum() {
+            defects.push("the network has no quorum".to_owned());
+        }
+        defects
+    }
+
+    /// Whether all nodes run, and nothing gives a command a reason to fail.
+    fn is_intact(&self) -> bool {
+        self.defects().is_empty()
+            && self.lost.is_empty()
+            && self.now.nodes().all(|node| !self.now.is_stopped(node))
+    }
+
+    fn must_refuse(&self, line: &str) -> bool {
+        self.is_outdated && Command(line.to_owned()).scope() == Scope::Amendment
+    }
+
+    /// Whether a command may wait for a node that will not come.
+    pub fn expects_timeouts(&self) -> bool {
+        !self.now.pods.values().all(is_ready)
+            || self.now.revision["spec"].to_string().contains(BAD_IMAGE)
+            || !self.lost.is_empty()
+    }
+
+    fn count(&mut self, event: &str) {
+        *self.counts.entry(event.to_owned()).or_default() += 1;
+    }
+
+    pub fn finish(&mut self, process: Process) -> Outcome {
+        let outcome = process.finish();
+        let result = outcome
+            .code
+            .map_or("killed".to_owned(), |code| format!("exit {code}"));
+        self.count(&format!("{} ({result})", outcome.command.verb()));
+        let (time, point) = (
+            self.started.elapsed(),
+            outcome.points.last().map_or("none", String::as_str),
+        );
+        self.log += &format!(
+            "[{time:.1?}] {}: {result}; last point: {point}\n",
+            outcome.command.0
+        );
+        let is_routine = |line: &str| {
+            [" unchanged", " created", " deleted"]
+                .iter()
+                .any(|end| line.ends_with(end))
+        };
+        for line in outcome.output.lines().filter(|line| !is_routine(line)) {
+            self.log += &format!("    {line}\n");
+        }
+        outcome
+    }
+
+    /// Runs a command without checking the invariants.
+    pub fn run(&mut self, line: &str) -> Outcome {
+        self.finish(Process::start(self, line, &[]))
+    }
+
+    pub fn succeed(&mut self, line: &str) -> Checked<Outcome> {
+        let outcome = self.run(line);
+        require!(
+            "progress",
+            outcome.succeeded(),
+            "`{line}` failed on a healthy chain"
+        );
+        Ok(outcome)
+    }
+
+    fn check(&mut self, outcomes: &[Outcome]) -> Checked {
+        let before = self.now.clone();
+        self.settle();
+        let transition = Transition {
+            stack: self.chain.stack,
+            before: &before,
+            after: &self.now,
+            outcomes,
+            unfinished: &self.unfinished,
+            is_outdated: self.is_outdated,
+        };
+        transition.check()?;
+        if let Some(running) = self.nodes.blocking_lock().quorum_loss.take() {
+            let mut commands = outcomes
+                .iter()
+                .map(|outcome| &outcome.command)
+                .chain(&self.unfinished);
+            require!(
+                "quorum",
+                commands.any(Command::may_break_quorum),
+                "only {running:?} were running"
+            );
+        }
+        for outcome in outcomes {
+            let (command, has_written) = (&outcome.command, !outcome.points.is_empty());
+            require!(
+                "progress",
+                outcome.code != Some(101),
+                "`{}` panicked",
+                command.0
+            );
+            require!(
+                "scope",
+                command.scope() != Scope::Query || !has_written,
+                "`{}` wrote {:?}",
+                command.0,
+                outcome.points
+            );
+            if has_written && !outcome.succeeded() {
+                self.unfinished.push(command.clone());
+            }
+        }
+        self.is_outdated &= before.revision["lock"] == self.now.revision["lock"];
+        if self.defects().is_empty() {
+            self.unfinished.clear();
+        }
+        Ok(())
+    }
+
+    /// Runs `doctor`, which may be clean only if the chain has no defects.
+    fn diagnose(&mut self) -> Checked<Outcome> {
+        let (doctor, defects) = (self.run("doctor"), self.defects());
+        require!(
+            "diagnosis",
+            !doctor.succeeded() || defects.is_empty(),
+            "doctor is clean, but: {defects:?}"
+        );
+        Ok(doctor)
+    }
+
+    /// Follows the remedies of `doctor` until it is clean. Of several remedies, it takes the first that it has tried least.
+    fn heal(&mut self) -> Checked<Vec<Outcome>> {
+        let mut tried: Vec<Outcome> = Vec::new();
+        loop {
+            let doctor = self.diagnose()?;
+            if doctor.succeeded() {
+                self.count(&format!("healed with {} remedies", tried.len()));
+                self.lost.clear();
+                return Ok(tried);
+            }
+            require!(
+                "remedies",
+                tried.len() < MAX_REMEDIES,
+                "doctor still fails after {MAX_REMEDIES} remedies"
+            );
+            let implied = [
+                "--chain",
+                &self.name,
+                "-n",
+                &self.user.admin.namespace,
+                "-y",
+            ];
+            let errors = doctor.output.split_once("error: ").unwrap_or_default().1;
+            let errors = errors.split("\nwarning: ").next().unwrap();
+            let remedies = suggested(errors).into_iter().map(|line| {
+                let words: Vec<&str> = line
+                    .split(' ')
+                    .filter(|word| !implied.contains(word))
+                    .collect();
+                (Command(words.join(" ")), line)
+            });
+            let remedies = remedies.filter(|(remedy, _)| remedy.scope() != Scope::Query);
+            let remedy = remedies.min_by_key(|(remedy, _)| {
+                tried
+                    .iter()
+                    .filter(|earlier| earlier.command == *remedy)
+                    .count()
+            });
+            require!(
+                "remedies",
+                remedy.is_some(),
+                "doctor fails, and prints no command that changes anything"
+            );
+            let (command, line) = remedy.unwrap();
+            let outcome = Outcome {
+                command,
+                ..self.run(line)
+            };
+            self.check(std::slice::from_ref(&outcome))?;
+            tried.push(outcome);
+        }
+    }
+}
+
+impl Drop for World {
+    /// Removes the chain, so that a long run does not slow down and a fixture can be loaded again.
+    fn drop(&mut self) {
+        if std::thread::panicking() {
+            eprintln!("{}", self.log);
+        }
+        self.simulation.abort();
+        let kinds = "statefulsets,deployments,pods,pvc,configmaps,secrets,services,pdb,networkpolicies,serviceaccounts,cronjobs";
+        let uid = text(&self.now.head["uid"]);
+        kubectl(
+            &format!("delete {kinds} -A --wait=false -l chain.dev/uid={uid}"),
+            String::new(),
+        );
+    }
+}

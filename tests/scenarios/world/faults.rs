@@ -1,0 +1,231 @@
+//! The steps that are more than one plain command.
+
+use std::path::PathBuf;
+
+use rustix::process::Signal;
+use serde_json::Value;
+
+use super::World;
+use crate::scenarios::chains::kubectl;
+use crate::scenarios::command::{Command, Scope};
+use crate::scenarios::invariants::{Checked, require};
+use crate::scenarios::process::{Outcome, Process};
+use crate::scenarios::snapshot::{claims_of, name_in, text};
+use crate::scenarios::{plane_folder, wait_until};
+
+impl World {
+    /// Sends a signal to a command at a crash point.
+    pub(super) fn signal(&mut self, point: &str, line: &str, signal: Signal) -> Outcome {
+        let crashes = signal == Signal::KILL && !point.contains(',');
+        let variable = if crashes {
+            "CHAIN_CRASH_AT"
+        } else {
+            "CHAIN_HOLD_AT"
+        };
+        let mut process = Process::start(self, line, &[(variable, point)]);
+        if process.reaches_hold_point() {
+            process.signal(signal);
+            self.count("signal");
+        }
+        self.finish(process)
+    }
+
+    /// Runs `FIRST / SECOND`: the second command starts while the first is held at a crash point.
+    pub(super) fn overlap(&mut self, point: &str, lines: &str) -> Checked<Vec<Outcome>> {
+        let (first, second) = lines.split_once(" / ").unwrap();
+        let second = if second == "backup" {
+            "backup -o second.age"
+        } else {
+            second
+        };
+        let command = Command(second.to_owned());
+        let takes_over = command.has("--force-unlock");
+        let mut first = Process::start(self, first, &[("CHAIN_HOLD_AT", point)]);
+        if !first.reaches_hold_point() {
+            return Ok(vec![self.finish(first)]);
+        }
+        self.count(if takes_over { "takeover" } else { "overlap" });
+        let holder = self.read().head["lock"]["holder"].take();
+        let is_locked = !holder.is_null() && holder != self.now.head["lock"]["holder"];
+        let passed = first.points().len();
+        let mut second = Process::start(self, second, &[]);
+        if is_locked && command.verb() == "run-schedule" {
+            let waits = second.prints("waiting") && self.read().head["lock"]["holder"] == holder;
+            let outcomes = vec![self.finish(first), self.finish(second)];
+            require!("lock", waits, "the schedule did not wait");
+            return Ok(outcomes);
+        }
+        let second = self.finish(second);
+        let between = self.read();
+        let is_taken = is_locked && between.head["lock"]["holder"] != holder;
+
+        let first = self.finish(first);
+        let is_refused = second.code == Some(1) && second.output.contains("is being changed by");
+        let later_writes = first.points[passed..]
+            .iter()
+            .filter(|point| point.contains(" before "))
+            .count();
+        if command.scope() == Scope::Query {
+            require!(
+                "lock",
+                command.verb() != "run" || !is_refused,
+                "a query needed the lock"
+            );
+        } else if is_locked && takes_over {
+            require!("lock", !is_refused, "the takeover was refused");
+            require!(
+                "lock",
+                !is_taken || later_writes == 0,
+                "the former holder wrote {:?}",
+                &first.points[passed..]
+            );
+            return Ok(vec![first, second]);
+        } else if is_locked {
+            require!(
+                "lock",
+                !is_taken && !second.succeeded(),
+                "`{}` ignored the lock",
+                command.0
+            );
+        } else if passed > 1 {
+            require!(
+                "lock",
+                later_writes == 0,
+                "`{}` had no lock between two writes",
+                first.command.0
+            );
+            return Ok(vec![first, second]);
+        }
+        Ok(vec![second, first])
+    }
+
+    /// Restarts a node whose old pod does not terminate before the timeout.
+    pub(super) fn stalled_restart(&mut self, node: &str) -> Outcome {
+        let pod = self.now.pods.get(node).map(reference);
+        let set_finalizers = |list: &str| {
+            if let Some(pod) = &pod {
+                kubectl(
+                    &format!(
+                        r#"patch pod {pod} --type=merge -p {{"metadata":{{"finalizers":{list}}}}}"#
+                    ),
+                    String::new(),
+                );
+            }
+        };
+        set_finalizers(r#"["chain.dev/test"]"#);
+        let outcome = self.run(&format!("restart {node} --timeout 1s"));
+        set_finalizers("null");
+        outcome
+    }
+
+    /// Deletes the PVCs and the pod of a node, unless the loss would be beyond repair.
+    pub(super) fn lose_volume(&mut self, node: &str) -> Vec<Outcome> {
+        let is_spare = self
+            .nodes
+            .blocking_lock()
+            .network
+            .lock()
+            .unwrap()
+            .has_quorum_without(node);
+        let pod = self
+            .now
+            .pods
+            .get(node)
+            .filter(|pod| claims_of(pod).count() > 0);
+        if let Some(pod) =
+            pod.filter(|_| is_spare && self.lost.is_empty() && self.now.temporary_pods.is_empty())
+        {
+            let claims: Vec<String> = claims_of(pod)
+                .map(|claim| format!("pvc/{}", name_in(&claim)))
+                .collect();
+            kubectl(
+                &format!(
+                    "delete --wait=false {} pod/{}",
+                    claims.join(" "),
+                    reference(pod)
+                ),
+                String::new(),
+            );
+            wait_until("the PVCs are deleted", || {
+                let left = self.read().claims;
+                claims_of(pod).all(|claim| !left.contains_key(&claim))
+            });
+            self.nodes.blocking_lock().lose_volume(pod);
+            self.lost.push(node.to_owned());
+            self.count("lost volume");
+            self.settle();
+        }
+        Vec::new()
+    }
+
+    /// Heals the chain, deletes it, and brings it back. The first attempt to bring it back is killed at `point`.
+    pub(super) fn replace(&mut self, purges: bool, point: &str) -> Checked<Vec<Outcome>> {
+        self.heal()?;
+        if !self.is_intact() {
+            self.step("start --all")?;
+            self.heal()?;
+        }
+        let claims = self
+            .now
+            .pods
+            .values()
+            .flat_map(claims_of)
+            .filter(|_| purges);
+        let files: Vec<PathBuf> = claims
+            .map(|claim| {
+                plane_folder("store")
+                    .join(&claim)
+                    .join(claim.replace('/', "."))
+            })
+            .collect();
+        for file in &files {
+            crate::support::guests::put(file, b"blocks");
+        }
+        if purges {
+            self.step("backup")?;
+        }
+        let (delete, revive) = if purges {
+            ("delete --purge", "restore")
+        } else {
+            ("delete", "create")
+        };
+        let mut outcomes = vec![self.succeed(delete)?];
+        wait_until("the pods are deleted", || {
+            let left = self.read();
+            left.pods.is_empty() && (!purges || left.claims.is_empty())
+        });
+        for file in &files {
+            std::fs::remove_dir_all(file.parent().unwrap()).unwrap();
+        }
+        outcomes.push(self.signal(point, revive, Signal::KILL));
+        if outcomes[1].code.is_none() {
+            outcomes.push(self.run(revive));
+        }
+        // A restore that was killed after its last change is complete.
+        let last = outcomes.last().unwrap();
+        require!(
+            "progress",
+            last.succeeded() || (outcomes.len() == 3 && last.output.contains("already exists")),
+            "`{revive}` failed"
+        );
+        for file in files {
+            require!(
+                "changes",
+                file.exists(),
+                "{} was not restored",
+                file.display()
+            );
+        }
+        Ok(outcomes)
+    }
+}
+
+/// The name and the namespace of an object, for kubectl.
+fn reference(object: &Value) -> String {
+    let metadata = &object["metadata"];
+    format!(
+        "{} -n {}",
+        text(&metadata["name"]),
+        text(&metadata["namespace"])
+    )
+}
