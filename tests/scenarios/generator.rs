@@ -156,7 +156,11 @@ struct Report {
 
 impl Scenario {
     fn generate(seed: usize, length: usize) -> Self {
-        let chain = &CHAINS[seed % CHAINS.len()];
+        let mut chain = &CHAINS[seed % CHAINS.len()];
+        // The health check of a BFT orderer has a long fixed pause, so that chain takes only every third of its turns.
+        if chain.is_fabric() && chain.is_bft() && !(seed / CHAINS.len()).is_multiple_of(3) {
+            chain = Chain::find("fabric");
+        }
         let mut generator = Generator {
             chain,
             state: Sha256::digest(seed.to_string()).into(),
@@ -239,6 +243,10 @@ fn setting(name: &str) -> Option<String> {
 }
 
 /// Prints at once, also when the test passes.
+#[allow(
+    clippy::disallowed_methods,
+    reason = "the test runner would capture `eprintln!`"
+)]
 fn print(text: &str) {
     writeln!(std::io::stderr().lock(), "{text}").unwrap();
 }
@@ -252,7 +260,7 @@ fn selected() -> Vec<(String, Scenario)> {
             .collect();
     }
     let length = setting("STEPS").map_or(8, |steps| steps.parse().unwrap());
-    let seeds = setting("SEEDS").unwrap_or("0-8".to_owned());
+    let seeds = setting("SEEDS").unwrap_or("35,0-7".to_owned());
     let seeds = seeds.split(',').flat_map(|range| {
         let (first, last) = range.split_once('-').unwrap_or((range, range));
         first.parse().unwrap()..=last.parse().unwrap()
@@ -299,7 +307,7 @@ fn generated_scenarios_keep_the_invariants() {
             .map(|(title, scenario)| run_and_print(&title, scenario))
             .collect::<Vec<_>>()
     };
-    let jobs = setting("JOBS").map_or(3, |jobs| jobs.parse().unwrap());
+    let jobs = setting("JOBS").map_or(4, |jobs| jobs.parse().unwrap());
     let reports: Vec<Report> = std::thread::scope(|scope| {
         let workers: Vec<_> = (0..jobs).map(|_| scope.spawn(work)).collect();
         workers

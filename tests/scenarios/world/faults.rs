@@ -61,10 +61,10 @@ impl World {
 
         let first = self.finish(first);
         let is_refused = second.code == Some(1) && second.output.contains("is being changed by");
-        let later_writes = first.points[passed..]
+        let later_writes: Vec<&String> = first.points[passed..]
             .iter()
             .filter(|point| point.contains(" before "))
-            .count();
+            .collect();
         if command.scope() == Scope::Query {
             require!(
                 "lock",
@@ -73,11 +73,17 @@ impl World {
             );
         } else if is_locked && takes_over {
             require!("lock", !is_refused, "the takeover was refused");
+            // The former holder may find out through an update of the state that the API server rejects.
+            let state = format!(
+                "PUT {} configmap/chain-{}",
+                self.user.admin.namespace, self.name
+            );
+            let is_fenced = later_writes.iter().all(|point| point.ends_with(&state))
+                && self.read().head == between.head;
             require!(
                 "lock",
-                !is_taken || later_writes == 0,
-                "the former holder wrote {:?}",
-                &first.points[passed..]
+                !is_taken || is_fenced,
+                "the former holder wrote {later_writes:?}"
             );
             return Ok(vec![first, second]);
         } else if is_locked {
@@ -90,7 +96,7 @@ impl World {
         } else if passed > 1 {
             require!(
                 "lock",
-                later_writes == 0,
+                later_writes.is_empty(),
                 "`{}` had no lock between two writes",
                 first.command.0
             );
