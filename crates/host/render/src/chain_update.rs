@@ -211,7 +211,7 @@ pub async fn prepare_from<S: Store>(
     hosts::check_parties(&subjects, &added_hosts)?;
     let earlier = last.as_ref().map(|last| (last, &public));
     let changes = NodeChanges::new(before.as_ref(), earlier, &leaving, &subjects, &stopped);
-    update_subjects(&mut head, &subjects, resolved);
+    update_subjects(&mut head, &subjects, resolved, &public);
     draining::record_extras(&mut head, &subjects, resolved);
     head.chosen.clone_from(&resolved.chosen);
     head.chosen.retain(|_, value| !value.is_null());

@@ -3,8 +3,9 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::RunSettings;
-use crate::operate::{GATE, hooks, serves};
+use crate::operate::{hooks, serves};
 use crate::resolve::{Resolved, ResolvedService};
+use chain_model::state::PublicData;
 use chain_model::state::{ClusterRecord, Head, Phase, SubjectRecord, head};
 use chain_runtime::contract::Subject;
 
@@ -62,7 +63,12 @@ pub fn record_clusters(head: &mut Head, known: &BTreeMap<String, ClusterRecord>)
 
 /// Adds new subjects to the head, restores retired ones that are wanted again, and retires those that are not in the spec any
 /// more. The hooks about them become due; `before-add` only when the chain exists already.
-pub(super) fn update_subjects(head: &mut Head, subjects: &[Subject], resolved: &Resolved) {
+pub(super) fn update_subjects(
+    head: &mut Head,
+    subjects: &[Subject],
+    resolved: &Resolved,
+    public: &PublicData,
+) {
     let all: Vec<ResolvedService> = resolved.all().cloned().collect();
     let has =
         |hook: &str, kind: &str| hooks(&all, hook).any(|(_, operation)| serves(operation, kind));
@@ -70,15 +76,18 @@ pub(super) fn update_subjects(head: &mut Head, subjects: &[Subject], resolved: &
     let exists = head.revision > 0;
     for (id, record) in &mut head.subjects {
         let retired = !wanted.contains(id.as_str());
-        if retired && !record.retired && has("before-remove", &record.kind) {
+        // A command that was killed before its revision has announced the subject, but has run no hook for it.
+        let is_only_announced =
+            (record.pending || record.due.contains("before-add")) && !public.facts.contains_key(id);
+        if retired && !record.retired && !is_only_announced && has("before-remove", &record.kind) {
             record.due.insert("before-remove".to_owned());
         }
         if retired {
-            // It is not restarted any more.
-            record.due.remove(GATE);
+            record.due.retain(|hook| hook == "before-remove");
         }
         if !retired && record.retired {
             record.due.remove("before-remove");
+            record.pending |= record.vaults.is_empty();
             for hook in ["before-add", "after-ready"]
                 .into_iter()
                 .filter(|hook| has(hook, &record.kind))
