@@ -77,7 +77,12 @@ impl Plan {
                 .cloned(),
         );
         existing.retain(|node| self.may_vote(node));
-        let mut up = self.ready_nodes(&existing).await?;
+        let intact: Vec<Subject> = existing
+            .iter()
+            .filter(|node| !self.needs_repair(&node.id))
+            .cloned()
+            .collect();
+        let mut up = self.ready_nodes(&intact).await?;
         let answer = self.ask_for_quorums(&changes, &up, progress).await?;
         for (plugin, note) in &answer.notes {
             progress.emit(Event::PluginNote { plugin, note });
@@ -111,13 +116,13 @@ impl Plan {
             let expected = own
                 .iter()
                 .copied()
-                .filter(|id| !stays_stopped(id))
+                .filter(|id| !stays_stopped(id) && !self.needs_repair(id))
                 .collect();
             if refusal(expected).is_some() || start.elapsed() > READY_TIMEOUT {
                 return Err(ChangeError::QuorumLoss(message).into());
             }
             tokio::time::sleep(POLL_INTERVAL).await;
-            up = self.ready_nodes(&existing).await?;
+            up = self.ready_nodes(&intact).await?;
         }
         for quorum in answer.quorums.iter().filter(|quorum| !quorum.follows) {
             let removed = changes.removed.iter();
@@ -182,8 +187,10 @@ impl Plan {
         let limit = |quorum: &Group| {
             let has_node = |id: &str| places.contains_key(id);
             // A voter whose pod is ready but which takes no part, as after a lost volume, is as good as stopped.
-            let idle: Vec<&str> = (quorum.away.iter().map(String::as_str))
-                .filter(|id| up.contains(*id))
+            let idle: Vec<&str> = up
+                .iter()
+                .filter(|id| quorum.away.contains(*id) || self.needs_repair(id))
+                .map(String::as_str)
                 .collect();
             let mut out = changes.stopped.clone();
             out.extend(idle.iter().map(|id| (*id).to_owned()));
@@ -212,6 +219,11 @@ impl Plan {
         };
         let limits = answer.quorums.iter().flat_map(limit);
         Ok(limits.filter(|limit| !limit.members.is_empty()).collect())
+    }
+
+    /// Returns whether a node runs on an empty volume. Its pod may be ready although the node cannot vote.
+    fn needs_repair(&self, id: &str) -> bool {
+        !self.prepared.head.lost_volumes(id).is_empty()
     }
 
     /// Returns whether a plugin may count this subject as a voter.
