@@ -4,6 +4,7 @@ mod certificates;
 mod clocks;
 mod identities;
 mod schedules;
+mod stopped_nodes;
 
 use std::collections::BTreeSet;
 
@@ -73,6 +74,10 @@ impl Engine {
                     findings.extend(clocks::check(&stored, std::slice::from_ref(&status)).await);
                     let compared = Box::pin(self.compare(&stored, progress)).await;
                     findings.extend(compared.unwrap_or_else(|error| vec![of_error(&error)]));
+                    if let Err(error) = stopped_nodes::advise(&stored, &status, &mut findings).await
+                    {
+                        findings.push(of_error(&error));
+                    }
                 }
                 Err(error) => findings.push(of_error(&error)),
             }

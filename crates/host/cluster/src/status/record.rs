@@ -269,8 +269,7 @@ impl RecordedChain<'_> {
             node.why.as_deref().unwrap_or_default()
         );
         let command = revision?.command.as_ref()?.name.split(' ').next()?;
-        let follows_change =
-            self.head.revision > 1 && ["apply", "set", "start", "stop"].contains(&command);
+        let follows_change = self.head.revision > 1 && ["apply", "set"].contains(&command);
         (follows_change && readiness::is_image_pull_error(&reason))
             .then_some("if the last change set this image, run")
     }

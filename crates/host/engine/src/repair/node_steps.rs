@@ -18,6 +18,7 @@ use crate::stop::changed;
 use crate::stored::ChainContext;
 use crate::transaction::edit_head;
 use crate::{Engine, Progress, Result, change};
+use chain_operate::operate::{GATE, about, hooks};
 
 /// Moves paths into `.discarded`. The arguments are the paths and, last, the volume's folder. `.` stands for all entries.
 const DISCARD: &str = r#"set -e
@@ -152,8 +153,14 @@ impl NodeSteps<'_> {
                 }
             };
         }
-        // If this command may not render, `apply` or `rollback` starts the node before it restarts any other.
+        // If this command may not render, `apply` or `rollback` starts and checks the node before it restarts any other.
+        let mut gates = hooks(&chain.services, GATE);
+        let needs_check =
+            !self.configuration.may_render && gates.any(|(_, gate)| about(gate) == self.node.kind);
         let handing_over = edit_head(&chain.store, |head| {
+            if let Some(record) = head.subjects.get_mut(id).filter(|_| needs_check) {
+                record.due.insert(GATE.to_owned());
+            }
             head.edit_journal(|journal| {
                 let held = journal.repairing.extract_if(.., |id, _| nodes.contains(id));
                 journal.awaiting_rollout.extend(held.map(|(id, _)| id));

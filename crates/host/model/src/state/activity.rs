@@ -189,7 +189,15 @@ impl Head {
                 remedy,
             );
         }
-        for node in self.unchecked_nodes().map(|id| name_of_id(id)) {
+        // `repair` checks its own node.
+        let is_intact = |id: &&String| {
+            self.lost_volumes(id).is_empty() && journal.nodes().all(|node| node != *id)
+        };
+        for node in self
+            .unchecked_nodes()
+            .filter(is_intact)
+            .map(|id| name_of_id(id))
+        {
             add(
                 Code::HealthCheckPending,
                 format!("{node} has not passed its health check since its restart"),

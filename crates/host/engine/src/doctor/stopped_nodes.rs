@@ -1,0 +1,128 @@
+//! Advice that depends on which nodes are stopped, or were stopped during a change.
+
+use serde::Deserialize as _;
+use serde_json::Value;
+
+use crate::Result;
+use crate::network_graph::id_of;
+use crate::operate::network_hooks::NetworkHooks;
+use crate::status::ChainStatus;
+use crate::stored::ChainContext;
+use chain_model::finding::{Code, Finding, Remedy, Severity};
+use chain_model::spec::Stopped;
+use chain_model::state::{Phase, Store as _};
+use chain_render::stopped::stopped;
+
+/// Completes the remedies of `findings`.
+pub(super) async fn advise(
+    chain: &ChainContext,
+    status: &ChainStatus,
+    findings: &mut [Finding],
+) -> Result<()> {
+    let (name, home) = (&chain.head.chain, &chain.resolved.namespace);
+    let is_unexplained = |finding: &&mut Finding| {
+        finding.code == Code::NodeNotReady && finding.remedy == Remedy::Manual
+    };
+    if let Some(finding) = findings.iter_mut().find(is_unexplained)
+        && let revision @ Some(_) = before_unchecked_image(chain, status).await?
+    {
+        let lead = "\nan image changed while the node was stopped; if that is the cause, run";
+        finding.hint.get_or_insert_default().push_str(lead);
+        *finding = finding
+            .clone()
+            .resolved_by(Remedy::Rollback { revision }, name, home);
+    }
+    let restarts = |finding: &&mut Finding| {
+        finding.severity == Severity::Error
+            && matches!(
+                finding.remedy,
+                Remedy::Apply { .. } | Remedy::Rollback { .. } | Remedy::Repair { .. }
+            )
+    };
+    if let Some(finding) = findings.iter_mut().find(restarts) {
+        let nodes = stopped_voters(chain).await?;
+        if !nodes.is_empty()
+            && let Some(start) = (Remedy::Start { nodes }).command(name, home)
+        {
+            let advice = [
+                "\nif that command would break quorum, first run: ",
+                &start.to_string(),
+            ];
+            finding.hint.get_or_insert_default().extend(advice);
+        }
+    }
+    Ok(())
+}
+
+/// Returns the names of the voters that the user has stopped in a running chain.
+async fn stopped_voters(chain: &ChainContext) -> Result<Vec<String>> {
+    let Some(named) = chain
+        .resolved
+        .spec
+        .stopped
+        .as_ref()
+        .filter(|_| chain.head.phase == Phase::Formed)
+    else {
+        return Ok(Vec::new());
+    };
+    let stopped = stopped(named, &chain.topology.subjects)?;
+    let quorums = NetworkHooks::new(chain)?.quorums(&[]).await?;
+    let voters = chain.nodes().filter(|node| {
+        stopped.contains(&node.id)
+            && quorums
+                .iter()
+                .any(|quorum| quorum.voters.contains(&node.id))
+    });
+    Ok(voters.map(|node| node.name.clone()).collect())
+}
+
+/// Returns the revision before the last change of an image, if an unready node was stopped during that change. The rollout could
+/// not check that node, so the revision has not failed.
+async fn before_unchecked_image(chain: &ChainContext, status: &ChainStatus) -> Result<Option<u32>> {
+    let mut later = chain.revision.clone();
+    for &number in chain
+        .store
+        .list_revisions()
+        .await?
+        .range(..later.number)
+        .rev()
+    {
+        let earlier = chain.store.read_revision(number).await?;
+        if images(&earlier.spec) == images(&later.spec) {
+            later = earlier;
+            continue;
+        }
+        let named = later
+            .spec
+            .get("stopped")
+            .and_then(|named| Stopped::deserialize(named).ok());
+        let unchecked =
+            stopped(&named.unwrap_or_default(), &chain.topology.subjects).unwrap_or_default();
+        let mut unready = status
+            .nodes
+            .iter()
+            .filter(|node| !node.is_ready && !node.is_stopped);
+        return Ok((!chain.head.has_failed(number)
+            && unready.any(|node| unchecked.contains(&id_of(node))))
+        .then_some(number));
+    }
+    Ok(None)
+}
+
+/// Returns the values of all keys `image` and `images` in a spec.
+fn images(spec: &Value) -> Vec<&Value> {
+    match spec {
+        Value::Array(items) => items.iter().flat_map(images).collect(),
+        Value::Object(fields) => {
+            let below = fields.iter().map(|(key, value)| {
+                if key == "image" || key == "images" {
+                    vec![value]
+                } else {
+                    images(value)
+                }
+            });
+            below.flatten().collect()
+        }
+        _ => Vec::new(),
+    }
+}
