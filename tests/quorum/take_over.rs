@@ -103,6 +103,16 @@ async fn a_network_moves_node_by_node_and_back() {
     said.assert_contains("deployment/node2-deployment is still running");
     said.assert_contains("kubectl chain take-over demo");
 
+    for point in ["4", "5", "7", "8"] {
+        let killed = one
+            .start("take-over demo node2", &[("CHAIN_CRASH_AT", point)])
+            .wait()
+            .unwrap();
+        assert!(
+            reached(&one, "node2").lines().count() <= 1,
+            "the key runs twice after point {point}: {killed}"
+        );
+    }
     let (code, moved, said) = one.output("take-over demo");
     assert_eq!(code, Some(0), "{said}");
     moved.assert_contains("node1 unchanged\n");

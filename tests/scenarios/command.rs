@@ -46,7 +46,7 @@ impl Command {
             ]
             | ["run", "status" | "channel-list", ..] => Scope::Query,
             ["apply" | "rollback" | "restore" | "delete", ..] => Scope::Rollout,
-            ["create" | "scale" | "set", ..]
+            ["create" | "scale" | "set" | "join" | "connect", ..]
             | ["run", "identity-issue" | "cert-renew", ..]
             | ["run-schedule", "renew", ..] => Scope::Amendment,
             _ => Scope::Pods,
@@ -83,7 +83,7 @@ impl Command {
             _ if self.scope() == Scope::Rollout => true,
             ["set", "image", role, ..] if role.starts_with("peer=") => node.starts_with("peer"),
             ["set", ..] => node.starts_with("node"),
-            ["scale", ..] => !node.starts_with("orderer"),
+            ["scale" | "join", ..] => !node.starts_with("orderer"),
             ["run", "cert-renew", ..] => true,
             _ => false,
         }
@@ -111,6 +111,7 @@ impl Command {
             |(key, count): &(String, &str)| key == "count nodes" && count.parse().ok() < nodes;
         self.0.contains(BAD_IMAGE)
             || self.has("--timeout")
+            || self.has("--remove")
             || self.verb() == "rollback"
             || self.sets(chain).iter().any(removes_voter)
             || (self.has("node4") && !chain.has_replica("node4"))

@@ -31,6 +31,8 @@ const STEPS: &[Choice] = &[
     (3, ALL, "hold {1-4},after {command} / {takeover} --force-unlock"),
     (3, FABRIC, "hold input run identity-issue name=guest{1-99} org={org} / scale {size}"),
     (6, ALL, "set image {role}=example/neverready:{tag}"),
+    (2, ALL, "kill {point} set image {role}=example/neverready:{tag}"),
+    (2, ALL, "kill {2-14} scale {size}; heal; scale {size}"),
     (4, ALL, "stall {node}"),
     (4, ALL, "lose-volume {node}"),
     (2, ALL, "lose-volume {node}; kill {point} repair {same-node}"),
@@ -62,6 +64,9 @@ const COMMANDS: &[Choice] = &[
     (3, FABRIC, "run identity-issue name=guest{1-99} org={org}"),
     (2, FABRIC, "run cert-renew {org}"),
     (2, FABRIC, "run channel-update ch batchTimeout={1-5}s"),
+    (1, |chain| chain.stack != Stack::Cita, "connect --secret app{1-2}"),
+    (3, |chain| chain.id == "goquorum", "join --party other -f external_nodes.yaml"),
+    (2, |chain| chain.id == "goquorum", "join --remove other"),
     (2, QBFT, "run add-validator node4"),
     (1, QBFT, "run remove-validator node4"),
 ];

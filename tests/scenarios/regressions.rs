@@ -240,3 +240,42 @@ fn queries_need_no_lock() {
         world.expect(&format!("hold 1,after restart node0 / {query}"), &[0, 0]);
     }
 }
+
+/// Runs a sequence that the generator has found.
+fn replay(chain: &str, steps: &str) {
+    let mut world = start(chain);
+    for step in steps.split("; ") {
+        world.step(step).unwrap();
+    }
+}
+
+#[test]
+fn a_node_that_a_killed_command_only_announced_can_be_dropped_and_added() {
+    replay(
+        "raft",
+        "kill 2,after,PUT scale --nodes 4; heal; scale --nodes 4",
+    );
+}
+
+#[test]
+fn doctor_advises_a_rollback_of_a_bad_image_that_reached_stopped_nodes() {
+    replay(
+        "raft",
+        "stop --all; set image client=example/neverready:24.4.1; heal",
+    );
+}
+
+#[test]
+fn doctor_names_the_stopped_voter_that_blocks_its_remedy() {
+    replay("qr-22a52ba", "stop node0; apply; heal");
+}
+
+#[test]
+fn a_node_on_an_empty_volume_does_not_count_toward_quorum() {
+    let mut world = start("cita");
+    world.expect("lose-volume node1", &[]);
+    world.expect("apply", &[0]);
+    world
+        .expect("stop node2", &[1])
+        .assert_contains("would lose quorum");
+}

@@ -24,6 +24,13 @@ use crate::support::operator::Operator;
 
 const MAX_REMEDIES: usize = 5;
 
+/// The node of another party, for `join`. Its private key is 1.
+const EXTERNAL_NODES: &str = "external_nodes:
+- Node_UserIdent: remote
+  Node_Acct_Addr: '0x7e5f4552091a69125d5dfcb7b8c2659029395bdf'
+  Enode_Url: enode://79be667ef9dcbbac55a06295ce870b07029bfcdb2dce28d959f2815b16f81798\
+483ada7726a3c4655da4fbfc0e1108a8fd17b448a68554199c47d08ffb10d4b8@192.0.2.1:30303?discport=0";
+
 pub struct World {
     pub name: String,
     pub user: Operator,
@@ -51,6 +58,7 @@ impl World {
         static COUNT: AtomicU32 = AtomicU32::new(0);
         let mut user = RUNTIME.block_on(Operator::new(&PLANE, "scenario"));
         crate::backup::write_keys(&user);
+        user.write_file("external_nodes.yaml", EXTERNAL_NODES);
         let (name, fixture) = match &chain.origin {
             Origin::Created(_) => (format!("s{}", COUNT.fetch_add(1, Ordering::Relaxed)), None),
             Origin::Released(mutex) => {

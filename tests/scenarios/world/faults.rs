@@ -164,7 +164,7 @@ impl World {
         Vec::new()
     }
 
-    /// Heals the chain, deletes it, and brings it back. The first attempt to bring it back is killed at `point`.
+    /// Heals the chain, deletes it, and brings it back. The first attempt at each is killed at `point`.
     pub(super) fn replace(&mut self, purges: bool, point: &str) -> Checked<Vec<Outcome>> {
         self.heal()?;
         if !self.is_intact() {
@@ -195,7 +195,17 @@ impl World {
         } else {
             ("delete", "create")
         };
-        let mut outcomes = vec![self.succeed(delete)?];
+        let mut deletion = self.signal(point, delete, Signal::KILL);
+        if !deletion.succeeded() {
+            let again = self.run(delete);
+            require!(
+                "progress",
+                again.succeeded() || again.output.contains("not found"),
+                "`{delete}` failed"
+            );
+            deletion.code = Some(0);
+        }
+        let mut outcomes = vec![deletion];
         wait_until("the pods are deleted", || {
             let left = self.read();
             left.pods.is_empty() && (!purges || left.claims.is_empty())
