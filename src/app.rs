@@ -276,7 +276,11 @@ mod tests {
             .flat_map(|verb| command.find_subcommand(verb).unwrap().get_arguments())
             .filter_map(|arg| arg.get_long().map(ToOwned::to_owned))
             .collect();
-        let reserved = RESERVED.into_iter().chain(TAKEN_LATER);
+        // `--force-unlock` yields to the flag of a plugin.
+        let reserved = RESERVED
+            .into_iter()
+            .chain(TAKEN_LATER)
+            .chain(["force-unlock"]);
         let reserved: BTreeSet<String> = reserved.map(ToOwned::to_owned).collect();
         let missing: Vec<_> = found.difference(&reserved).collect();
         assert!(missing.is_empty(), "{missing:?}");

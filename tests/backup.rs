@@ -304,8 +304,10 @@ async fn a_backup_starts_what_a_killed_one_has_left_and_not_what_the_user_has_st
         let stopped = sets.filter(|it| it["spec"]["replicas"] == 0).count();
         assert_eq!(stopped, usize::from(is_meant));
         let left = home.kubectl(&["get", "pods", "-o", "name", "-l"], "chain.dev/record");
-        assert_eq!(left.is_empty(), !is_meant, "it holds a volume: {left}");
+        assert_eq!(left, "", "the pod holds a volume");
     }
+    let path = home.home.path().join("pod.json");
+    home.kubectl(&["apply", "-f"], &path.display().to_string());
     home.run("delete demo -y --purge");
     let left = home.kubectl(&["get", "pods", "-o", "name", "-l"], "chain.dev/record");
     assert_eq!(left, "");

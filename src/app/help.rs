@@ -23,12 +23,13 @@ const OPTIONS_HINT: &str =
     "Run `kubectl chain options` for global flags, such as -n and --context.";
 
 /// Flags that the short help of `create`, `apply`, `diff` and `join` only names.
-const ADVANCED_FLAGS: [&str; 17] = [
+const ADVANCED_FLAGS: [&str; 18] = [
     "accept-plugin",
     "adopt",
     "allow-quorum-loss",
     "expose-port",
     "force-conflicts",
+    "force-unlock",
     "grant",
     "image-prefix",
     "image-pull-secret",

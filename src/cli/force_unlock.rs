@@ -64,3 +64,17 @@ pub(crate) fn when_busy(matches: &ArgMatches) -> WhenBusy {
         _ => WhenBusy::Fail,
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_flag_of_a_plugin_takes_precedence() {
+        let parse =
+            |command| when_busy(&with_flag(command).get_matches_from(["apply", "--force-unlock"]));
+        assert_eq!(parse(Command::new("apply")), WhenBusy::TakeOver);
+        let of_plugin = Arg::new(FLAG).long(FLAG).action(ArgAction::SetTrue);
+        assert_eq!(parse(Command::new("apply").arg(of_plugin)), WhenBusy::Fail);
+    }
+}

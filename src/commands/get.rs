@@ -405,7 +405,7 @@ mod tests {
         assert_eq!(row.interruption_note(59_999), None);
         let said = row.interruption_note(60_000).unwrap();
         assert!(
-            said.ends_with("\nhint: kubectl chain apply net -n team"),
+            said.ends_with("\nhint: kubectl chain doctor net --fix -n team"),
             "{said}"
         );
     }

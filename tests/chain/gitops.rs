@@ -243,8 +243,12 @@ async fn commands_take_over_a_chain_that_left_git() {
         chain.leave_git();
         assert_eq!(chain.tool.run("diff demo"), "");
         let before = chain.workload("demo-0").await;
+        let template = chain.workload("demo-1").await["spec"]["template"].take();
         chain.tool.run("stop node1 --allow-quorum-loss");
         assert_eq!(chain.workload("demo-1").await["spec"]["replicas"], 0);
+        assert_eq!(chain.workload("demo-1").await["spec"]["template"], template);
+        assert_eq!(chain.tool.run("diff demo"), "");
+        chain.tool.run("apply demo");
         let after = chain.workload("demo-0").await;
         assert_eq!(after["spec"], before["spec"], "no pod restarts");
         assert!(!after["metadata"].to_string().contains(manager), "{after}");

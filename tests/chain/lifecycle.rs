@@ -19,13 +19,12 @@ async fn a_chain_is_created_watched_changed_deleted_revived_and_purged() {
     );
     tool.run("get").assert_contains("life");
 
-    // A second run writes nothing at all, not even the head.
-    let version =
-        |it: &BTreeMap<String, Value>| it["chain-life"]["metadata"]["resourceVersion"].clone();
-    let before = version(&of_chain(&admin, "", "ConfigMap").await);
+    // A second run only takes and releases the lock.
+    let state = |it: &BTreeMap<String, Value>| it["chain-life"]["data"].clone();
+    let before = state(&of_chain(&admin, "", "ConfigMap").await);
     let said = tool.run(&format!("apply life --nodes 2 {options}"));
     said.assert_lines_end_with(" unchanged");
-    assert_eq!(before, version(&of_chain(&admin, "", "ConfigMap").await));
+    assert_eq!(before, state(&of_chain(&admin, "", "ConfigMap").await));
 
     // A node more: no pod of the others is restarted, no vault of theirs is written.
     let pods = uids(&admin, "", "Pod").await;

@@ -17,7 +17,6 @@ fn told(output: &Output) -> bool {
         || said.contains("another client")
         || said.contains("is being changed")
         || said.contains("holds")
-        || said.contains("lock")
 }
 
 #[tokio::test(flavor = "multi_thread")]
