@@ -188,6 +188,10 @@ impl Transition<'_> {
         let rolls_out = self.any(|command| command.scope() == Scope::Rollout);
         let renders = rolls_out
             || (!self.is_outdated && self.any(|command| command.scope() == Scope::Amendment));
+        // `doctor --fix` finishes an interrupted revision, unless that revision is known to have failed.
+        let failures = &before.head["subjects"]["chain"]["state"]["chain.dev/failed-revisions"];
+        let finishes = failures[before.head["revision"].to_string()].is_null()
+            && self.any(|command| command.has("--fix"));
         let nodes: BTreeSet<&String> = before
             .workloads
             .keys()
@@ -212,7 +216,10 @@ impl Transition<'_> {
             let spreads = has_image(&new, BAD_IMAGE) && !has_image(&old, BAD_IMAGE);
             require!(
                 "scope",
-                !spreads || rolls_out || self.any(|command| command.0.contains(BAD_IMAGE)),
+                !spreads
+                    || rolls_out
+                    || finishes
+                    || self.any(|command| command.0.contains(BAD_IMAGE)),
                 "{node} got the bad image"
             );
             require!("scope", is_in_scope, "the pod template of {node} changed");

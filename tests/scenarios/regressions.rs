@@ -279,3 +279,11 @@ fn a_node_on_an_empty_volume_does_not_count_toward_quorum() {
         .expect("stop node2", &[1])
         .assert_contains("would lose quorum");
 }
+
+#[test]
+fn a_former_holder_creates_no_temporary_pod() {
+    replay(
+        "raft",
+        "stop node1; hold 1,after,DELETE,pod/ backup / doctor --fix --force-unlock",
+    );
+}

@@ -63,6 +63,7 @@ pub mod volume_stream;
 pub mod wait;
 mod wakeup;
 pub mod watch;
+pub mod write_guard;
 
 pub use chain_model::reasons;
 pub use clusters::Clusters;

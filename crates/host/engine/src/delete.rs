@@ -12,7 +12,7 @@ use chain_cluster::apply::{Hooks, Outcome};
 use chain_cluster::delete::{check_deletion, delete_objects, purge_records, record_ids};
 use chain_cluster::labels::{GITOPS, KEEP, head_name};
 use chain_cluster::stop_order::StopOrder;
-use chain_cluster::{ClusterError, ClusterStore, Connection};
+use chain_cluster::{ClusterStore, Connection};
 use chain_model::state::journal::Journal;
 use chain_model::state::{Head, HomeLocation, ObjectId, Phase, Store as _, StoreError, StoredHead};
 use chain_process::suggestion::{Suggestion, suggest};
@@ -243,7 +243,7 @@ async fn delete(targets: &Targets, from_git: bool, reporter: &Reporter<'_>) -> R
     Ok(transaction::current()?.delete(store).await?)
 }
 
-/// Reports each deleted object, and checks the lock.
+/// Reports each deleted object.
 struct Reporter<'a> {
     progress: &'a Progress,
 }
@@ -255,9 +255,5 @@ impl Hooks for Reporter<'_> {
 
     fn waiting(&self, id: &ObjectId, reason: &str) {
         self.progress.emit(DeleteEvent::Waiting(id, reason));
-    }
-
-    async fn fence(&self) -> Result<(), ClusterError> {
-        Ok(transaction::fence().await?)
     }
 }

@@ -9,7 +9,7 @@ use crate::backup::BackupEvent;
 use crate::backup::volumes::remove_left_pods;
 use crate::change::Options;
 use crate::stored::ChainContext;
-use crate::transaction::{TransactionEvent, edit_head, fence};
+use crate::transaction::{TransactionEvent, edit_head};
 use crate::{Engine, Progress, Result};
 use chain_cluster::{ClusterError, Clusters, volume_pod};
 use chain_model::spec::Stopped;
@@ -56,7 +56,6 @@ pub(crate) async fn delete_temporary(
     objects: &BTreeSet<ObjectId>,
     timeout: Duration,
 ) -> Result<(), ClusterError> {
-    fence().await?;
     let deletions = objects.iter().map(|id| async move {
         volume_pod::remove_temporary(clusters.of(&id.cluster)?, id, uid, timeout).await
     });
@@ -108,7 +107,6 @@ impl Engine {
         if marked.is_empty() {
             return Ok(());
         }
-        fence().await?;
         remove_left_pods(chain, &marked).await?;
         if let Some(Stopped::Some(stopped)) = chain.resolved.spec.stopped.clone() {
             let (nodes, others): (BTreeSet<String>, _) = stopped

@@ -6,7 +6,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use futures::future::LocalBoxFuture;
+use futures::future::{BoxFuture, LocalBoxFuture};
 use tokio::sync::watch;
 use tokio::task::JoinSet;
 
@@ -14,8 +14,11 @@ use crate::backup::BackupEvent;
 use crate::run_inputs::draw;
 use crate::stored::{ChainContext, StoredError};
 use crate::{Engine, Error, Progress, Result};
+use chain_cluster::object_api::ApiKind;
+use chain_cluster::write_guard::guarded;
 use chain_cluster::{ClusterStore, Connection};
 use chain_model::object::text;
+use chain_model::state::labels::head_name;
 use chain_model::state::lock::{LockError, LockRequest};
 use chain_model::state::{Head, Lock, ObjectId, Store, StoreError};
 use chain_process::log_target::STEP;
@@ -86,7 +89,7 @@ pub fn exclusive<'a, T: 'a, E: From<Error> + 'a>(
         let result = tokio::select! {
             biased;
             Some(reason) = loss => return Err(Error::from(TransactionError::Lost(reason)).into()),
-            result = SESSION.scope(slot.clone(), command) => result,
+            result = SESSION.scope(slot.clone(), guarded(before_write, command)) => result,
         };
         let released = match slot.send_replace(None) {
             Some(session) => session.transaction.end(&session.store).await,
@@ -118,7 +121,27 @@ pub(crate) fn is_locked() -> bool {
     session().is_some()
 }
 
-/// Call this before each write and each plugin step. It never returns if the lock is lost, because the command is then canceled.
+fn before_write<'a>(
+    kind: &'a ApiKind,
+    namespace: &'a str,
+    name: &'a str,
+) -> BoxFuture<'a, Result<(), StoreError>> {
+    Box::pin(async move {
+        // The compare-and-swap protects the state ConfigMap, which the check itself may write.
+        let is_state = |store: &ClusterStore| {
+            kind.kind == "ConfigMap"
+                && namespace == store.namespace()
+                && name == head_name(store.chain())
+        };
+        if session().is_some_and(|session| is_state(&session.store)) {
+            return Ok(());
+        }
+        fence().await
+    })
+}
+
+/// Never returns if the lock is lost, because the command is then canceled. Writes of objects call this by themselves. Call it
+/// before any other effect, such as a plugin step.
 pub(crate) async fn fence() -> Result<(), StoreError> {
     match session() {
         Some(session) => unless_lost(session.transaction.check(&session.store).await).await,

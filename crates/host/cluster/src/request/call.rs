@@ -72,6 +72,13 @@ impl<'a> Call<'a> {
         }
     }
 
+    async fn check_guard(&self) -> Result<(), ClusterError> {
+        match self.kind.filter(|_| self.writes) {
+            Some(kind) => Ok(crate::write_guard::check(kind, self.namespace, self.name).await?),
+            None => Ok(()),
+        }
+    }
+
     /// Logs a body without its secrets, for `-v=8`. Streams, such as watches and logs, never pass through here.
     fn log_body(&self, direction: &str, body: &[u8]) {
         if !body.is_empty() {
@@ -103,6 +110,7 @@ impl Connection {
 
     /// As [`Connection::call`], with the answer as it came.
     pub(super) async fn call_for_bytes(&self, call: &Call<'_>) -> Result<Bytes, ClusterError> {
+        call.check_guard().await?;
         if call.writes {
             crash::point(format_args!(
                 "before {} {} {}",
@@ -138,6 +146,7 @@ impl Connection {
             tokio::time::sleep(retry_after.unwrap_or(pause).min(LONGEST_PAUSE)).await;
             pause = pause.saturating_mul(2);
             attempt += 1;
+            call.check_guard().await?;
         }
     }
 

@@ -98,7 +98,6 @@ impl NodeVolumes {
             .collect();
         journal::add_temporary(chain, &objects).await?;
         let working = async {
-            crate::transaction::fence().await?;
             let pod = volume_pod::start(&self.connection, pod, timeout).await?;
             crate::transaction::fence().await?;
             work(&pod).await

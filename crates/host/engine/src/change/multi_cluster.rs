@@ -136,7 +136,7 @@ impl Rollout<'_> {
     }
 }
 
-/// Reports each Service that changed, and checks the lock.
+/// Reports each Service that changed.
 struct ServiceReporter<'a>(&'a Rollout<'a>);
 
 impl Hooks for ServiceReporter<'_> {
@@ -147,9 +147,5 @@ impl Hooks for ServiceReporter<'_> {
                 .progress
                 .emit(ChangeEvent::ServiceApplied(id, outcome));
         }
-    }
-
-    async fn fence(&self) -> Result<(), ClusterError> {
-        Ok(crate::transaction::fence().await?)
     }
 }

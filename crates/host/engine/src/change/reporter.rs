@@ -1,4 +1,4 @@
-//! Connects the code that applies objects to the events, the operation lock and the hooks of plugins.
+//! Connects the code that applies objects to the events and the hooks of plugins.
 
 use std::collections::BTreeSet;
 
@@ -12,7 +12,7 @@ use crate::operate::hooks::HookRun;
 
 type HookResult<T> = Result<T, Box<dyn std::error::Error + Send + Sync>>;
 
-/// Reports each object, checks the lock before writes, and calls the hooks around restarts.
+/// Reports each object, and calls the hooks around restarts.
 pub(super) struct ApplyReporter<'a> {
     rollout: &'a Rollout<'a>,
     hooks: HookRun<'a, ClusterStore>,
@@ -73,9 +73,5 @@ impl Hooks for ApplyReporter<'_> {
 
     async fn gate(&self, _group: &str, member: &ObjectId) -> HookResult<()> {
         Ok(self.hooks.gate(member).await?)
-    }
-
-    async fn fence(&self) -> Result<(), ClusterError> {
-        Ok(crate::transaction::fence().await?)
     }
 }

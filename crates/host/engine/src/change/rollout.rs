@@ -69,7 +69,6 @@ impl<'a> Rollout<'a> {
         let mut primary_uid = preflight.primary_uid.take();
         if prepared.writes() && !preflight.unconfirmed.is_empty() {
             for (cluster, name) in &preflight.unconfirmed {
-                transaction::fence().await?;
                 let ensured = ensure_namespace(chain.clusters.of(cluster)?, name).await;
                 let (state, is_created) = ensured.map_err(|error| error.of_cluster(cluster))?;
                 if is_created {

@@ -17,7 +17,6 @@ use crate::backup::volumes::workload_id;
 use crate::operate::network_hooks::NetworkHooks;
 use crate::stop::changed;
 use crate::stored::ChainContext;
-use crate::transaction::fence;
 use crate::{Engine, Progress, Result, change};
 
 /// A node of the chain, and the workload that it replaces.
@@ -70,7 +69,6 @@ impl Member {
         progress: &Progress,
     ) -> Result<()> {
         let connection = stored.clusters.of(&self.workload.cluster)?;
-        fence().await?;
         self.predecessor.scale(connection, false).await?;
         let left = self
             .predecessor
@@ -100,7 +98,6 @@ impl Member {
         }
         self.set_stopped(engine, stored, true, progress).await?;
         self.wait_until_pod_is_gone(connection, timeout).await?;
-        fence().await?;
         self.predecessor.scale(connection, true).await?;
         if !self
             .predecessor
