@@ -109,6 +109,7 @@ func allScenarios(own ...scenario) []scenario {
 		{name: "stop-voter", steps: stopVoter},
 		{name: "lose-quorum", steps: loseQuorum},
 		{name: "backup-restore", steps: backUpAndRestore},
+		{name: "interrupted-backup", steps: interruptBackups},
 		scheduledBackup,
 	}, own, []scenario{arbitraryUser})
 }

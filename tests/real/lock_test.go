@@ -1,0 +1,85 @@
+package real
+
+import (
+	"crypto/rand"
+	"encoding/json"
+	"errors"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"syscall"
+	"time"
+
+	"chain.dev/real/client"
+)
+
+// interruptBackups kills a backup, hangs up on another, takes over from a third, and runs other commands during a fourth.
+func interruptBackups(r *run) {
+	folder := r.t.TempDir()
+	archive, passphrase := filepath.Join(folder, "backup.age"), filepath.Join(folder, "passphrase")
+	r.check(os.WriteFile(passphrase, []byte(rand.Text()), 0o600))
+	backup := []string{"backup", chainName, "-o", archive, "--passphrase-file", passphrase, timeoutFlag()}
+	expectCanceled := func(command *exec.Cmd) {
+		exit := command.Wait()
+		if _, err := os.Stat(archive); exit == nil || err == nil {
+			r.errorf("an interrupted backup succeeded or wrote its file")
+		}
+	}
+
+	killed := r.startCopy(backup)
+	r.check(killed.Process.Kill())
+	expectCanceled(killed)
+	r.expectUnhealthy("a killed backup has left a node stopped", "was interrupted")
+	r.followDoctor()
+	r.awaitHealthy()
+
+	hungUp := r.startCopy(backup)
+	r.check(hungUp.Process.Signal(syscall.SIGHUP))
+	expectCanceled(hungUp)
+	r.awaitHealthy()
+
+	frozen := r.startCopy(backup)
+	r.check(frozen.Process.Signal(syscall.SIGSTOP))
+	r.must("restart", r.voter(0), "--chain", chainName, "--force-unlock", timeoutFlag())
+	r.check(frozen.Process.Signal(syscall.SIGCONT))
+	expectCanceled(frozen)
+	r.awaitHealthy()
+
+	running := r.startCopy(backup)
+	for _, second := range [][]string{backup, {"restart", chainName, "--all"}, {"apply", chainName}} {
+		r.expectFailure(r.try(second...), "a backup is running", "is being changed by")
+	}
+	r.check(running.Wait())
+	r.must("backup", "verify", archive, "--passphrase-file", passphrase)
+}
+
+// startCopy starts a backup, and returns when the backup has paused a node and created the pod for its volumes.
+func (r *run) startCopy(backup []string) *exec.Cmd {
+	command := r.cluster.Command(r.t.Context(), binary, backup...)
+	command.Stdout, command.Stderr = os.Stderr, os.Stderr
+	r.check(command.Start())
+	r.check(client.Eventually(interrupted, timeout, 100*time.Millisecond, func() error {
+		pods, err := r.cluster.Command(interrupted, "kubectl", "get", "pods", "-l", "chain.dev/record=volumes", "-o", "name").Output()
+		if err == nil && len(pods) == 0 {
+			return errors.New("the backup has created no pod")
+		}
+		return err
+	}))
+	return command
+}
+
+// followDoctor runs the remedy of the first finding, as `doctor` prints it.
+func (r *run) followDoctor() {
+	// `doctor` exits with 1 when it finds an error.
+	output, _ := r.cluster.Command(interrupted, binary, "doctor", chainName, "-o", "json").Output()
+	var diagnosis struct{ Findings []struct{ Remedy string } }
+	r.check(json.Unmarshal(output, &diagnosis))
+	if len(diagnosis.Findings) == 0 {
+		r.check(errors.New("`doctor` has found nothing"))
+	}
+	words := strings.Fields(strings.TrimPrefix(diagnosis.Findings[0].Remedy, "kubectl chain "))
+	command := r.cluster.Command(interrupted, binary)
+	command.Args = append(command.Args[:1], words...)
+	r.succeed(execute(command))
+}
