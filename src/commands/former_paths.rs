@@ -53,3 +53,17 @@ pub mod volume_copy {
         }
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use crate::commands::shared::volume_copy::{explain, size};
+
+    #[test]
+    fn the_former_functions_for_volumes_work() {
+        assert_eq!(size(1536), "1.5 KiB");
+        assert_eq!(
+            explain(anyhow::anyhow!("other"), "node0").to_string(),
+            "other"
+        );
+    }
+}

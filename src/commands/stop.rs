@@ -106,7 +106,7 @@ impl Stop {
         let printer = &context.printer;
         match Box::pin(context.engine.stop(&stored, &request, &context.progress)).await? {
             Outcome::Unchanged(names) => {
-                printer.line(&format!("{names} unchanged (already stopped)"))?
+                printer.line(&format!("{names} unchanged (already stopped)"))?;
             }
             Outcome::Previewed(preview) => print_preview(&preview, Style::default(), printer)?,
             Outcome::Changed => {}

@@ -82,6 +82,26 @@ async fn an_operation_amends_the_spec_and_the_whole_pipeline_runs_for_it() {
     );
     assert_eq!(after.len(), vaults.len() + 1);
 
+    // The operation declares no changes, so it computes its patch without the lock. That patch must not undo a later change.
+    let pipe = tool.path("input");
+    assert_cmd::Command::new("mkfifo")
+        .arg(&pipe)
+        .assert()
+        .success();
+    let line = with_plugins(&format!(
+        "run invite guests=1 --chain brook --file {}",
+        pipe.display()
+    ));
+    let outdated = std::thread::scope(|scope| {
+        let operation = scope.spawn(|| tool.fails(&line, 1));
+        let input = std::fs::File::create(&pipe).unwrap();
+        tool.run(&with_plugins("scale brook --nodes 5"));
+        drop(input);
+        operation.join().unwrap()
+    });
+    outdated.assert_contains("is being changed by another command");
+    assert_eq!(of_chain(&admin, "apps", "StatefulSet").await.len(), 5);
+
     let wrong = tool.fails(&with_plugins("run invite guests=none --chain brook"), 1);
     wrong.assert_contains("arguments:");
     wrong.assert_contains("hint: the operation accepts:\n  guests=\n");

@@ -287,3 +287,14 @@ fn a_former_holder_creates_no_temporary_pod() {
         "stop node1; hold 1,after,DELETE,pod/ backup / doctor --fix --force-unlock",
     );
 }
+
+#[test]
+fn start_replaces_a_deleted_volume_and_names_the_repair() {
+    let mut world = start("raft");
+    world.expect("lose-volume node1", &[]);
+    world.expect("stop node1", &[0]);
+    world
+        .expect("start node1", &[0])
+        .assert_contains("kubectl chain repair node1");
+    assert_eq!(world.now.claims.len(), 3);
+}

@@ -9,10 +9,10 @@ use chain_engine::status::StatusEvent;
 pub(super) fn show(event: &StatusEvent<'_>, probe: &mut Option<Progress>, printer: &Printer) {
     match *event {
         StatusEvent::PartialView(namespace, error) => {
-            note_partial_view(namespace, &one_line(error), printer)
+            note_partial_view(namespace, &one_line(error), printer);
         }
         StatusEvent::NamespaceSkipped(namespace, error) => {
-            printer.warning(&format!("namespace {namespace}: {}", one_line(error)))
+            printer.warning(&format!("namespace {namespace}: {}", one_line(error)));
         }
         StatusEvent::NotListed(kinds) => printer.note(&format!(
             "skipped resources that you have no permission to list: {}",
@@ -21,7 +21,7 @@ pub(super) fn show(event: &StatusEvent<'_>, probe: &mut Option<Progress>, printe
         StatusEvent::ProbeStarted(nodes) => {
             *probe = printer
                 .err_is_terminal()
-                .then(|| Progress::new(printer, nodes))
+                .then(|| Progress::new(printer, nodes));
         }
         StatusEvent::Probed(node) => {
             if let Some(probe) = probe {
@@ -31,13 +31,13 @@ pub(super) fn show(event: &StatusEvent<'_>, probe: &mut Option<Progress>, printe
         }
         StatusEvent::ProbeEnded => *probe = None,
         StatusEvent::Waiting(reason) => {
-            printer.note(&format!("waiting: {}", sanitize::one_line(reason)))
+            printer.note(&format!("waiting: {}", sanitize::one_line(reason)));
         }
         StatusEvent::Reapplying(chain) => printer.note(&format!(
             "reapplying the stored configuration of chain {chain}"
         )),
         StatusEvent::NothingToFix => {
-            printer.note("found nothing that is safe to fix automatically")
+            printer.note("found nothing that is safe to fix automatically");
         }
     }
 }

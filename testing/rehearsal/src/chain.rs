@@ -267,7 +267,7 @@ impl Applied {
             let transaction = Transaction::begin(&store, lock.clone(), WhenBusy::Fail).await?;
             transaction
                 .edit(&store, |head| {
-                    head.subjects.clone_from(&chain.head.subjects)
+                    head.subjects.clone_from(&chain.head.subjects);
                 })
                 .await?;
             transaction.end(&store).await?;

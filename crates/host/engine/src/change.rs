@@ -61,13 +61,14 @@ pub use self::summary::Summary;
 pub use self::updates::Updates;
 use crate::operate::cluster_executor::Amendment;
 use crate::plugin_builds::{self, Source};
+use crate::schedule::ScheduleError;
 use crate::stored::ChainContext;
 use crate::transaction::{self, exclusive};
 use crate::{Engine, Progress, Result};
 use chain_cluster::Connection;
 use chain_model::spec::ChainFile;
 use chain_render::resolve::DEFAULT_NAME;
-use chain_transaction::amend::amended_spec;
+use chain_transaction::amend::{AmendError, amended_spec};
 
 /// The result of applying a plan.
 pub struct Outcome {
@@ -260,7 +261,12 @@ pub(crate) async fn apply_amendment(
     };
     match amendment {
         Amendment::Spec(patch) | Amendment::Stop(patch) => {
-            file.spec = amended_spec(&chain.store, patch).await?;
+            file.spec = match amended_spec(&chain.store, patch).await {
+                Err(AmendError::AffectsSchedules) => {
+                    return Err(ScheduleError::ChangedByPlugin.into());
+                }
+                spec => spec?,
+            };
         }
         Amendment::Renew(renewal) => options.renew.clone_from(renewal),
         Amendment::Node { subject, .. } => {

@@ -11,10 +11,12 @@ use crate::change::Options;
 use crate::stored::ChainContext;
 use crate::transaction::{TransactionEvent, edit_head};
 use crate::{Engine, Progress, Result};
+use chain_cluster::ClusterStore;
 use chain_cluster::{ClusterError, Clusters, volume_pod};
 use chain_model::spec::Stopped;
 use chain_model::state::head::name_of_id;
 use chain_model::state::{Head, ObjectId, Phase};
+use chain_model::state::{StoreError, journal::Journal};
 
 /// The limit of each wait during a cleanup, unless the user has set a timeout.
 const TIMEOUT: Duration = Duration::from_mins(2);
@@ -25,13 +27,21 @@ pub(crate) fn needs_cleanup(head: &Head) -> bool {
         && (head.journal().needs_cleanup() || !head.stopped_for_backup().is_empty())
 }
 
+/// Changes the journal. `edit` runs again after a conflict.
+pub(crate) async fn edit_journal(
+    store: &ClusterStore,
+    edit: impl Fn(&mut Journal),
+) -> Result<(), StoreError> {
+    edit_head(store, |head| head.edit_journal(&edit)).await
+}
+
 /// Records temporary objects. Call this before you create them.
 pub(crate) async fn add_temporary(
     chain: &ChainContext,
     objects: &BTreeSet<ObjectId>,
 ) -> Result<(), ClusterError> {
-    let adding = edit_head(&chain.store, |head| {
-        head.edit_journal(|journal| journal.temporary.extend(objects.clone()))
+    let adding = edit_journal(&chain.store, |journal| {
+        journal.temporary.extend(objects.clone());
     });
     Ok(adding.await?)
 }
@@ -43,8 +53,8 @@ pub(crate) async fn remove_temporary(
     timeout: Duration,
 ) -> Result<(), ClusterError> {
     delete_temporary(&chain.clusters, &chain.head.uid, objects, timeout).await?;
-    let forgetting = edit_head(&chain.store, |head| {
-        head.edit_journal(|journal| journal.temporary.retain(|id| !objects.contains(id)))
+    let forgetting = edit_journal(&chain.store, |journal| {
+        journal.temporary.retain(|id| !objects.contains(id));
     });
     Ok(forgetting.await?)
 }
@@ -129,7 +139,9 @@ impl Engine {
             }
         }
         let unmarking = edit_head(&chain.store, |head| {
-            marked.iter().for_each(|id| head.mark_for_backup(id, false))
+            for id in &marked {
+                head.mark_for_backup(id, false);
+            }
         });
         Ok(unmarking.await?)
     }

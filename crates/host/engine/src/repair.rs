@@ -308,19 +308,15 @@ impl NodeRepair<'_> {
     /// Creates the missing PVCs of all selected nodes, because this node may need the others to catch up. Records the loss.
     async fn create_volumes(&mut self) -> Result<()> {
         let (chain, steps) = (&self.chain, self.steps());
-        let mut lost = lost_volumes::LostVolumes::new();
-        for node in selected_nodes(chain, self.request.nodes)? {
-            lost.insert(
-                node.id.clone(),
-                lost_volumes::of_node(chain, &node.id).await?,
-            );
-        }
-        lost.retain(|_, volumes| !volumes.is_empty());
-        steps
-            .plan()
-            .await?
-            .replace_volumes(&lost, self.progress)
-            .await?;
+        let selected = selected_nodes(chain, self.request.nodes)?.into_iter();
+        let nodes = selected.map(|node| node.id.clone()).collect();
+        Box::pin(self.engine.replace_lost_volumes(
+            chain,
+            &nodes,
+            self.request.timeout,
+            self.progress,
+        ))
+        .await?;
         if let Err(crate::Error::Backup(BackupError::NoWorkload(_))) =
             volumes::workload(chain, self.node).await
         {

@@ -223,6 +223,18 @@ async fn finish_renewal(
         {
             return Err(ScheduleError::OtherVersion(chain.revision.tool).into());
         }
+        Err(crate::Error::Change(ChangeError::RevisionPending { .. })) => {
+            // The lock is this run's own, so it does not name the unfinished change.
+            let head = chain_model::state::Head {
+                lock: None,
+                ..chain.head
+            };
+            let (change, hint) = (
+                head.unfinished_change(),
+                head.resume_command(&chain.resolved.namespace),
+            );
+            return Err(ScheduleError::Unfinished { change, hint }.into());
+        }
         result => result?,
     }
     if chain.head.applied >= chain.head.revision {

@@ -9,7 +9,7 @@ use chain_runtime::contract::Subject;
 
 use crate::Result;
 use crate::backup::volumes::remove_left_pods;
-use crate::change::{Comparison, Options, Preview};
+use crate::change::{ChangeEvent, Comparison, Options, Preview};
 use crate::status::Selection;
 use crate::stored::ChainContext;
 use crate::stored::{key_check, other_copies::CopySearch};
@@ -143,7 +143,7 @@ impl Engine {
             |names| names.join(", "),
         );
         let command = format!("{} {label}", if stop { "stop" } else { "start" });
-        let named = names.map_or(Stopped::All(true), |names| {
+        let selection = names.map_or(Stopped::All(true), |names| {
             Stopped::Some(names.iter().cloned().collect())
         });
         let owned;
@@ -151,7 +151,7 @@ impl Engine {
             chain
         } else {
             let locked = self.own_as_it_is(chain, &command, progress).await?;
-            let selected = stopped(&named, &locked.topology.subjects)?;
+            let selected = stopped(&selection, &locked.topology.subjects)?;
             report_cleanup(
                 Box::pin(self.clean_up(&locked, &selected, progress)).await,
                 progress,
@@ -174,7 +174,7 @@ impl Engine {
         let wanted = names.map_or(Ok(Stopped::All(stop)), |names| {
             changed(names, stop, &current, subjects)
         })?;
-        let mut nodes = stopped(&named, subjects)?;
+        let mut nodes = stopped(&selection, subjects)?;
         if names.is_none() && !stop {
             // A half-repaired node starts only if the user names it.
             nodes.retain(|id| {
@@ -211,6 +211,14 @@ impl Engine {
         }
         let plan =
             Box::pin(self.set_stopped(chain, &nodes, wanted.clone(), options, progress)).await?;
+        if !stop && chain.head.applied == chain.head.revision {
+            for loss in
+                Box::pin(self.replace_lost_volumes(chain, &nodes, request.timeout, progress))
+                    .await?
+            {
+                progress.emit(ChangeEvent::LostVolume(&loss));
+            }
+        }
         plan.finish_hooks(progress).await?;
         Ok((Outcome::Changed, wanted))
     }

@@ -3,32 +3,60 @@
 use chain_cluster::status::Fault;
 use chain_model::state::Store as _;
 use chain_runtime::contract::Subject;
+use std::collections::BTreeSet;
+use std::time::Duration;
 
 use super::disruption::workload;
 use super::{ChangeEvent, Plan};
+use super::{Options, Request};
+use crate::Engine;
 use crate::backup::volumes::object_id;
-use crate::stored::lost_volumes::LostVolumes;
+use crate::stored::ChainContext;
 use crate::stored::lost_volumes::{find, needs_repair};
 use crate::transaction::edit_head;
 use crate::{Progress, Result};
 use chain_cluster::object_api::identify;
 use chain_model::state::store::digest_of;
 
-impl Plan {
-    /// Creates an empty PVC for each lost volume, and applies nothing else. The request must not prune.
-    pub(crate) async fn replace_volumes(
-        mut self,
-        lost: &LostVolumes,
+impl Engine {
+    /// Creates an empty PVC for each lost volume of these nodes, and applies nothing else. Returns the nodes that now need `repair`.
+    pub(crate) async fn replace_lost_volumes(
+        &self,
+        chain: &ChainContext,
+        nodes: &BTreeSet<String>,
+        timeout: Duration,
         progress: &Progress,
-    ) -> Result<()> {
+    ) -> Result<Vec<Fault>> {
+        let (is_selected, applied) = (
+            |node: &Subject| nodes.contains(&node.id),
+            chain.revision.inventory.iter(),
+        );
+        let lost = find(
+            &chain.clusters,
+            &chain.head.chain,
+            &chain.topology.subjects,
+            is_selected,
+            applied,
+        )
+        .await?;
+        if lost.is_empty() {
+            return Ok(Vec::new());
+        }
+        let options = Options {
+            timeout,
+            no_prune: true,
+            ..Options::default()
+        };
+        let request = Request::new(chain.latest_file().await?, options);
+        let mut plan = Box::pin(self.plan_unchecked(request, &Progress::default())).await?;
         let mut claims = Vec::new();
-        for (node, volumes) in self
-            .own_subjects()
+        for (node, volumes) in chain
+            .nodes()
             .filter_map(|node| Some((node, lost.get(&node.id)?)))
         {
-            if needs_repair(&self.prepared.outcome.services, &node.kind) {
-                edit_head(&self.chain.store, |head| {
-                    head.mark_lost_volumes(&node.id, volumes.clone())
+            if needs_repair(&chain.services, &node.kind) {
+                edit_head(&chain.store, |head| {
+                    head.mark_lost_volumes(&node.id, volumes.clone());
                 })
                 .await?;
             }
@@ -37,15 +65,22 @@ impl Plan {
                 .filter_map(|volume| Some(format!("{}-{volume}", workload(node)?.name)));
             claims.extend(names.map(|name| object_id(node, "", "PersistentVolumeClaim", &name)));
         }
-        for part in &mut self.parts {
+        for part in &mut plan.parts {
             part.objects.retain(|object| {
                 identify(object, &part.cluster, &part.connection.namespace)
                     .is_ok_and(|id| claims.contains(&id))
             });
         }
-        self.apply_objects(progress).await
+        plan.apply_objects(progress).await?;
+        let head = crate::transaction::current()?
+            .read(&chain.store)
+            .await?
+            .head;
+        Ok(Fault::of_lost_volumes(&head, &chain.resolved.namespace))
     }
+}
 
+impl Plan {
     /// Returns a digest of the rendered objects that does not depend on which nodes run or vote.
     pub(crate) fn configuration_digest(&self) -> String {
         let objects = self.parts.iter().flat_map(|part| &part.objects);

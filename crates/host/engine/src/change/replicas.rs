@@ -15,9 +15,11 @@ use super::checks::ClusterChecks;
 use super::disruption::workload;
 use super::rollout::Rollout;
 use super::{ChangeError, ChangeEvent, Options, Plan, Request, Summary, Updates};
+use crate::journal::edit_journal;
 use crate::stored::ChainContext;
 use crate::transaction::{self, edit_head};
 use crate::{Engine, Progress, Result};
+use chain_cluster::compare::git_managers::is_applied_from_git;
 use chain_cluster::compare::{applied_fields, is_unchanged};
 use chain_cluster::object_api::{ApiKind, identify};
 use chain_cluster::readiness::readiness;
@@ -50,6 +52,13 @@ fn rescaled(id: &ObjectId, live: &Value, rendered: &Value) -> Value {
         "metadata": {"name": id.name, "namespace": id.namespace},
     });
     let mut object = applied_fields(live);
+    // The first apply after a chain has left Git removes the labels and annotations of the tool.
+    if let Some(metadata) = rendered
+        .get("metadata")
+        .filter(|_| is_applied_from_git(live))
+    {
+        set(&mut object, &[], "metadata", metadata.clone());
+    }
     for path in scaled_fields(&id.kind) {
         let wanted = get(rendered, path);
         if let Some((name, parent)) = path.split_last().filter(|_| wanted != get(&object, path)) {
@@ -158,8 +167,8 @@ impl Engine {
                 .map(String::as_str)
                 .chain([node]);
             let entries = stopping.map(|id| (id.to_owned(), digest.to_owned()));
-            edit_head(&chain.store, |head| {
-                head.edit_journal(|journal| journal.repairing.extend(entries.clone()))
+            edit_journal(&chain.store, |journal| {
+                journal.repairing.extend(entries.clone());
             })
             .await?;
         } else {
@@ -205,10 +214,7 @@ pub(crate) fn with_descendants(chain: &ChainContext, node: &str) -> Result<BTree
 }
 
 async fn release(chain: &ChainContext, nodes: &BTreeSet<String>) -> Result<()> {
-    Ok(edit_head(&chain.store, |head| {
-        head.edit_journal(|journal| journal.release(nodes))
-    })
-    .await?)
+    Ok(edit_journal(&chain.store, |journal| journal.release(nodes)).await?)
 }
 
 impl Plan {
@@ -315,13 +321,11 @@ impl Plan {
                 )
             })
             .collect();
-        let recording = edit_head(&self.chain.store, |head| {
-            head.edit_journal(|journal| {
-                let held: BTreeSet<String> = journal.nodes().cloned().collect();
-                journal
-                    .paused
-                    .extend(entries.iter().filter(|(id, _)| !held.contains(id)).cloned());
-            });
+        let recording = edit_journal(&self.chain.store, |journal| {
+            let held: BTreeSet<String> = journal.nodes().cloned().collect();
+            journal
+                .paused
+                .extend(entries.iter().filter(|(id, _)| !held.contains(id)).cloned());
         });
         Ok(recording.await?)
     }
@@ -384,7 +388,7 @@ impl Plan {
             head.edit_journal(|journal| {
                 journal
                     .paused
-                    .extend(starting.iter().map(|id| (id.clone(), false)))
+                    .extend(starting.iter().map(|id| (id.clone(), false)));
             });
         });
         storing.await?;

@@ -12,9 +12,10 @@ use chain_render::run::Renewal;
 use super::preflight::namespace_uid;
 use super::reporter::ApplyReporter;
 use super::{ChangeEvent, Plan, PrepareOptions};
+use crate::journal::edit_journal;
 use crate::operate::health;
 use crate::stored::ChainContext;
-use crate::transaction::{self, edit_head};
+use crate::transaction;
 use crate::{Engine, Progress, Result};
 use chain_transaction::{Commit, CommitError, Transaction};
 
@@ -118,8 +119,8 @@ impl<'a> Rollout<'a> {
             .awaiting_rollout
             .is_empty()
         {
-            edit_head(&self.plan.chain.store, |head| {
-                head.edit_journal(|journal| journal.awaiting_rollout.clear())
+            edit_journal(&self.plan.chain.store, |journal| {
+                journal.awaiting_rollout.clear();
             })
             .await?;
         }

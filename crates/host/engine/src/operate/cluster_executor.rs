@@ -242,7 +242,7 @@ impl<S: Store> StepExecutor for ClusterExecutor<'_, S> {
     async fn remember(&self, on: &Subject, key: &str, state: Value) -> Result<Response, Failure> {
         let stored = if transaction::is_locked() {
             transaction::edit_head(self.store, |head| {
-                head.set_mark(&on.id, key, Some(state.clone()))
+                head.set_mark(&on.id, key, Some(state.clone()));
             })
             .await
         } else {

@@ -12,7 +12,7 @@ use serde_json::json;
 
 use super::{RepairError, Request};
 use crate::backup::volumes::{self, remove_left_pods};
-use crate::change::{Options, Plan, with_descendants};
+use crate::change::{Options, with_descendants};
 use crate::operate::cluster_executor::{Amend, Amendment, NodeStep};
 use crate::stop::changed;
 use crate::stored::ChainContext;
@@ -93,16 +93,17 @@ impl NodeSteps<'_> {
         Options {
             timeout: self.request.timeout,
             allow_quorum_loss: self.request.allow_quorum_loss,
-            no_prune: true,
+
             command: Some(self.revision_name()),
             ..Options::default()
         }
     }
 
-    /// Renders the latest revision.
-    pub(super) async fn plan(self) -> Result<Plan> {
+    /// Renders the latest revision, and returns a digest of its configuration.
+    async fn digest(self) -> Result<String> {
         let request = change::Request::new(self.chain.latest_file().await?, self.options());
-        Box::pin(self.engine.plan_unchecked(request, &Progress::default())).await
+        let plan = Box::pin(self.engine.plan_unchecked(request, &Progress::default())).await?;
+        Ok(plan.configuration_digest())
     }
 
     /// Returns the configuration from before the repair, which an interrupted command may have begun.
@@ -111,7 +112,7 @@ impl NodeSteps<'_> {
         let digest = match journal.repairing.remove(&self.node.id) {
             Some(digest) => digest,
             None if journal.awaiting_rollout.contains(&self.node.id) => String::new(),
-            None => self.plan().await?.configuration_digest(),
+            None => self.digest().await?,
         };
         let may_render = self
             .engine
@@ -140,7 +141,7 @@ impl NodeSteps<'_> {
                 &chain.topology.subjects,
             )?);
         }
-        if self.plan().await?.configuration_digest() == *self.configuration.digest.borrow() {
+        if self.digest().await? == *self.configuration.digest.borrow() {
             return match wanted {
                 Some(wanted) => engine
                     .set_stopped(chain, &nodes, wanted, self.options(), self.progress)
@@ -196,9 +197,7 @@ impl NodeSteps<'_> {
         }
         change::apply_amendment(engine, chain, amendment, &name, allow_quorum_loss, progress)
             .await?;
-        self.configuration
-            .digest
-            .replace(self.plan().await?.configuration_digest());
+        self.configuration.digest.replace(self.digest().await?);
         Ok(())
     }
 

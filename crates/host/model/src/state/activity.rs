@@ -147,20 +147,20 @@ impl Head {
             findings.push(
                 code.error(message, None)
                     .resolved_by(remedy, &self.chain, home),
-            )
+            );
         };
         if journal.needs_cleanup() {
             let paused = journal
                 .paused
                 .keys()
-                .map(|id| format!("{} stopped", name_of_id(id)));
+                .map(|id| format!("stopped node {}", name_of_id(id)));
             let left: Vec<String> = paused
                 .chain(journal.temporary.iter().map(ToString::to_string))
                 .collect();
             let left = list(&left.iter().map(String::as_str).collect::<Vec<_>>());
             add(
                 Code::CommandInterrupted,
-                format!("{} was interrupted, and left {left}", journal.command),
+                format!("{} was interrupted; left over: {left}", journal.command),
                 Remedy::CleanUp,
             );
         } else if self.lock.is_some() && !self.is_unfinished() && journal.repairing.is_empty() {

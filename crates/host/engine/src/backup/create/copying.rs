@@ -67,7 +67,7 @@ impl Copier<'_> {
             volume_pod::wait_stopped(&own.connection, &own.workload, self.request.timeout).await?;
             return self.copy_claims(own, &own.mounts(), failed).await;
         };
-        let copies = |volume: &SavedVolume| {
+        let objects = |volume: &SavedVolume| {
             let kinds = [
                 ("", "PersistentVolumeClaim"),
                 (snapshots::GROUP, "VolumeSnapshot"),
@@ -85,12 +85,12 @@ impl Copier<'_> {
                 .collect()
         };
         for volume in &own.volumes {
-            journal::add_temporary(self.chain, &copies(volume)).await?;
+            journal::add_temporary(self.chain, &objects(volume)).await?;
         }
         let copied = self.copy_snapshots(own, classes, failed).await;
         for volume in &own.volumes {
             if let Err(error) =
-                journal::remove_temporary(self.chain, &copies(volume), self.request.timeout).await
+                journal::remove_temporary(self.chain, &objects(volume), self.request.timeout).await
             {
                 let event = BackupEvent::SnapshotLeft(&volume.claim, &error);
                 self.progress.emit(event);

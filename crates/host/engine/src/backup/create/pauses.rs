@@ -68,7 +68,7 @@ impl Pauses<'_> {
             copier.copy(node).await?;
             self.check_still_paused(node).await
         };
-        let copied = Box::pin(copying).await;
+        let result = Box::pin(copying).await;
         let paused = transaction::current()?
             .read(&chain.store)
             .await?
@@ -83,7 +83,7 @@ impl Pauses<'_> {
             resumed =
                 Box::pin(engine.resume(chain, &nodes, self.request.timeout, self.progress)).await;
         }
-        copied.and(resumed).map(|()| paused.get(id) == Some(&true))
+        result.and(resumed).map(|()| paused.get(id) == Some(&true))
     }
 
     /// Fails if another tool, which ignores the lock, has started the node during the copy.
