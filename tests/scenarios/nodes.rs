@@ -53,6 +53,8 @@ pub async fn follow(nodes: Arc<tokio::sync::Mutex<Nodes>>, connection: Connectio
     let config = Config::default().labels(&format!("chain.dev/chain={name}"));
     let mut events = watcher(kube::Api::<Pod>::all(connection.client.clone()), config).boxed();
     let mut known = BTreeSet::new();
+    // Indexed by pod, because a Deployment runs two pods of one node during a rolling update.
+    let mut running = Objects::new();
     loop {
         let (pod, exists) =
             match tokio::time::timeout(Duration::from_millis(50), events.next()).await {
@@ -70,10 +72,14 @@ pub async fn follow(nodes: Arc<tokio::sync::Mutex<Nodes>>, connection: Connectio
             }
             if exists && runs(&pod) {
                 nodes.apply_discards(&pod);
-                nodes.pods.insert(node, pod);
-            } else if nodes.pods.get(&node).map(uid) == Some(uid(&pod)) {
-                nodes.pods.remove(&node);
+                running.insert(path_of(&pod), pod);
+            } else {
+                running.remove(&path_of(&pod));
             }
+            nodes.pods = running
+                .values()
+                .map(|pod| (label(pod, "node").to_owned(), pod.clone()))
+                .collect();
         }
         nodes.listen(&connection).await;
         nodes.advance();
