@@ -59,12 +59,30 @@ pub enum CommitError {
 }
 
 impl Commit<'_> {
-    /// Returns the first state to write. It has the claims of both the last revision and this one.
+    /// Returns the first state to write. It has the subjects and claims of both the last revision and this one.
     pub fn first_head(&self) -> Head {
         let mut head = self.head.clone();
         let claims: BTreeSet<&String> = self.head.claims.iter().chain(self.claims).collect();
         head.claims = claims.into_iter().cloned().collect();
+        if let Some(base) = self.base {
+            self.copy_retirement(base, &mut head);
+        }
         head
+    }
+
+    /// For each subject that this revision removes, copies whether it is retired and which hooks are due.
+    fn copy_retirement(&self, from: &Head, to: &mut Head) {
+        for (id, _) in self
+            .head
+            .subjects
+            .iter()
+            .filter(|(_, record)| record.retired)
+        {
+            if let (Some(from), Some(to)) = (from.subjects.get(id), to.subjects.get_mut(id)) {
+                to.retired = from.retired;
+                to.due.clone_from(&from.due);
+            }
+        }
     }
 
     /// Locks the chain, or creates its state record. Nothing renews this lock, so use it only for a short write.
@@ -101,8 +119,9 @@ impl Commit<'_> {
         self.revision.inventory.iter().chain(self.previous)
     }
 
-    /// Makes the state name the keys and the revision.
+    /// Makes the state name the keys and the revision, and retires the removed subjects.
     fn complete(&self, head: &mut Head) {
+        self.copy_retirement(self.head, head);
         for NewVault { name, vault, .. } in self.vaults.iter().chain(&self.found) {
             if let Some(record) = head.subjects.get_mut(&vault.subject)
                 && record.vaults.iter().all(|known| known.name != *name)
