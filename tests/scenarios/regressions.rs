@@ -298,3 +298,30 @@ fn start_replaces_a_deleted_volume_and_names_the_repair() {
         .assert_contains("kubectl chain repair node1");
     assert_eq!(world.now.claims.len(), 3);
 }
+
+#[test]
+fn a_removal_that_is_killed_before_its_revision_keeps_the_node() {
+    replay(
+        "cita",
+        "scale --nodes 4; kill 2,after,PUT scale --nodes 3; heal; scale --nodes 3",
+    );
+}
+
+#[test]
+fn a_stopped_chain_keeps_its_validators() {
+    let mut world = start("besu");
+    for step in [
+        "scale --nodes 6",
+        "run add-validator node4",
+        "stop --all",
+        "scale --nodes 5",
+    ] {
+        world.expect(step, &[0]);
+    }
+    let refusal = world.expect("scale --nodes 4", &[1]);
+    refusal.assert_contains("kubectl chain start");
+    refusal.assert_contains("remove-validator validator=node4");
+    world
+        .expect("scale --nodes 2", &[1])
+        .assert_contains("would lose quorum");
+}

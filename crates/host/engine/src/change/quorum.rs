@@ -17,6 +17,7 @@ use chain_cluster::{ClusterError, Clusters};
 use chain_model::state::{ObjectId, PublicData};
 use chain_operate::operate::{OperateError, QUORUM, hooks, serves};
 use chain_plugin_sdk::quorum::Group;
+use chain_process::suggestion::suggest;
 use chain_render::disruption::Margin;
 use chain_render::expand::topology;
 use chain_render::quorum::{NodeChanges, PluginQuorums, Running, ask};
@@ -43,13 +44,17 @@ impl Plan {
     pub(super) async fn check_quorum(&self, progress: &Progress) -> Result<()> {
         let (prepared, options) = (&self.prepared, &self.request.options);
         let mut changes = prepared.changes.clone();
-        // A user who stops the whole chain wants it to stop.
         let keeps_running = self
             .own_subjects()
             .filter(|node| !chain_model::addon::is_addon_kind(&node.kind))
             .any(|node| node.workload.is_some() && !changes.stopped.contains(&node.id));
-        if options.allow_quorum_loss || !keeps_running {
+        if options.allow_quorum_loss {
             return Ok(());
+        }
+        // A stopped chain needs no quorum now, but it must keep the voters for its next start.
+        if !keeps_running {
+            changes.stopped.clear();
+            changes.stopping.clear();
         }
         let follows = prepared.quorums.iter().any(|quorum| quorum.follows);
         if options.no_prune && !follows {
@@ -61,7 +66,7 @@ impl Plan {
         };
         let loses_voters =
             changes.removed.iter().any(|node| self.may_vote(node)) || has_voter(&changes.stopping);
-        let adds_voters = follows && has_voter(&changes.added);
+        let adds_voters = keeps_running && follows && has_voter(&changes.added);
         if !loses_voters && !adds_voters {
             return Ok(());
         }
@@ -83,7 +88,18 @@ impl Plan {
             .cloned()
             .collect();
         let mut up = self.ready_nodes(&intact).await?;
-        let answer = self.ask_for_quorums(&changes, &up, progress).await?;
+        let mut answer = self.ask_for_quorums(&changes, &up, progress).await?;
+        if !keeps_running {
+            up = intact.iter().map(|node| node.id.clone()).collect();
+            let start = suggest!("start", prepared.head.chain, "--all");
+            for quorum in answer
+                .quorums
+                .iter_mut()
+                .filter(|quorum| !quorum.hint.is_empty())
+            {
+                quorum.hint = format!("start the chain: {start}\nhint: {}", quorum.hint);
+            }
+        }
         for (plugin, note) in &answer.notes {
             progress.emit(Event::PluginNote { plugin, note });
         }
