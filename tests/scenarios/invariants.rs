@@ -213,7 +213,10 @@ impl Transition<'_> {
                 && self.any_unfinished(|command| command.verb() == "repair" && command.names(node));
             let is_in_scope = gets_raft_id
                 || (renders && self.any_unfinished(|command| command.configures(node)));
-            let spreads = has_image(&new, BAD_IMAGE) && !has_image(&old, BAD_IMAGE);
+            // A new node gets the image that all other nodes have.
+            let inherits = !before.workloads.contains_key(node)
+                && before.head["applied"] == before.head["revision"];
+            let spreads = has_image(&new, BAD_IMAGE) && !has_image(&old, BAD_IMAGE) && !inherits;
             require!(
                 "scope",
                 !spreads

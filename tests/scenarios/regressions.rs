@@ -325,3 +325,15 @@ fn a_stopped_chain_keeps_its_validators() {
         .expect("scale --nodes 2", &[1])
         .assert_contains("would lose quorum");
 }
+
+#[test]
+fn an_upgrade_starts_a_repaired_raft_node_that_was_stopped() {
+    let mut world = start("qr-22a52ba");
+    world.expect("lose-volume node1", &[]);
+    world.expect("stop node1", &[0]);
+    world
+        .expect("repair node1", &[1])
+        .assert_contains("kubectl chain apply");
+    world.expect("apply --timeout 1m", &[0]);
+    world.expect("heal", &[0]);
+}

@@ -200,12 +200,15 @@ impl Plan {
             subjects: subjects.iter().collect(),
             changes,
         };
+        // The rollout starts and checks a repaired node first, so that node has its vote again.
+        let repaired = prepared.head.journal().awaiting_rollout;
+        let lacks_data = |id: &str| self.needs_repair(id) && !repaired.contains(id);
         let limit = |quorum: &Group| {
             let has_node = |id: &str| places.contains_key(id);
             // A voter whose pod is ready but which takes no part, as after a lost volume, is as good as stopped.
             let idle: Vec<&str> = up
                 .iter()
-                .filter(|id| quorum.away.contains(*id) || self.needs_repair(id))
+                .filter(|id| quorum.away.contains(*id) || lacks_data(id))
                 .map(String::as_str)
                 .collect();
             let mut out = changes.stopped.clone();

@@ -337,7 +337,7 @@ impl Plan {
 
     /// Stores a copy of the latest revision with the plan's list of stopped nodes. The copy is as unfinished or failed as the
     /// original. The same write of the state ends the pause of `nodes`, and records `starting` as paused.
-    async fn store_stopped(
+    pub(crate) async fn store_stopped(
         &self,
         nodes: &BTreeSet<String>,
         starting: &BTreeSet<String>,

@@ -1,7 +1,7 @@
 //! The steps that only a `repair` hook may take: stop the node, take data out of use, and start the node again.
 
 use std::cell::RefCell;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use chain_cluster::exec::{ExecRequest, exec};
 use chain_cluster::volume_pod;
@@ -93,7 +93,6 @@ impl NodeSteps<'_> {
         Options {
             timeout: self.request.timeout,
             allow_quorum_loss: self.request.allow_quorum_loss,
-
             command: Some(self.revision_name()),
             ..Options::default()
         }
@@ -141,10 +140,15 @@ impl NodeSteps<'_> {
                 &chain.topology.subjects,
             )?);
         }
+        let mut options = self.options();
+        if !self.configuration.may_render {
+            // The new revision copies the pending rollout. A later repair must not mistake that copy for its own change.
+            options.command = Some(format!("start {}", self.node.name));
+        }
         if self.digest().await? == *self.configuration.digest.borrow() {
             return match wanted {
                 Some(wanted) => engine
-                    .set_stopped(chain, &nodes, wanted, self.options(), self.progress)
+                    .set_stopped(chain, &nodes, wanted, options, self.progress)
                     .await
                     .map(drop),
                 None => {
@@ -165,9 +169,19 @@ impl NodeSteps<'_> {
             head.edit_journal(|journal| {
                 let held = journal.repairing.extract_if(.., |id, _| nodes.contains(id));
                 journal.awaiting_rollout.extend(held.map(|(id, _)| id));
+                journal
+                    .awaiting_rollout
+                    .extend(wanted.is_some().then(|| id.clone()));
             });
         });
         handing_over.await?;
+        if wanted.is_some() && !self.configuration.may_render {
+            // The rollout starts the node only if the spec no longer stops it.
+            let (none, quiet) = (&BTreeSet::new(), &Progress::default());
+            let plan =
+                Box::pin(engine.plan_replicas(chain, none, wanted.clone(), options, quiet)).await?;
+            plan.store_stopped(none, none).await?;
+        }
         self.apply(&Amendment::Spec(
             json!({"stopped": wanted.unwrap_or(current)}),
         ))
