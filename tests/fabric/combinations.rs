@@ -54,7 +54,7 @@ async fn every_combination_is_taken_strictly_by_the_server() {
     }
     assert!(lines.len() > 20, "{}", lines.len());
     for line in lines {
-        let said = one.validate_output(&format!("{line} --dry-run=client -o yaml"));
-        assert!(!said.contains("Warning"), "{line}\n{said}");
+        one.validate_output(&format!("{line} --dry-run=client -o yaml"))
+            .await;
     }
 }

@@ -123,7 +123,7 @@ async fn every_combination_is_taken_strictly_by_the_server() {
             let line = format!(
                 "create evm --stack evm --consensus {consensus} {more} --monitor prometheus --dry-run=client -o yaml"
             );
-            one.validate_output(&line);
+            one.validate_output(&line).await;
         }
     }
 }

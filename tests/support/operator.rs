@@ -7,6 +7,9 @@ use assert_cmd::Command;
 use chain_cluster::Connection;
 use chain_cluster::object_api::ApiKind;
 use chain_cluster::request::ListQuery;
+use kube::Resource as _;
+use kube::api::{ApiResource, DynamicObject, TypeMeta};
+use serde::Deserialize as _;
 use serde_json::Value;
 
 use super::hints;
@@ -136,17 +139,42 @@ impl Operator {
         String::from_utf8_lossy(&output.stdout).into_owned()
     }
 
-    /// Panics unless the API server accepts the YAML that `line` prints. Returns the warnings of kubectl.
-    pub fn validate_output(&self, line: &str) -> String {
-        let output = Command::new("kubectl")
-            .args(["apply", "--dry-run=server", "--validate=strict", "-f", "-"])
-            .write_stdin(self.run(line))
-            .env("KUBECONFIG", &self.kubeconfig)
-            .output()
-            .unwrap();
-        let said = String::from_utf8_lossy(&output.stderr).into_owned();
-        assert!(output.status.success(), "{line}\n{said}");
-        said
+    /// Panics unless the API server accepts the YAML that `line` prints, without any warning.
+    pub async fn validate_output(&self, line: &str) {
+        let complaints = self.validate(&self.run(line)).await;
+        assert!(complaints.is_empty(), "{line}\n{complaints:#?}");
+    }
+
+    /// Creates each object in a strict dry run, and returns the errors and warnings. kubectl needs far more CPU time for that.
+    pub async fn validate(&self, yaml: &str) -> Vec<String> {
+        let mut complaints = Vec::new();
+        for document in serde_yaml::Deserializer::from_str(yaml) {
+            let object = Value::deserialize(document).unwrap();
+            let types = TypeMeta::deserialize(&object).unwrap();
+            let kind = ApiResource::from_gvk(&types.try_into().unwrap());
+            let path = DynamicObject::url_path(&kind, object["metadata"]["namespace"].as_str());
+            let request = http::Request::post(format!("{path}?dryRun=All&fieldValidation=Strict"))
+                .header("content-type", "application/json")
+                .body(serde_json::to_vec(&object).unwrap().into());
+            let (head, body) = self
+                .admin
+                .client
+                .send(request.unwrap())
+                .await
+                .unwrap()
+                .into_parts();
+            let body = body.collect_bytes().await.unwrap();
+            complaints.extend(
+                head.headers
+                    .get_all("warning")
+                    .iter()
+                    .map(|warning| format!("{path}: {warning:?}")),
+            );
+            if !head.status.is_success() {
+                complaints.push(format!("{path}: {}", String::from_utf8_lossy(&body)));
+            }
+        }
+        complaints
     }
 
     /// Sets the address of a load balancer in the status of an object, as the load balancer's controller does.
