@@ -4,7 +4,7 @@ use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD as BASE64;
 
 use super::*;
-use crate::support::sample::sample;
+use crate::support::sample::{count_points, sample};
 
 /// UID of every vault by name.
 pub async fn vaults(connection: &Connection) -> BTreeMap<String, String> {
@@ -164,10 +164,7 @@ fn points(tool: &Tool, sweep: &Sweep) -> usize {
         .output()
         .unwrap();
     assert!(output.status.success(), "{}", text(&output.stderr));
-    std::fs::read_to_string(&file)
-        .unwrap_or_default()
-        .lines()
-        .count()
+    count_points(&std::fs::read_to_string(&file).unwrap_or_default())
 }
 
 /// Stops the command at point `at`, looks, runs it again, looks again.

@@ -9,7 +9,7 @@ use serde_json::Value;
 
 use super::Operator;
 use super::plane::plane;
-use crate::support::sample::sample;
+use crate::support::sample::{count_points, sample};
 
 async fn names(of: &Operator, group: &str, kind: &str, namespace: &str) -> Vec<String> {
     let kind = ApiKind::known(group, kind).unwrap();
@@ -228,7 +228,7 @@ async fn a_run_that_stopped_among_the_places_is_finished_by_the_next() {
         .position(|it| it.contains("-vault-"))
         .unwrap()
         + 1;
-    let last = points.lines().count();
+    let last = count_points(&points);
     let of_heads: Vec<&str> = points
         .lines()
         .filter(|it| it.contains("after DELETE") && it.contains("chain-net"))

@@ -1,5 +1,6 @@
 //! Chooses the points at which a crash test stops the host.
 
+use std::collections::BTreeSet;
 use std::hash::{BuildHasher as _, BuildHasherDefault, DefaultHasher};
 
 /// The number of points that `make test` tries in each sweep.
@@ -20,4 +21,14 @@ pub fn sample(points: impl IntoIterator<Item = usize>) -> Vec<usize> {
             range[usize::try_from(hash % range.len() as u64).unwrap()]
         })
         .collect()
+}
+
+/// Counts the points in a `CHAIN_CRASH_COUNT` file that every run passes. A command repeats a deletion only if a controller
+/// has just changed the object.
+pub fn count_points(points: &str) -> usize {
+    let mut seen = BTreeSet::new();
+    let names = points.lines().map(|line| line.split_once(' ').unwrap().1);
+    names
+        .filter(|name| !name.contains(" DELETE ") || seen.insert(*name))
+        .count()
 }
