@@ -337,3 +337,15 @@ fn an_upgrade_starts_a_repaired_raft_node_that_was_stopped() {
     world.expect("apply --timeout 1m", &[0]);
     world.expect("heal", &[0]);
 }
+
+#[test]
+fn doctor_names_the_stopped_peer_for_which_a_hook_waits() {
+    let mut world = start("fabric");
+    world.expect("stop peer1.org1", &[0]);
+    world.expect("scale --peers 3 --timeout 3s", &[1]);
+    world
+        .expect("doctor", &[1])
+        .assert_contains("kubectl chain start peer1.org1");
+    world.expect("start peer1.org1", &[0]);
+    world.step("heal").unwrap();
+}

@@ -40,22 +40,30 @@ pub(super) async fn advise(
             )
     };
     if let Some(finding) = findings.iter_mut().find(restarts) {
-        let nodes = stopped_voters(chain).await?;
+        // The hook `after-ready` may wait for any node, such as a peer that must join a channel.
+        let needs_all = chain
+            .head
+            .subjects
+            .values()
+            .any(|record| record.due.contains("after-ready"));
+        let nodes = blocking_nodes(chain, needs_all).await?;
         if !nodes.is_empty()
             && let Some(start) = (Remedy::Start { nodes }).command(name, home)
         {
-            let advice = [
-                "\nif that command would break quorum, first run: ",
-                &start.to_string(),
-            ];
+            let lead = if needs_all {
+                "\nthat command may wait for the stopped nodes; to start them first, run: "
+            } else {
+                "\nif that command would break quorum, first run: "
+            };
+            let advice = [lead, &start.to_string()];
             finding.hint.get_or_insert_default().extend(advice);
         }
     }
     Ok(())
 }
 
-/// Returns the names of the voters that the user has stopped in a running chain.
-async fn stopped_voters(chain: &ChainContext) -> Result<Vec<String>> {
+/// Returns the names of the voters that the user has stopped in a running chain. With `needs_all`, includes nodes without a vote.
+async fn blocking_nodes(chain: &ChainContext, needs_all: bool) -> Result<Vec<String>> {
     let Some(named) = chain
         .resolved
         .spec
@@ -67,13 +75,14 @@ async fn stopped_voters(chain: &ChainContext) -> Result<Vec<String>> {
     };
     let stopped = stopped(named, &chain.topology.subjects)?;
     let quorums = NetworkHooks::new(chain)?.quorums(&[]).await?;
-    let voters = chain.nodes().filter(|node| {
+    let nodes = chain.nodes().filter(|node| {
         stopped.contains(&node.id)
-            && quorums
-                .iter()
-                .any(|quorum| quorum.voters.contains(&node.id))
+            && (needs_all
+                || quorums
+                    .iter()
+                    .any(|quorum| quorum.voters.contains(&node.id)))
     });
-    Ok(voters.map(|node| node.name.clone()).collect())
+    Ok(nodes.map(|node| node.name.clone()).collect())
 }
 
 /// Returns the revision before the last change of an image, if an unready node was stopped during that change. The rollout could
