@@ -203,3 +203,23 @@ async fn a_failing_or_stalled_tar_ends_the_command() {
     stderr.assert_contains("cannot restore demo-0-data of node0");
     stderr.assert_contains("No space left on device");
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_stream_that_loses_its_end_fails_the_backup() {
+    volumes(plane()).unwrap();
+    let home = Operator::new(plane(), "truncated").await;
+    write_keys(&home);
+    home.run("create demo --nodes 1 --expose-type ClusterIP --wait");
+    home.run("stop demo --all");
+    // The whole command sends zeros, which look like the end of an archive, and reports success.
+    let pod = plane()
+        .pods_folder()
+        .unwrap()
+        .join(&home.admin.namespace)
+        .join("demo-0-volumes");
+    replace_tar(&pod, "head -c 10240 /dev/zero");
+    std::fs::rename(pod.join("bin/tar"), pod.join("bin/sh")).unwrap();
+    home.fails("backup demo -o demo.age -R backup.pub")
+        .assert_contains("lost the connection to tar");
+    assert!(!home.home.path().join("demo.age").exists());
+}

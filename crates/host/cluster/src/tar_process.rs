@@ -159,6 +159,11 @@ impl TarProcess {
         }
     }
 
+    /// Returns the error for a stream that ended too early.
+    pub(super) fn disconnected(&self) -> CopyError {
+        self.output.disconnected()
+    }
+
     fn stalled(&self) -> CopyError {
         CopyError::Stalled {
             at: self.output.place.clone(),

@@ -1,6 +1,8 @@
 //! Streams the content of a volume out of a pod that has it, and into one, as an archive of `tar`. Nothing of it is kept here.
 
-use super::copy::CopyError;
+use std::hash::{BuildHasher as _, RandomState};
+
+use super::copy::{CHUNK, CopyError};
 use super::exec::ExecRequest;
 use super::tar_process::{ON_FAILURE, TarProcess};
 
@@ -23,7 +25,16 @@ done
 exec tar xpf -"#;
 
 /// A volume that is being read.
-pub struct VolumeDownload(TarProcess);
+///
+/// An exec stream can lose its last bytes and still report success. So the pod follows a complete archive with a random
+/// marker, and keeps the stream open until that marker has arrived.
+pub struct VolumeDownload {
+    process: TarProcess,
+    marker: String,
+    /// The received bytes that `read` has not returned yet.
+    pending: Vec<u8>,
+    is_complete: bool,
+}
 
 impl VolumeDownload {
     /// Starts to archive a folder in a pod. `command` of the request is not used.
@@ -35,10 +46,15 @@ impl VolumeDownload {
         request: &ExecRequest,
         folder: &str,
     ) -> Result<Self, CopyError> {
-        let command = ["sh", "-c", SAVE, "sh", folder];
-        Ok(Self(
-            TarProcess::start(client, request, &command, false).await?,
-        ))
+        let marker = format!("end-of-volume-{:016x}", RandomState::new().hash_one(folder));
+        let script = format!("({SAVE}) </dev/null && printf {marker} && {{ read -r _ || :; }}");
+        let command = ["sh", "-c", &script, "sh", folder];
+        Ok(Self {
+            process: TarProcess::start(client, request, &command, true).await?,
+            marker,
+            pending: Vec::new(),
+            is_complete: false,
+        })
     }
 
     /// Reads the next `length` bytes of the archive, or fewer at its end.
@@ -46,23 +62,37 @@ impl VolumeDownload {
     /// # Errors
     /// The connection is broken, or the pod sends no data within the request's timeout.
     pub async fn read(&mut self, length: usize) -> Result<Vec<u8>, CopyError> {
-        let (mut bytes, mut filled) = (vec![0; length], 0);
-        while let Some(rest @ [_, ..]) = bytes.get_mut(filled..) {
-            match self.0.read(rest).await? {
+        let (mut bytes, mut chunk) = (std::mem::take(&mut self.pending), vec![0; CHUNK]);
+        bytes.reserve(length + self.marker.len() + CHUNK);
+        // The last bytes may be the start of the marker.
+        while !self.is_complete && bytes.len() < length + self.marker.len() {
+            match self.process.read(&mut chunk).await? {
                 0 => break,
-                count => filled += count,
+                count => bytes.extend_from_slice(chunk.split_at(count).0),
+            }
+            if bytes.ends_with(self.marker.as_bytes()) {
+                bytes.truncate(bytes.len() - self.marker.len());
+                self.is_complete = true;
             }
         }
-        bytes.truncate(filled);
+        self.pending = bytes.split_off(length.min(bytes.len()));
         Ok(bytes)
     }
 
     /// Checks that the archive was complete.
     ///
     /// # Errors
-    /// The program failed.
-    pub async fn finish(self) -> Result<(), CopyError> {
-        self.0.finish().await
+    /// The program failed, or the end of the archive was lost.
+    pub async fn finish(mut self) -> Result<(), CopyError> {
+        while !self.read(CHUNK).await?.is_empty() {}
+        let truncated = self.process.disconnected();
+        let exited = self.process.finish().await;
+        // The marker proves that tar has succeeded, even if the connection breaks afterward.
+        if self.is_complete {
+            Ok(())
+        } else {
+            exited.and(Err(truncated))
+        }
     }
 }
 
