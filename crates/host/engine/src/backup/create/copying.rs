@@ -128,7 +128,7 @@ impl Copier<'_> {
         let pod = node.pod(&self.chain.head.uid, mounts, self.request.image.as_deref());
         let save = async |pod: &ExecRequest| {
             self.interrupt
-                .during(failed.during(self.save(node, pod)))
+                .during(failed.during(Box::pin(self.save(node, pod))))
                 .await
         };
         node.with_pod(self.chain, pod, self.request.timeout, save)
