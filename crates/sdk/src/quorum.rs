@@ -7,10 +7,12 @@
 //! voters.
 
 mod group;
+mod requirement;
 
 use serde::{Deserialize, Serialize};
 
 pub use group::{Group, Groups, Rule};
+pub use requirement::{Condition, Requirement, SPREAD_GROUP};
 
 /// The arguments that the host passes to the operation.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]

@@ -122,7 +122,9 @@ impl<'a> ParsedPart<'a> {
             }
             let labels = get(pod, &["metadata", "labels"]).and_then(Value::as_object);
             for label in labels.into_iter().flat_map(|map| map.keys()) {
-                if label.starts_with("chain.dev/") || label.starts_with("applyset.kubernetes.io/") {
+                let is_reserved =
+                    label.starts_with("chain.dev/") || label.starts_with("applyset.kubernetes.io/");
+                if is_reserved && label != chain_plugin_sdk::quorum::SPREAD_GROUP {
                     let why = format!("metadata.labels: label {label} is reserved");
                     problems.push(self.unusable(&object, &why));
                 }
