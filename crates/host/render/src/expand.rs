@@ -148,9 +148,15 @@ pub fn topology(resolved: &Resolved, subjects: Vec<Subject>) -> Topology {
         stack: resolved.stack.plugin.descriptor.stack.clone(),
         release: resolved.release.clone(),
         subjects,
-        host_features: [STOP_NODE, START_NODE, DISCARD_DATA, folder::HOST_FEATURE]
-            .map(ToOwned::to_owned)
-            .to_vec(),
+        host_features: [
+            STOP_NODE,
+            START_NODE,
+            DISCARD_DATA,
+            folder::HOST_FEATURE,
+            "spread-groups",
+        ]
+        .map(ToOwned::to_owned)
+        .to_vec(),
         extra: json!({
             "services": services,
             "options": Value::Object(resolved.stack.options.public.clone()),

@@ -231,6 +231,12 @@ fn settings(
                         .unwrap_or(&anywhere),
                     &entry.placement,
                 ]),
+                spread: entry
+                    .placement
+                    .spread
+                    .or_else(|| spec.placement.by_kind.get(&subject.kind)?.spread)
+                    .or(spec.placement.spread)
+                    .unwrap_or_default(),
                 pull_secrets: spec.images.pull_secrets.clone(),
                 pull_policy: spec.images.pull_policy.clone(),
                 seed_image: spec.images.seed.clone(),
@@ -269,6 +275,7 @@ fn apply_addon_settings(
     };
     settings.storage = storage(&[&inherited, &addon.storage]);
     settings.placement = placement(&[&chain.placement, &addon.placement]);
+    settings.spread = addon.placement.spread.unwrap_or_default();
     settings.expose = Expose {
         kind: addon.expose.kind.clone(),
         annotations: addon.expose.annotations.clone(),

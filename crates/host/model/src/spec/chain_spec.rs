@@ -339,6 +339,19 @@ pub struct Images {
     pub seed: Option<String>,
 }
 
+/// How the scheduler spreads the pods of a group, such as the validators.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum Spread {
+    /// Across zones and Kubernetes nodes, where possible.
+    #[default]
+    Preferred,
+    /// A pod stays Pending unless it keeps its group even across zones and Kubernetes nodes.
+    Strict,
+    /// Like `Strict`, but zones are only preferred.
+    StrictNodes,
+}
+
 /// Where pods run, in Kubernetes' own words.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", default, deny_unknown_fields)]
@@ -352,7 +365,10 @@ pub struct Placement {
     /// `tolerations` of the pod.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub tolerations: Vec<Value>,
-    /// `topologySpreadConstraints` of the pod; a preferred spread over hosts when absent.
+    /// How strictly the pods of each group are spread.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub spread: Option<Spread>,
+    /// `topologySpreadConstraints` of the pod. They replace `spread`.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub topology_spread_constraints: Vec<Value>,
     /// `priorityClassName` of the pod.

@@ -29,7 +29,7 @@ pub mod text;
 pub use addon::Addon;
 pub use chain_spec::{
     ChainFile, ChainSpec, ClusterEntry, ConnectSecret, Expose, Images, Metadata, NodeEntry, Nodes,
-    OutsidePlugin, Patch, PatchTarget, Placement, Service, Services, Stopped, Storage,
+    OutsidePlugin, Patch, PatchTarget, Placement, Service, Services, Spread, Stopped, Storage,
 };
 pub use load::{LoadedSpec, SpecError};
 pub use locate::Source;

@@ -290,12 +290,15 @@ fn placement() -> Value {
     json!({
         "nodeSelector": key("labels that a Kubernetes node must have to run the pod", json!({"disk": "fast"}), texts()),
         "affinity": key("node and pod affinity rules, as in a pod spec",
-            json!({"podAntiAffinity": {"requiredDuringSchedulingIgnoredDuringExecution": [{"topologyKey": "topology.kubernetes.io/zone"}]}}),
+            json!({"podAntiAffinity": {"requiredDuringSchedulingIgnoredDuringExecution": [
+                {"labelSelector": {"matchLabels": {"app": "database"}}, "topologyKey": "kubernetes.io/hostname"}]}}),
             json!({"type": "object"})),
         "tolerations": key("tolerations for taints, as in a pod spec",
             json!([{"key": "dedicated", "operator": "Equal", "value": "chain", "effect": "NoSchedule"}]), objects()),
-        "topologySpreadConstraints": key("topology spread constraints, as in a pod spec; by default, pods are spread across Kubernetes nodes where possible",
-            json!([{"maxSkew": 1, "topologyKey": "topology.kubernetes.io/zone", "whenUnsatisfiable": "DoNotSchedule"}]), objects()),
+        "spread": key("how to spread each group of pods, such as the validators; `strict` requires different zones, and `strict-nodes` requires different Kubernetes nodes",
+            json!("strict"), json!({"enum": ["preferred", "strict", "strict-nodes"], "default": "preferred"})),
+        "topologySpreadConstraints": key("topology spread constraints, as in a pod spec; they replace `spread`",
+            json!([{"labelSelector": {"matchLabels": {"chain.dev/kind": "node"}}, "maxSkew": 1, "topologyKey": "example.com/rack", "whenUnsatisfiable": "DoNotSchedule"}]), objects()),
         "priorityClassName": key("PriorityClass of the pods", json!("high"), text()),
     })
 }

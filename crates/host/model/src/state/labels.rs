@@ -46,6 +46,8 @@ pub const TLS_PASSTHROUGH: &str = "chain.dev/tls-passthrough";
 pub const INGRESS_SPEC: &str = "chain.dev/ingress-spec";
 /// Label of a Kubernetes node: its CPU architecture.
 pub const ARCHITECTURE: &str = "kubernetes.io/arch";
+/// The label with the zone of a Kubernetes node.
+pub const ZONE: &str = "topology.kubernetes.io/zone";
 /// Annotation `true`: prune and delete leave the object where it is.
 pub const KEEP: &str = "chain.dev/keep";
 /// Annotation `true` of a head: a tool such as Argo CD or Flux applies the chain from Git.

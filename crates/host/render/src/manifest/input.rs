@@ -139,6 +139,8 @@ pub struct SubjectSettings {
     /// Further fields of the pod's spec: `nodeSelector`, `affinity`, `tolerations`, `priorityClassName`, and
     /// `topologySpreadConstraints` in place of the default. Null for none.
     pub placement: Value,
+    /// How strictly its group is spread.
+    pub spread: chain_model::spec::Spread,
     /// Names of pull secrets, in the subject's namespace.
     pub pull_secrets: Vec<String>,
     /// `imagePullPolicy` of every container; what the plugin says when absent.

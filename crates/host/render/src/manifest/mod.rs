@@ -35,6 +35,7 @@ mod routes;
 pub mod schema;
 pub mod seed;
 mod sources;
+mod spread;
 mod unbound;
 mod unpack;
 mod volume_source;

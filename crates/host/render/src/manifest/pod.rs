@@ -82,9 +82,10 @@ pub fn make_template<'a>(
     }
     harden_pod(&mut template, Some(name));
     if let Some(spec) = template.get_mut("spec") {
-        apply_placement(layout, spec, settings);
+        apply_placement(spec, settings);
         apply_role_settings(spec, settings, &services);
     }
+    super::spread::apply(&mut template, layout, subject, group, settings.spread);
     write_plan(plan, &mut template, context);
     if let Some(spec) = template.get_mut("spec") {
         pull_policy(spec, settings);
@@ -209,17 +210,8 @@ fn containers<'a>(spec: Option<&'a mut Value>, field: &str) -> impl Iterator<Ite
         .flatten()
 }
 
-fn apply_placement(layout: &ChainLayout, spec: &mut Value, settings: &SubjectSettings) {
+fn apply_placement(spec: &mut Value, settings: &SubjectSettings) {
     override_with(spec, &settings.placement);
-    fill_missing(
-        spec,
-        json!({"topologySpreadConstraints": [{
-            "labelSelector": {"matchLabels": {labels::CHAIN: layout.chain}},
-            "maxSkew": 1,
-            "topologyKey": "kubernetes.io/hostname",
-            "whenUnsatisfiable": "ScheduleAnyway",
-        }]}),
-    );
     for name in &settings.pull_secrets {
         if list(spec, &["imagePullSecrets"])
             .iter()

@@ -53,6 +53,7 @@ fn full_placement(by_kind: BTreeMap<String, Placement>) -> Placement {
         node_selector: words(),
         affinity: json!({"nodeAffinity": {}}),
         tolerations: vec![json!({"key": "word"})],
+        spread: Some(crate::spec::Spread::Strict),
         topology_spread_constraints: vec![json!({"maxSkew": 1})],
         priority_class_name: word(),
         by_kind,

@@ -1,0 +1,195 @@
+//! Spreads each group of pods across zones and Kubernetes nodes.
+//!
+//! The preference for zones is a pod anti-affinity. A topology spread constraint would make the scheduler ignore every
+//! Kubernetes node without a zone label, and so disable all spreading in a cluster without zones.
+
+use chain_model::addon;
+use chain_model::object::{get, push, set, text};
+use chain_model::spec::Spread;
+use chain_plugin_sdk::quorum::SPREAD_GROUP;
+use chain_runtime::contract::Subject;
+use serde_json::{Value, json};
+
+use super::input::ChainLayout;
+use super::labels::{CHAIN, ZONE};
+
+const HOST: &str = "kubernetes.io/hostname";
+const CONSTRAINTS: &str = "topologySpreadConstraints";
+
+/// Adds the label of the pod's spread group. Adds the scheduling rules, unless the pod has its own constraints.
+pub(super) fn apply(
+    template: &mut Value,
+    layout: &ChainLayout,
+    subject: &Subject,
+    rollout_group: Option<&str>,
+    spread: Spread,
+) {
+    let declared = text(template, &["metadata", "labels", SPREAD_GROUP]);
+    let (group, namespaces) = match addon::owner(&subject.kind, &subject.name) {
+        // An add-on must not displace the pods of the stack.
+        Some(addon) => (format!("addon-{addon}"), Vec::new()),
+        None if declared.is_empty() => (
+            subject.kind.clone(),
+            namespaces(layout, subject, rollout_group),
+        ),
+        None => (declared.to_owned(), Vec::new()),
+    };
+    set(
+        template,
+        &["metadata", "labels"],
+        SPREAD_GROUP,
+        json!(group),
+    );
+    if get(template, &["spec", CONSTRAINTS]).is_some() {
+        return;
+    }
+    let selector = json!({"matchLabels": {CHAIN: layout.chain, SPREAD_GROUP: group}});
+    for (key, is_required) in [
+        (HOST, spread != Spread::Preferred),
+        (ZONE, spread == Spread::Strict),
+    ] {
+        if is_required {
+            // Tainted Kubernetes nodes must not count as empty. `minDomains` then keeps a drain from doubling up a group.
+            let constraint = json!({
+                "labelSelector": selector, "maxSkew": 1, "minDomains": 3, "nodeTaintsPolicy": "Honor",
+                "topologyKey": key, "whenUnsatisfiable": "DoNotSchedule",
+            });
+            push(template, &["spec"], CONSTRAINTS, constraint);
+        } else if key == HOST {
+            let constraint = json!({"labelSelector": selector, "maxSkew": 1, "topologyKey": key, "whenUnsatisfiable": "ScheduleAnyway"});
+            push(template, &["spec"], CONSTRAINTS, constraint);
+        }
+        let mut term = json!({"labelSelector": selector, "topologyKey": key});
+        // A constraint counts only the pods of one namespace.
+        if namespaces.len() > 1 {
+            set(&mut term, &[], "namespaces", json!(namespaces));
+        } else if is_required || key == HOST {
+            continue;
+        }
+        let (rules, rule) = if is_required && key == HOST {
+            ("requiredDuringSchedulingIgnoredDuringExecution", term)
+        } else {
+            (
+                "preferredDuringSchedulingIgnoredDuringExecution",
+                json!({"podAffinityTerm": term, "weight": 100}),
+            )
+        };
+        push(
+            template,
+            &["spec", "affinity", "podAntiAffinity"],
+            rules,
+            rule,
+        );
+    }
+}
+
+/// Returns the namespaces of a rollout group in the subject's cluster.
+fn namespaces<'a>(
+    layout: &'a ChainLayout,
+    subject: &Subject,
+    name: Option<&str>,
+) -> Vec<&'a String> {
+    let groups = layout
+        .groups
+        .iter()
+        .filter(|group| Some(group.name.as_str()) == name);
+    let budgets = groups
+        .flat_map(|group| &group.budgets)
+        .filter(|budget| budget.cluster == subject.cluster);
+    budgets.map(|budget| &budget.namespace).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use chain_model::object::list;
+
+    use super::super::input::{Budget, DisruptionGroup, Limit};
+    use super::*;
+
+    #[test]
+    fn only_strict_needs_zone_labels_and_every_mode_crosses_namespaces() {
+        for (spread, namespaces, expected) in [
+            (
+                Spread::Preferred,
+                "a",
+                "hostname ScheduleAnyway, zone preferred",
+            ),
+            (
+                Spread::StrictNodes,
+                "a",
+                "hostname DoNotSchedule, zone preferred",
+            ),
+            (
+                Spread::Strict,
+                "a",
+                "hostname DoNotSchedule, zone DoNotSchedule",
+            ),
+            (
+                Spread::Preferred,
+                "a b",
+                "hostname ScheduleAnyway, hostname preferred, zone preferred",
+            ),
+            (
+                Spread::StrictNodes,
+                "a b",
+                "hostname DoNotSchedule, zone preferred, hostname required",
+            ),
+        ] {
+            let mut layout = crate::manifest::fixture::layout(1);
+            let budget = |namespace: &str| Budget {
+                cluster: String::new(),
+                namespace: namespace.to_owned(),
+                limit: Limit::MinAvailable(1),
+                description: None,
+            };
+            layout.groups.push(DisruptionGroup {
+                name: "voters".to_owned(),
+                subjects: Vec::new(),
+                budgets: namespaces.split(' ').map(budget).collect(),
+            });
+            let mut pod = json!({});
+            apply(
+                &mut pod,
+                &layout,
+                layout.subjects.last().unwrap(),
+                Some("voters"),
+                spread,
+            );
+            let mut rules: Vec<_> = list(&pod, &["spec", CONSTRAINTS])
+                .iter()
+                .map(|rule| (rule, text(rule, &["whenUnsatisfiable"])))
+                .collect();
+            for mode in ["preferred", "required"] {
+                let terms = list(
+                    &pod,
+                    &[
+                        "spec",
+                        "affinity",
+                        "podAntiAffinity",
+                        &format!("{mode}DuringSchedulingIgnoredDuringExecution"),
+                    ],
+                );
+                rules.extend(
+                    terms
+                        .iter()
+                        .map(|term| (term.get("podAffinityTerm").unwrap_or(term), mode)),
+                );
+            }
+            assert!(
+                rules
+                    .iter()
+                    .all(|(rule, _)| rule["labelSelector"]["matchLabels"][SPREAD_GROUP] == "node")
+            );
+            let rules: Vec<_> = rules
+                .iter()
+                .map(|(rule, mode)| {
+                    format!(
+                        "{} {mode}",
+                        text(rule, &["topologyKey"]).rsplit('/').next().unwrap()
+                    )
+                })
+                .collect();
+            assert_eq!(rules.join(", "), expected);
+        }
+    }
+}
