@@ -14,12 +14,15 @@ use super::Context;
 use crate::ui::terminal::Stdio;
 use crate::ui::{Printer, question, sanitize};
 
-/// Repair a node that lost its volume or whose data is unusable
+/// Repair a node that lost its data or its Kubernetes node
 ///
 /// The command recreates a missing PVC and then runs the steps that the
 /// consensus requires. For example, the node rejoins its channels or gets a new
 /// Raft ID. The command prints its plan first, and asks for confirmation if any
 /// data cannot be recovered.
+///
+/// The command also replaces a pod whose Kubernetes node is down, and stops a
+/// node while a pending volume expansion finishes.
 ///
 /// Unusable data is moved to the .discarded directory on its volume. The
 /// command is idempotent: if it is interrupted, run it again. The exit code is
@@ -44,6 +47,13 @@ pub struct Repair {
     /// Accept the data loss that the plan lists
     #[arg(short, long)]
     pub yes: bool,
+    /// Confirm that the Kubernetes node that is not ready is powered off. If it
+    /// still runs the old pod, the node's key runs twice
+    #[arg(long)]
+    pub original_is_gone: bool,
+    /// Delete the PVCs that no working Kubernetes node can mount
+    #[arg(long)]
+    pub delete_unreachable_volumes: bool,
     /// How long a node may take to stop or to become ready, e.g. 90s or 10m
     #[arg(long, value_name = "DURATION", default_value = "5m", value_parser = crate::cli::number::duration)]
     pub timeout: Duration,
@@ -75,7 +85,7 @@ impl Repair {
             image: self.image.as_deref(),
             operator: &User {
                 printer: &context.printer,
-                accepts_losses: self.yes || self.dry_run,
+                command: &self,
             },
             terminal: Some(&Stdio::interactive(&context.printer)),
         };
@@ -90,7 +100,7 @@ impl Repair {
 /// The operator at the terminal.
 struct User<'a> {
     printer: &'a Printer,
-    accepts_losses: bool,
+    command: &'a Repair,
 }
 
 impl Operator for User<'_> {
@@ -104,7 +114,7 @@ impl Operator for User<'_> {
                 self.printer.line(&format!("{node}: {label}: {entry}"))?;
             }
         }
-        if plan.losses.is_empty() || self.accepts_losses {
+        if plan.losses.is_empty() || self.command.yes || self.command.dry_run {
             return Ok(true);
         }
         let question = format!("Repair {node} and accept this loss? [y/N]");
@@ -114,6 +124,14 @@ impl Operator for User<'_> {
         }
         let answer = question::ask(self.printer, &question, "")?;
         Ok(["y", "yes"].contains(&answer.to_lowercase().as_str()))
+    }
+
+    fn confirms_power_off(&self, _host: &str) -> bool {
+        self.command.original_is_gone
+    }
+
+    fn allows_deletion(&self, _claim: &str) -> bool {
+        self.command.delete_unreachable_volumes
     }
 
     fn receive(&self, report: &Report) -> Result<(), OperatorError> {

@@ -7,6 +7,7 @@ use anyhow::bail;
 use clap::Args;
 
 use super::Context;
+use crate::ui::{Level, Message};
 use chain_cluster::Connection;
 use chain_engine::change::{Options, Request};
 use chain_engine::node_arguments;
@@ -27,15 +28,22 @@ use chain_render::stopped::{find, stopped};
   kubectl chain restart node0
 
   # Restart all pods of a chain
-  kubectl chain restart test-chain --all")]
+  kubectl chain restart test-chain --all
+
+  # Spread the pods again after a drain
+  kubectl chain restart test-chain --rebalance")]
 pub struct Restart {
     /// Node names, or KIND/NAME for a group of nodes such as an organization,
     /// optionally after the chain name
-    #[arg(value_name = "NODE", required_unless_present = "all")]
+    #[arg(value_name = "NODE", required_unless_present_any = ["all", "rebalance"])]
     pub nodes: Vec<String>,
     /// Restart all pods of the chain
     #[arg(long)]
     pub all: bool,
+    /// Restart only the pods that can move to a less crowded zone or Kubernetes
+    /// node, one at a time
+    #[arg(long, conflicts_with = "all")]
+    pub rebalance: bool,
     /// Name of the chain, if the namespace has more than one
     #[arg(long, value_name = "NAME")]
     pub chain: Option<String>,
@@ -69,6 +77,34 @@ impl Restart {
             .await?;
         let subjects = &stored.topology.subjects;
         let nodes = node_arguments::without_chain(&self.nodes, &stored.head);
+        let options = Options {
+            timeout: self.timeout,
+            allow_quorum_loss: self.allow_quorum_loss,
+            ..Options::default()
+        };
+        if self.rebalance {
+            if !nodes.is_empty() {
+                bail!(
+                    "--rebalance selects the nodes itself and cannot be combined with {}",
+                    nodes.join(", ")
+                );
+            }
+            let (restarted, warnings) = Box::pin(context.engine.rebalance(
+                &stored,
+                &options,
+                &context.progress,
+            ))
+            .await?;
+            if restarted.is_empty() {
+                context.printer.note("no pod can move to a better place");
+            }
+            for warning in warnings {
+                context
+                    .printer
+                    .message(&Message::new(Level::Warning, warning.message).hint(warning.hint));
+            }
+            return Ok(true);
+        }
         let wanted = match (self.all, nodes) {
             (true, []) => Stopped::All(true),
             (true, _) => bail!(
@@ -91,11 +127,6 @@ impl Restart {
         };
         // What is below a subject stops with it, and so it restarts with it.
         let subjects = stopped(&wanted, subjects)?;
-        let options = Options {
-            timeout: self.timeout,
-            allow_quorum_loss: self.allow_quorum_loss,
-            ..Options::default()
-        };
         let request = Request::new(stored.file().await?, options);
         context
             .engine

@@ -2,6 +2,7 @@
 
 mod watch;
 
+use futures::{StreamExt as _, stream};
 use std::collections::BTreeSet;
 
 use anyhow::Context as _;
@@ -16,8 +17,10 @@ use crate::ui::plugin_notes::notices;
 use crate::ui::{self, Level, Message, Printer};
 use chain_cluster::connect::{ConnectFlags, Connection};
 use chain_cluster::status::{ChainColumns, ChainStatus, Fault};
+use chain_engine::Engine;
 use chain_engine::status::{SeenChains, Selection, can_be_probed};
 use chain_engine::stored::ChainContext;
+use chain_model::state::Head;
 use chain_process::suggestion::{Scope, complete};
 use chain_runtime::SharedPlugin;
 
@@ -27,6 +30,9 @@ use chain_runtime::SharedPlugin;
 /// node is not ready, an object is missing, or a change was interrupted. With
 /// --probe, it also exits with 1 if a node does not respond or the network cannot
 /// commit transactions.
+///
+/// The status also shows how many voters may fail, and whether the chain survives
+/// the loss of a Kubernetes node or zone.
 #[derive(Debug, Clone, Default, Args)]
 #[command(after_help = "Examples:
   # Show all chains in the namespace
@@ -56,7 +62,8 @@ pub struct Status {
     /// Do not print headers
     #[arg(long)]
     pub no_headers: bool,
-    /// Query the nodes for their block heights, and check the health of the network
+    /// Query the nodes for their block heights and volume usage, and check the
+    /// health of the network
     #[arg(long)]
     pub probe: bool,
     /// Load a plugin from a .wasm file; may be repeated
@@ -122,10 +129,12 @@ async fn look(
             Scope::select_chain(&head.chain, &home.namespace);
             let stored =
                 ChainContext::of(&mut context.engine, &home, head, &context.progress).await?;
-            let probe = context
-                .engine
-                .probe(&stored, chain, &context.progress)
-                .await?;
+            let (probe, tolerance) = tokio::join!(
+                context.engine.probe(&stored, chain, &context.progress),
+                Box::pin(context.engine.fault_tolerance(&stored, chain, true))
+            );
+            let probe = probe?;
+            chain.fault_tolerance = tolerance.ok().flatten();
             // These hints are printed after all chains are probed, or as JSON, so they get their flags now.
             for mut fault in probe.node_faults.into_iter().chain(probe.network_faults) {
                 fault.hint = fault.hint.map(|hint| complete(&hint).into_owned());
@@ -139,8 +148,45 @@ async fn look(
                 extra.insert(chain.name.clone(), probe.columns);
             }
         }
+    } else {
+        let engine = &context.engine;
+        stream::iter(&mut chains)
+            .for_each_concurrent(8, |chain| add_fault_tolerance(engine, chain, &heads))
+            .await;
     }
     Ok((chains, extra))
+}
+
+/// A user who lacks the chain's plugins still gets the rest of the status.
+async fn add_fault_tolerance(
+    engine: &Engine,
+    chain: &mut ChainStatus,
+    heads: &[(Connection, Head)],
+) {
+    let own = heads
+        .iter()
+        .find(|(home, head)| head.chain == chain.name && home.namespace == chain.namespace);
+    let Some((home, head)) = own
+        .filter(|(_, head)| can_be_probed(head) && chain.ready > 0 && chain.unreached.is_empty())
+    else {
+        return;
+    };
+    let reading = async {
+        engine
+            .fault_tolerance(
+                &ChainContext::quietly(engine, home, head.clone()).await?,
+                chain,
+                false,
+            )
+            .await
+    };
+    match Box::pin(reading).await {
+        Ok(tolerance) => chain.fault_tolerance = tolerance,
+        Err(error) => tracing::info!(
+            "cannot determine the fault tolerance of {}: {error}",
+            chain.name
+        ),
+    }
 }
 
 impl Status {
@@ -160,7 +206,7 @@ impl Status {
         printer: &Printer,
     ) -> anyhow::Result<bool> {
         let selection = self.selection();
-        let engine = chain_engine::Engine::new(flags.clone(), chain_runtime::Catalog::default());
+        let engine = Engine::new(flags.clone(), chain_runtime::Catalog::default());
         let seen = engine
             .status(connection, &selection, &ui::events::to(printer))
             .await?;

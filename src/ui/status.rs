@@ -8,6 +8,7 @@ use jiff::Timestamp;
 use super::age::age;
 use super::table::Table;
 use super::{program, sanitize};
+use chain_cluster::status::FaultTolerance;
 use chain_engine::status::{ChainColumns, ChainStatus, EndpointStatus, ExtraColumns, NodeStatus};
 use chain_model::addon::is_addon_kind;
 use chain_model::reasons::{Reason, group_by_reason};
@@ -30,7 +31,12 @@ pub fn render(
         out.push_str(&chain_line(chain));
         out.push('\n');
         out.push_str(&nodes(&chain.nodes, extra, now).render(wide, headers));
-        for line in fault_lines(chain) {
+        let tolerance = chain
+            .fault_tolerance
+            .as_ref()
+            .filter(|_| headers)
+            .map(tolerance_line);
+        for line in tolerance.into_iter().chain(fault_lines(chain)) {
             let _ = writeln!(out, "{}", program::localized(&sanitize::one_line(&line)));
         }
         if !chain.schedules.is_empty() {
@@ -39,6 +45,32 @@ pub fn render(
         }
     }
     out
+}
+
+fn tolerance_line(tolerance: &FaultTolerance) -> String {
+    if let Some(need) = tolerance.unavailable.first() {
+        return format!("fault tolerance: none; too few nodes are ready for {need}");
+    }
+    let mut line = format!(
+        "fault tolerance: {} voter{}",
+        tolerance.voters,
+        if tolerance.voters == 1 { "" } else { "s" }
+    );
+    for (noun, domains) in [
+        ("Kubernetes node", Some(&tolerance.kubernetes_node)),
+        ("zone", tolerance.zone.as_ref()),
+    ] {
+        let _ = match domains {
+            Some(domains) if domains.survives => write!(line, "; survives the loss of any {noun}"),
+            Some(domains) => write!(
+                line,
+                "; halts without {noun} {}",
+                domains.critical.join(" or ")
+            ),
+            None => Ok(()),
+        };
+    }
+    line
 }
 
 fn schedules(chain: &ChainStatus, now: Timestamp) -> Table {

@@ -123,7 +123,16 @@ pub enum LogEvent {
 /// Opens the logs of `targets` side by side. Events carry the number of their target. Lines come by time when they are
 /// not followed, as they arrive when they are.
 pub fn stream(targets: Vec<(kube::Client, LogTarget)>, options: &LogOptions) -> LogStream {
-    stream_from(targets, options, LogTiming::default())
+    let mut timing = LogTiming::default();
+    if !options.follow || options.previous {
+        // The lines are merged by time, so one log that does not arrive holds back all others.
+        (timing.answer, timing.give_up, timing.silence) = (
+            Duration::from_secs(10),
+            Duration::from_secs(5),
+            Duration::from_secs(30),
+        );
+    }
+    stream_from(targets, options, timing)
 }
 
 /// [`stream`] of one cluster, with other timeouts and pauses.

@@ -157,7 +157,13 @@ fn one_line(text: &str) -> String {
 }
 
 /// Why a pod is not ready, as its own status shows.
-fn pod_reason(pod: &Value) -> Option<String> {
+pub(crate) fn pod_reason(pod: &Value) -> Option<String> {
+    if crate::outage::has_silent_kubelet(pod) {
+        return Some(format!(
+            "Kubernetes node {} is not ready",
+            crate::outage::host_of(pod)
+        ));
+    }
     if !meta(pod, "deletionTimestamp").is_empty() {
         return Some("is terminating".to_owned());
     }

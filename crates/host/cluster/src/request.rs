@@ -295,6 +295,42 @@ impl Connection {
         name: &str,
         preconditions: &Preconditions,
     ) -> Result<bool, ClusterError> {
+        self.delete_within(kind, namespace, name, preconditions, None)
+            .await
+    }
+
+    /// Deletes a pod without waiting for its kubelet. Its containers may keep running.
+    pub async fn force_delete_pod(&self, pod: &Value) -> Result<(), ClusterError> {
+        let field = |name| crate::labels::meta(pod, name);
+        let conditions = Preconditions {
+            uid: Some(field("uid").to_owned()),
+            resource_version: None,
+        };
+        let kind = self.kind_of("v1", "Pod").await?;
+        match self
+            .delete_within(
+                &kind,
+                field("namespace"),
+                field("name"),
+                &conditions,
+                Some(0),
+            )
+            .await
+        {
+            // Kubernetes has already replaced the pod.
+            Err(ClusterError::Conflict { .. }) => Ok(()),
+            result => result.map(drop),
+        }
+    }
+
+    async fn delete_within(
+        &self,
+        kind: &ApiKind,
+        namespace: &str,
+        name: &str,
+        preconditions: &Preconditions,
+        grace_seconds: Option<u32>,
+    ) -> Result<bool, ClusterError> {
         let mut conditions = serde_json::Map::new();
         if let Some(uid) = &preconditions.uid {
             conditions.insert("uid".to_owned(), uid.as_str().into());
@@ -307,6 +343,7 @@ impl Connection {
             "kind": "DeleteOptions",
             "propagationPolicy": "Background",
             "preconditions": conditions,
+            "gracePeriodSeconds": grace_seconds,
         });
         let path = format!("{}/{name}", kind.path(namespace));
         let call = Call {

@@ -10,6 +10,7 @@ mod namespace_objects;
 mod node;
 mod record;
 mod schedule;
+mod tolerance;
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -22,6 +23,7 @@ use super::connect::Connection;
 use super::error::{ClusterError, one_line};
 use super::heads::{OtherNamespace, OtherNamespaces};
 use super::store::ClusterStore;
+use crate::labels::meta;
 use chain_model::addon::is_addon_kind;
 use chain_model::finding::Finding;
 use chain_model::state::{Head, ObjectId, Store as _};
@@ -30,6 +32,7 @@ pub use endpoint::EndpointStatus;
 pub use namespace_objects::NamespaceObjects;
 pub use node::{ContainerStatus, NodeStatus};
 pub use schedule::{ScheduleState, ScheduleStatus};
+pub use tolerance::{DomainTolerance, FaultTolerance};
 
 /// A chain in one namespace.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize)]
@@ -66,6 +69,9 @@ pub struct ChainStatus {
     /// Names of the plugins that the current revision was made with.
     #[serde(skip)]
     pub plugins: BTreeSet<String>,
+    /// The failures that the chain survives now. Only the chain's plugins can provide this.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub fault_tolerance: Option<FaultTolerance>,
     /// Nodes that are ready.
     pub ready: usize,
     /// Nodes, sorted as people count: node2 before node10. The pods of add-ons come last.
@@ -103,6 +109,35 @@ impl ChainStatus {
     /// Adds the nodes in one namespace.
     fn add(&mut self, place: &NamespaceObjects) {
         self.nodes.extend(node::nodes(place, &self.name));
+    }
+
+    /// Reports failed Kubernetes nodes. Their remedy replaces any other advice for the nodes.
+    fn add_outages(&mut self, places: &[&NamespaceObjects]) {
+        let mut affected = Vec::new();
+        for outage in places.iter().flat_map(|place| &place.outages) {
+            let is_own = |node: &NodeStatus| {
+                node.pod.as_deref() == Some(meta(&outage.pod, "name"))
+                    && node.name
+                        == crate::labels::label(&outage.pod, chain_model::state::labels::NODE)
+            };
+            if let Some(node) = self.nodes.iter_mut().find(|node| is_own(node)) {
+                if outage.host.is_some() {
+                    node.mark_unreachable();
+                }
+                affected.push((node.name.clone(), outage));
+            }
+        }
+        let (names, outages): (Vec<_>, Vec<_>) = affected.into_iter().unzip();
+        let findings = crate::outage::findings(&outages, &self.name, &self.namespace);
+        for node in self
+            .nodes
+            .iter_mut()
+            .filter(|node| names.contains(&node.name))
+        {
+            node.hint = findings.first().and_then(|finding| finding.hint.clone());
+            node.remedy = chain_model::finding::Remedy::Manual;
+        }
+        self.faults.splice(..0, findings);
     }
 
     /// Sorts the nodes and counts those that are ready.
@@ -220,6 +255,7 @@ impl StatusReader<'_> {
                 chain.schedules = schedule::schedules(&here, name, self.now_ms);
                 recorded.compare(chain, &places);
             }
+            chain.add_outages(&places);
             chain.finish();
         }
         let is_seen = |it: &ChainStatus| {

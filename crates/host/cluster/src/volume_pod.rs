@@ -16,6 +16,8 @@ use super::request::{ListQuery, Preconditions};
 use super::wait::{WaitCondition, WaitError, WaitTarget, wait};
 use super::wakeup::Wakeup;
 use crate::labels::label;
+use crate::scheduling::condition;
+use chain_model::object::{get, is_sidecar, list, override_with, set};
 use chain_model::state::ObjectId;
 
 /// Name of its container.
@@ -29,15 +31,26 @@ const LONGEST: Duration = Duration::from_hours(48);
 /// Idles, and exits at once on SIGTERM, which the first process of a container ignores by default.
 const IDLE: &str = "trap 'kill $!; exit' TERM; while :; do sleep 60 & wait $!; done";
 /// What the pod takes over from that of the node: who it is, and where it may run.
-const SHARED: [&str; 8] = [
+const SHARED: [&str; 10] = [
     "affinity",
+    "hostUsers",
     "imagePullSecrets",
     "nodeSelector",
     "priorityClassName",
     "runtimeClassName",
+    "schedulerName",
     "securityContext",
     "serviceAccountName",
     "tolerations",
+];
+
+/// The prefixes of the labels and annotations that identify a node, or that refer to its containers. The pod inherits all
+/// others, because admission policies may require them.
+const NOT_INHERITED: [&str; 4] = [
+    "chain.dev/",
+    "container.apparmor.",
+    "kubectl.kubernetes.io/",
+    "prometheus.io/",
 ];
 
 /// The volumes of one node.
@@ -117,20 +130,61 @@ pub async fn start(
     let object = manifest(&name, &connection.namespace, volumes);
     let namespace = &connection.namespace;
     connection.create(&kind, namespace, &object).await?;
-    let target = WaitTarget::Pod(name);
-    let ready = wait(
-        connection,
-        namespace,
-        &target,
-        WaitCondition::Ready,
-        timeout,
-    )
-    .await;
-    if let Err(fault) = ready {
+    if let Err(fault) = wait_for(connection, &name, ("ContainersReady", "ready"), timeout).await {
         remove(connection, &request).await.ok();
         return Err(fault);
     }
     Ok(request)
+}
+
+/// Creates a pod that the scheduler treats exactly like the node's pod, and waits until it is scheduled. That binds the PVCs
+/// where the node can run. The pod must exist until the other nodes are placed too.
+pub async fn place(
+    connection: &Connection,
+    volumes: VolumePod<'_>,
+    timeout: Duration,
+) -> Result<(), WaitError> {
+    let (name, kind) = (
+        name_for(volumes.workload),
+        connection.kind_of("v1", "Pod").await?,
+    );
+    connection
+        .create(
+            &kind,
+            &connection.namespace,
+            &placeholder(&name, &connection.namespace, volumes),
+        )
+        .await?;
+    wait_for(connection, &name, ("PodScheduled", "scheduled"), timeout).await
+}
+
+/// Waits for a condition of a pod. `until` describes the condition in the error.
+async fn wait_for(
+    connection: &Connection,
+    name: &str,
+    (wanted, until): (&str, &'static str),
+    timeout: Duration,
+) -> Result<(), WaitError> {
+    let (kind, start) = (connection.kind_of("v1", "Pod").await?, Instant::now());
+    let mut wakeup = Wakeup::for_object(connection, &kind, &connection.namespace, name);
+    loop {
+        let pod = connection
+            .get(&kind, &connection.namespace, name)
+            .await?
+            .unwrap_or_default();
+        if condition(&pod, wanted, "status") == "True" {
+            return Ok(());
+        }
+        if start.elapsed() >= timeout {
+            return Err(WaitError::Timeout {
+                what: kind.show(name),
+                until,
+                after: timeout,
+                why: crate::readiness::pod_reason(&pod),
+            });
+        }
+        wakeup.changed().await;
+    }
 }
 
 /// Removes the pod, and waits until it has let go of the volumes.
@@ -183,6 +237,10 @@ pub async fn remove_temporary(
     connection
         .delete(&kind, &id.namespace, &id.name, &conditions)
         .await?;
+    // The pod runs no key, so it needs no proof that its Kubernetes node is powered off.
+    for outage in Box::pin(crate::outage::find(connection, std::iter::once(&object))).await? {
+        connection.force_delete_pod(&outage.pod).await?;
+    }
     crate::apply::wait_gone(connection, &kind, id, timeout).await
 }
 
@@ -290,6 +348,8 @@ fn manifest(name: &str, namespace: &str, volumes: VolumePod<'_>) -> Value {
         "activeDeadlineSeconds": LONGEST.as_secs(),
         "automountServiceAccountToken": false,
         "enableServiceLinks": false,
+        // The pod never becomes ready, so a Service that matches its labels sends it no requests.
+        "readinessGates": [{"conditionType": "chain.dev/serving"}],
         "restartPolicy": "Never",
         "terminationGracePeriodSeconds": 1,
         "volumes": claims.collect::<Vec<_>>(),
@@ -309,18 +369,39 @@ fn manifest(name: &str, namespace: &str, volumes: VolumePod<'_>) -> Value {
         add(&mut spec, key, node.and_then(|it| it.get(key)).cloned());
     }
     add(&mut spec, "containers", Some(json!([container])));
-    let mut labels = Map::new();
+    // The copy of a snapshot runs beside its node.
+    if let Some(affinity) = spec.get_mut("affinity").and_then(Value::as_object_mut) {
+        affinity.remove("podAntiAffinity");
+    }
+    let inherited = |field| -> Map<String, Value> {
+        let entries = get(workload, &["spec", "template", "metadata", field])
+            .and_then(Value::as_object)
+            .into_iter()
+            .flatten();
+        let entries =
+            entries.filter(|(key, _)| !NOT_INHERITED.iter().any(|prefix| key.starts_with(prefix)));
+        entries
+            .map(|(key, value)| (key.clone(), value.clone()))
+            .collect()
+    };
+    let mut labels = inherited("labels");
+    // The anti-affinity of the nodes may select these labels.
+    for key in ["name", "instance", "component"] {
+        labels.insert(format!("app.kubernetes.io/{key}"), "chain-volumes".into());
+    }
     for (key, value) in [(MANAGED_BY, MANAGER), (UID, uid), (RECORD, VOLUMES)] {
         labels.insert(key.to_owned(), value.into());
     }
-    let mut metadata = json!({"name": name, "namespace": namespace, "labels": labels});
+    let mut metadata = json!({"name": name, "namespace": namespace, "labels": labels, "annotations": inherited("annotations")});
     if [&spec, &container]
         .iter()
         .all(|part| part.pointer("/securityContext/runAsUser").is_none())
     {
         // OpenShift would admit an administrator's pod under `anyuid`, which does not assign the node's user ID.
-        let required = json!({"openshift.io/required-scc": "restricted-v2"});
-        add(&mut metadata, "annotations", Some(required));
+        chain_model::object::fill_missing(
+            &mut metadata,
+            json!({"annotations": {"openshift.io/required-scc": "restricted-v2"}}),
+        );
     }
     json!({
         "apiVersion": "v1",
@@ -328,6 +409,35 @@ fn manifest(name: &str, namespace: &str, volumes: VolumePod<'_>) -> Value {
         "metadata": metadata,
         "spec": spec,
     })
+}
+
+/// Adds the labels, the scheduling rules and the resources of the node to the pod's manifest.
+fn placeholder(name: &str, namespace: &str, volumes: VolumePod<'_>) -> Value {
+    let mut pod = manifest(name, namespace, volumes);
+    let node = get(volumes.workload, &["spec", "template"]).unwrap_or(&Value::Null);
+    override_with(
+        &mut pod,
+        &json!({"metadata": {"labels": get(node, &["metadata", "labels"])}}),
+    );
+    for key in ["affinity", "resources", "topologySpreadConstraints"] {
+        set(&mut pod, &["spec"], key, json!(get(node, &["spec", key])));
+    }
+    let sidecars = list(node, &["spec", "initContainers"])
+        .iter()
+        .filter(|container| is_sidecar(container));
+    let containers = list(node, &["spec", "containers"])
+        .iter()
+        .chain(sidecars)
+        .map(|original| {
+            let mut idle = json!(pod.pointer("/spec/containers/0"));
+            for key in ["name", "resources"] {
+                set(&mut idle, &[], key, json!(original.get(key)));
+            }
+            idle
+        });
+    let containers = containers.collect();
+    set(&mut pod, &["spec"], "containers", containers);
+    pod
 }
 
 #[cfg(test)]

@@ -67,6 +67,8 @@ impl Engine {
                     if request.probe {
                         findings.extend(of_probe(self.probe(&stored, &status, progress).await?));
                     }
+                    let resilience = Box::pin(resilience(&stored, &status, request.probe)).await;
+                    findings.extend(resilience.unwrap_or_else(|error| vec![of_error(&error)]));
                     findings.extend(certificates::check(&stored));
                     findings.extend(
                         schedules::missing_objects(&home, &stored.resolved.spec.schedules).await,
@@ -89,7 +91,13 @@ impl Engine {
         {
             findings.retain(|finding| finding.code != Code::Drift);
         }
-        findings.sort_by_key(|finding| std::cmp::Reverse(finding.severity));
+        // A full volume is the cause of other findings.
+        findings.sort_by_key(|finding| {
+            (
+                std::cmp::Reverse(finding.severity),
+                finding.code != Code::VolumeFull,
+            )
+        });
         for hint in findings
             .iter_mut()
             .filter_map(|finding| finding.hint.as_mut())
@@ -203,6 +211,18 @@ impl Engine {
     }
 }
 
+/// Returns the warnings about fault tolerance and volume expansion.
+async fn resilience(
+    chain: &ChainContext,
+    status: &ChainStatus,
+    probe: bool,
+) -> Result<Vec<Finding>> {
+    let nodes = crate::stored::live_nodes::read(chain, &|_| true).await?;
+    let mut findings = crate::placement::check(chain, status, &nodes, probe).await?;
+    findings.extend(crate::status::volumes::pending_expansion(chain, &nodes).filter(|_| !probe));
+    Ok(findings)
+}
+
 /// If no request reaches any node, the nodes' state is unknown, and only their pods can be judged.
 fn of_probe(mut probe: Probe) -> Vec<Finding> {
     if probe.is_unreachable {
@@ -240,7 +260,9 @@ fn of_status(chain: &ChainStatus) -> Vec<Finding> {
     let waiting: Vec<&NodeStatus> = chain
         .nodes
         .iter()
-        .filter(|node| !node.is_ready && !node.is_stopped)
+        .filter(|node| {
+            !node.is_ready && !node.is_stopped && (node.is_reachable() || node.pod.is_none())
+        })
         .collect();
     let Some(example) = waiting
         .iter()

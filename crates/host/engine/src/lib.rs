@@ -22,6 +22,7 @@ pub mod local;
 pub mod network_graph;
 pub mod node_arguments;
 pub mod operate;
+mod placement;
 mod platform;
 pub mod plugin_builds;
 mod progress;

@@ -1,5 +1,6 @@
 //! Brings back nodes that lost their data, or whose data no longer matches the network.
 
+mod infrastructure;
 mod node_steps;
 
 use std::collections::BTreeSet;
@@ -62,6 +63,16 @@ pub trait Operator {
 
     /// Receives the report of a plugin. Its files are meant for other parties.
     fn receive(&self, report: &Report) -> Result<(), OperatorError>;
+
+    /// Confirms that a Kubernetes node that is not ready runs no pods. Otherwise, a new pod would run a key twice.
+    fn confirms_power_off(&self, _host: &str) -> bool {
+        false
+    }
+
+    /// Allows the deletion of a PVC that no working Kubernetes node can mount.
+    fn allows_deletion(&self, _claim: &str) -> bool {
+        false
+    }
 }
 
 /// Why a repair is refused or cannot continue.
@@ -141,16 +152,23 @@ async fn repair_each(
     progress: &Progress,
 ) -> Result<Vec<String>> {
     let mut damaged = Vec::new();
-    for node in selected_nodes(chain, request.nodes)? {
-        let mut repair = NodeRepair {
-            engine,
-            request,
-            progress,
-            node,
-            chain: chain.reload(engine).await?,
-            reviewed: Plan::default(),
-            configuration: Configuration::default(),
-        };
+    let repair = |node| NodeRepair {
+        engine,
+        request,
+        progress,
+        node,
+        chain: chain.clone(),
+        reviewed: Plan::default(),
+        configuration: Configuration::default(),
+    };
+    let mut repairs: Vec<_> = selected_nodes(chain, request.nodes)?
+        .into_iter()
+        .map(repair)
+        .collect();
+    Box::pin(infrastructure::recover(chain, request, &mut repairs)).await?;
+    for mut repair in repairs {
+        let node = repair.node;
+        repair.chain = chain.reload(engine).await?;
         Box::pin(repair.run()).await?;
         if repair.reviewed.actions.is_empty() && repair.reviewed.losses.is_empty() {
             progress.emit(Event::NeedsNoRepair(node));
@@ -290,6 +308,12 @@ impl NodeRepair<'_> {
         if self.chain.stopped()?.contains(&self.node.id) {
             whole.actions.push("start the node".to_owned());
         }
+        self.approve(whole)?;
+        Ok(needed)
+    }
+
+    /// Shows the operator the new entries of a plan. Fails unless the operator approves them.
+    fn approve(&mut self, mut whole: Plan) -> Result<()> {
         retain_new(&mut whole.actions, &mut self.reviewed.actions);
         retain_new(&mut whole.losses, &mut self.reviewed.losses);
         let approved = self.request.operator.approve(&self.node.name, &whole);
@@ -297,7 +321,7 @@ impl NodeRepair<'_> {
             let (node, command) = (self.node.name.clone(), self.command_line());
             return Err(RepairError::NotApproved { node, command }.into());
         }
-        Ok(needed)
+        Ok(())
     }
 
     fn command_line(&self) -> String {

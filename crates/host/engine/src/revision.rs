@@ -3,6 +3,8 @@
 mod changes;
 mod volume_sizes;
 
+pub(crate) use volume_sizes::has_size;
+
 use chain_cluster::{ClusterStore, Connection};
 use chain_model::spec::ChainFile;
 use chain_model::state::{Head, PublicData, Revision, Store, StoreError};

@@ -4,6 +4,7 @@ mod everywhere;
 mod network;
 mod probe;
 mod selection;
+pub(crate) mod volumes;
 
 use std::collections::BTreeSet;
 use std::time::Duration;

@@ -5,6 +5,7 @@ pub mod chain_context;
 pub mod given_by_path;
 pub mod home_connection;
 pub mod key_check;
+pub(crate) mod live_nodes;
 pub mod local_folders;
 pub mod lost_volumes;
 pub mod other_copies;

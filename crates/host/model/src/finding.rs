@@ -38,8 +38,10 @@ pub enum Code {
     CommandRunning,
     Drift,
     DuplicateIdentity,
+    FaultTolerance,
     HealthCheckPending,
     KeysMissing,
+    KubernetesNodeDown,
     NoQuorum,
     NodeCrashing,
     NodeNotReady,
@@ -47,6 +49,7 @@ pub enum Code {
     ObjectMissing,
     ObjectTerminating,
     Permissions,
+    Placement,
     Platform,
     Quota,
     RepairUnfinished,
@@ -56,7 +59,10 @@ pub enum Code {
     Storage,
     UpgradePending,
     ValueTaken,
+    VolumeFull,
     VolumeLost,
+    VolumeResizePending,
+    VolumeUnreachable,
     /// `plugin/` and the plugin's own code.
     #[serde(untagged)]
     Plugin(String),
@@ -127,6 +133,8 @@ pub enum Remedy {
     Run {
         operation: String,
     },
+    /// `restart --rebalance` moves pods.
+    Rebalance,
     Create,
     Delete,
     Restore,
@@ -153,6 +161,7 @@ impl Remedy {
             Self::Start { nodes } if nodes.is_empty() => suggest!("start", chain, "--all"),
             Self::Start { nodes } => suggest!("start").with(nodes).with(["--chain", chain]),
             Self::Run { operation } => suggest!("run", operation, "--chain", chain),
+            Self::Rebalance => suggest!("restart", chain, "--rebalance"),
             Self::Create => suggest!("create", chain),
             Self::Delete => suggest!("delete", chain),
             Self::Restore => suggest!("restore", "FILE"),

@@ -15,6 +15,8 @@ pub(super) struct ContainerView {
     pub owner: Option<String>,
     /// The pod has ended and will not start a container again.
     pub finished: bool,
+    /// The pod's Kubernetes node, if its kubelet has stopped reporting.
+    pub silent_host: Option<String>,
     /// The names of the pod's containers, init containers last.
     pub containers: Vec<String>,
 }
@@ -114,6 +116,9 @@ impl ContainerView {
             run,
             waiting_reason,
             owner,
+            silent_host: spec
+                .and_then(|spec| spec.node_name.clone())
+                .filter(|_| crate::outage::has_silent_kubelet(&serde_json::json!(pod))),
             finished: matches!(phase, "Succeeded" | "Failed"),
             containers: names.cloned().collect(),
         }

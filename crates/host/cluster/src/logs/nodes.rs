@@ -181,7 +181,7 @@ pub async fn find_nodes(
 /// # Errors
 /// The server does not let pods be listed.
 pub async fn list_nodes(client: &kube::Client, namespace: &str) -> Result<Vec<NodePod>, FindError> {
-    let labelled = format!("{},{}", labels::CHAIN, labels::NODE);
+    let labelled = format!("{},{},!{}", labels::CHAIN, labels::NODE, labels::RECORD);
     let pods = format!("/api/v1/namespaces/{namespace}/pods");
     let sets = format!("/apis/apps/v1/namespaces/{namespace}/statefulsets");
     let (pods, sets) = join(

@@ -22,6 +22,9 @@ use super::line::{Lines, LogLine, Read};
 use super::resume::{Decision, Resume};
 use super::{Gap, LogEvent, LogOptions, LogTarget, Since};
 
+/// A Kubernetes node that is not ready may still serve logs, so it gets one short attempt.
+const SILENT_HOST_TIMEOUT: Duration = Duration::from_secs(3);
+
 /// Why a task ends.
 pub(super) enum StopReason {
     /// The log has ended, or its limit is reached.
@@ -129,7 +132,18 @@ impl Tail {
             before = view.run.or(before);
             let since = self.resume.reconnect();
             let parameters = self.parameters(since, false, self.options.previous);
+            if view.silent_host.is_some() {
+                self.timing.answer = self.timing.answer.min(SILENT_HOST_TIMEOUT);
+            }
             match self.open(&parameters).await {
+                Err(error) if is_transient(&error) && view.silent_host.is_some() => {
+                    let host = view.silent_host.unwrap_or_default();
+                    let cause =
+                        std::io::Error::other(format!("Kubernetes node {host} is not ready"));
+                    let (target, reason) =
+                        (self.target.name(), kube::Error::ReadEvents(cause).into());
+                    return Err(StopReason::Failed(LogError::Refused { target, reason }));
+                }
                 Ok(log) => match self.read_connection(log, None).await? {
                     ConnectionEnd::Clean(last) => {
                         if let Some(last) = last {

@@ -396,3 +396,22 @@ async fn dropping_the_stream_ends_its_connections() {
     tokio::time::sleep(Duration::from_millis(60)).await;
     assert_eq!(server.with(|server_state| server_state.asked.len()), asked);
 }
+
+#[tokio::test]
+async fn an_unreachable_kubelet_does_not_hold_back_other_logs() {
+    let servers = [FakeServer::start().await, FakeServer::start().await];
+    servers[0].hold_after(0);
+    servers[1].write(&stamp(0), "healthy");
+    let targets = servers
+        .iter()
+        .map(|server| (server.client(), target()))
+        .collect();
+    let events = take(&mut stream(targets, &LogOptions::default()), 3).await;
+    assert!(events.contains(&"healthy".to_owned()), "{events:?}");
+    assert!(
+        events
+            .iter()
+            .any(|event| event.contains("could not reconnect")),
+        "{events:?}"
+    );
+}

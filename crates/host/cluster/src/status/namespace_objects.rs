@@ -11,6 +11,7 @@ use crate::connect::Connection;
 use crate::error::ClusterError;
 use crate::labels::{CHAIN, label, meta};
 use crate::object_api::ApiKind;
+use crate::outage::{self, Outage};
 use crate::readiness::readiness;
 use crate::request::ListQuery;
 use crate::watch::list_events;
@@ -40,6 +41,8 @@ pub struct NamespaceObjects {
     objects: BTreeMap<GroupKind, ObjectsByName>,
     /// Warning events; only read if a workload is not ready.
     pub(super) events: Vec<Value>,
+    /// Only read if a workload is not ready.
+    pub(super) outages: Vec<Outage>,
 }
 
 /// Whether an object exists.
@@ -69,6 +72,7 @@ impl NamespaceObjects {
             namespace: namespace.to_owned(),
             objects,
             events: Vec::new(),
+            outages: Vec::new(),
         })
     }
 
@@ -97,7 +101,10 @@ impl NamespaceObjects {
                 place.objects.extend(deployments);
             }
             if place.has_unready() {
-                place.events = list_events(connection, namespace).await;
+                let outages = Box::pin(outage::find(connection, place.all("", "Pod")));
+                let (events, outages) =
+                    futures::future::join(list_events(connection, namespace), outages).await;
+                (place.events, place.outages) = (events, outages.unwrap_or_default());
             }
             Ok(place)
         };

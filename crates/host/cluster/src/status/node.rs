@@ -70,6 +70,29 @@ pub struct NodeStatus {
     pub endpoints: Vec<EndpointStatus>,
 }
 
+/// The status of a node whose Kubernetes node is down.
+const UNREACHABLE: &str = "Unreachable";
+
+impl NodeStatus {
+    /// Returns whether the node has a pod that may answer requests.
+    pub fn is_reachable(&self) -> bool {
+        self.pod.is_some() && self.status != UNREACHABLE
+    }
+
+    /// Discards the last report of a kubelet that is down.
+    pub(super) fn mark_unreachable(&mut self) {
+        UNREACHABLE.clone_into(&mut self.status);
+        (self.is_ready, self.ready_containers) = (false, 0);
+        for container in &mut self.containers {
+            (container.is_ready, container.state) = (false, "unknown".to_owned());
+        }
+        self.why = self
+            .host
+            .as_ref()
+            .map(|host| format!("Kubernetes node {host} is not ready"));
+    }
+}
+
 /// A container of a node.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "camelCase")]
@@ -89,7 +112,11 @@ pub(super) fn nodes(place: &NamespaceObjects, chain: &str) -> Vec<NodeStatus> {
     let own = |object: &&Value| label(object, CHAIN) == chain;
     let workloads: Vec<&Value> = place.workloads().filter(own).collect();
     let mut pods: BTreeMap<(&str, &str), Vec<&Value>> = BTreeMap::new();
-    for pod in place.all("", "Pod").filter(own) {
+    let is_temporary = |pod| !label(pod, chain_model::state::labels::RECORD).is_empty();
+    for pod in place
+        .all("", "Pod")
+        .filter(|pod| own(pod) && !is_temporary(*pod))
+    {
         let owner = readiness::owner(pod).unwrap_or_default();
         pods.entry(owner).or_default().push(pod);
     }

@@ -158,6 +158,7 @@ impl Engine {
         );
         let mut plan =
             Box::pin(self.plan_replicas(chain, &nodes, Some(wanted), options, progress)).await?;
+        Box::pin(plan.check_hosts(&nodes)).await?;
         if let Some(digest) = repair {
             let stopping = plan
                 .prepared

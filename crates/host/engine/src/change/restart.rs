@@ -33,6 +33,7 @@ impl Rollout<'_> {
         if workloads.is_empty() {
             return Err(ChangeError::NothingToRestart.into());
         }
+        Box::pin(self.plan.check_hosts(wanted)).await?;
         Box::pin(self.restart_workloads(&workloads)).await
     }
 

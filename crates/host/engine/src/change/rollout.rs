@@ -56,7 +56,25 @@ impl<'a> Rollout<'a> {
         tracing::info!(target: STEP, "storing the state and keys");
         self.write_state().await?;
         let result = Box::pin(self.apply_revision(engine)).await;
-        Box::pin(self.plan.record_result(result, applied)).await
+
+        let (current, result) = match result {
+            Ok(current) => (current, Ok(())),
+            Err(error) => (None, Err(error)),
+        };
+        Box::pin(self.plan.record_result(result, applied)).await?;
+        if let Some(current) = current {
+            // A rollback cannot shrink a volume, so a slow expansion does not fail the revision.
+            if applied > 0 {
+                Box::pin(crate::status::volumes::wait_for_expansion(
+                    &current,
+                    self.plan.request.options.timeout,
+                    self.progress,
+                ))
+                .await?;
+            }
+            self.progress.emit(ChangeEvent::Ready(&current.head.chain));
+        }
+        Ok(())
     }
 
     /// Creates the missing namespaces. This is the first write.
@@ -106,7 +124,7 @@ impl<'a> Rollout<'a> {
     }
 
     /// Runs the steps that follow the stored revision.
-    async fn apply_revision(&mut self, engine: &Engine) -> Result<()> {
+    async fn apply_revision(&mut self, engine: &Engine) -> Result<Option<Box<ChainContext>>> {
         let is_new = self.plan.prepared.changed;
         Box::pin(self.call_hooks_before_apply()).await?;
         tracing::info!(target: STEP, "applying {} objects", self.plan.prepared.objects.len());
@@ -250,8 +268,8 @@ impl<'a> Rollout<'a> {
             .await?)
     }
 
-    /// Records the revision as applied. With `wait`, then waits until the network is healthy.
-    async fn finish(&self, engine: &Engine) -> Result<()> {
+    /// Records the revision as applied. With `wait`, then waits until the network is healthy, and returns the chain.
+    async fn finish(&self, engine: &Engine) -> Result<Option<Box<ChainContext>>> {
         let Plan { request, chain, .. } = &*self.plan;
         self.mark_applied().await?;
         if request.options.wait && !request.options.skip_health_check {
@@ -263,8 +281,8 @@ impl<'a> Rollout<'a> {
                 self.progress,
             ))
             .await?;
-            self.progress.emit(ChangeEvent::Ready(name));
+            return Ok(Some(Box::new(current)));
         }
-        Ok(())
+        Ok(None)
     }
 }

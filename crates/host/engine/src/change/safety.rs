@@ -6,9 +6,12 @@ use chain_plugin_sdk::change::Arguments;
 use chain_process::log_target::STEP;
 use chain_runtime::contract::Subject;
 use serde_json::json;
+use std::collections::BTreeSet;
 
 use super::{ChangeError, Plan};
 use crate::{Error, Progress, Result};
+use chain_cluster::live::LiveObjects;
+use chain_cluster::object_api::ApiKind;
 
 impl Plan {
     /// Refuses a change that would run a key twice, lose quorum, or set options that a plugin rejects for the running chain.
@@ -28,6 +31,29 @@ impl Plan {
             Box::pin(self.check_changed_options(progress)).await,
         ];
         results.into_iter().filter_map(Result::err).collect()
+    }
+
+    /// Refuses to restart or pause nodes whose Kubernetes node is down.
+    pub(super) async fn check_hosts(&self, nodes: &BTreeSet<String>) -> Result<()> {
+        let (chain, mut outages) = (&self.prepared.head.chain, Vec::new());
+        for (cluster, connection) in self.chain.clusters.all() {
+            let selected = || {
+                self.own_subjects()
+                    .filter(|node| node.cluster == cluster && nodes.contains(&node.id))
+            };
+            let wanted = selected()
+                .filter_map(|node| Some((ApiKind::known("", "Pod")?, node.namespace.clone())))
+                .collect();
+            let live = LiveObjects::list(connection, cluster, chain, &wanted).await?;
+            let pods =
+                selected().filter_map(|node| live.pod_of(&super::disruption::workload(node)?));
+            outages.extend(chain_cluster::outage::find(connection, pods).await?);
+        }
+        Ok(crate::stored::live_nodes::refuse_outages(
+            chain,
+            &self.chain.primary.namespace,
+            &outages.iter().collect::<Vec<_>>(),
+        )?)
     }
 
     /// Refuses to start a node while the workload of another tool that it replaces still runs. Both use one key and one volume.

@@ -19,6 +19,7 @@ use chain_operate::operate::{
     BACKUP, HEALTH, OperateError, OperationCall, OperationScope, about, hooks, run_operation,
 };
 use chain_operate::secrets::{Consents, Secrets, SecretsUser};
+use chain_render::quorum::Needs;
 use chain_runtime::contract::operate::Report;
 use chain_runtime::contract::{Diagnostic, Severity};
 
@@ -160,6 +161,26 @@ impl<'a> NetworkHooks<'a> {
         let answer =
             chain_render::quorum::ask(&chain.services, &scope, ready, &chain.runtime, &executor);
         Ok(answer.await?.quorums)
+    }
+
+    /// Like [`Self::quorums`], with the other requirements of a transaction.
+    pub(crate) async fn needs(&self, ready: &[String]) -> Result<Needs, OperateError> {
+        let (chain, scope, args) = (self.chain, self.scope(), json!({"ready": ready}));
+        let executor = self.quiet_executor();
+        let answers = chain_operate::chain_hook::call::<Needs, _>(
+            chain_operate::operate::QUORUM,
+            &args,
+            &chain.services,
+            &scope,
+            &chain.runtime,
+            &executor,
+        );
+        let mut needs = Needs::default();
+        for answer in answers.await? {
+            needs.quorums.extend(answer.table.quorums);
+            needs.requirements.extend(answer.table.requirements);
+        }
+        Ok(needs)
     }
 
     /// The heights of those of `nodes` that answer, by id.

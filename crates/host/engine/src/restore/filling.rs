@@ -15,8 +15,10 @@ use super::{Request, RestoreError};
 use crate::backup::parallel::Tasks;
 use crate::backup::volumes::{self, NodeVolumes};
 use crate::backup::{AgeError, ArchiveReader, BackupEvent, SavedVolume, part};
+use crate::journal;
 use crate::stored::ChainContext;
 use crate::{ErrorContext as _, Interrupt, Progress, Result};
+use chain_cluster::volume_pod;
 
 /// How many parts of one node are decompressed ahead of the upload.
 const READ_AHEAD: usize = 2;
@@ -40,6 +42,9 @@ pub(super) async fn fill(
             return Err(RestoreError::ClaimMissing { node, claim }.into());
         }
     }
+    if !saved.copied.is_empty() {
+        Box::pin(place_volumes(request, chain, &nodes, interrupt)).await?;
+    }
     let filler = Filler {
         request,
         chain,
@@ -48,6 +53,39 @@ pub(super) async fn fill(
         tasks: Tasks::default(),
     };
     Box::pin(filler.fill_all(&nodes, saved)).await
+}
+
+/// Binds the PVCs of all nodes as `create` would. A volume stays in the zone of the first pod that uses it.
+async fn place_volumes(
+    request: &Request,
+    chain: &ChainContext,
+    nodes: &[NodeVolumes],
+    interrupt: &Interrupt,
+) -> Result<()> {
+    let pods = nodes
+        .iter()
+        .filter_map(|node| node.object(chain, "", "Pod", &volume_pod::name_for(&node.workload)))
+        .collect();
+    journal::add_temporary(chain, &pods).await?;
+    // An interrupted restore may have left some.
+    journal::delete_temporary(&chain.clusters, &chain.head.uid, &pods, request.timeout).await?;
+    let placing = nodes.iter().map(async |node| {
+        let mounts = node.mounts();
+        let pod = node.pod(&chain.head.uid, &mounts, request.image.as_deref());
+        volume_pod::place(&node.connection, pod, request.timeout)
+            .await
+            .context(format!("cannot place the volumes of {}", node.name))
+    });
+    let placed = interrupt
+        .during(async {
+            futures::future::join_all(placing)
+                .await
+                .into_iter()
+                .collect::<Result<()>>()
+        })
+        .await;
+    journal::remove_temporary(chain, &pods, request.timeout).await?;
+    placed
 }
 
 fn node_of<'a>(nodes: &'a [NodeVolumes], volume: &SavedVolume) -> Option<&'a NodeVolumes> {

@@ -63,7 +63,8 @@ fn storage_has_size(storage: &Value) -> bool {
     storage.get("size").is_some() || kinds(storage).any(|(_, kind)| storage_has_size(kind))
 }
 
-fn has_size(value: &Value) -> bool {
+/// Returns whether a spec sets a `storage.size` at any depth.
+pub(crate) fn has_size(value: &Value) -> bool {
     match value {
         Value::Object(fields) => {
             fields.get("storage").is_some_and(storage_has_size) || fields.values().any(has_size)

@@ -34,10 +34,9 @@ pub(super) async fn check(
         return Ok((vec![fault], Vec::new()));
     }
     let mut faults = stopped_quorums(stored, network, &running).await?;
-    let crashing = status
-        .nodes
-        .iter()
-        .filter(|node| !node.is_ready && !node.is_stopped && node.restarts > 0);
+    let crashing = status.nodes.iter().filter(|node| {
+        node.is_reachable() && !node.is_ready && !node.is_stopped && node.restarts > 0
+    });
     for node in crashing {
         let mut repairs = hooks(&stored.services, REPAIR);
         let is_reported = !stored.head.lost_volumes(&id_of(node)).is_empty();
@@ -52,7 +51,7 @@ pub(super) async fn check(
             });
         }
     }
-    let with_pod = status.nodes.iter().filter(|node| node.pod.is_some());
+    let with_pod = status.nodes.iter().filter(|node| node.is_reachable());
     let with_pod: BTreeSet<String> = with_pod
         .map(id_of)
         .filter(|id| running.contains(id))

@@ -79,7 +79,7 @@ impl Engine {
         progress: &Progress,
     ) -> crate::Result<Probe> {
         let network = NetworkHooks::new(stored)?;
-        let running = chain.nodes.iter().filter(|node| node.pod.is_some());
+        let running = chain.nodes.iter().filter(|node| node.is_reachable());
         let running: BTreeSet<String> = running.map(|node| node.name.clone()).collect();
         progress.emit(StatusEvent::ProbeStarted(&running));
         let guard = ProbeGuard(progress);
@@ -116,7 +116,12 @@ impl Engine {
                 )
             }
         });
-        let (all, checked) = join(join_all(all), network::check(stored, &network, chain)).await;
+        let volumes = Box::pin(super::volumes::check(stored, chain));
+        let ((all, checked), volumes) = join(
+            join(join_all(all), network::check(stored, &network, chain)),
+            volumes,
+        )
+        .await;
         drop(guard);
         let mut columns = ExtraColumns::new();
         for (headers, names, replies) in &all {
@@ -129,7 +134,19 @@ impl Engine {
         let is_unreachable =
             !replies.is_empty() && replies.iter().all(|reply| reply.is_unreachable);
         let (node_faults, mut warnings) = classify(replies);
-        let (network_faults, network_warnings) = checked?;
+        let (mut network_faults, network_warnings) = checked?;
+        let volumes = volumes?;
+        if !volumes.column.is_empty() {
+            columns.push(("volume".to_owned(), volumes.column));
+        }
+        // A node that is only out of space has lost no data.
+        network_faults.retain(|fault| !matches!(&fault.remedy, finding::Remedy::Repair { node } if volumes.full.contains(node)));
+        let (full, filling): (Vec<_>, Vec<_>) = volumes
+            .findings
+            .into_iter()
+            .partition(|found| found.severity == finding::Severity::Error);
+        network_faults.splice(..0, full);
+        warnings.extend(filling);
         warnings.extend(network_warnings.into_iter().filter(|_| !is_unreachable));
         Ok(Probe {
             columns,

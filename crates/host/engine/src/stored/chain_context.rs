@@ -85,8 +85,13 @@ impl ChainContext {
         let store = ClusterStore::new(home, name, "", &home.namespace);
         let stored = store.load_head().await?;
         let stored = stored.ok_or_else(|| StoredError::Deleted(name.to_owned()))?;
+        Self::quietly(engine, home, stored.head).await
+    }
+
+    /// Like [`Self::of`], but reports no warnings and leaves the engine's plugin builds unchanged.
+    pub async fn quietly(engine: &Engine, home: &Connection, head: Head) -> Result<Self> {
         let (mut catalog, quiet) = (engine.catalog.clone(), Progress::default());
-        Box::pin(Self::load(engine, &mut catalog, home, stored.head, &quiet)).await
+        Box::pin(Self::load(engine, &mut catalog, home, head, &quiet)).await
     }
 
     /// Reads this chain again, after it was changed.

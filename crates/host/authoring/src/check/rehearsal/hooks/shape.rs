@@ -38,7 +38,7 @@ pub fn check(operation: &Operation, table: &str, subjects: &[Subject]) -> Result
             })
         }
         QUORUM => {
-            let groups = parse::<quorum::Groups>(table)?.quorums;
+            let groups = parse::<chain_render::quorum::Needs>(table)?.quorums;
             groups.iter().try_for_each(|it| check_group(it, subjects))
         }
         _ => Ok(()),

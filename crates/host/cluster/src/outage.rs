@@ -1,0 +1,250 @@
+//! Finds the pods that cannot run because a Kubernetes node has failed.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use chain_model::finding::{Code, Finding};
+use chain_model::object::{list, text};
+use chain_model::state::labels::NODE;
+use chain_process::suggestion::{Suggestion, suggest};
+use futures::future::try_join_all;
+use serde_json::Value;
+
+use crate::labels::{label, meta};
+use crate::live::is_terminating;
+use crate::scheduling::{self, condition, permitted};
+use crate::{ClusterError, Connection, reasons};
+
+const OUT_OF_SERVICE: &str = "node.kubernetes.io/out-of-service";
+
+/// The state of a pod's Kubernetes node.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub enum HostState {
+    /// The kubelet reports.
+    Up,
+    /// The Kubernetes node may be powered off, or only cut off. Its pods may still run.
+    Silent,
+    /// An administrator or the cloud provider has deleted the Node, or has set the out-of-service taint.
+    Fenced,
+}
+
+impl HostState {
+    fn of(host: &Value) -> Self {
+        let is_tainted = list(host, &["spec", "taints"])
+            .iter()
+            .any(|taint| text(taint, &["key"]) == OUT_OF_SERVICE);
+        match condition(host, "Ready", "status") {
+            "True" => Self::Up,
+            _ if is_tainted => Self::Fenced,
+            _ => Self::Silent,
+        }
+    }
+}
+
+/// A pod that does not recover by itself.
+#[derive(Debug, Clone)]
+pub struct Outage {
+    /// The pod.
+    pub pod: Value,
+    /// The state of its Kubernetes node, or `None` if the pod is not scheduled.
+    pub host: Option<HostState>,
+    /// The PVCs that no working Kubernetes node can mount.
+    pub unreachable_claims: Vec<String>,
+}
+
+/// Returns the name of a pod's Kubernetes node, or "".
+pub fn host_of(pod: &Value) -> &str {
+    text(pod, &["spec", "nodeName"])
+}
+
+/// Returns whether a pod's own status shows that its kubelet is silent. The node controller then clears `Ready`, which a kubelet
+/// does only together with `ContainersReady` or for a readiness gate. The controller evicts the pod some minutes later.
+pub(crate) fn has_silent_kubelet(pod: &Value) -> bool {
+    let is_overdue = meta(pod, "deletionTimestamp")
+        .parse()
+        .is_ok_and(|end| jiff::Timestamp::now().duration_since(end).as_secs() > 30);
+    (condition(pod, "Ready", "status") == "False"
+        && condition(pod, "ContainersReady", "status") == "True"
+        && condition(pod, "Ready", "reason") != "ReadinessGatesNotReady")
+        || (is_overdue && condition(pod, "DisruptionTarget", "reason") == "DeletionByTaintManager")
+}
+
+/// Returns whether the scheduler blames the volumes of a pod, and neither a drain nor a lack of resources.
+fn has_volume_conflict(pod: &Value) -> bool {
+    let mentions = |texts: &[&str]| {
+        texts
+            .iter()
+            .any(|text| condition(pod, "PodScheduled", "message").contains(text))
+    };
+    mentions(&[
+        "volume node affinity conflict",
+        "PersistentVolume's node affinity",
+        "nodeinfo not found",
+    ]) && !mentions(&[
+        "were unschedulable",
+        "Insufficient",
+        "Too many pods",
+        "anti-affinity",
+        "topology spread",
+        "affinity/selector",
+    ])
+}
+
+/// Finds the outages among some pods of one cluster. Sends no request if all of them are ready. Without the permission to read
+/// Nodes and PersistentVolumes, the status of the pods decides.
+pub async fn find<'a>(
+    connection: &Connection,
+    pods: impl Iterator<Item = &'a Value>,
+) -> Result<Vec<Outage>, ClusterError> {
+    let pods: Vec<&Value> = pods
+        .filter(|pod| condition(pod, "Ready", "status") != "True" || is_terminating(pod))
+        .collect();
+    let names: BTreeSet<&str> = pods
+        .iter()
+        .map(|pod| host_of(pod))
+        .filter(|name| !name.is_empty())
+        .collect();
+    let states = names.into_iter().map(|name| async move {
+        let host = permitted(scheduling::read(connection, "Node", "", name).await)?;
+        Ok::<_, ClusterError>((
+            name,
+            host.map(|host| host.as_ref().map_or(HostState::Fenced, HostState::of)),
+        ))
+    });
+    let states: BTreeMap<_, _> = try_join_all(states).await?.into_iter().collect();
+    let suspects = pods
+        .into_iter()
+        .filter_map(|pod| match states.get(host_of(pod)) {
+            None => (condition(pod, "PodScheduled", "status") == "False").then_some((pod, None)),
+            Some(None) => has_silent_kubelet(pod).then_some((pod, Some(HostState::Silent))),
+            Some(Some(HostState::Up)) => None,
+            Some(state) => Some((pod, *state)),
+        });
+    let suspects: Vec<_> = suspects.collect();
+    if suspects.is_empty() {
+        return Ok(Vec::new());
+    }
+    let hosts = &scheduling::hosts(connection, false).await?;
+    let outages = suspects.into_iter().map(|(pod, host)| async move {
+        let unreachable_claims: Vec<String> = match scheduling::volume_affinities(connection, pod)
+            .await?
+            .zip(hosts.as_ref())
+        {
+            Some((volumes, hosts)) => {
+                let is_reachable = |affinity: &Value| {
+                    hosts.iter().any(|host| {
+                        HostState::of(host) == HostState::Up && scheduling::matches(host, affinity)
+                    })
+                };
+                volumes
+                    .into_iter()
+                    .filter(|(_, affinity)| !is_reachable(affinity))
+                    .map(|(claim, _)| claim)
+                    .collect()
+            }
+            None => scheduling::claims(pod)
+                .filter(|_| has_volume_conflict(pod))
+                .map(str::to_owned)
+                .collect(),
+        };
+        let is_stuck = host.is_some() || !unreachable_claims.is_empty();
+        Ok::<_, ClusterError>(is_stuck.then(|| Outage {
+            pod: pod.clone(),
+            host,
+            unreachable_claims,
+        }))
+    });
+    Ok(try_join_all(outages).await?.into_iter().flatten().collect())
+}
+
+/// Returns one error for each failed Kubernetes node, and one for the pods that wait for their volumes. All errors have the same
+/// command, because one node may need the others to catch up.
+pub fn findings(outages: &[&Outage], chain: &str, home: &str) -> Vec<Finding> {
+    let mut by_host: BTreeMap<_, Vec<&Outage>> = BTreeMap::new();
+    for outage in outages {
+        by_host
+            .entry((host_of(&outage.pod), outage.host))
+            .or_default()
+            .push(outage);
+    }
+    let silent: Vec<&str> = by_host
+        .keys()
+        .filter(|(_, state)| *state == Some(HostState::Silent))
+        .map(|(host, _)| *host)
+        .collect();
+    let loses_data = outages
+        .iter()
+        .any(|outage| !outage.unreachable_claims.is_empty());
+    let repair = repair_command(outages, chain, home);
+    let mut hint = String::new();
+    if !silent.is_empty() {
+        hint = format!(
+            "a Kubernetes node that is only cut off still runs its pods, so first make sure that {} is powered off; ",
+            reasons::list(&silent)
+        );
+    }
+    hint += if loses_data {
+        "if the volumes will not return, rebuild the nodes on empty volumes"
+    } else {
+        "to replace the pods, run"
+    };
+    let findings = by_host.into_iter().map(|((host, state), outages)| {
+        let nodes = reasons::list(
+            &outages
+                .iter()
+                .map(|outage| label(&outage.pod, NODE))
+                .collect::<Vec<_>>(),
+        );
+        let (code, mut message) = match state {
+            None => (
+                Code::VolumeUnreachable,
+                format!("{nodes} cannot be scheduled"),
+            ),
+            Some(HostState::Fenced) => (
+                Code::KubernetesNodeDown,
+                format!("Kubernetes node {host}, which ran {nodes}, is deleted or out of service"),
+            ),
+            Some(_) => (
+                Code::KubernetesNodeDown,
+                format!("Kubernetes node {host}, which runs {nodes}, is not ready"),
+            ),
+        };
+        let claims: Vec<&str> = outages
+            .iter()
+            .flat_map(|outage| &outage.unreachable_claims)
+            .map(String::as_str)
+            .collect();
+        if !claims.is_empty() {
+            message = format!(
+                "{message}; no working Kubernetes node can mount PVC {}",
+                reasons::list(&claims)
+            );
+        }
+        code.error(message, format!("{hint}: {repair}"))
+    });
+    findings.collect()
+}
+
+/// Returns the command that repairs these outages, with the confirmations that it needs.
+pub fn repair_command(outages: &[&Outage], chain: &str, home: &str) -> Suggestion {
+    suggest!("repair")
+        .with(
+            outages
+                .iter()
+                .map(|outage| label(&outage.pod, NODE))
+                .collect::<BTreeSet<_>>(),
+        )
+        .with(["--chain", chain])
+        .with(
+            outages
+                .iter()
+                .any(|outage| outage.host == Some(HostState::Silent))
+                .then_some("--original-is-gone"),
+        )
+        .with(
+            outages
+                .iter()
+                .any(|outage| !outage.unreachable_claims.is_empty())
+                .then_some("--delete-unreachable-volumes"),
+        )
+        .in_namespace(home)
+}

@@ -1,0 +1,213 @@
+//! Finds the failures that a chain survives, and moves pods to improve that.
+
+mod advice;
+mod layout;
+#[cfg(test)]
+mod tests;
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use chain_cluster::labels::{label, meta};
+use chain_cluster::scheduling;
+use chain_cluster::status::{ChainStatus, FaultTolerance};
+use chain_model::finding::Finding;
+use chain_model::state::labels::ZONE;
+use chain_plugin_sdk::quorum::SPREAD_GROUP;
+use chain_render::quorum::Needs;
+use futures::future::try_join_all;
+
+use self::layout::{Freedom, Host, Layout, Member};
+use crate::change::{ChangeError, Options, Request};
+use crate::operate::OperationEvent;
+use crate::operate::network_hooks::NetworkHooks;
+use crate::status::Selection;
+use crate::stored::chain_context::ChainContext;
+use crate::stored::live_nodes::{self, LiveNode};
+use crate::transaction::exclusive;
+use crate::{Engine, Progress, Result};
+
+impl Engine {
+    /// Returns the failures that a chain survives now, or `None` if its plugins name no voters. With `probe`, the plugins ask
+    /// the nodes for the voters.
+    pub async fn fault_tolerance(
+        &self,
+        chain: &ChainContext,
+        status: &ChainStatus,
+        probe: bool,
+    ) -> Result<Option<FaultTolerance>> {
+        let layout = Layout::read(chain, status, true).await?;
+        let needs = layout.needs(chain, probe).await?;
+        Ok(needs.all().next().map(|_| layout.tolerance(&needs)))
+    }
+
+    /// Restarts each pod that shares a zone or a Kubernetes node with its group although a better place exists, one at a time.
+    /// The scheduler chooses the new place. Returns the IDs of the restarted nodes, and the remaining warnings.
+    pub async fn rebalance(
+        &self,
+        chain: &ChainContext,
+        options: &Options,
+        progress: &Progress,
+    ) -> Result<(BTreeSet<String>, Vec<Finding>)> {
+        exclusive(async {
+            let chain = &self.own(chain, "restart", progress).await?;
+            let (name, quiet) = (&chain.head.chain, &Progress::default());
+            let request =
+                async || Result::<_>::Ok(Request::new(chain.file().await?, options.clone()));
+            // An interrupted command may have restarted a node that has not caught up.
+            Box::pin(self.plan_unchecked(request().await?, quiet))
+                .await?
+                .finish_health_checks(true, progress)
+                .await?;
+            let mut restarted = BTreeSet::new();
+            loop {
+                let status = self
+                    .status(chain.clusters.of("")?, &Selection::named(Some(name)), quiet)
+                    .await?
+                    .chains
+                    .pop()
+                    .unwrap_or_default();
+                let mut layout = Layout::read(chain, &status, false).await?;
+                let needs = layout.needs(chain, true).await?;
+                layout
+                    .add_constraints(&live_nodes::read(chain, &|_| true).await?, &needs)
+                    .await?;
+                if layout.is_outdated() {
+                    return Err(ChangeError::UpgradePending(name.clone()).into());
+                }
+                let next = layout.next_move(Freedom::Restart, &restarted);
+                let Some(node) = next.and_then(|(id, _)| chain.nodes().find(|node| node.id == id))
+                else {
+                    return Ok((
+                        restarted,
+                        advice::placement(&layout, &needs, name, &chain.resolved.namespace, true),
+                    ));
+                };
+                progress.emit(OperationEvent::Step {
+                    subject: node,
+                    text: "moving the pod away from the others of its group",
+                });
+                Box::pin(self.restart(request().await?, &[node.id.clone()].into(), progress))
+                    .await?;
+                restarted.insert(node.id.clone());
+            }
+        })
+        .await
+    }
+}
+
+/// Returns the warnings about lost fault tolerance.
+pub(crate) async fn check(
+    chain: &ChainContext,
+    status: &ChainStatus,
+    nodes: &[LiveNode<'_>],
+    probe: bool,
+) -> Result<Vec<Finding>> {
+    let (name, home) = (&chain.head.chain, &chain.resolved.namespace);
+    let mut layout = Layout::read(chain, status, false).await?;
+    let needs = layout.needs(chain, probe).await?;
+    let mut stopped = chain.stopped()?;
+    // A paused node has its own finding.
+    for id in chain.head.journal().nodes() {
+        stopped.remove(id);
+    }
+    let mut findings: Vec<Finding> = advice::stopped_nodes(&layout, &needs, &stopped, name, home)
+        .into_iter()
+        .collect();
+    if advice::has_critical_domain(&layout, &needs) {
+        layout.add_constraints(nodes, &needs).await?;
+        findings.extend(advice::placement(&layout, &needs, name, home, false));
+    }
+    Ok(findings)
+}
+
+fn host_name(cluster: &str, name: &str) -> String {
+    if cluster.is_empty() {
+        name.to_owned()
+    } else {
+        format!("{cluster}/{name}")
+    }
+}
+
+impl Layout {
+    /// Reads where the nodes run. With `labels_only`, the result cannot predict moves.
+    async fn read(chain: &ChainContext, status: &ChainStatus, labels_only: bool) -> Result<Self> {
+        let mut layout = Self::default();
+        for (cluster, connection) in chain.clusters.all() {
+            let hosts = scheduling::hosts(connection, labels_only).await?;
+            layout.is_partial |= hosts.is_none();
+            for object in hosts.into_iter().flatten() {
+                let (name, zone) = (
+                    host_name(cluster, meta(&object, "name")),
+                    label(&object, ZONE).to_owned(),
+                );
+                layout.hosts.insert(
+                    name,
+                    Host {
+                        cluster: cluster.to_owned(),
+                        zone,
+                        object,
+                    },
+                );
+            }
+        }
+        let working = status
+            .nodes
+            .iter()
+            .filter(|node| node.is_ready && node.status == "Running");
+        let hosts: BTreeMap<_, _> = working
+            .filter_map(|node| Some(((&node.kind, &node.name), node.host.as_ref()?)))
+            .collect();
+        for node in chain
+            .nodes()
+            .filter(|node| !chain_model::addon::is_addon_kind(&node.kind))
+        {
+            match hosts
+                .get(&(&node.kind, &node.name))
+                .filter(|_| chain.head.lost_volumes(&node.id).is_empty())
+            {
+                Some(host) => {
+                    let host = host_name(&node.cluster, host);
+                    layout.hosts.entry(host.clone()).or_insert_with(|| Host {
+                        cluster: node.cluster.clone(),
+                        ..Host::default()
+                    });
+                    layout.members.insert(
+                        node.id.clone(),
+                        Member {
+                            host,
+                            ..Member::default()
+                        },
+                    );
+                }
+                None => drop(layout.down.insert(node.id.clone())),
+            }
+        }
+        Ok(layout)
+    }
+
+    async fn needs(&self, chain: &ChainContext, probe: bool) -> Result<Needs> {
+        let ready: Vec<String> = self.members.keys().filter(|_| probe).cloned().collect();
+        Ok(Box::pin(NetworkHooks::new(chain)?.needs(&ready)).await?)
+    }
+
+    /// Adds what decides where each pod can move.
+    async fn add_constraints(&mut self, nodes: &[LiveNode<'_>], needs: &Needs) -> Result<()> {
+        let volumes = try_join_all(
+            nodes
+                .iter()
+                .map(|node| scheduling::volume_affinities(node.connection, &node.pod)),
+        )
+        .await?;
+        for (node, volumes) in nodes.iter().zip(volumes) {
+            if let Some(member) = self.members.get_mut(&node.subject.id) {
+                label(&node.pod, SPREAD_GROUP).clone_into(&mut member.group);
+                member.votes = needs
+                    .quorums
+                    .iter()
+                    .any(|quorum| quorum.voters.contains(&node.subject.id));
+                (member.pod, member.volumes) = (node.pod.clone(), volumes.unwrap_or_default());
+            }
+        }
+        Ok(())
+    }
+}

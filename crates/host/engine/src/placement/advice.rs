@@ -1,0 +1,224 @@
+//! Explains why one failure would halt a chain, and how to prevent that.
+
+use std::collections::BTreeSet;
+
+use chain_cluster::labels::meta;
+use chain_cluster::reasons::list;
+use chain_cluster::status::repair_command;
+use chain_model::finding::{Code, Finding, Remedy};
+use chain_model::state::head::name_of_id;
+use chain_process::suggestion::Suggestion;
+use chain_render::quorum::{Need, Needs};
+
+use super::layout::{Freedom, Layout, Level};
+
+/// Returns the names of the working nodes without any one of which a need fails.
+fn essential<'a>(layout: &'a Layout, need: Need<'_>, down: &BTreeSet<String>) -> Vec<&'a str> {
+    let nodes = layout
+        .members
+        .keys()
+        .filter(|node| !need.holds(&|id| id == *node || down.contains(id)));
+    nodes.map(|id| name_of_id(id)).collect()
+}
+
+fn names(needs: &[Need<'_>]) -> String {
+    let names: BTreeSet<String> = needs.iter().map(|need| need.name()).collect();
+    list(&names.iter().map(String::as_str).collect::<Vec<_>>())
+}
+
+/// Warns if stopped nodes have used up the fault tolerance. A lost quorum has its own error.
+pub fn stopped_nodes(
+    layout: &Layout,
+    needs: &Needs,
+    stopped: &BTreeSet<String>,
+    chain: &str,
+    home: &str,
+) -> Option<Finding> {
+    let is_lost = |need: Need<'_>| !need.holds(&|id| stopped.contains(id));
+    if stopped.is_empty() || needs.quorums.iter().map(Need::Quorum).any(is_lost) {
+        return None;
+    }
+    let weakened: Vec<Need<'_>> = needs
+        .all()
+        .filter(|need| {
+            essential(layout, *need, stopped) != essential(layout, *need, &BTreeSet::new())
+        })
+        .collect();
+    let is_involved = |id: &&String| weakened.iter().any(|need| need.involves(id));
+    let nodes: Vec<&str> = stopped
+        .iter()
+        .filter(is_involved)
+        .map(|id| name_of_id(id))
+        .collect();
+    let effect = if weakened.iter().copied().any(is_lost) {
+        "too few nodes run for"
+    } else {
+        "one more failure would break"
+    };
+    let warning = Code::FaultTolerance.warning(
+        format!("{effect} {}; stopped: {}", names(&weakened), list(&nodes)),
+        None,
+    );
+    let nodes: Vec<String> = nodes.into_iter().map(str::to_owned).collect();
+    (!nodes.is_empty()).then(|| warning.resolved_by(Remedy::Start { nodes }, chain, home))
+}
+
+/// Returns the needs that the loss of one domain breaks. A cluster with one domain offers no choice. A need that has lost its
+/// fault tolerance to a node that is down has another finding.
+fn at_risk<'a>(layout: &Layout, needs: &'a Needs, level: Level) -> Vec<Need<'a>> {
+    let domains: BTreeSet<&str> = layout
+        .hosts
+        .keys()
+        .map(|host| layout.domain(host, level))
+        .filter(|domain| !domain.is_empty())
+        .collect();
+    let at_risk = needs.all().filter(|need| {
+        domains.len() > 1
+            && layout.is_known(level)
+            && !layout.critical(&[*need], level).is_empty()
+            && need.holds(&|id| layout.down.contains(id))
+            && essential(layout, *need, &layout.down) == essential(layout, *need, &BTreeSet::new())
+    });
+    at_risk.collect()
+}
+
+pub fn has_critical_domain(layout: &Layout, needs: &Needs) -> bool {
+    [Level::Host, Level::Zone]
+        .into_iter()
+        .any(|level| !at_risk(layout, needs, level).is_empty())
+}
+
+/// Names the Kubernetes nodes and zones whose loss would halt the chain. With `is_rebalanced`, restarts have not helped.
+pub fn placement(
+    layout: &Layout,
+    needs: &Needs,
+    chain: &str,
+    home: &str,
+    is_rebalanced: bool,
+) -> Vec<Finding> {
+    let advisor = Advisor {
+        layout,
+        chain,
+        home,
+        is_rebalanced,
+        outcomes: [Freedom::Restart, Freedom::NewVolumes, Freedom::VotersApart]
+            .map(|freedom| layout.balanced(freedom)),
+    };
+    let mut groups: Vec<(_, Vec<Need<'_>>)> = Vec::new();
+    for level in [Level::Host, Level::Zone] {
+        for need in at_risk(layout, needs, level) {
+            // The zone of a critical Kubernetes node is always critical.
+            let implied: Vec<&str> = layout
+                .critical(&[need], Level::Host)
+                .into_iter()
+                .map(|host| layout.domain(host, level))
+                .collect();
+            if level == Level::Zone
+                && layout
+                    .critical(&[need], level)
+                    .iter()
+                    .all(|zone| implied.contains(zone))
+            {
+                continue;
+            }
+            let key = (level, advisor.remedy(need, level));
+            match groups.iter_mut().find(|(known, _)| *known == key) {
+                Some((_, needs)) => needs.push(need),
+                None => groups.push((key, vec![need])),
+            }
+        }
+    }
+    let findings = groups.into_iter().map(|((level, (lead, remedy)), needs)| {
+        let message = format!(
+            "the loss of {} {} would break {}",
+            noun(level),
+            layout.critical(&needs, level).join(" or "),
+            names(&needs)
+        );
+        Code::Placement
+            .warning(message, lead)
+            .resolved_by(remedy, chain, home)
+    });
+    findings.collect()
+}
+
+fn noun(level: Level) -> &'static str {
+    match level {
+        Level::Host => "Kubernetes node",
+        Level::Zone => "zone",
+    }
+}
+
+struct Advisor<'a> {
+    layout: &'a Layout,
+    chain: &'a str,
+    home: &'a str,
+    is_rebalanced: bool,
+    /// The result of [`Layout::balanced`] for each [`Freedom`].
+    outcomes: [(Layout, BTreeSet<String>); 3],
+}
+
+impl Advisor<'_> {
+    fn remedy(&self, need: Need<'_>, level: Level) -> (String, Remedy) {
+        let (layout, noun) = (self.layout, noun(level));
+        let [(restarted, _), (rebuilt, moved), (separated, _)] = &self.outcomes;
+        let risk = |layout: &Layout| layout.critical(&[need], level).len();
+        let essential = essential(layout, need, &layout.down);
+        let mut pinned = layout.members.iter().filter(|(id, member)| {
+            moved.contains(*id) && need.involves(id) && !member.volumes.is_empty()
+        });
+        let advice = if !essential.is_empty() && risk(restarted) >= risk(layout) {
+            format!(
+                "no placement prevents that, because nothing can replace {}; add nodes to the chain",
+                list(&essential)
+            )
+        } else if layout.is_outdated() {
+            return (
+                "the pods lack the rules that spread each group; to add them, run".to_owned(),
+                Remedy::APPLY,
+            );
+        } else if risk(restarted) < risk(layout) && self.is_rebalanced {
+            format!(
+                "the scheduler found no better {noun}; check the free resources, the volumes and the placement settings"
+            )
+        } else if risk(restarted) < risk(layout) {
+            let lead = if layout.is_partial {
+                "you may not list Kubernetes nodes; if the cluster has enough of them, run"
+            } else {
+                "to move the pods one at a time, run"
+            };
+            return (lead.to_owned(), Remedy::Rebalance);
+        } else if risk(rebuilt) == 0
+            && let Some((id, member)) = pinned.next()
+        {
+            let claims = member
+                .volumes
+                .iter()
+                .map(|(claim, _)| format!("pvc/{claim}"));
+            let delete = Suggestion::kubectl(["delete"])
+                .with(claims)
+                .with([format!("pod/{}", meta(&member.pod, "name"))]);
+            format!(
+                "the volumes of {} cannot move; to rebuild that node elsewhere on empty volumes, take a backup, run `{}`, and then run: {}",
+                name_of_id(id),
+                delete.in_namespace(meta(&member.pod, "namespace")),
+                repair_command(name_of_id(id), self.chain, self.home)
+            )
+        } else if risk(separated) == 0 {
+            format!(
+                "nodes without a vote occupy the other {noun}s; set placement.nodeSelector for each voter in the chain file"
+            )
+        } else {
+            let members = layout.members.iter().filter(|(id, _)| need.involves(id));
+            let usable: BTreeSet<&str> = members
+                .flat_map(|(_, member)| layout.usable_hosts(member))
+                .map(|(host, _)| layout.domain(host, level))
+                .collect();
+            format!(
+                "the cluster is too small to prevent that (schedulable {noun}s: {}); add a {noun}",
+                usable.len()
+            )
+        };
+        (advice, Remedy::Manual)
+    }
+}

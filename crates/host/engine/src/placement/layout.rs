@@ -1,0 +1,201 @@
+//! A model of where a chain's pods run. It predicts the effect of failures and of moves.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use chain_cluster::scheduling;
+use chain_cluster::status::{DomainTolerance, FaultTolerance};
+use chain_render::quorum::{Need, Needs};
+use serde_json::Value;
+
+/// A Kubernetes node.
+#[derive(Clone, Default)]
+pub struct Host {
+    pub cluster: String,
+    /// Empty if unknown.
+    pub zone: String,
+    /// Null if the user may not list Nodes.
+    pub object: Value,
+}
+
+/// A working node.
+#[derive(Clone, Default)]
+pub struct Member {
+    pub host: String,
+    /// The spread group. Empty for a pod from an earlier release.
+    pub group: String,
+    pub votes: bool,
+    pub pod: Value,
+    /// The PVCs whose volumes have a node affinity, with that affinity.
+    pub volumes: Vec<(String, Value)>,
+}
+
+#[derive(Clone, Default)]
+pub struct Layout {
+    /// By name.
+    pub hosts: BTreeMap<String, Host>,
+    /// By subject ID.
+    pub members: BTreeMap<String, Member>,
+    /// The IDs of this party's nodes that do not work.
+    pub down: BTreeSet<String>,
+    /// Whether `hosts` has only the Kubernetes nodes that run a member.
+    pub is_partial: bool,
+}
+
+/// A kind of failure domain.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub enum Level {
+    Host,
+    Zone,
+}
+
+/// What a move may ignore.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub enum Freedom {
+    /// Nothing: a restart makes the move.
+    Restart,
+    /// The location of the pod's volumes.
+    NewVolumes,
+    /// Also the nodes without a vote, which the scheduler cannot distinguish from voters.
+    VotersApart,
+}
+
+impl Layout {
+    pub fn domain<'a>(&'a self, host: &'a str, level: Level) -> &'a str {
+        match level {
+            Level::Host => host,
+            Level::Zone => self.hosts.get(host).map_or("", |host| &host.zone),
+        }
+    }
+
+    pub fn is_known(&self, level: Level) -> bool {
+        self.members
+            .values()
+            .all(|member| !self.domain(&member.host, level).is_empty())
+    }
+
+    /// Returns whether a pod lacks the rules that spread its group.
+    pub fn is_outdated(&self) -> bool {
+        self.members
+            .values()
+            .any(|member| member.group.is_empty() && !member.pod.is_null())
+    }
+
+    /// Returns the domains whose loss breaks one of `needs`.
+    pub fn critical(&self, needs: &[Need<'_>], level: Level) -> Vec<&str> {
+        let domain_of = |id: &str| Some(self.domain(&self.members.get(id)?.host, level));
+        let domains: BTreeSet<&str> = self.members.keys().filter_map(|id| domain_of(id)).collect();
+        let is_critical = |domain: &&str| {
+            needs.iter().any(|need| {
+                !need.holds(&|id| self.down.contains(id) || domain_of(id) == Some(domain))
+            })
+        };
+        domains.into_iter().filter(is_critical).collect()
+    }
+
+    pub fn tolerance(&self, needs: &Needs) -> FaultTolerance {
+        let is_down = |id: &str| self.down.contains(id);
+        let unavailable: Vec<String> = needs
+            .all()
+            .filter(|need| !need.holds(&is_down))
+            .map(Need::name)
+            .collect();
+        let tolerance = |level| {
+            let critical: Vec<String> = self
+                .critical(&needs.all().collect::<Vec<_>>(), level)
+                .into_iter()
+                .map(str::to_owned)
+                .collect();
+            DomainTolerance {
+                survives: critical.is_empty() && unavailable.is_empty(),
+                critical,
+            }
+        };
+        FaultTolerance {
+            voters: needs.spare_voters(&is_down),
+            kubernetes_node: tolerance(Level::Host),
+            zone: self.is_known(Level::Zone).then(|| tolerance(Level::Zone)),
+            unavailable,
+        }
+    }
+
+    /// Returns the Kubernetes nodes whose labels and taints admit a member.
+    pub fn usable_hosts<'a>(
+        &'a self,
+        member: &'a Member,
+    ) -> impl Iterator<Item = (&'a String, &'a Host)> {
+        let cluster = self.hosts.get(&member.host).map(|host| &host.cluster);
+        self.hosts.iter().filter(move |(_, host)| {
+            Some(&host.cluster) == cluster
+                && (host.object.is_null() || scheduling::admits(&host.object, &member.pod))
+        })
+    }
+
+    /// Returns a member that has a less crowded place, with that place. The most crowded member moves first.
+    pub fn next_move(
+        &self,
+        freedom: Freedom,
+        except: &BTreeSet<String>,
+    ) -> Option<(String, String)> {
+        let key = |member: &Member, host: &str, level| {
+            (
+                member.group.clone(),
+                member.votes && freedom == Freedom::VotersApart,
+                level == Level::Zone,
+                self.domain(host, level).to_owned(),
+            )
+        };
+        let mut counts = BTreeMap::<_, usize>::new();
+        for member in self.members.values() {
+            for level in [Level::Zone, Level::Host] {
+                *counts.entry(key(member, &member.host, level)).or_default() += 1;
+            }
+        }
+        let neighbors = |member: &Member, host: &str| {
+            [Level::Zone, Level::Host].map(|level| {
+                let is_own = self.domain(host, level) == self.domain(&member.host, level);
+                counts
+                    .get(&key(member, host, level))
+                    .map_or(0, |count| count - usize::from(is_own))
+            })
+        };
+        let mut members: Vec<_> = self
+            .members
+            .iter()
+            .filter(|(id, _)| !except.contains(*id))
+            .collect();
+        members.sort_by_cached_key(|(_, member)| (neighbors(member, &member.host), member.votes));
+        members.into_iter().rev().find_map(|(id, member)| {
+            let can_mount = |host: &Host| {
+                host.object.is_null()
+                    || member
+                        .volumes
+                        .iter()
+                        .all(|(_, affinity)| scheduling::matches(&host.object, affinity))
+            };
+            let places = self
+                .usable_hosts(member)
+                .filter(|(_, host)| freedom != Freedom::Restart || can_mount(host));
+            // Without the list of Nodes, only a restart shows whether an empty one exists.
+            let unknown = self.is_partial.then_some(id);
+            let best = places
+                .map(|(name, _)| name)
+                .chain(unknown)
+                .min_by_key(|name| neighbors(member, name))?;
+            (neighbors(member, best) < neighbors(member, &member.host))
+                .then(|| (id.clone(), best.clone()))
+        })
+    }
+
+    /// Returns the layout after all moves, and the IDs of the members that have moved.
+    pub fn balanced(&self, freedom: Freedom) -> (Self, BTreeSet<String>) {
+        let (mut layout, mut moved) = (self.clone(), BTreeSet::new());
+        while let Some((id, host)) = layout.next_move(freedom, &moved) {
+            layout
+                .members
+                .entry(id.clone())
+                .and_modify(|member| member.host = host);
+            moved.insert(id);
+        }
+        (layout, moved)
+    }
+}

@@ -1,0 +1,223 @@
+//! Frees nodes from failed Kubernetes nodes and pending volume expansions. This runs for all selected nodes before any plugin
+//! examines a node, because one node may need the others to catch up.
+
+use std::collections::BTreeSet;
+use std::time::Duration;
+
+use chain_cluster::labels::{label, meta};
+use chain_cluster::outage::{HostState, Outage, host_of};
+use chain_cluster::request::Preconditions;
+use chain_cluster::scheduling::condition;
+use chain_cluster::volume_pod::wait_stopped;
+use chain_cluster::volume_usage::is_expanding;
+use chain_model::state::labels::WORKLOAD;
+use chain_plugin_sdk::repair::Plan;
+use serde_json::Value;
+
+use super::{NodeRepair, Request};
+use crate::backup::volumes;
+use crate::change::{Options, with_descendants};
+use crate::stored::chain_context::ChainContext;
+use crate::stored::live_nodes::{self, LiveNode};
+use crate::{ErrorContext as _, Result};
+
+const CLAIM: &str = "PersistentVolumeClaim";
+
+pub(super) async fn recover(
+    chain: &ChainContext,
+    request: &Request<'_>,
+    repairs: &mut [NodeRepair<'_>],
+) -> Result<()> {
+    let mut nodes = live_nodes::read(chain, &|node| {
+        repairs.iter().any(|repair| repair.node.id == node.id)
+    })
+    .await?;
+    // The running nodes may be needed for quorum until the others are back.
+    nodes.sort_by_key(LiveNode::is_ready);
+    let outages = live_nodes::outages(&nodes).await?;
+    let lacks_consent = |outage: &&Outage| {
+        (outage.host == Some(HostState::Silent)
+            && !request.operator.confirms_power_off(host_of(&outage.pod)))
+            || !outage
+                .unreachable_claims
+                .iter()
+                .all(|claim| request.operator.allows_deletion(claim))
+    };
+    let found: Vec<&Outage> = outages.iter().map(|(_, outage)| outage).collect();
+    if !request.dry_run && found.iter().any(lacks_consent) {
+        live_nodes::refuse_outages(&chain.head.chain, &chain.resolved.namespace, &found)?;
+    }
+    for (node, outage) in &outages {
+        if let Some(repair) = repairs
+            .iter_mut()
+            .find(|repair| repair.node.id == node.subject.id)
+        {
+            let mut reviewed = Box::pin(repair.review_replacement(node, outage)).await;
+            if let Err(crate::Error::Repair(super::RepairError::NotApproved { command, .. })) =
+                &mut reviewed
+            {
+                *command = chain_cluster::outage::repair_command(
+                    &found,
+                    &chain.head.chain,
+                    &chain.resolved.namespace,
+                )
+                .to_string();
+            }
+            reviewed?;
+        }
+    }
+    for (node, outage) in outages.iter().filter(|_| !request.dry_run) {
+        replace(node, outage).await?;
+    }
+    let mut restarted: BTreeSet<&String> =
+        outages.iter().map(|(node, _)| &node.subject.id).collect();
+    for node in nodes
+        .iter()
+        .filter(|node| node.claims.iter().any(is_expanding))
+    {
+        if node.is_ready() {
+            await_starts(repairs, &restarted).await;
+        }
+        if restarted.insert(&node.subject.id)
+            && let Some(repair) = repairs
+                .iter_mut()
+                .find(|repair| repair.node.id == node.subject.id)
+        {
+            Box::pin(repair.expand_volumes(node)).await?;
+        }
+    }
+    // A node without its PVC cannot start yet.
+    restarted.retain(|id| {
+        outages
+            .iter()
+            .all(|(node, outage)| node.subject.id != **id || outage.unreachable_claims.is_empty())
+    });
+    await_starts(repairs, &restarted).await;
+    Ok(())
+}
+
+/// Keeps the plugins from mistaking a node that is starting for a broken node. They examine a node that does not start, too.
+async fn await_starts(repairs: &[NodeRepair<'_>], nodes: &BTreeSet<&String>) {
+    let starting = repairs
+        .iter()
+        .filter(|repair| !repair.request.dry_run && nodes.contains(&repair.node.id));
+    futures::future::join_all(
+        starting.map(|repair| repair.wait_until_ready(repair.request.timeout)),
+    )
+    .await;
+}
+
+/// Returns the PVCs to delete. A PVC that the user has created is never deleted.
+fn lost_claims<'a>(node: &'a LiveNode<'_>, outage: &Outage) -> impl Iterator<Item = &'a Value> {
+    node.claims.iter().filter(|claim| {
+        outage
+            .unreachable_claims
+            .iter()
+            .any(|name| name == meta(claim, "name"))
+    })
+}
+
+async fn replace(node: &LiveNode<'_>, outage: &Outage) -> Result<()> {
+    // The Kubernetes node may have returned while the operator read the plan.
+    let current = chain_cluster::outage::find(node.connection, std::iter::once(&node.pod)).await?;
+    if !current
+        .iter()
+        .any(|now| now.host >= outage.host && now.unreachable_claims == outage.unreachable_claims)
+    {
+        return Ok(());
+    }
+    let kind = node.connection.kind_of("v1", CLAIM).await?;
+    for claim in lost_claims(node, outage) {
+        let conditions = Preconditions {
+            uid: Some(meta(claim, "uid").to_owned()),
+            resource_version: None,
+        };
+        node.connection
+            .delete(
+                &kind,
+                &node.subject.namespace,
+                meta(claim, "name"),
+                &conditions,
+            )
+            .await?;
+    }
+    if outage.host.is_some() {
+        node.connection.force_delete_pod(&node.pod).await?;
+    }
+    Ok(())
+}
+
+impl NodeRepair<'_> {
+    async fn review_replacement(&mut self, node: &LiveNode<'_>, outage: &Outage) -> Result<()> {
+        let mut plan = Plan::default();
+        plan.actions.extend(
+            outage
+                .host
+                .map(|_| format!("replace the pod on Kubernetes node {}", host_of(&node.pod))),
+        );
+        let claims: Vec<&str> = lost_claims(node, outage)
+            .map(|claim| meta(claim, "name"))
+            .collect();
+        plan.actions
+            .extend(claims.iter().map(|claim| format!("delete PVC {claim}")));
+        self.approve(plan)?;
+        if !claims.is_empty() {
+            // The plugins list what the network cannot give back, or refuse, while the PVCs still exist.
+            let volumes = claims.iter().filter_map(|claim| {
+                claim
+                    .strip_prefix(label(&node.pod, WORKLOAD))?
+                    .strip_prefix('-')
+            });
+            self.review(&volumes.map(str::to_owned).collect()).await?;
+        }
+        Ok(())
+    }
+
+    /// Pauses the node until its storage driver has expanded the volumes.
+    async fn expand_volumes(&mut self, node: &LiveNode<'_>) -> Result<()> {
+        self.approve(Plan {
+            actions: vec!["stop the node until its volumes are expanded".to_owned()],
+            losses: Vec::new(),
+        })?;
+        if self.request.dry_run {
+            return Ok(());
+        }
+        let (chain, id, timeout) = (&self.chain, &self.node.id, self.request.timeout);
+        let options = Options {
+            timeout,
+            allow_quorum_loss: self.request.allow_quorum_loss || !node.is_ready(),
+            ..Options::default()
+        };
+        let (connection, workload) = volumes::workload(chain, self.node).await?;
+        Box::pin(self.engine.pause(chain, id, None, options, self.progress)).await?;
+        let expanding = async {
+            wait_stopped(&connection, &workload, timeout).await?;
+            let kind = connection.kind_of("v1", CLAIM).await?;
+            // The kubelet grows the file system when it next mounts the volume.
+            let is_waiting = |claim: Value| {
+                is_expanding(&claim)
+                    && condition(&claim, "FileSystemResizePending", "status") != "True"
+            };
+            for claim in &node.claims {
+                while connection
+                    .get(&kind, &connection.namespace, meta(claim, "name"))
+                    .await?
+                    .is_some_and(is_waiting)
+                {
+                    tokio::time::sleep(Duration::from_millis(500)).await;
+                }
+            }
+            Ok(())
+        };
+        let expanded = tokio::time::timeout(timeout, expanding).await;
+        Box::pin(
+            self.engine
+                .resume(chain, &with_descendants(chain, id)?, timeout, self.progress),
+        )
+        .await?;
+        expanded.context(format!(
+            "the storage driver has not expanded the volumes of {}",
+            self.node.name
+        ))?
+    }
+}

@@ -1,0 +1,128 @@
+//! Decides whether a chain commits transactions while some of its nodes are down.
+
+use chain_plugin_sdk::quorum::{Condition, Group, Requirement};
+use serde::{Deserialize, Serialize};
+
+/// The whole result of the hook `quorum`.
+#[derive(Debug, Default, Serialize, Deserialize)]
+#[serde(default)]
+pub struct Needs {
+    /// The voters of each consensus.
+    pub quorums: Vec<Group>,
+    /// What must run besides the voters.
+    pub requirements: Vec<Requirement>,
+}
+
+/// One condition for a transaction to commit.
+#[derive(Debug, Clone, Copy)]
+pub enum Need<'a> {
+    /// Enough voters run.
+    Quorum(&'a Group),
+    /// Other nodes run, such as those that endorse.
+    Requirement(&'a Requirement),
+}
+
+impl Need<'_> {
+    /// Evaluates the condition. `is_down` receives a subject ID.
+    pub fn holds(self, is_down: &dyn Fn(&str) -> bool) -> bool {
+        match self {
+            Self::Quorum(quorum) => {
+                running_weights(quorum, is_down).sum::<u128>() >= quorum.threshold()
+            }
+            Self::Requirement(requirement) => requirement.needs.holds(&|id| !is_down(id)),
+        }
+    }
+
+    /// Returns whether the condition mentions a subject.
+    pub fn involves(self, id: &str) -> bool {
+        match self {
+            Self::Quorum(quorum) => quorum.voters.iter().any(|voter| voter == id),
+            Self::Requirement(requirement) => mentions(&requirement.needs, id),
+        }
+    }
+
+    /// Returns a noun phrase, such as `the quorum of 3 of 4 validators`.
+    pub fn name(self) -> String {
+        match self {
+            Self::Quorum(quorum) => format!(
+                "the quorum of {}",
+                super::requirement(quorum, &quorum.voters)
+            ),
+            Self::Requirement(requirement) => requirement.name.clone(),
+        }
+    }
+}
+
+fn mentions(condition: &Condition, id: &str) -> bool {
+    match condition {
+        Condition::Threshold { of, .. } => of.iter().any(|condition| mentions(condition, id)),
+        condition => condition.holds(&|subject| subject == id),
+    }
+}
+
+fn running_weights(quorum: &Group, is_down: &dyn Fn(&str) -> bool) -> impl Iterator<Item = u128> {
+    let running = quorum
+        .voters
+        .iter()
+        .filter(|id| !is_down(id) && !quorum.away.contains(*id));
+    running.map(|id| quorum.weight([id]))
+}
+
+impl Needs {
+    /// Returns all conditions.
+    pub fn all(&self) -> impl Iterator<Item = Need<'_>> {
+        self.quorums
+            .iter()
+            .map(Need::Quorum)
+            .chain(self.requirements.iter().map(Need::Requirement))
+    }
+
+    /// Returns how many more voters may fail, whichever they are.
+    pub fn spare_voters(&self, is_down: &dyn Fn(&str) -> bool) -> usize {
+        let spare = |quorum: &Group| {
+            let mut weights: Vec<u128> = running_weights(quorum, is_down).collect();
+            weights.sort_unstable();
+            let (mut left, needed) = (weights.iter().sum::<u128>(), quorum.threshold());
+            let heaviest = weights.into_iter().rev().take_while(|weight| {
+                left -= weight;
+                left >= needed
+            });
+            heaviest.count()
+        };
+        self.quorums
+            .iter()
+            .filter(|quorum| !quorum.voters.is_empty())
+            .map(spare)
+            .min()
+            .unwrap_or(0)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    #[test]
+    fn spare_voters_assume_that_the_heaviest_fail() {
+        for (more, down, spare) in [
+            (json!({}), "", 2),
+            (json!({}), "a", 1),
+            (json!({}), "abc", 0),
+            (json!({"away": ["e"]}), "a", 0),
+            (json!({"weights": {"a": 3}}), "", 1),
+            (json!({"weights": {"a": 4}}), "", 0),
+            (json!({"needed": "two-thirds"}), "", 1),
+        ] {
+            let mut quorum = more.clone();
+            quorum["voters"] = json!(["a", "b", "c", "d", "e"]);
+            let needs = Needs::deserialize(json!({"quorums": [quorum]})).unwrap();
+            assert_eq!(
+                needs.spare_voters(&|id| down.contains(id)),
+                spare,
+                "{more} {down}"
+            );
+        }
+    }
+}
