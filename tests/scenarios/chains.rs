@@ -108,7 +108,7 @@ impl Chain {
 
     /// Whether the current plugins render other pods than the release that created the chain.
     pub fn renders_differently(&self) -> bool {
-        self.id.ends_with("22a52ba") || self.id.ends_with("3021653")
+        matches!(self.origin, Origin::Released(_))
     }
 
     /// The text of `chain.yaml`. The schedules never fire; the step `run-schedule` plays their pods.
@@ -123,7 +123,10 @@ impl Chain {
                 schedules["renew"] = schedule("renew", json!({"daysBefore": 30}));
             }
         }
-        format!("metadata: {{name: {name}}}\nspec: {{{spec}, schedules: {schedules}}}")
+        let placement = json!({"nodeSelector": {"scenario": name}, "tolerations": [{"key": "scenario", "value": name}]});
+        format!(
+            "metadata: {{name: {name}}}\nspec: {{{spec}, placement: {placement}, schedules: {schedules}}}"
+        )
     }
 
     /// Writes the objects of an earlier release as that release did: records with POST, and the rest with server-side apply.

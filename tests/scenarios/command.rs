@@ -92,7 +92,7 @@ impl Command {
     /// Whether the command may delete the pod of a node whose template stays the same.
     pub fn interrupts(&self, node: &str) -> bool {
         match self.verb() {
-            "stop" | "restart" | "repair" => self.names(node),
+            "stop" | "restart" | "repair" => self.names(node) || self.has("--rebalance"),
             _ => self.has("backup"),
         }
     }

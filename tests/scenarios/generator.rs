@@ -16,6 +16,8 @@ use super::world::World;
 type Choice = (usize, fn(&Chain) -> bool, &'static str);
 
 const ALL: fn(&Chain) -> bool = |_| true;
+const CREATED: fn(&Chain) -> bool =
+    |chain| matches!(chain.origin, super::chains::Origin::Created(_));
 const FABRIC: fn(&Chain) -> bool = Chain::is_fabric;
 const QBFT: fn(&Chain) -> bool = |chain| chain.stack == Stack::Qbft;
 
@@ -36,6 +38,9 @@ const STEPS: &[Choice] = &[
     (4, ALL, "stall {node}"),
     (4, ALL, "lose-volume {node}"),
     (2, ALL, "lose-volume {node}; kill {point} repair {same-node}"),
+    (3, CREATED, "drain {node}"),
+    (2, CREATED, "drain {node}; kill {point} restart --rebalance"),
+    (3, CREATED, "power-off {point} {node}"),
     (2, ALL, "recreate {1-80}"),
     (2, ALL, "purge-restore {1-160}"),
     (12, ALL, "heal"),
@@ -56,6 +61,7 @@ const COMMANDS: &[Choice] = &[
     (3, ALL, "start --all"),
     (3, ALL, "restart {node}"),
     (1, ALL, "restart --all"),
+    (2, ALL, "restart --rebalance"),
     (4, ALL, "backup"),
     (2, ALL, "repair {same-node}"),
     (2, ALL, "doctor --fix"),

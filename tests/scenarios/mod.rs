@@ -4,6 +4,7 @@
 mod chains;
 mod command;
 mod generator;
+mod infrastructure;
 mod invariants;
 mod network;
 mod nodes;

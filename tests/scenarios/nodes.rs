@@ -50,7 +50,7 @@ fn subject_of(pod: &Value) -> String {
 
 /// Keeps `nodes` up to date with the pods of the chain `name`, and produces blocks.
 pub async fn follow(nodes: Arc<tokio::sync::Mutex<Nodes>>, connection: Connection, name: String) {
-    let config = Config::default().labels(&format!("chain.dev/chain={name}"));
+    let config = Config::default().labels(&format!("chain.dev/chain={name},!chain.dev/record"));
     let mut events = watcher(kube::Api::<Pod>::all(connection.client.clone()), config).boxed();
     let mut known = BTreeSet::new();
     // Indexed by pod, because a Deployment runs two pods of one node during a rolling update.

@@ -21,7 +21,7 @@ fn start(chain: &str) -> World {
 impl World {
     /// Runs a step whose commands must end with these exit codes, and returns their output.
     #[track_caller]
-    fn expect(&mut self, step: &str, codes: &[i32]) -> String {
+    pub(super) fn expect(&mut self, step: &str, codes: &[i32]) -> String {
         let outcomes = self.step(step).unwrap();
         let found: Vec<i32> = outcomes.iter().filter_map(|outcome| outcome.code).collect();
         assert_eq!(found, codes, "{step}");

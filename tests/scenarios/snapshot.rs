@@ -117,6 +117,7 @@ impl Snapshot {
             "chain.{chain}.p{:.16}.0",
             text(&revision["public"])
         ));
+        pods.retain(|pod| label(pod, "record").is_empty());
         temporary_pods.retain(|pod| head["uid"] == label(pod, "uid"));
         // Of two pods of a Deployment, the index keeps the pod that is not settled.
         pods.sort_by_key(|pod| !is_ready(pod));

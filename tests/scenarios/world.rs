@@ -1,6 +1,7 @@
 //! One chain with its simulated nodes, and the steps that act on it.
 
 mod faults;
+mod hosts;
 
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicU32, Ordering};
@@ -102,6 +103,7 @@ impl World {
             self.succeed("plugin install ./gateway --grant connect")?;
         }
         if let Origin::Created(spec) = self.chain.origin {
+            self.create_hosts();
             self.user
                 .write_file("chain.yaml", &self.chain.file(&self.name, spec));
             self.succeed("create -f chain.yaml --wait")?;
@@ -137,6 +139,8 @@ impl World {
             "hangup" => vec![self.signal(point, line, Signal::HUP)],
             "hold" => self.overlap(point, line)?,
             "stall" => vec![self.stalled_restart(rest)],
+            "drain" => self.drain(rest),
+            "power-off" => self.lose_host(point, line)?,
             "lose-volume" => self.lose_volume(rest),
             "recreate" | "purge-restore" => self.replace(kind == "purge-restore", point)?,
             _ if self.is_intact()
@@ -191,7 +195,9 @@ impl World {
     }
 
     fn must_refuse(&self, line: &str) -> bool {
-        self.is_outdated && Command(line.to_owned()).scope() == Scope::Amendment
+        self.is_outdated
+            && (Command(line.to_owned()).scope() == Scope::Amendment
+                || line.contains("--rebalance"))
     }
 
     /// Whether a command may wait for a node that will not come.
@@ -370,6 +376,10 @@ impl Drop for World {
         let uid = text(&self.now.head["uid"]);
         kubectl(
             &format!("delete {kinds} -A --wait=false -l chain.dev/uid={uid}"),
+            String::new(),
+        );
+        kubectl(
+            &format!("delete nodes --wait=false -l scenario={}", self.name),
             String::new(),
         );
     }

@@ -76,7 +76,7 @@ func answer(ctx context.Context, dir folder, logEvery time.Duration) error {
 		return err
 	}
 	pods, ofPods := newPods(dir, client, logEvery)
-	volumes, ofVolumes := newVolumes(dir, client)
+	volumes, ofVolumes := newVolumes(dir, client, pods.lister)
 	var seen []cache.InformerSynced
 	for _, informer := range append(ofVolumes, ofPods) {
 		go informer.RunWithContext(ctx)

@@ -30,6 +30,11 @@ var nodeConditions = []corev1.NodeCondition{
 	{Type: corev1.NodeNetworkUnavailable, Status: corev1.ConditionFalse, Reason: "RouteCreated", Message: "RouteController created a route"},
 }
 
+// isOff reports whether a test has powered a node off.
+func isOff(node *corev1.Node) bool {
+	return node.Labels["chain.test/power"] == "off"
+}
+
 // status is what to report of a node: everything of one that is not ready, the
 // conditions now and then of one that is, and otherwise nil. So what a test
 // changes of a ready node, such as its capacity, stays.
@@ -39,6 +44,11 @@ func (i nodeInfo) status(node *corev1.Node, now metav1.Time) any {
 		before[condition.Type] = condition
 	}
 	ready := before[corev1.NodeReady]
+	if isOff(node) {
+		// The node controller would set this after 50 seconds.
+		ready.Status, ready.Reason = corev1.ConditionUnknown, "NodeStatusUnknown"
+		return map[string]any{"conditions": []corev1.NodeCondition{ready}}
+	}
 	if ready.Status == corev1.ConditionTrue && now.Sub(ready.LastHeartbeatTime.Time) < nodeStatusEvery {
 		return nil
 	}

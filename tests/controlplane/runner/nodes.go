@@ -163,8 +163,13 @@ func (n *nodes) pod(ctx context.Context, task podTask) error {
 		return nil
 	}
 	// One on a node that does not exist is left to the garbage collector.
-	if _, err := n.nodes.Get(pod.Spec.NodeName); err != nil {
+	node, err := n.nodes.Get(pod.Spec.NodeName)
+	if err != nil {
 		return ignoreMissing(err)
+	}
+	if isOff(node) {
+		n.podQueue.AddAfter(task, time.Second)
+		return nil
 	}
 	// Each request names the UID: a StatefulSet makes a pod of the same name
 	// as soon as the old one is gone.

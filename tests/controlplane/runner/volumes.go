@@ -31,16 +31,18 @@ type volumes struct {
 	claims  corelisters.PersistentVolumeClaimLister
 	volumes corelisters.PersistentVolumeLister
 	classes storagelisters.StorageClassLister
+	pods    corelisters.PodLister
 	wake    chan struct{}
 }
 
-func newVolumes(dir folder, client *api) (*volumes, []cache.SharedIndexInformer) {
+func newVolumes(dir folder, client *api, pods corelisters.PodLister) (*volumes, []cache.SharedIndexInformer) {
 	claims := client.claims("").follow(&corev1.PersistentVolumeClaim{})
 	pvs := client.volumes().follow(&corev1.PersistentVolume{})
 	classes := client.classes().follow(&storagev1.StorageClass{})
 	v := &volumes{
 		dir:     dir,
 		client:  client,
+		pods:    pods,
 		claims:  corelisters.NewPersistentVolumeClaimLister(claims.GetIndexer()),
 		volumes: corelisters.NewPersistentVolumeLister(pvs.GetIndexer()),
 		classes: storagelisters.NewStorageClassLister(classes.GetIndexer()),
@@ -104,6 +106,9 @@ func (v *volumes) claim(ctx context.Context, claim *corev1.PersistentVolumeClaim
 		return nil
 	}
 	if claim.Status.Phase == corev1.ClaimBound {
+		if class.Parameters["expansion"] == "offline" && v.isMounted(claim) {
+			return nil
+		}
 		return v.grow(ctx, claim)
 	}
 	waits := class.VolumeBindingMode != nil && *class.VolumeBindingMode == storagev1.VolumeBindingWaitForFirstConsumer
@@ -114,6 +119,18 @@ func (v *volumes) claim(ctx context.Context, claim *corev1.PersistentVolumeClaim
 		return nil
 	}
 	return v.provision(ctx, claim, class)
+}
+
+func (v *volumes) isMounted(claim *corev1.PersistentVolumeClaim) bool {
+	pods, _ := v.pods.Pods(claim.Namespace).List(labels.Everything())
+	for _, pod := range pods {
+		for _, volume := range pod.Spec.Volumes {
+			if source := volume.PersistentVolumeClaim; source != nil && source.ClaimName == claim.Name {
+				return true
+			}
+		}
+	}
+	return false
 }
 
 func volumeName(claim *corev1.PersistentVolumeClaim) string { return "pvc-" + string(claim.UID) }
@@ -151,6 +168,11 @@ func (v *volumes) provision(ctx context.Context, claim *corev1.PersistentVolumeC
 				UID:        claim.UID,
 			},
 		},
+	}
+	if class.Parameters["topology"] == "node" {
+		host := corev1.NodeSelectorRequirement{Key: corev1.LabelHostname, Operator: corev1.NodeSelectorOpIn, Values: []string{claim.Annotations[selectedNode]}}
+		terms := []corev1.NodeSelectorTerm{{MatchExpressions: []corev1.NodeSelectorRequirement{host}}}
+		pv.Spec.NodeAffinity = &corev1.VolumeNodeAffinity{Required: &corev1.NodeSelector{NodeSelectorTerms: terms}}
 	}
 	return v.client.volumes().create(ctx, pv)
 }

@@ -243,7 +243,7 @@ impl World {
 }
 
 /// The name and the namespace of an object, for kubectl.
-fn reference(object: &Value) -> String {
+pub(super) fn reference(object: &Value) -> String {
     let metadata = &object["metadata"];
     format!(
         "{} -n {}",

@@ -1,0 +1,158 @@
+//! Each created chain has its own Kubernetes nodes, so a scenario can drain them and power them off.
+
+use chain_cluster::object_api::ApiKind;
+use rustix::process::Signal;
+use serde_json::json;
+
+use super::{World, suggested};
+use crate::scenarios::chains::kubectl;
+use crate::scenarios::invariants::{Checked, require};
+use crate::scenarios::process::Outcome;
+use crate::scenarios::snapshot::{items, text};
+use crate::scenarios::{RUNTIME, wait_until};
+
+impl World {
+    /// Creates four Kubernetes nodes in four zones, and the storage class `local`.
+    pub(super) fn create_hosts(&self) {
+        let names = ["a", "b", "c", "d"].map(|zone| format!("{}-{zone}", self.name));
+        let mut objects = vec![json!({
+            "apiVersion": "storage.k8s.io/v1", "kind": "StorageClass", "metadata": {"name": "local"},
+            "provisioner": "chain.test/none", "parameters": {"topology": "node", "expansion": "offline"},
+            "volumeBindingMode": "WaitForFirstConsumer", "allowVolumeExpansion": true,
+        })];
+        objects.extend(names.iter().map(|name| {
+            let labels = json!({
+                "scenario": self.name, "kubernetes.io/arch": "amd64", "kubernetes.io/hostname": name,
+                "topology.kubernetes.io/zone": format!("zone-{name}"),
+            });
+            let taint = json!({"key": "scenario", "value": self.name, "effect": "NoSchedule"});
+            json!({"apiVersion": "v1", "kind": "Node", "metadata": {"name": name, "labels": labels}, "spec": {"taints": [taint]}})
+        }));
+        kubectl(
+            "apply --server-side --validate=false -f -",
+            json!({"apiVersion": "v1", "kind": "List", "items": objects}).to_string(),
+        );
+        for name in &names {
+            self.wait_for_host(name, true);
+        }
+    }
+
+    fn wait_for_host(&self, name: &str, is_schedulable: bool) {
+        let kind = ApiKind::known("", "Node").unwrap();
+        wait_until("the taints of a Kubernetes node change", || {
+            let host = RUNTIME
+                .block_on(self.user.admin.get(&kind, "", name))
+                .unwrap()
+                .unwrap();
+            (items(&host["spec"]["taints"]).count() == 1) == is_schedulable
+        });
+    }
+
+    pub fn host_of(&self, node: &str) -> String {
+        text(&self.now.pods[node]["spec"]["nodeName"]).to_owned()
+    }
+
+    fn nodes_on(&self, host: &str) -> Vec<&String> {
+        self.now
+            .pods
+            .keys()
+            .filter(|node| self.host_of(node) == host)
+            .collect()
+    }
+
+    /// Powers a Kubernetes node off or on, and waits until its workloads show that.
+    pub fn set_power(&self, host: &str, is_on: bool) {
+        kubectl(
+            &format!(
+                "label --overwrite node/{host} chain.test/power={}",
+                if is_on { "on" } else { "off" }
+            ),
+            String::new(),
+        );
+        self.wait_for_host(host, is_on);
+        // The node controller does this only if it has noticed the silence itself.
+        for node in self.nodes_on(host).into_iter().filter(|_| !is_on) {
+            let patch = json!({"status": {"conditions": [{"type": "Ready", "status": "False"}]}});
+            kubectl(
+                &format!(
+                    "patch pod {} --subresource=status -p {patch}",
+                    super::faults::reference(&self.now.pods[node])
+                ),
+                String::new(),
+            );
+        }
+        wait_until("the pods are not ready", || {
+            let workloads = self.read().workloads;
+            is_on
+                || self
+                    .nodes_on(host)
+                    .into_iter()
+                    .all(|node| workloads[node]["status"]["readyReplicas"] != 1)
+        });
+    }
+
+    /// Moves a pod off its Kubernetes node, unless that would break quorum.
+    pub(super) fn drain(&mut self, node: &str) -> Vec<Outcome> {
+        if self.is_intact()
+            && self
+                .nodes
+                .blocking_lock()
+                .network
+                .lock()
+                .unwrap()
+                .has_quorum_without(node)
+        {
+            let (host, pod) = (
+                self.host_of(node),
+                super::faults::reference(&self.now.pods[node]),
+            );
+            kubectl(&format!("cordon {host}"), String::new());
+            self.wait_for_host(&host, false);
+            kubectl(&format!("delete pod {pod}"), String::new());
+            self.settle();
+            kubectl(&format!("uncordon {host}"), String::new());
+            self.wait_for_host(&host, true);
+            self.count("drain");
+        }
+        Vec::new()
+    }
+
+    /// Powers off the Kubernetes node of a node if `status` promises to survive that, and follows `doctor`. The first attempt
+    /// is killed at `point`. The quorum invariant checks the promise.
+    pub(super) fn lose_host(&mut self, point: &str, node: &str) -> Checked<Vec<Outcome>> {
+        self.heal()?;
+        if !self.is_intact() {
+            return Ok(Vec::new());
+        }
+        let (host, status) = (self.host_of(node), self.succeed("status")?.output);
+        require!(
+            "diagnosis",
+            status.contains("fault tolerance: "),
+            "status omits the fault tolerance"
+        );
+        if status.contains(&host) {
+            return Ok(Vec::new());
+        }
+        self.set_power(&host, false);
+        self.count("power loss");
+        let refused = self.run(&format!("repair {node}"));
+        require!(
+            "keys",
+            !refused.succeeded() && self.read().pod_uid(node) == self.now.pod_uid(node),
+            "{node} may run twice"
+        );
+        let doctor = self.run("doctor").output;
+        require!(
+            "diagnosis",
+            doctor.contains(&format!("Kubernetes node {host}, ")),
+            "doctor does not name {host}"
+        );
+        let remedy = suggested(&doctor)[0];
+        let outcomes = vec![
+            self.signal(point, remedy, Signal::KILL),
+            self.succeed(remedy)?,
+        ];
+        self.set_power(&host, true);
+        Ok(outcomes)
+    }
+}
