@@ -13,8 +13,8 @@ mod text;
 use fabric_proto::policies::Policy;
 
 pub use evaluate::{
-    MemberSet, PolicyPath, members, policy_members, resolve, satisfiable, satisfiable_signature,
-    smallest_set,
+    MemberSet, PolicyPath, members, policy_members, principal_members, resolve, satisfiable,
+    satisfiable_signature, smallest_set,
 };
 pub use parse::{parse_implicit, parse_signature};
 pub use text::{implicit_text, principal_text, signature_text, to_text};

@@ -11,6 +11,8 @@ mod server_settings;
 mod servers;
 mod shared;
 
+pub use servers::digest;
+
 use std::collections::BTreeMap;
 
 use chain_plugin_sdk::spec::ExpandSpec;

@@ -112,15 +112,7 @@ impl Plugin for Fabric {
             }
             return Ok(builder.build());
         }
-        let mut labels = json!({objects::NODE: subject.name});
-        if let (true, kind::PEER, Some(labels)) = (
-            self.options.peer_service,
-            subject.kind.as_str(),
-            labels.as_object_mut(),
-        ) {
-            let org = &self.network.org(subject)?.name;
-            labels.insert(objects::PEERS_OF.to_owned(), json!(org));
-        }
+        let labels = objects::pod_labels(&self.network, subject)?;
         builder = builder.pod(&json!({"metadata": {"labels": labels}}));
         builder = objects::service(builder, &self.network, subject);
         Ok(exposure.render(builder, &self.network, subject).build())

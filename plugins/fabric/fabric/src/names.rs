@@ -15,6 +15,20 @@ pub fn comma_separated<'a>(all: impl IntoIterator<Item = &'a String>) -> String 
     names.join(", ")
 }
 
+/// The longest value of a Kubernetes label.
+pub const MAX_LABEL_VALUE: usize = 63;
+
+/// Returns `name` if it has at most `limit` characters. Otherwise, replaces its end with a hash.
+pub fn shortened(name: &str, limit: usize) -> String {
+    const HASH_DIGITS: usize = 8;
+    if name.len() <= limit {
+        return name.to_owned();
+    }
+    let hash = crate::expand::digest(&name.into());
+    let stem = name.chars().take(limit.saturating_sub(HASH_DIGITS));
+    stem.chain(hash.chars()).take(limit).collect()
+}
+
 /// The Service in front of the peers of an organisation.
 pub fn peer_service(chain: &str, org: &str) -> String {
     format!("{chain}-{org}")

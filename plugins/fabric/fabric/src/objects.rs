@@ -3,7 +3,10 @@
 //! A Service does not publish pods that are not ready: an orderer dials the address of one that is gone for 20 seconds,
 //! and does nothing else meanwhile.
 
-use chain_plugin_sdk::{RenderedBuilder, Subject};
+use std::collections::BTreeMap;
+
+use chain_plugin_sdk::quorum::SPREAD_GROUP;
+use chain_plugin_sdk::{Diagnostics, RenderedBuilder, Subject};
 use fabric_service::{Network, kind, port};
 use serde_json::{Value, json};
 
@@ -20,6 +23,29 @@ const CLIENT: &str = "fabric/client";
 
 /// Label of the peers behind the Service of their organisation: its name.
 pub const PEERS_OF: &str = "fabric/peers";
+
+/// The labels of a subject's pod. Pods that can replace each other form a spread group.
+pub fn pod_labels(
+    network: &Network,
+    subject: &Subject,
+) -> Result<BTreeMap<&'static str, String>, Diagnostics> {
+    let mut labels = BTreeMap::from([(NODE, subject.name.clone())]);
+    let group = match subject.kind.as_str() {
+        kind::PEER => {
+            let org = &network.org(subject)?.name;
+            labels.insert(PEERS_OF, org.clone());
+            org
+        }
+        kind::SERVER => &subject.name,
+        _ => return Ok(labels),
+    };
+    let group = format!("{}.{group}", subject.kind);
+    labels.insert(
+        SPREAD_GROUP,
+        names::shortened(&group, names::MAX_LABEL_VALUE),
+    );
+    Ok(labels)
+}
 
 /// What selects the pod of a subject.
 pub fn selector(network: &Network, subject: &Subject) -> Value {

@@ -82,8 +82,8 @@ pub fn policy_members(policy: &SignaturePolicyEnvelope) -> MemberSet {
         .collect()
 }
 
-/// MSP IDs whose identities a principal can be; several only for a combination.
-fn principal_members(principal: &MspPrincipal, depth: usize) -> Vec<String> {
+/// MSP IDs whose identities a principal can be; several only for a combination. `depth` is 0 for the outermost principal.
+pub fn principal_members(principal: &MspPrincipal, depth: usize) -> Vec<String> {
     let bytes = principal.principal.as_slice();
     let one = |id: Option<String>| id.into_iter().collect();
     match PrincipalClassification::try_from(principal.principal_classification) {

@@ -3,10 +3,12 @@
 //! It reads the metrics of the running orderers. Without any, each orderer counts as a consenter of the channels that
 //! its organization orders, unless an operation has recorded otherwise. No key is read.
 
+pub mod requirements;
+
 use std::collections::{BTreeMap, BTreeSet};
 
 use chain_plugin_sdk::async_operation::{StepRunner, join_all};
-use chain_plugin_sdk::quorum::{Answer, Arguments, Needed, Quorum};
+use chain_plugin_sdk::quorum::{Arguments, Needed, Quorum, Requirement};
 use chain_plugin_sdk::{Diagnostics, Host, Report, Request, Topology};
 use fabric_service::facts::Ordering;
 use fabric_service::fault::at as fault_at;
@@ -57,6 +59,7 @@ pub struct Consenters {
     /// The recorded votes, by the name of the channel.
     votes: BTreeMap<String, Votes>,
     hint: String,
+    requirements: Vec<Requirement>,
 }
 
 impl Consenters {
@@ -102,8 +105,10 @@ impl Consenters {
             .collect();
         orderers.sort_by_key(|(foreign, it)| (*foreign, it.removed));
         let old = network.release.system_channel();
+        let needed = ordering.and_then(|it| quorum_rule(&it.kind));
         Ok(Self {
-            needed: ordering.and_then(|it| quorum_rule(&it.kind)),
+            needed,
+            requirements: requirements::of(&network, needed.is_some())?,
             orderers: orderers.into_iter().map(|(_, it)| it).collect(),
             channels,
             external,
@@ -123,7 +128,10 @@ impl Consenters {
     pub async fn run(self, runner: StepRunner) -> Result<Report, Diagnostics> {
         let Some(needed) = self.needed else {
             let text = "orderers of this type are not consenters";
-            return Ok(report(text, &json!(Answer::default())));
+            return Ok(report(
+                text,
+                &json!({"quorums": [], "requirements": self.requirements}),
+            ));
         };
         let mut attempts = 0;
         let found = loop {
@@ -158,7 +166,10 @@ impl Consenters {
             format!("{needed} of {count} {} must run: {voters}", it.called)
         });
         let text = lines.collect::<Vec<_>>().join("\n");
-        Ok(report(text, &json!(Answer { quorums })))
+        Ok(report(
+            text,
+            &json!({"quorums": quorums, "requirements": self.requirements}),
+        ))
     }
 
     /// For each channel its consenters, and those of them that cannot vote although the host sees no stopped node; and
@@ -273,6 +284,7 @@ mod tests {
             external: BTreeSet::new(),
             votes: BTreeMap::new(),
             hint: String::new(),
+            requirements: Vec::new(),
         }
     }
 

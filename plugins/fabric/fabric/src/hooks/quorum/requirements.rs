@@ -1,0 +1,188 @@
+//! What a transaction needs besides a quorum of consenters: endorsers, and the orderers of Solo and Kafka.
+//!
+//! The policies are those of the spec. Organizations of other parties are assumed to endorse. An implicit policy counts only
+//! this party's organizations, because the spec does not list the other members of a channel.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use chain_plugin_sdk::quorum::{Condition, Requirement};
+use chain_plugin_sdk::{Diagnostics, Subject};
+use fabric_channel::policy::{parse_signature, principal_members};
+use fabric_proto::policies::{MspPrincipal, SignaturePolicy, SignatureRule};
+use fabric_service::{Network, extra, kind};
+use serde_json::json;
+
+/// The pods of one of this party's organizations.
+#[derive(Default)]
+struct Org {
+    msp_id: String,
+    peers: Vec<Condition>,
+    docker: Option<Condition>,
+    /// The servers by chaincode ID and address. During an upgrade, peers may call the old or the new address.
+    servers: BTreeMap<String, BTreeMap<String, Vec<Condition>>>,
+}
+
+/// The endorsers of one chaincode, or of a channel without chaincode.
+struct Endorsers<'a> {
+    members: &'a BTreeMap<&'a str, &'a Org>,
+    chaincode: Option<&'a str>,
+}
+
+/// Lists the requirements. Of several requirements with the same condition, only the first is listed.
+pub fn of(network: &Network, has_consenters: bool) -> Result<Vec<Requirement>, Diagnostics> {
+    let orgs = orgs(network)?;
+    let (mut requirements, mut seen) = (Vec::new(), BTreeSet::new());
+    let mut require = |name: String, needs: Condition| {
+        if !needs.holds(&|_| false) && seen.insert(json!(needs).to_string()) {
+            requirements.push(Requirement { name, needs });
+        }
+    };
+    let mut chaincodes: BTreeMap<String, Vec<_>> = BTreeMap::new();
+    for subject in network.of_kind(kind::CHAINCODE).filter(|it| !it.foreign) {
+        let about: extra::Chaincode = extra::of(subject)?;
+        let entry = (
+            Some(subject.id.as_str()),
+            format!(" of {}", about.name),
+            about.policy,
+        );
+        chaincodes.entry(about.channel).or_default().push(entry);
+    }
+    for channel in network.of_kind(kind::CHANNEL).filter(|it| !it.foreign) {
+        let about: extra::Channel = extra::of(channel)?;
+        let members = about.orgs.iter().filter_map(|id| orgs.get(id.as_str()));
+        let members = &members.map(|org| (org.msp_id.as_str(), org)).collect();
+        let deployed = chaincodes.remove(&channel.id);
+        for (chaincode, of_name, policy) in deployed.unwrap_or_else(|| vec![Default::default()]) {
+            let needs = Endorsers { members, chaincode }.policy(resolve(network, &about, &policy));
+            require(
+                format!("endorsement{of_name} on channel {}", channel.name),
+                needs,
+            );
+        }
+    }
+    if !has_consenters {
+        let pods = |kind| -> Vec<Condition> {
+            let exists = |subject: &&Subject| subject.foreign || subject.workload.is_some();
+            network.of_kind(kind).filter(exists).map(running).collect()
+        };
+        let (brokers, ensemble) = (pods(kind::KAFKA), pods(kind::ZOOKEEPER));
+        for (name, count, of) in [
+            ("ordering", 1, pods(kind::ORDERER)),
+            // A topic tolerates the loss of one replica, and any two brokers may share a topic.
+            (
+                "Kafka replication",
+                brokers.len().saturating_sub(1).max(1),
+                brokers,
+            ),
+            ("the ZooKeeper quorum", ensemble.len() / 2 + 1, ensemble),
+        ] {
+            require(name.to_owned(), threshold(count.min(of.len()), of));
+        }
+    }
+    Ok(requirements)
+}
+
+fn orgs(network: &Network) -> Result<BTreeMap<&str, Org>, Diagnostics> {
+    let mut orgs: BTreeMap<&str, Org> = BTreeMap::new();
+    for subject in network.topology.subjects.iter().filter(|it| !it.foreign) {
+        let is_relevant = subject.kind == kind::ORG || subject.workload.is_some();
+        let Some(Ok(org)) = is_relevant.then(|| network.org(subject)) else {
+            continue;
+        };
+        let org = orgs.entry(&org.id).or_default();
+        match subject.kind.as_str() {
+            kind::ORG => org.msp_id = extra::of::<extra::Org>(subject)?.msp_id,
+            kind::PEER => org.peers.push(running(subject)),
+            kind::DOCKER => org.docker = Some(running(subject)),
+            kind::SERVER => {
+                let server: extra::Server = extra::of(subject)?;
+                let addresses = org.servers.entry(server.chaincode).or_default();
+                addresses
+                    .entry(server.address)
+                    .or_default()
+                    .push(running(subject));
+            }
+            _ => {}
+        }
+    }
+    Ok(orgs)
+}
+
+/// Replaces an empty policy, or a reference to a policy of the channel's application group, with that policy.
+fn resolve<'a>(network: &Network, channel: &'a extra::Channel, policy: &'a str) -> &'a str {
+    let name = match policy.strip_prefix("/Channel/Application/") {
+        Some(name) => name,
+        None if !policy.is_empty() => return policy,
+        None if network.release.system_channel() => return "ANY",
+        None => "Endorsement",
+    };
+    match (channel.policies.get(name), name) {
+        (Some(policy), _) => policy,
+        (None, "Readers" | "Writers") => "ANY",
+        (None, "Endorsement" | "LifecycleEndorsement") => "MAJORITY",
+        (None, _) => "ALL",
+    }
+}
+
+impl Endorsers<'_> {
+    /// A policy that the spec does not define is assumed to need all members.
+    fn policy(&self, text: &str) -> Condition {
+        if let Ok(policy) = parse_signature(text) {
+            return Condition::all(self.rules(policy.rule.as_slice(), &policy.identities));
+        }
+        let members = self.members.len();
+        let count = match text.split_whitespace().next() {
+            Some("ANY") => 1,
+            Some("MAJORITY") => members / 2 + 1,
+            _ => members,
+        };
+        threshold(
+            count.min(members),
+            self.members.keys().map(|id| self.org(id, 1)).collect(),
+        )
+    }
+
+    /// Converts the rules of one `OutOf`. Each mention of an organization among them needs another peer.
+    fn rules(&self, rules: &[SignaturePolicy], principals: &[MspPrincipal]) -> Vec<Condition> {
+        let mut mentions: BTreeMap<String, usize> = BTreeMap::new();
+        let convert = |rule: &SignaturePolicy| match rule.r#type.as_ref()? {
+            SignatureRule::NOutOf(inner) => Some(threshold(
+                usize::try_from(inner.n).ok()?,
+                self.rules(&inner.rules, principals),
+            )),
+            SignatureRule::SignedBy(index) => {
+                let principal = principals.get(usize::try_from(*index).ok()?)?;
+                let msp_id = principal_members(principal, 0).pop()?;
+                let peers = mentions.entry(msp_id.clone()).or_default();
+                *peers += 1;
+                Some(self.org(&msp_id, *peers))
+            }
+        };
+        rules.iter().filter_map(convert).collect()
+    }
+
+    fn org(&self, msp_id: &str, peers: usize) -> Condition {
+        let Some(org) = self.members.get(msp_id) else {
+            return Condition::all([]);
+        };
+        let mut needs = vec![threshold(peers, org.peers.clone())];
+        if let Some(chaincode) = self.chaincode {
+            let addresses = org.servers.get(chaincode).into_iter().flatten();
+            needs.extend(addresses.map(|(_, servers)| threshold(1, servers.clone())));
+            needs.extend(org.docker.clone());
+        }
+        threshold(needs.len(), needs)
+    }
+}
+
+fn running(subject: &Subject) -> Condition {
+    Condition::Running(subject.id.clone())
+}
+
+/// Omits the threshold around a single condition, because the host stores the result.
+fn threshold(at_least: usize, mut of: Vec<Condition>) -> Condition {
+    if (at_least, of.len()) == (1, 1) {
+        return of.remove(0);
+    }
+    Condition::Threshold { at_least, of }
+}
