@@ -133,6 +133,20 @@ func (r *run) kubectl(args ...string) {
 	r.succeed(r.exec(interrupted, "kubectl", args...))
 }
 
+// decode runs a command with `-o json`. It accepts a failure with valid output, because health checks report problems that way.
+func (r *run) decode(result any, program string, args ...string) {
+	r.t.Helper()
+	ctx, cancel := context.WithTimeout(interrupted, timeout)
+	defer cancel()
+	var stderr strings.Builder
+	command := r.cluster.Command(ctx, program, append(args, "-o", "json")...)
+	command.Stderr = &stderr
+	output, exit := command.Output()
+	if err := json.Unmarshal(output, result); err != nil {
+		r.check(fmt.Errorf("`%s`: %w: %s", command, errors.Join(exit, err), &stderr))
+	}
+}
+
 func (r *run) succeed(o outcome) {
 	r.t.Helper()
 	if o.err != nil {

@@ -21,7 +21,10 @@ type Pod struct {
 	Name, UID            string
 	Node, Kind, Workload string
 	Images, Claims       []string
+	KubernetesNode       string
 	restarts             int
+	// serviceAddress is set if this value stands for a Service, which chooses the pod.
+	serviceAddress string
 	// Started means that every container has run at least once.
 	Started bool
 	// Ready means that a Service would route to the pod: it is ready and not terminating.
@@ -106,6 +109,7 @@ type podEvent struct {
 			OwnerReferences              []struct{}
 		}
 		Spec struct {
+			NodeName   string
 			Containers []struct{ Image string }
 			Volumes    []struct{ PersistentVolumeClaim *struct{ ClaimName string } }
 		}
@@ -145,7 +149,7 @@ func (c *Cluster) record(event podEvent) {
 	metadata, spec, status := event.Object.Metadata, event.Object.Spec, event.Object.Status
 	pod := Pod{Name: metadata.Name, UID: metadata.UID, Started: status.Phase == "Running"}
 	pod.Node, pod.Kind = metadata.Labels["chain.dev/node"], metadata.Labels["chain.dev/kind"]
-	pod.Workload = metadata.Labels["chain.dev/workload"]
+	pod.Workload, pod.KubernetesNode = metadata.Labels["chain.dev/workload"], spec.NodeName
 	for _, container := range spec.Containers {
 		pod.Images = append(pod.Images, container.Image)
 	}
@@ -194,6 +198,9 @@ var forwarding = regexp.MustCompile(`^Forwarding from (127\.0\.0\.1:\d+)`)
 
 // address returns a loopback address that leads to the client port of a pod. It starts kubectl again if kubectl has exited.
 func (c *Cluster) address(ctx context.Context, pod Pod, port int) (string, error) {
+	if pod.serviceAddress != "" {
+		return pod.serviceAddress, nil
+	}
 	c.mutex.Lock()
 	f := c.forwards[pod.UID]
 	if _, exists := c.pods[pod.UID]; !exists {

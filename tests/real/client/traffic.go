@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 )
 
@@ -34,6 +35,7 @@ type Traffic struct {
 	Cluster *Cluster
 	Ledger  Ledger
 
+	service      atomic.Pointer[Pod]
 	mutex        sync.Mutex
 	transactions []transaction
 	// final has the block hashes that Verify has seen, by height.
@@ -54,6 +56,12 @@ func Send(cluster *Cluster, ledger Ledger) *Traffic {
 		}
 	})
 	return t
+}
+
+// UseService sends transactions and their retries to a Service until stop is called. host is the name that TLS verifies.
+func (t *Traffic) UseService(host, address string) (stop func()) {
+	t.service.Store(&Pod{Node: host, Workload: host, Kind: t.Ledger.Kinds()[0], serviceAddress: address})
+	return func() { t.service.Store(nil) }
 }
 
 // send tries one node, and after an error one other node.
@@ -79,6 +87,9 @@ func (t *Traffic) send(number int, record transaction) {
 // attempt chooses among the ready nodes in turn, as a load balancer does.
 func (t *Traffic) attempt(number int, label, except string) (node, id string, err error) {
 	pods := slices.DeleteFunc(t.Cluster.Pods(t.Ledger.Kinds()[0]), func(pod Pod) bool { return !pod.Ready || pod.Node == except })
+	if service := t.service.Load(); service != nil {
+		pods = []Pod{*service}
+	}
 	if len(pods) == 0 {
 		return "", "", errors.New("no node is ready")
 	}

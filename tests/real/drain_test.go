@@ -1,0 +1,59 @@
+package real
+
+import (
+	"context"
+	"fmt"
+	"log"
+	"net"
+	"strings"
+)
+
+// kubernetesNodes returns the names of the workers, and ends the scenario unless they are in three zones.
+func (r *run) kubernetesNodes() (names []string) {
+	var list struct {
+		Items []struct {
+			Metadata struct {
+				Name   string
+				Labels map[string]string
+			}
+		}
+	}
+	r.decode(&list, "kubectl", "get", "nodes", "-l", "!node-role.kubernetes.io/control-plane")
+	zones := map[string]bool{}
+	for _, node := range list.Items {
+		names = append(names, node.Metadata.Name)
+		zones[node.Metadata.Labels["topology.kubernetes.io/zone"]] = true
+	}
+	if len(zones) < 3 {
+		r.check(fmt.Errorf("the scenario needs Kubernetes nodes in three zones; the cluster has %v", names))
+	}
+	return names
+}
+
+// useFailoverAddress sends the traffic to the first Service that `connect` gives to applications, until the scenario ends.
+func (r *run) useFailoverAddress() {
+	var settings struct{ Endpoints []struct{ Service string } }
+	r.decode(&settings, binary, "connect", chainName)
+	host, port, err := net.SplitHostPort(settings.Endpoints[0].Service)
+	r.check(err)
+	name, _, _ := strings.Cut(host, ".")
+	var service struct{ Spec struct{ ClusterIP string } }
+	r.decode(&service, "kubectl", "get", "service", name)
+	log.Printf("sending transactions to %s", host)
+	r.t.Cleanup(r.traffic.UseService(host, net.JoinHostPort(service.Spec.ClusterIP, port)))
+	r.awaitCommit()
+}
+
+// drainAll drains each Kubernetes node in turn, as a cluster upgrade does. Only readiness and disruption budgets slow it down.
+func drainAll(r *run) {
+	nodes := r.kubernetesNodes()
+	r.useFailoverAddress()
+	r.expectReplaced(false, func() {
+		for _, node := range nodes {
+			drained := r.exec(interrupted, "kubectl", "drain", node, "--delete-emptydir-data",
+				"--pod-selector=chain.dev/chain="+chainName, timeoutFlag())
+			r.succeed(r.exec(context.Background(), "kubectl", "uncordon", node))
+			r.succeed(drained)
+		}
+	})
+}
