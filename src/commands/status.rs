@@ -2,7 +2,6 @@
 
 mod watch;
 
-use futures::{StreamExt as _, stream};
 use std::collections::BTreeSet;
 
 use anyhow::Context as _;
@@ -20,7 +19,7 @@ use chain_cluster::status::{ChainColumns, ChainStatus, Fault};
 use chain_engine::Engine;
 use chain_engine::status::{SeenChains, Selection, can_be_probed};
 use chain_engine::stored::ChainContext;
-use chain_model::state::Head;
+
 use chain_process::suggestion::{Scope, complete};
 use chain_runtime::SharedPlugin;
 
@@ -113,6 +112,15 @@ async fn look(
     connection: &Connection,
 ) -> anyhow::Result<(Vec<ChainStatus>, ChainColumns)> {
     let selection = command.selection();
+    if !command.probe {
+        let seen = Box::pin(context.engine.status_with_tolerance(
+            connection,
+            &selection,
+            &context.progress,
+        ))
+        .await?;
+        return Ok((seen.chains, ChainColumns::new()));
+    }
     let reading = context
         .engine
         .status(connection, &selection, &context.progress);
@@ -120,73 +128,33 @@ async fn look(
         mut chains, heads, ..
     } = reading.await?;
     let mut extra = ChainColumns::new();
-    if command.probe {
-        for (home, head) in heads {
-            let chain = chains.iter_mut().find(|it| it.name == head.chain);
-            let Some(chain) = chain.filter(|_| can_be_probed(&head)) else {
-                continue;
-            };
-            Scope::select_chain(&head.chain, &home.namespace);
-            let stored =
-                ChainContext::of(&mut context.engine, &home, head, &context.progress).await?;
-            let (probe, tolerance) = tokio::join!(
-                context.engine.probe(&stored, chain, &context.progress),
-                Box::pin(context.engine.fault_tolerance(&stored, chain, true))
-            );
-            let probe = probe?;
-            chain.fault_tolerance = tolerance.ok().flatten();
-            // These hints are printed after all chains are probed, or as JSON, so they get their flags now.
-            for mut fault in probe.node_faults.into_iter().chain(probe.network_faults) {
-                fault.hint = fault.hint.map(|hint| complete(&hint).into_owned());
-                chain.faults.push(fault);
-            }
-            for Fault { message, hint, .. } in probe.warnings {
-                let warning = Message::new(Level::Warning, message).hint(hint);
-                context.printer.message(&warning);
-            }
-            if chain.nodes.iter().any(|node| node.pod.is_some()) {
-                extra.insert(chain.name.clone(), probe.columns);
-            }
+    for (home, head) in heads {
+        let chain = chains.iter_mut().find(|it| it.name == head.chain);
+        let Some(chain) = chain.filter(|_| can_be_probed(&head)) else {
+            continue;
+        };
+        Scope::select_chain(&head.chain, &home.namespace);
+        let stored = ChainContext::of(&mut context.engine, &home, head, &context.progress).await?;
+        let (probe, tolerance) = tokio::join!(
+            context.engine.probe(&stored, chain, &context.progress),
+            Box::pin(context.engine.fault_tolerance(&stored, chain))
+        );
+        let probe = probe?;
+        chain.fault_tolerance = tolerance.ok().flatten();
+        // These hints are printed after all chains are probed, or as JSON, so they get their flags now.
+        for mut fault in probe.node_faults.into_iter().chain(probe.network_faults) {
+            fault.hint = fault.hint.map(|hint| complete(&hint).into_owned());
+            chain.faults.push(fault);
         }
-    } else {
-        let engine = &context.engine;
-        stream::iter(&mut chains)
-            .for_each_concurrent(8, |chain| add_fault_tolerance(engine, chain, &heads))
-            .await;
+        for Fault { message, hint, .. } in probe.warnings {
+            let warning = Message::new(Level::Warning, message).hint(hint);
+            context.printer.message(&warning);
+        }
+        if chain.nodes.iter().any(|node| node.pod.is_some()) {
+            extra.insert(chain.name.clone(), probe.columns);
+        }
     }
     Ok((chains, extra))
-}
-
-/// A user who lacks the chain's plugins still gets the rest of the status.
-async fn add_fault_tolerance(
-    engine: &Engine,
-    chain: &mut ChainStatus,
-    heads: &[(Connection, Head)],
-) {
-    let own = heads
-        .iter()
-        .find(|(home, head)| head.chain == chain.name && home.namespace == chain.namespace);
-    let Some((home, head)) = own
-        .filter(|(_, head)| can_be_probed(head) && chain.ready > 0 && chain.unreached.is_empty())
-    else {
-        return;
-    };
-    let reading = async {
-        engine
-            .fault_tolerance(
-                &ChainContext::quietly(engine, home, head.clone()).await?,
-                chain,
-                false,
-            )
-            .await
-    };
-    match Box::pin(reading).await {
-        Ok(tolerance) => chain.fault_tolerance = tolerance,
-        Err(error) => tracing::info!(
-            "cannot determine the fault tolerance of {}: {error}",
-            chain.name
-        ),
-    }
 }
 
 impl Status {

@@ -31,12 +31,14 @@ pub fn render(
         out.push_str(&chain_line(chain));
         out.push('\n');
         out.push_str(&nodes(&chain.nodes, extra, now).render(wide, headers));
-        let tolerance = chain
-            .fault_tolerance
-            .as_ref()
-            .filter(|_| headers)
-            .map(tolerance_line);
-        for line in tolerance.into_iter().chain(fault_lines(chain)) {
+        out.extend(
+            chain
+                .fault_tolerance
+                .as_ref()
+                .filter(|_| headers)
+                .map(tolerance_lines),
+        );
+        for line in fault_lines(chain) {
             let _ = writeln!(out, "{}", program::localized(&sanitize::one_line(&line)));
         }
         if !chain.schedules.is_empty() {
@@ -47,12 +49,15 @@ pub fn render(
     out
 }
 
-fn tolerance_line(tolerance: &FaultTolerance) -> String {
+fn tolerance_lines(tolerance: &FaultTolerance) -> String {
     if let Some(need) = tolerance.unavailable.first() {
-        return format!("fault tolerance: none; too few nodes are ready for {need}");
+        return format!(
+            "fault tolerance: none\n  too few nodes are ready for {}\n",
+            sanitize::one_line(need)
+        );
     }
-    let mut line = format!(
-        "fault tolerance: {} voter{}",
+    let mut lines = format!(
+        "fault tolerance: {} voter{}\n",
         tolerance.voters,
         if tolerance.voters == 1 { "" } else { "s" }
     );
@@ -61,16 +66,18 @@ fn tolerance_line(tolerance: &FaultTolerance) -> String {
         ("zone", tolerance.zone.as_ref()),
     ] {
         let _ = match domains {
-            Some(domains) if domains.survives => write!(line, "; survives the loss of any {noun}"),
-            Some(domains) => write!(
-                line,
-                "; halts without {noun} {}",
-                domains.critical.join(" or ")
+            Some(domains) if domains.survives => {
+                writeln!(lines, "  survives the loss of any {noun}")
+            }
+            Some(domains) => writeln!(
+                lines,
+                "  halts without {noun} {}",
+                sanitize::one_line(&domains.critical.join(" or "))
             ),
             None => Ok(()),
         };
     }
-    line
+    lines
 }
 
 fn schedules(chain: &ChainStatus, now: Timestamp) -> Table {

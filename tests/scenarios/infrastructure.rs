@@ -48,12 +48,12 @@ impl World {
 #[test]
 fn rebalancing_restores_the_fault_tolerance_after_a_drain() {
     let mut world = World::new(Chain::find("besu"));
-    let safe = "fault tolerance: 1 voter; survives the loss of any Kubernetes node; survives the loss of any zone";
+    let safe = "fault tolerance: 1 voter\n  survives the loss of any Kubernetes node\n  survives the loss of any zone";
     world.expect("status", &[0]).assert_contains(safe);
     world.expect("drain node0", &[]);
     let (host, before) = (world.host_of("node0"), world.now.clone());
     world.expect("status", &[0]).assert_contains(&format!(
-        "halts without Kubernetes node {host}; halts without zone zone-{host}"
+        "halts without Kubernetes node {host}\n  halts without zone zone-{host}"
     ));
     RUNTIME.block_on(PLANE.user(&world.user.admin, "alice", "view"));
     world
@@ -200,7 +200,7 @@ fn doctor_leads_from_a_full_volume_to_an_expanded_one() {
                 "#!/bin/sh\necho header\necho /dev/a 100 {used} {} {used}% /data",
                 100 - used
             ),
-        )
+        );
     };
     for (used, code, is_reported) in [(79, 0, false), (80, 0, true), (100, 1, true)] {
         fill(used);

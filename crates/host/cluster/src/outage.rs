@@ -90,7 +90,7 @@ fn has_volume_conflict(pod: &Value) -> bool {
 }
 
 /// Finds the outages among some pods of one cluster. Sends no request if all of them are ready. Without the permission to read
-/// Nodes and PersistentVolumes, the status of the pods decides.
+/// Nodes and PVs, the status of the pods decides.
 pub async fn find<'a>(
     connection: &Connection,
     pods: impl Iterator<Item = &'a Value>,

@@ -1,15 +1,18 @@
 //! A pod that has the volumes of a node while the node is stopped, so that its data can be read and written: claims cannot be
 //! reached in any other way. It runs as the node's own, of the same image, user and place, and does nothing.
 
+mod manifest;
+
 use std::time::Duration;
 
-use serde_json::{Map, Value, json};
+use serde_json::Value;
 use tokio::time::Instant;
 
+use self::manifest::{manifest, placeholder};
 use super::connect::Connection;
 use super::error::ClusterError;
 use super::exec::ExecRequest;
-use super::labels::{MANAGED_BY, MANAGER, RECORD, UID, meta};
+use super::labels::{RECORD, UID, meta};
 use super::object_api::ApiKind;
 use super::quota;
 use super::request::{ListQuery, Preconditions};
@@ -17,7 +20,6 @@ use super::wait::{WaitCondition, WaitError, WaitTarget, wait};
 use super::wakeup::Wakeup;
 use crate::labels::label;
 use crate::scheduling::condition;
-use chain_model::object::{get, is_sidecar, list, override_with, set};
 use chain_model::state::ObjectId;
 
 /// Name of its container.
@@ -26,32 +28,6 @@ const CONTAINER: &str = "volumes";
 const VOLUMES: &str = "volumes";
 /// The container of a node that prepares its volumes, and so has a shell and the right to write to them.
 pub(super) const INIT: &str = "chain-init";
-/// If the command is killed, the pod ends by itself after this time.
-const LONGEST: Duration = Duration::from_hours(48);
-/// Idles, and exits at once on SIGTERM, which the first process of a container ignores by default.
-const IDLE: &str = "trap 'kill $!; exit' TERM; while :; do sleep 60 & wait $!; done";
-/// What the pod takes over from that of the node: who it is, and where it may run.
-const SHARED: [&str; 10] = [
-    "affinity",
-    "hostUsers",
-    "imagePullSecrets",
-    "nodeSelector",
-    "priorityClassName",
-    "runtimeClassName",
-    "schedulerName",
-    "securityContext",
-    "serviceAccountName",
-    "tolerations",
-];
-
-/// The prefixes of the labels and annotations that identify a node, or that refer to its containers. The pod inherits all
-/// others, because admission policies may require them.
-const NOT_INHERITED: [&str; 4] = [
-    "chain.dev/",
-    "container.apparmor.",
-    "kubectl.kubernetes.io/",
-    "prometheus.io/",
-];
 
 /// The volumes of one node.
 #[derive(Debug, Clone, Copy)]
@@ -145,7 +121,7 @@ pub async fn place(
     timeout: Duration,
 ) -> Result<(), WaitError> {
     let (name, kind) = (
-        name_for(volumes.workload),
+        placeholder_name(volumes.workload),
         connection.kind_of("v1", "Pod").await?,
     );
     connection
@@ -211,6 +187,11 @@ pub async fn remove(connection: &Connection, request: &ExecRequest) -> Result<()
 /// Returns the name of the pod that mounts the volumes of a workload.
 pub fn name_for(workload: &Value) -> String {
     format!("{}-volumes", meta(workload, "name"))
+}
+
+/// Returns the name of the pod that [`place`] creates.
+pub fn placeholder_name(workload: &Value) -> String {
+    format!("{}-placing", meta(workload, "name"))
 }
 
 /// Deletes a temporary pod, PVC or snapshot of the chain with this UID, and waits for its deletion. Keeps any other object.
@@ -311,180 +292,5 @@ pub async fn wait_stopped(
             });
         }
         wakeup.changed().await;
-    }
-}
-
-fn manifest(name: &str, namespace: &str, volumes: VolumePod<'_>) -> Value {
-    let VolumePod {
-        workload,
-        uid,
-        claims,
-        image,
-    } = volumes;
-    let node = workload.pointer("/spec/template/spec");
-    let containers = |key: &str| {
-        let all = node.and_then(|it| it.get(key)?.as_array());
-        all.into_iter().flatten()
-    };
-    let is_init = |it: &&Value| it.get("name").and_then(Value::as_str) == Some(INIT);
-    let like = containers("initContainers").find(is_init);
-    let like = like.or_else(|| containers("containers").next());
-    let of_node = |key: &str| like.and_then(|it| it.get(key)).cloned();
-    let mounts = claims.iter().enumerate().map(|(number, (folder, _))| {
-        json!({"name": format!("volume{number}"), "mountPath": format!("/volumes/{folder}")})
-    });
-    let claims = claims.iter().enumerate().map(|(number, (_, claim))| {
-        json!({"name": format!("volume{number}"), "persistentVolumeClaim": {"claimName": claim}})
-    });
-    let mut container = json!({
-        "name": CONTAINER,
-        "image": image.map(Value::from).or_else(|| of_node("image")),
-        "command": ["sh", "-c", IDLE],
-        "workingDir": "/volumes",
-        "resources": {"requests": {"cpu": "10m", "memory": "32Mi"}},
-        "volumeMounts": mounts.collect::<Vec<_>>(),
-    });
-    let mut spec = json!({
-        "activeDeadlineSeconds": LONGEST.as_secs(),
-        "automountServiceAccountToken": false,
-        "enableServiceLinks": false,
-        // The pod never becomes ready, so a Service that matches its labels sends it no requests.
-        "readinessGates": [{"conditionType": "chain.dev/serving"}],
-        "restartPolicy": "Never",
-        "terminationGracePeriodSeconds": 1,
-        "volumes": claims.collect::<Vec<_>>(),
-    });
-    let add = |to: &mut Value, key: &str, value: Option<Value>| {
-        if let (Some(map), Some(value)) = (to.as_object_mut(), value) {
-            map.insert(key.to_owned(), value);
-        }
-    };
-    for key in ["imagePullPolicy", "securityContext"] {
-        add(&mut container, key, of_node(key));
-    }
-    // A quota on limits accepts these as it accepts the node's. Without them it refuses this pod, and the node's next pod too.
-    let resources = of_node("resources").filter(|it| it.get("limits").is_some());
-    add(&mut container, "resources", resources);
-    for key in SHARED {
-        add(&mut spec, key, node.and_then(|it| it.get(key)).cloned());
-    }
-    add(&mut spec, "containers", Some(json!([container])));
-    // The copy of a snapshot runs beside its node.
-    if let Some(affinity) = spec.get_mut("affinity").and_then(Value::as_object_mut) {
-        affinity.remove("podAntiAffinity");
-    }
-    let inherited = |field| -> Map<String, Value> {
-        let entries = get(workload, &["spec", "template", "metadata", field])
-            .and_then(Value::as_object)
-            .into_iter()
-            .flatten();
-        let entries =
-            entries.filter(|(key, _)| !NOT_INHERITED.iter().any(|prefix| key.starts_with(prefix)));
-        entries
-            .map(|(key, value)| (key.clone(), value.clone()))
-            .collect()
-    };
-    let mut labels = inherited("labels");
-    // The anti-affinity of the nodes may select these labels.
-    for key in ["name", "instance", "component"] {
-        labels.insert(format!("app.kubernetes.io/{key}"), "chain-volumes".into());
-    }
-    for (key, value) in [(MANAGED_BY, MANAGER), (UID, uid), (RECORD, VOLUMES)] {
-        labels.insert(key.to_owned(), value.into());
-    }
-    let mut metadata = json!({"name": name, "namespace": namespace, "labels": labels, "annotations": inherited("annotations")});
-    if [&spec, &container]
-        .iter()
-        .all(|part| part.pointer("/securityContext/runAsUser").is_none())
-    {
-        // OpenShift would admit an administrator's pod under `anyuid`, which does not assign the node's user ID.
-        chain_model::object::fill_missing(
-            &mut metadata,
-            json!({"annotations": {"openshift.io/required-scc": "restricted-v2"}}),
-        );
-    }
-    json!({
-        "apiVersion": "v1",
-        "kind": "Pod",
-        "metadata": metadata,
-        "spec": spec,
-    })
-}
-
-/// Adds the labels, the scheduling rules and the resources of the node to the pod's manifest.
-fn placeholder(name: &str, namespace: &str, volumes: VolumePod<'_>) -> Value {
-    let mut pod = manifest(name, namespace, volumes);
-    let node = get(volumes.workload, &["spec", "template"]).unwrap_or(&Value::Null);
-    override_with(
-        &mut pod,
-        &json!({"metadata": {"labels": get(node, &["metadata", "labels"])}}),
-    );
-    for key in ["affinity", "resources", "topologySpreadConstraints"] {
-        set(&mut pod, &["spec"], key, json!(get(node, &["spec", key])));
-    }
-    let sidecars = list(node, &["spec", "initContainers"])
-        .iter()
-        .filter(|container| is_sidecar(container));
-    let containers = list(node, &["spec", "containers"])
-        .iter()
-        .chain(sidecars)
-        .map(|original| {
-            let mut idle = json!(pod.pointer("/spec/containers/0"));
-            for key in ["name", "resources"] {
-                set(&mut idle, &[], key, json!(original.get(key)));
-            }
-            idle
-        });
-    let containers = containers.collect();
-    set(&mut pod, &["spec"], "containers", containers);
-    pod
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn the_pod_is_as_the_nodes_own_and_has_its_volumes() {
-        let workload = json!({"metadata": {"name": "c-0"}, "spec": {"template": {"spec": {
-            "securityContext": {"runAsUser": 7}, "nodeSelector": {"disk": "fast"},
-            "initContainers": [{"name": "chain-init", "image": "seed:1", "securityContext": {"a": 1}}],
-            "containers": [{"name": "main", "image": "main:1"}],
-            "volumes": [
-                {"name": "data", "persistentVolumeClaim": {"claimName": "c-0-data"}},
-                {"name": "tmp", "emptyDir": {}},
-            ],
-        }}}});
-        assert_eq!(claims(&workload), ["c-0-data"]);
-        let volumes = VolumePod {
-            workload: &workload,
-            uid: "u",
-            claims: &[("c-0-data".to_owned(), "copy".to_owned())],
-            image: None,
-        };
-        let pod = manifest("c-0-volumes", "n", volumes);
-        let at = |pointer: &str| pod.pointer(pointer).cloned().unwrap_or_default();
-        assert_eq!(at("/spec/containers/0/image"), "seed:1");
-        assert_eq!(at("/spec/containers/0/securityContext/a"), 1);
-        assert_eq!(at("/spec/securityContext/runAsUser"), 7);
-        assert_eq!(at("/spec/nodeSelector/disk"), "fast");
-        assert_eq!(
-            at("/spec/volumes/0/persistentVolumeClaim/claimName"),
-            "copy"
-        );
-        let path = at("/spec/containers/0/volumeMounts/0/mountPath");
-        assert_eq!(path, "/volumes/c-0-data");
-        assert_eq!(at("/metadata/annotations"), Value::Null);
-        let workload = &json!({"spec": {"template": {"spec": {"containers": [{"name": "main"}]}}}});
-        let without_id = manifest(
-            "c-0-volumes",
-            "n",
-            VolumePod {
-                workload,
-                ..volumes
-            },
-        );
-        let annotations = &without_id["metadata"]["annotations"];
-        assert_eq!(annotations["openshift.io/required-scc"], "restricted-v2");
     }
 }

@@ -8,36 +8,99 @@ mod tests;
 use std::collections::{BTreeMap, BTreeSet};
 
 use chain_cluster::labels::{label, meta};
-use chain_cluster::scheduling;
 use chain_cluster::status::{ChainStatus, FaultTolerance};
+use chain_cluster::{Connection, scheduling};
 use chain_model::finding::Finding;
+use chain_model::state::Head;
 use chain_model::state::labels::ZONE;
 use chain_plugin_sdk::quorum::SPREAD_GROUP;
 use chain_render::quorum::Needs;
 use futures::future::try_join_all;
+use futures::{StreamExt as _, stream};
 
 use self::layout::{Freedom, Host, Layout, Member};
 use crate::change::{ChangeError, Options, Request};
 use crate::operate::OperationEvent;
 use crate::operate::network_hooks::NetworkHooks;
-use crate::status::Selection;
+use crate::status::{SeenChains, Selection};
 use crate::stored::chain_context::ChainContext;
 use crate::stored::live_nodes::{self, LiveNode};
 use crate::transaction::exclusive;
 use crate::{Engine, Progress, Result};
 
 impl Engine {
-    /// Returns the failures that a chain survives now, or `None` if its plugins name no voters. With `probe`, the plugins ask
-    /// the nodes for the voters.
+    /// Returns the failures that a chain survives now, with the voters that its nodes report. Returns `None` if its plugins name
+    /// no voters.
     pub async fn fault_tolerance(
         &self,
         chain: &ChainContext,
         status: &ChainStatus,
-        probe: bool,
     ) -> Result<Option<FaultTolerance>> {
-        let layout = Layout::read(chain, status, true).await?;
-        let needs = layout.needs(chain, probe).await?;
-        Ok(needs.all().next().map(|_| layout.tolerance(&needs)))
+        let layout = Layout::of_hosts(chain, true)
+            .await?
+            .with_members(chain, status);
+        Ok(layout.tolerance(&layout.needs(chain, true).await?))
+    }
+
+    /// Like [`Engine::status`], with the fault tolerance that follows from the stored voters. A user who lacks the plugins of a
+    /// chain still gets the rest of its status.
+    pub async fn status_with_tolerance(
+        &self,
+        connection: &Connection,
+        selection: &Selection,
+        progress: &Progress,
+    ) -> Result<SeenChains> {
+        // The plugins of a single chain run while the API server lists its objects.
+        let early = async {
+            let mut heads = chain_cluster::heads(connection, Some(&connection.namespace))
+                .await
+                .ok()?;
+            heads.retain(|(_, head)| {
+                selection
+                    .chain
+                    .as_ref()
+                    .is_none_or(|name| *name == head.chain)
+            });
+            let [(_, head)] = <[_; 1]>::try_from(heads).ok()?;
+            Box::pin(self.stored_needs(connection, head)).await
+        };
+        let (mut early, seen) = tokio::join!(early, self.status(connection, selection, progress));
+        let mut seen = seen?;
+        let mut chains = std::mem::take(&mut seen.chains);
+        let running = chains
+            .iter_mut()
+            .filter(|status| status.ready > 0 && status.unreached.is_empty());
+        let completions = running.filter_map(|status| {
+            let (home, head) = seen.head_of(status)?;
+            let early = early.take_if(|(chain, ..)| chain.head == *head);
+            Some(async move {
+                let found = match early {
+                    None => Box::pin(self.stored_needs(home, head.clone())).await,
+                    found => found,
+                };
+                status.fault_tolerance = found.and_then(|(chain, hosts, needs)| {
+                    hosts.with_members(&chain, status).tolerance(&needs)
+                });
+            })
+        });
+        stream::iter(completions)
+            .for_each_concurrent(8, |completion| completion)
+            .await;
+        Ok(SeenChains { chains, ..seen })
+    }
+
+    async fn stored_needs(
+        &self,
+        home: &Connection,
+        head: Head,
+    ) -> Option<(ChainContext, Layout, Needs)> {
+        let reading = async {
+            let chain = ChainContext::quietly(self, home, head).await?;
+            let hooks = NetworkHooks::new(&chain)?;
+            let (hosts, needs) = tokio::join!(Layout::of_hosts(&chain, true), hooks.needs(&[]));
+            Result::<_>::Ok((chain, hosts?, needs?))
+        };
+        reading.await.inspect_err(|error| tracing::info!(target: chain_process::log_target::STEP, "cannot determine the fault tolerance: {error}")).ok()
     }
 
     /// Restarts each pod that shares a zone or a Kubernetes node with its group although a better place exists, one at a time.
@@ -66,7 +129,9 @@ impl Engine {
                     .chains
                     .pop()
                     .unwrap_or_default();
-                let mut layout = Layout::read(chain, &status, false).await?;
+                let mut layout = Layout::of_hosts(chain, false)
+                    .await?
+                    .with_members(chain, &status);
                 let needs = layout.needs(chain, true).await?;
                 layout
                     .add_constraints(&live_nodes::read(chain, &|_| true).await?, &needs)
@@ -103,7 +168,9 @@ pub(crate) async fn check(
     probe: bool,
 ) -> Result<Vec<Finding>> {
     let (name, home) = (&chain.head.chain, &chain.resolved.namespace);
-    let mut layout = Layout::read(chain, status, false).await?;
+    let mut layout = Layout::of_hosts(chain, false)
+        .await?
+        .with_members(chain, status);
     let needs = layout.needs(chain, probe).await?;
     let mut stopped = chain.stopped()?;
     // A paused node has its own finding.
@@ -129,8 +196,8 @@ fn host_name(cluster: &str, name: &str) -> String {
 }
 
 impl Layout {
-    /// Reads where the nodes run. With `labels_only`, the result cannot predict moves.
-    async fn read(chain: &ChainContext, status: &ChainStatus, labels_only: bool) -> Result<Self> {
+    /// Reads the Kubernetes nodes. With `labels_only`, the result cannot predict moves.
+    async fn of_hosts(chain: &ChainContext, labels_only: bool) -> Result<Self> {
         let mut layout = Self::default();
         for (cluster, connection) in chain.clusters.all() {
             let hosts = scheduling::hosts(connection, labels_only).await?;
@@ -150,6 +217,10 @@ impl Layout {
                 );
             }
         }
+        Ok(layout)
+    }
+
+    fn with_members(mut self, chain: &ChainContext, status: &ChainStatus) -> Self {
         let working = status
             .nodes
             .iter()
@@ -167,11 +238,11 @@ impl Layout {
             {
                 Some(host) => {
                     let host = host_name(&node.cluster, host);
-                    layout.hosts.entry(host.clone()).or_insert_with(|| Host {
+                    self.hosts.entry(host.clone()).or_insert_with(|| Host {
                         cluster: node.cluster.clone(),
                         ..Host::default()
                     });
-                    layout.members.insert(
+                    self.members.insert(
                         node.id.clone(),
                         Member {
                             host,
@@ -179,10 +250,10 @@ impl Layout {
                         },
                     );
                 }
-                None => drop(layout.down.insert(node.id.clone())),
+                None => drop(self.down.insert(node.id.clone())),
             }
         }
-        Ok(layout)
+        self
     }
 
     async fn needs(&self, chain: &ChainContext, probe: bool) -> Result<Needs> {

@@ -92,7 +92,7 @@ impl Layout {
         domains.into_iter().filter(is_critical).collect()
     }
 
-    pub fn tolerance(&self, needs: &Needs) -> FaultTolerance {
+    pub fn tolerance(&self, needs: &Needs) -> Option<FaultTolerance> {
         let is_down = |id: &str| self.down.contains(id);
         let unavailable: Vec<String> = needs
             .all()
@@ -110,12 +110,12 @@ impl Layout {
                 critical,
             }
         };
-        FaultTolerance {
+        needs.all().next().map(|_| FaultTolerance {
             voters: needs.spare_voters(&is_down),
             kubernetes_node: tolerance(Level::Host),
             zone: self.is_known(Level::Zone).then(|| tolerance(Level::Zone)),
-            unavailable,
-        }
+            unavailable: unavailable.clone(),
+        })
     }
 
     /// Returns the Kubernetes nodes whose labels and taints admit a member.

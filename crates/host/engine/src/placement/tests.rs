@@ -85,7 +85,7 @@ fn one_kubernetes_node_or_zone_causes_no_warning() {
     for (hosts, places, survives) in [("a1", "a1 a1 a1", false), ("a1 a2 a3", "a1 a2 a3", true)] {
         let layout = layout(hosts, places);
         assert!(!advice::has_critical_domain(&layout, &majority(3)));
-        let tolerance = layout.tolerance(&majority(3));
+        let tolerance = layout.tolerance(&majority(3)).unwrap();
         assert_eq!(
             (tolerance.voters, tolerance.kubernetes_node.survives),
             (1, survives)

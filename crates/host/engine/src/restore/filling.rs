@@ -64,7 +64,14 @@ async fn place_volumes(
 ) -> Result<()> {
     let pods = nodes
         .iter()
-        .filter_map(|node| node.object(chain, "", "Pod", &volume_pod::name_for(&node.workload)))
+        .filter_map(|node| {
+            node.object(
+                chain,
+                "",
+                "Pod",
+                &volume_pod::placeholder_name(&node.workload),
+            )
+        })
         .collect();
     journal::add_temporary(chain, &pods).await?;
     // An interrupted restore may have left some.

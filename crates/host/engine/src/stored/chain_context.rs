@@ -89,7 +89,7 @@ impl ChainContext {
     }
 
     /// Like [`Self::of`], but reports no warnings and leaves the engine's plugin builds unchanged.
-    pub async fn quietly(engine: &Engine, home: &Connection, head: Head) -> Result<Self> {
+    pub(crate) async fn quietly(engine: &Engine, home: &Connection, head: Head) -> Result<Self> {
         let (mut catalog, quiet) = (engine.catalog.clone(), Progress::default());
         Box::pin(Self::load(engine, &mut catalog, home, head, &quiet)).await
     }
