@@ -6,7 +6,7 @@ use chain_plugin_sdk::{
     Diagnostic, Diagnostics, Host, Report, Request, Severity, Topology, error, warning,
 };
 use cita_cloud_formats::protobuf::SystemConfig;
-use plugin_pods::fault;
+use plugin_pods::{fault, non_voters};
 
 pub use plugin_pods::descriptor::health as operation;
 
@@ -115,7 +115,28 @@ impl Check<'_> {
         if !is_advancing {
             notes.push(self.halted(newest));
         }
+        if notes.is_empty() {
+            return self.non_voters();
+        }
         notes
+    }
+
+    /// The oldest release cannot add validators.
+    fn non_voters(&self) -> Vec<Diagnostic> {
+        let (chain, validators) = (self.chain, &self.config.validators);
+        if chain.nodes.topology.release == RELEASE {
+            return Vec::new();
+        }
+        let mut candidates: Vec<_> = chain.nodes.own().collect();
+        candidates.retain(|node| {
+            self.heights.contains_key(&node.id) && !chain.is_validator(&node.id, validators)
+        });
+        non_voters::warnings(
+            validators.len(),
+            &candidates,
+            |count| chain.quorum(count),
+            |words| chain.command(words),
+        )
     }
 
     /// An address without a node may belong to another party, so chains of several parties are not checked.

@@ -49,6 +49,8 @@ pub struct NodeState {
     pub has_pending: bool,
     /// The addresses of the validators in lower case. Empty for Raft.
     pub validators: Vec<String>,
+    /// The votes that it casts in its blocks: an address in lower case, and whether to add that address.
+    pub proposals: Vec<(String, bool)>,
     /// The members of the Raft cluster. Empty if the node is not a member.
     pub raft_members: Vec<Member>,
 }
@@ -98,6 +100,7 @@ pub struct ChainProbe {
     /// Whether the chain joins a running network, whose nodes it does not know.
     pub joins_network: bool,
     port: String,
+    proposals_method: Option<String>,
     members: Option<MembersCall>,
     /// The ids of nodes by their public keys and addresses, in lower case.
     identities: BTreeMap<String, String>,
@@ -113,12 +116,14 @@ impl ChainProbe {
             refuse_with("consensus", "", message, nodes.chain_command("apply"))
         })?;
         let pace = nodes.own().find_map(|node| known(host, &node.id, CLIENT));
+        let votes = methods(host, consensus.identity);
         Ok(Self {
             timing: BlockTiming::of(&consensus, pace.unwrap_or_default()),
             joins_network: joins_network(&nodes, host),
             identities: identities(&nodes, host),
             members: MembersCall::of(host),
-            activity_method: methods(host, consensus.identity).and_then(|methods| methods.activity),
+            proposals_method: votes.as_ref().map(|methods| methods.pending.clone()),
+            activity_method: votes.and_then(|methods| methods.activity),
             nodes,
             consensus,
             port,
@@ -185,12 +190,15 @@ impl ChainProbe {
         ];
         let members = self.members.as_ref();
         calls.extend(members.map(|call| (call.method.as_str(), call.params.clone())));
+        let proposals = self.proposals_method.as_deref();
+        calls.extend(proposals.map(|method| (method, json!([]))));
         let request = rpc::batch(&self.port, &calls);
         let outcome = runner.act(step(id, "", REQUEST_TIMEOUT_MS, request)).await;
         let results = rpc::results(&outcome).ok()?;
         let number = |method: &str, path: &str| rpc::quantity(results.get(method)?.pointer(path)?);
         let members = members.and_then(|call| results.get(&call.method));
         let addresses = members.and_then(Value::as_array).into_iter().flatten();
+        let proposals = proposals.and_then(|method| results.get(method)?.as_object());
         let seconds = number("eth_getBlockByNumber", "/timestamp").unwrap_or_default();
         Some(NodeState {
             id: id.to_owned(),
@@ -200,6 +208,11 @@ impl ChainProbe {
             has_pending: number("txpool_status", "/pending").is_some_and(|count| count > 0),
             validators: addresses
                 .filter_map(|address| Some(address.as_str()?.to_ascii_lowercase()))
+                .collect(),
+            proposals: proposals
+                .into_iter()
+                .flatten()
+                .filter_map(|(address, join)| Some((address.to_ascii_lowercase(), join.as_bool()?)))
                 .collect(),
             raft_members: members.and_then(raft_cluster::read).unwrap_or_default(),
         })

@@ -5,6 +5,7 @@
 mod joined;
 mod raft;
 mod validators;
+mod votes;
 
 use chain_plugin_sdk::async_operation::{AsyncOperation, Retry, StepRunner, join};
 use chain_plugin_sdk::descriptor::Operation;
@@ -89,6 +90,7 @@ async fn check(runner: &StepRunner, probe: &ChainProbe, args: &Arguments) -> Dia
         let orphans = validators::without_node(runner, probe, top).await;
         absent += orphans.len();
         findings.extend(orphans);
+        findings.extend(votes::check(probe, &states, &top.validators));
     }
     let needs_network = joined::needs_network(probe, top);
     if needs_network && let Some(note) = joined::disconnected(runner, probe, &states).await {

@@ -139,3 +139,17 @@ fn the_emergency_brake_is_a_warning() {
     let expected = "warning emergency-brake: run emergency-brake on=false";
     assert_eq!(check(&mut network), [expected]);
 }
+
+#[test]
+fn nodes_without_a_vote_cause_warnings_if_their_votes_would_add_fault_tolerance() {
+    let add = |node| format!("warning non-voter: run add-validator validator=node{node}");
+    for (nodes, validators, expected) in
+        [(4, 1, vec![add(1), add(2)]), (4, 3, vec![]), (2, 1, vec![])]
+    {
+        let mut network = Network::new(nodes);
+        network.validators.truncate(validators);
+        assert_eq!(check(&mut network), expected);
+        network.release = "v4.0.0";
+        assert_eq!(check(&mut network), HEALTHY);
+    }
+}

@@ -4,6 +4,8 @@
 //! - [`places()`]: assigns the entries under `nodes` in the user's spec to the chain's nodes, new and existing ones.
 //! - [`names`] and [`container`]: the rules of Kubernetes for names, and parts of containers.
 //! - [`descriptor`], [`fault`] and [`operation`]: short constructors for values that plugins need often.
+//! - [`istio`]: rules for network policies.
+//! - [`non_voters`]: a health warning.
 //! - [`fixture`]: values for unit tests.
 //!
 //! Nothing here depends on one stack: what its plugins share is in the stack's own service crate.
@@ -12,8 +14,10 @@ pub mod container;
 pub mod descriptor;
 pub mod fault;
 pub mod fixture;
+pub mod istio;
 pub mod names;
 pub mod nodes;
+pub mod non_voters;
 pub mod operation;
 pub mod places;
 

@@ -219,3 +219,75 @@ fn validators_of_another_network_count_toward_quorum_unless_they_are_idle() {
     assert_eq!(away(&mut network), json!([STRANGER]).to_string());
     assert_eq!(errors(&mut network), [""; 0]);
 }
+
+/// Runs the vote that each note names, and returns the messages. Afterwards the chain must be healthy, and the hook `quorum` must
+/// know its validators without asking a node.
+fn follow_votes(network: &mut Network) -> Vec<String> {
+    let (found, _) = notes(network);
+    for note in &found {
+        assert_eq!(note.severity, Severity::Warning);
+        let (command, rest) = note
+            .hint
+            .as_ref()
+            .unwrap()
+            .split_once(" validator=")
+            .unwrap();
+        let mut operations = ["add-validator", "remove-validator"].into_iter();
+        let operation = operations.find(|name| command.ends_with(name)).unwrap();
+        let args = json!({"validator": rest.split(' ').next()});
+        run(
+            network,
+            &OperationCall::new(operation, "chain", args),
+            &BTreeMap::new(),
+        );
+    }
+    assert!(notes(network).0.is_empty());
+    let [stored, live] = [json!({"ready": []}), json!({})].map(|args| {
+        let call = OperationCall::new("validators", "chain", args);
+        match run(network, &call, &BTreeMap::new()).turn {
+            Turn::Done(report) => report.table,
+            other => panic!("{other:?}"),
+        }
+    });
+    assert_eq!(stored, live);
+    found.into_iter().map(|note| note.message).collect()
+}
+
+#[test]
+fn nodes_without_a_vote_are_reported_until_the_chain_tolerates_a_failure() {
+    let message =
+        |name| format!("{name} does not vote, and the chain halts if its only validator fails");
+    let mut network = Network::voting("qbft", 4, 1);
+    assert_eq!(follow_votes(&mut network), ["node1", "node2"].map(message));
+    let mut lagging = Network::voting("qbft", 3, 1);
+    lagging.ledger.stuck.insert(node(2), 0);
+    assert!(
+        notes(&mut lagging)
+            .0
+            .iter()
+            .all(|note| note.code == "behind")
+    );
+    assert!(notes(&mut Network::voting("qbft", 2, 1)).0.is_empty());
+}
+
+#[test]
+fn an_unfinished_vote_is_completed_unless_it_is_harmful() {
+    for (before, is_member, join, expected, after) in [
+        (4, true, false, "is pending", 3),
+        (3, true, false, "without fault tolerance", 3),
+        (4, false, true, "without fault tolerance", 4),
+        (5, false, true, "is not in sync", 5),
+        (4, true, true, "budget may be wrong", 4),
+    ] {
+        let mut network = Network::voting("qbft", before, before);
+        let member = network.voters.members.first().filter(|_| is_member);
+        let target = member.map_or(STRANGER, String::as_str).to_owned();
+        network
+            .voters
+            .pending
+            .insert(node(0), [(target, join)].into());
+        let messages = follow_votes(&mut network);
+        assert!(messages[0].ends_with(expected), "{messages:?}");
+        assert_eq!(network.voters.members.len(), after);
+    }
+}
