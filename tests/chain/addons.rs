@@ -106,9 +106,13 @@ async fn policies_admit_an_addon_and_protect_its_database() {
     );
     let explorer = &policies["demo-explorer-addon"];
     assert_eq!(
-        explorer["ingress"],
-        json!([{"ports": [{"port": 8080, "protocol": "TCP"}]}])
+        explorer["ingress"][0],
+        json!({"ports": [{"port": 8080, "protocol": "TCP"}]})
     );
+    let tunnel = &explorer["ingress"][1];
+    assert_eq!(owner(tunnel), "explorer");
+    assert_eq!(tunnel["ports"][0]["port"], 15008);
+    assert_eq!(explorer["egress"][2]["ports"][0]["port"], 15012);
     assert_eq!(explorer["egress"][1]["ports"][0]["port"], 53);
 
     let services = specs(&user, "", "Service").await;

@@ -93,11 +93,10 @@ fn endpoint(
     let mut serving = preferred_nodes(nodes);
     let first = *serving.first()?;
     // Each node has its own private state, so no other node can stand in.
-    let is_private = nodes.extra.service(PRIVACY).is_some();
-    if is_private {
+    if nodes.extra.service(PRIVACY).is_some() {
         serving.truncate(1);
     }
-    let shared = rpc_service::name(nodes).filter(|_| !is_private);
+    let shared = rpc_service::for_applications(nodes);
     let service = shared.unwrap_or_else(|| names::workload_of(first).to_owned());
     let published = || {
         let (host, number) = nodes.address_outside(first, &port.name)?;

@@ -1,4 +1,5 @@
-//! Ingresses to the JSON-RPC of the nodes: one for each under a host name of its own, or one for all by path.
+//! Ingresses to the JSON-RPC of the nodes: one for each under a host name of its own, or one for all by path. The Service
+//! `<chain>-rpc` is published like a node named `rpc`.
 //!
 //! The one for all nodes is rendered as one object, since Kubernetes gives the list of its paths to one field manager.
 //! Clients are started so that they answer at every path, and no Ingress controller has to rewrite any. One whose JSON-RPC answers
@@ -11,6 +12,7 @@ use quorum_service::{CLIENT, Nodes, PRIVACY};
 use serde_json::{Value, json};
 
 use crate::options::{Ingress, Options};
+use crate::rpc_service::SUFFIX;
 use crate::{names, rpc_service};
 
 /// Refuses one Ingress for all nodes where paths cannot tell them apart.
@@ -59,8 +61,17 @@ fn backend(node: &Subject, port: &Port) -> Value {
 
 /// The Ingress of all nodes in the chain's own namespace, if it is wanted, and a warning about nodes elsewhere.
 pub fn of_chain(nodes: &Nodes, options: &Options) -> Option<(Value, Option<Diagnostic>)> {
-    if options.ingress != Ingress::OneToMany {
-        return None;
+    match options.ingress {
+        Ingress::None => return None,
+        Ingress::OneToOne => {
+            let host = format!("{SUFFIX}.{}", options.ingress_host.as_deref()?);
+            let paths = failover_paths(nodes, options, "");
+            return Some((
+                object(&failover_service(nodes)?, Some(&host), paths, options),
+                None,
+            ));
+        }
+        Ingress::OneToMany => {}
     }
     let home = nodes.chain().ok()?;
     let here = |node: &&Subject| node.cluster == home.cluster && node.namespace == home.namespace;
@@ -68,6 +79,7 @@ pub fn of_chain(nodes: &Nodes, options: &Options) -> Option<(Value, Option<Diagn
         .own()
         .filter(here)
         .flat_map(|node| paths(nodes, node, options, &format!("/{}", node.name)))
+        .chain(failover_paths(nodes, options, &format!("/{SUFFIX}")))
         .collect();
     let elsewhere: Vec<&str> = nodes
         .own()
@@ -84,6 +96,20 @@ pub fn of_chain(nodes: &Nodes, options: &Options) -> Option<(Value, Option<Diagn
     let name = format!("{}-nodes", nodes.topology.chain);
     let host = options.ingress_host.as_deref();
     Some((object(&name, host, all, options), note))
+}
+
+/// The Service of all nodes, if the primary cluster has one that suits applications.
+fn failover_service(nodes: &Nodes) -> Option<String> {
+    rpc_service::for_applications(nodes).filter(|_| nodes.clusters().contains(""))
+}
+
+fn failover_paths(nodes: &Nodes, options: &Options, prefix: &str) -> Vec<Value> {
+    let entry = |port: &Port| {
+        let (path, kind) = path(port, prefix);
+        let service = json!({"name": failover_service(nodes)?, "port": {"number": port.number}});
+        Some(json!({"path": path, "pathType": kind, "backend": {"service": service}}))
+    };
+    routed_ports(nodes, options).filter_map(entry).collect()
 }
 
 fn paths(nodes: &Nodes, node: &Subject, options: &Options, prefix: &str) -> Vec<Value> {
@@ -115,7 +141,8 @@ fn path(port: &Port, prefix: &str) -> (String, &'static str) {
     }
 }
 
-/// The URL of a node's port, if an Ingress with a host name routes to it. `scheme` is the scheme without TLS.
+/// The URL at which an Ingress routes to a port: of any ready node if possible, and otherwise of `node`. `scheme` is the scheme
+/// without TLS.
 pub fn url(
     nodes: &Nodes,
     node: &Subject,
@@ -124,11 +151,21 @@ pub fn url(
     scheme: &str,
 ) -> Option<String> {
     routed_ports(nodes, options).find(|routed| *routed == port)?;
-    let domain = options.ingress_host.as_deref()?;
+    // Without a host name, the node's own URL has the address that the controller assigned.
+    let assigned = || {
+        let endpoint = node
+            .endpoints
+            .iter()
+            .find(|endpoint| endpoint.port == port.name)?;
+        let (_, location) = endpoint.outside.as_ref()?.split_once("://")?;
+        location.split('/').next()
+    };
+    let domain = options.ingress_host.as_deref().or_else(assigned)?;
+    let name = failover_service(nodes).map_or(node.name.as_str(), |_| SUFFIX);
     let (host, prefix) = match options.ingress {
         Ingress::None => return None,
-        Ingress::OneToOne => (format!("{}.{domain}", node.name), String::new()),
-        Ingress::OneToMany => (domain.to_owned(), format!("/{}", node.name)),
+        Ingress::OneToOne => (format!("{name}.{domain}"), String::new()),
+        Ingress::OneToMany => (domain.to_owned(), format!("/{name}")),
     };
     let secure = options.ingress_tls_secret.as_ref().map_or("", |_| "s");
     Some(format!(

@@ -26,12 +26,14 @@ mod support;
 use std::collections::BTreeMap;
 
 use chain_plugin_sdk::async_operation::AsyncOperation;
+use chain_plugin_sdk::quorum::SPREAD_GROUP;
 use chain_plugin_sdk::spec::ExpandSpec;
 use chain_plugin_sdk::{
     CallContext, Diagnostics, Host, Operate, Outcome, Rendered, RenderedBuilder, Request, Subject,
     Topology, Turn,
 };
 use quorum_service::bootnodes::Peering;
+use quorum_service::nodes::is_initial_validator;
 use quorum_service::{CHAIN, Nodes};
 use serde_json::json;
 
@@ -78,9 +80,12 @@ impl Network {
             return Ok(self.chain(at.host));
         }
         let name = names::workload_of(subject);
-        let mut builder = RenderedBuilder::new().pod(&json!({
-            "metadata": {"labels": {objects::NODE: name}},
-        }));
+        let mut labels = BTreeMap::from([(objects::NODE, name)]);
+        // The group follows the spec and not the votes, because a new label restarts the pod.
+        if !is_initial_validator(subject) {
+            labels.insert(SPREAD_GROUP, "non-validator");
+        }
+        let mut builder = RenderedBuilder::new().pod(&json!({"metadata": {"labels": labels}}));
         let discovery = subject.kind == "node" && Peering::of(at.host, subject).discovery;
         builder = objects::services(builder, &self.nodes, subject, &self.exposure, discovery);
         if subject.kind == "node"

@@ -1,9 +1,10 @@
-//! The `NetworkPolicy` of the chain: its pods reach each other and DNS, and everyone reaches the ports for clients.
+//! The `NetworkPolicy` of the chain: its pods reach each other, DNS and istiod, and everyone reaches the ports for clients.
 //!
 //! Egress is closed too, so DNS is named: without it a policy that is enforced breaks every host name of a peer.
 
 use chain_plugin_sdk::Host;
 use chain_plugin_sdk::descriptor::Port;
+use plugin_pods::istio;
 use quorum_service::bootnodes::Peering;
 use quorum_service::{Nodes, P2P};
 use serde_json::{Value, json};
@@ -25,7 +26,7 @@ pub fn policy(nodes: &Nodes, host: &dyn Host) -> Value {
     let rule = |port: &Port| json!({"port": port.number, "protocol": "TCP"});
     let proxy = rpc_service::proxy_port(nodes);
     let among = all().filter(|port| port.reach != "pod").chain(proxy);
-    let among: Vec<Value> = among.map(rule).collect();
+    let among: Vec<Value> = among.map(rule).chain([istio::tunnel_port()]).collect();
     let clients: Vec<Value> = all()
         .filter(|port| port.reach == "clients")
         .chain(proxy)
@@ -65,7 +66,10 @@ pub fn policy(nodes: &Nodes, host: &dyn Host) -> Value {
     }
     if is_spread || has_bootnodes {
         egress.push(json!({}));
+    } else {
+        egress.push(istio::istiod_egress());
     }
+    ingress.push(istio::probe_ingress());
     json!({
         "apiVersion": "networking.k8s.io/v1", "kind": "NetworkPolicy",
         "metadata": {"name": format!("{chain}-nodes")},

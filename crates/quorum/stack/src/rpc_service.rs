@@ -2,15 +2,15 @@
 
 use chain_plugin_sdk::descriptor::Port;
 use chain_plugin_sdk::{Diagnostic, RenderedBuilder, warning};
-use quorum_service::{CLIENT, Nodes, rpc_proxy};
+use quorum_service::{CLIENT, Nodes, PRIVACY, rpc_proxy};
 use serde_json::{Value, json};
 
 use crate::exposure::{Exposure, ServiceType};
 use crate::options::{Ingress, Options};
 use crate::{names, objects};
 
-/// The end of the Service's name.
-const SUFFIX: &str = "rpc";
+/// The end of the Service's name. In Ingresses, it takes the place of a node's name.
+pub const SUFFIX: &str = "rpc";
 
 /// The host's pod label with the kind of the subject.
 const HOST_KIND: &str = "chain.dev/kind";
@@ -32,6 +32,11 @@ pub fn name(nodes: &Nodes) -> Option<String> {
     let is_free = nodes.own().all(|node| node.name != SUFFIX);
     let exists = is_free && proxy_port(nodes).is_some();
     exists.then(|| names::workload(&nodes.topology.chain, SUFFIX))
+}
+
+/// The name of the Service, if any node can serve an application. With a privacy manager, each node has its own private state.
+pub fn for_applications(nodes: &Nodes) -> Option<String> {
+    name(nodes).filter(|_| nodes.extra.service(PRIVACY).is_none())
 }
 
 /// Adds the Service to each cluster that has nodes.

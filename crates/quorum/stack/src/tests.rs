@@ -324,8 +324,13 @@ fn the_policy_lets_dns_out_and_only_clients_ports_in_from_anywhere() {
     assert_eq!(open.len(), 1);
     assert_eq!(ports(open[0]), [8545, 8546]);
     assert_eq!(ports(&spec["egress"][1]), [53, 53, 5353, 5353]);
+    assert_eq!(ports(&spec["egress"][2]), [15012]);
+    for among_nodes in [&spec["ingress"][0], &spec["egress"][0]] {
+        assert!(ports(among_nodes).contains(&15008));
+    }
+    assert_eq!(spec["ingress"][2], plugin_pods::istio::probe_ingress());
     assert!(
-        spec["egress"].as_array().unwrap().len() == 2,
+        spec["egress"].as_array().unwrap().len() == 3,
         "nothing else leaves"
     );
     let off = json!({"networkPolicy": false});

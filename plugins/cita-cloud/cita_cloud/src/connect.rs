@@ -67,9 +67,10 @@ fn endpoint(nodes: &Nodes, extra: &Extra, role: &str) -> Option<Endpoint> {
     let address = first.endpoints.iter().find(|own| own.port == port.name)?;
     // In 6.7, the executor has a Service of its own only with `exposeExecutor`.
     let service = if role == "executor" && current::is_current(&nodes.topology) {
-        names::workload_of(first)
+        current::executor_service(nodes, extra)
+            .unwrap_or_else(|| names::workload_of(first).to_owned())
     } else {
-        &address.service
+        address.service.clone()
     };
     Some(Endpoint {
         name: role.to_owned(),

@@ -13,7 +13,7 @@ use cita_cloud_service::{Nodes, facts};
 
 use crate::exposure::Exposure;
 use crate::names;
-use crate::objects::{expose, facing_outside, protocol, service_port};
+use crate::objects::{expose, facing_outside, istio_ingress, protocol, service_port};
 use crate::options::Extra;
 
 /// Label of all pods of a chain; the host's own, which every selector must have.
@@ -41,6 +41,14 @@ fn selector(chain: &str, workload: Option<&str>) -> Value {
     labels
 }
 
+/// The name of the Service for the executors of all ready nodes. The Service of a node with the same name takes precedence.
+pub fn executor_service(nodes: &Nodes, extra: &Extra) -> Option<String> {
+    let name = names::executor(&nodes.topology.chain);
+    let is_free = nodes.own().all(|node| names::workload_of(node) != name);
+    let has_port = extra.client_ports("executor").next().is_some();
+    (extra.options.expose_executor && has_port && is_free).then_some(name)
+}
+
 /// Renders what the chain has once, in each of its clusters.
 pub fn render_chain(
     nodes: &Nodes,
@@ -55,6 +63,15 @@ pub fn render_chain(
         .map(|port| service_port(port, node_port.take()))
         .collect();
     let service = facing_outside(&names::rpc(chain), exposure, &selector(chain, None), &ports);
+    let executors = executor_service(nodes, extra).map(|name| {
+        let ports = extra.client_ports("executor");
+        let ports: Vec<Value> = ports.map(|port| service_port(port, None)).collect();
+        json!({
+            "apiVersion": "v1", "kind": "Service",
+            "metadata": {"name": name},
+            "spec": {"type": "ClusterIP", "selector": selector(chain, None), "ports": ports},
+        })
+    });
     let policy = policy(nodes, extra)?;
     let mut builder = RenderedBuilder::new().file(SCRIPT_FILE, SCRIPT);
     for cluster in nodes.clusters() {
@@ -64,6 +81,9 @@ pub fn render_chain(
         builder = builder
             .object_in(cluster, &service)
             .object_in(cluster, &policy);
+        if let Some(executors) = &executors {
+            builder = builder.object_in(cluster, executors);
+        }
     }
     Ok(builder)
 }
@@ -156,6 +176,7 @@ fn policy(nodes: &Nodes, extra: &Extra) -> Result<Value, Diagnostics> {
         ingress.push(extra.options.clients_from.rule(&clients, &all));
     }
     ingress.push(json!({"from": [{"namespaceSelector": {}}], "ports": metrics}));
+    ingress.extend(istio_ingress(&all));
     Ok(json!({
         "apiVersion": "networking.k8s.io/v1", "kind": "NetworkPolicy",
         "metadata": {"name": format!("{name}-nodes")},

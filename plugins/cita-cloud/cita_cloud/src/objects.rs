@@ -9,6 +9,7 @@ use chain_plugin_sdk::serde_json::{Map, Value, json};
 use chain_plugin_sdk::{Diagnostics, RenderedBuilder, Subject};
 use cita_cloud_formats::syncthing::config::SYNC_PORT;
 use cita_cloud_service::{Nodes, container};
+use plugin_pods::istio;
 
 use crate::exposure::{self, Exposure, ServiceType};
 use crate::options::Extra;
@@ -263,6 +264,7 @@ fn policy(nodes: &Nodes, extra: &Extra, chain: &Subject) -> Value {
         let from = extra.options.clients_from;
         ingress.push(from.rule(&clients, &selector(name, None)));
     }
+    ingress.extend(istio_ingress(&selector(name, None)));
     json!({
         "apiVersion": "networking.k8s.io/v1", "kind": "NetworkPolicy",
         "metadata": {"name": format!("{name}-nodes")},
@@ -272,4 +274,13 @@ fn policy(nodes: &Nodes, extra: &Extra, chain: &Subject) -> Value {
             "ingress": ingress,
         },
     })
+}
+
+/// The ingress rules for Istio's ambient mode. `nodes` selects the pods that may use the tunnel.
+pub fn istio_ingress(nodes: &Value) -> [Value; 2] {
+    let from = json!([{"podSelector": {"matchLabels": nodes}}]);
+    [
+        json!({"from": from, "ports": [istio::tunnel_port()]}),
+        istio::probe_ingress(),
+    ]
 }

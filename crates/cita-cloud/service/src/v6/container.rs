@@ -39,6 +39,9 @@ const ACCOUNT: &str = "/mnt";
 /// Seconds that a service may take to show that it is alive.
 pub const PATIENCE: u32 = 15;
 
+/// Seconds that a terminating pod keeps serving, so that a client that reconnects finds the pod removed from all Services.
+const DRAIN_SECONDS: u32 = 5;
+
 /// A service's container.
 #[derive(Debug)]
 pub struct ServiceContainer {
@@ -154,6 +157,7 @@ impl ServiceContainer {
             "ports": container_ports(self.service, &self.ports),
             "startupProbe": probe(&healthy, 2, 300),
             "readinessProbe": probe(&healthy, 10, 3),
+            "lifecycle": {"preStop": {"sleep": {"seconds": DRAIN_SECONDS}}},
         });
         if let (Some(script), Some(fields)) = (&self.probed_by, container.as_object_mut()) {
             let ask = |what: &str| ["bash", script, what].map(str::to_owned);
@@ -258,6 +262,7 @@ mod tests {
         assert_eq!(container["command"], json!(command));
         assert_eq!(container["workingDir"], "/data");
         assert_eq!(container["ports"][0]["containerPort"], 60002);
+        assert_eq!(container["lifecycle"]["preStop"]["sleep"]["seconds"], 5);
         let probe = &container["readinessProbe"]["exec"]["command"];
         assert_eq!(
             probe,

@@ -74,6 +74,66 @@ fn one_service_leads_to_the_proxies_of_ready_nodes() {
 }
 
 #[test]
+fn ingresses_publish_the_service_of_all_nodes_unless_nodes_have_private_state() {
+    let mut private = proxied();
+    private.services.push(service(PRIVACY, json!([])));
+    for (ingress, host, index, path) in [
+        ("one-to-one", "rpc.a.example", 0, "/quorum-rpc"),
+        ("one-to-many", "a.example", 4, "/rpc/quorum-rpc"),
+    ] {
+        let options = json!({"rpcProxy": true, "ingress": ingress, "ingressHost": "a.example"});
+        let published = |spec: ExpandSpec| {
+            let found = answer(
+                topology(spec, &options, &json!({})),
+                &TestHost::new(),
+                &json!({}),
+            );
+            found.unwrap().endpoints.remove(0).outside
+        };
+        let objects = rendered(&proxied(), &options, &json!({}), CHAIN);
+        let rule = &of_kind(&objects, "Ingress")[0]["spec"]["rules"][0];
+        let backend = json!({"service": {"name": "demo-rpc", "port": {"number": 8545}}});
+        assert_eq!(rule["host"], host);
+        assert_eq!(rule["http"]["paths"][index]["path"], path);
+        assert_eq!(rule["http"]["paths"][index]["backend"], backend);
+        assert_eq!(published(proxied()), format!("http://{host}{path}"));
+
+        let objects = rendered(&private, &options, &json!({}), CHAIN);
+        assert!(
+            !json!(of_kind(&objects, "Ingress"))
+                .to_string()
+                .contains("demo-rpc")
+        );
+        assert!(published(private.clone()).contains("node0"));
+    }
+}
+
+#[test]
+fn connect_returns_the_address_that_an_ingress_controller_assigned() {
+    let options = json!({"rpcProxy": true, "ingress": "one-to-many"});
+    let mut topology = topology(proxied(), &options, &json!({}));
+    topology.subjects[1].endpoints[0].outside = Some("http://192.0.2.1/node0/quorum-rpc".into());
+    let found = answer(topology, &TestHost::new(), &json!({})).unwrap();
+    assert_eq!(
+        found.endpoints[0].outside,
+        "http://192.0.2.1/rpc/quorum-rpc"
+    );
+}
+
+#[test]
+fn nodes_that_only_serve_applications_have_their_own_spread_group() {
+    let mut spec = proxied();
+    spec.nodes[1].options = json!({"validator": false});
+    let network = Network::open(topology(spec, &json!({}), &json!({}))).unwrap();
+    for (node, group) in [("node/node0", None), ("node/node1", Some("non-validator"))] {
+        let call = TestHost::call(node, STACK_ROLE, &json!({}), &[]);
+        let rendered = network.render(&TestHost::new().at(&call)).unwrap();
+        let pod: Value = from_str(&rendered.fragments[0].body).unwrap();
+        assert_eq!(pod["metadata"]["labels"][SPREAD_GROUP].as_str(), group);
+    }
+}
+
+#[test]
 fn a_chain_that_publishes_all_apis_gets_a_warning() {
     let hint = |options: Value, kind: &str| {
         let nodes = Nodes::new(topology(proxied(), &options, &json!({"type": kind})));
@@ -118,7 +178,7 @@ fn connect_returns_the_urls_and_the_funded_account() {
     ];
     assert_eq!(variables(&full), expected);
     assert!(full.variables[4].private);
-    assert_eq!(full.endpoints[1].outside, "wss://a.example/node0/quorum-ws");
+    assert_eq!(full.endpoints[1].outside, "wss://a.example/rpc/quorum-ws");
     assert!(full.snippets[1].text.ends_with("\"$PRIVATE_KEY\""));
     assert_eq!(variables(&ask(json!({})).unwrap()), expected[..4]);
     let unknown = ask(json!({"user": "node0"})).unwrap_err();

@@ -25,16 +25,19 @@ fn rendered(subject: &str) -> Rendered {
     rendered_of(subjects(2, &[]), subject)
 }
 
-fn rendered_of(subjects: Vec<Subject>, subject: &str) -> Rendered {
-    let stack = CitaCloud::open(Topology {
+fn topology(subjects: Vec<Subject>) -> Topology {
+    Topology {
         chain: "test-chain".to_owned(),
         stack: "cita-cloud".to_owned(),
         release: RELEASE.to_owned(),
         subjects,
         host_features: Vec::new(),
         extra: json!({"services": services()[..5], "options": null}).to_string(),
-    })
-    .unwrap();
+    }
+}
+
+fn rendered_of(subjects: Vec<Subject>, subject: &str) -> Rendered {
+    let stack = CitaCloud::open(topology(subjects)).unwrap();
     let mut host = TestHost::new();
     for role in ["network", "consensus", "executor", "storage", "controller"] {
         let config = json!({format!("{role}_x"): {"domain": "", "port": 1}});
@@ -105,6 +108,23 @@ fn metrics_are_for_pods_of_the_cluster_and_what_services_say_to_each_other_for_n
     assert_eq!(ports(&rules[1]), [50004, 50002]);
     assert_eq!(ports(&rules[2]), [60000, 60001, 60002, 60003, 60004]);
     assert_eq!(rules[2]["from"], json!([{"namespaceSelector": {}}]));
+    assert_eq!(ports(&rules[3]), [15008]);
+    assert_eq!(rules[3]["from"], rules[0]["from"]);
+}
+
+#[test]
+fn connect_returns_services_of_all_ready_nodes() {
+    let request = cita_cloud_service::fixture::request("connect", "chain", "stack", &json!({}));
+    let report = crate::connect::describe(topology(subjects(2, &[])), &request, &TestHost::new());
+    let answer: Value = serde_json::from_str(&report.unwrap().table).unwrap();
+    let objects = objects(&rendered("chain"));
+    for (index, port) in [(0, 50004), (1, 50002)] {
+        let address = answer["endpoints"][index]["service"].as_str().unwrap();
+        let service = &objects[address.split('.').next().unwrap()]["spec"];
+        assert_eq!(service["ports"][0]["port"], port);
+        assert_eq!(service["selector"], super::selector("test-chain", None));
+        assert_eq!(service["publishNotReadyAddresses"], Value::Null);
+    }
 }
 
 #[test]

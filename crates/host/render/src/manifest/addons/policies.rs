@@ -100,7 +100,15 @@ pub(super) fn of_pod(
             "policyTypes": ["Ingress"],
         },
     });
-    for rule in ingress(ports, &[trusted]) {
+    // In Istio's ambient mode, pods connect through a tunnel, and probes come from fixed addresses.
+    let istio = [
+        json!({"from": [trusted], "ports": [{"port": 15008, "protocol": "TCP"}]}),
+        json!({"from": [
+            {"ipBlock": {"cidr": "169.254.7.127/32"}},
+            {"ipBlock": {"cidr": "fd16:9254:7127:1337:ffff:ffff:ffff:ffff/128"}},
+        ]}),
+    ];
+    for rule in ingress(ports, &[trusted]).into_iter().chain(istio) {
         push(&mut policy, &["spec"], "ingress", rule);
     }
     if limits_egress {
@@ -110,7 +118,8 @@ pub(super) fn of_pod(
             {"port": 5353, "protocol": "UDP"}, {"port": 5353, "protocol": "TCP"},
         ]);
         push(&mut policy, &["spec"], "policyTypes", json!("Egress"));
-        let rules = json!([{"to": [chain_pods(layout)]}, {"ports": dns}]);
+        let istiod = json!([{"port": 15012, "protocol": "TCP"}]);
+        let rules = json!([{"to": [chain_pods(layout)]}, {"ports": dns}, {"ports": istiod}]);
         set(&mut policy, &["spec"], "egress", rules);
     }
     policy
