@@ -201,6 +201,29 @@ fn selected_nodes<'a>(chain: &'a ChainContext, words: &[String]) -> Result<Vec<&
     words.iter().map(find).collect()
 }
 
+/// Whether the hook can repair a node while other nodes still lack their volumes.
+fn takes_lost_nodes((_, operation): ServiceOperation<'_>) -> bool {
+    operation.args.pointer("/properties/lostNodes").is_some()
+}
+
+/// The IDs of the nodes that have a missing PVC, or an empty replacement that is not repaired yet.
+async fn lost_nodes(chain: &ChainContext) -> Result<Vec<&str>> {
+    let missing = lost_volumes::find(
+        &chain.clusters,
+        &chain.head.chain,
+        &chain.topology.subjects,
+        |_| true,
+        chain.revision.inventory.iter(),
+    )
+    .await?;
+    let is_lost = |id: &&str| missing.contains_key(*id) || !chain.head.lost_volumes(id).is_empty();
+    Ok(chain
+        .nodes()
+        .map(|node| node.id.as_str())
+        .filter(is_lost)
+        .collect())
+}
+
 /// Removes from `entries` those that are in `known` or repeated, and adds the rest to `known`.
 fn retain_new(entries: &mut Vec<String>, known: &mut Vec<String>) {
     entries.retain(|entry| {
@@ -333,6 +356,9 @@ impl NodeRepair<'_> {
     async fn create_volumes(&mut self) -> Result<()> {
         let (chain, steps) = (&self.chain, self.steps());
         let selected = selected_nodes(chain, self.request.nodes)?.into_iter();
+        // Voters that start together with empty logs can form their own quorum, so they start one by one if the hook allows it.
+        let is_alone = self.hooks(REPAIR).any(takes_lost_nodes);
+        let selected = selected.filter(|node| !is_alone || node.id == self.node.id);
         let nodes = selected.map(|node| node.id.clone()).collect();
         Box::pin(self.engine.replace_lost_volumes(
             chain,
@@ -369,6 +395,10 @@ impl NodeRepair<'_> {
                 .cloned()
                 .collect(),
         };
+        let mut args = json!(args);
+        if takes_lost_nodes(hook) {
+            chain_model::object::set(&mut args, &[], "lostNodes", json!(lost_nodes(chain).await?));
+        }
         let network = NetworkHooks::new(chain)?;
         let secrets = network.secrets(hook, id).await?;
         let steps = self.steps();
@@ -377,9 +407,7 @@ impl NodeRepair<'_> {
             executor = network.executor(self.progress, Some(&steps));
             executor.terminal = self.request.terminal;
         }
-        network
-            .call(hook, id, json!(args), secrets, &executor)
-            .await
+        network.call(hook, id, args, secrets, &executor).await
     }
 
     async fn wait_until_ready(&self, timeout: Duration) -> Result<()> {

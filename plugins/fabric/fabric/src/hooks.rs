@@ -16,6 +16,7 @@ use chain_plugin_sdk::async_operation::AsyncOperation;
 use chain_plugin_sdk::descriptor::Operation;
 use chain_plugin_sdk::{Diagnostics, Host, Request, Topology};
 use fabric_service::kind;
+use serde_json::{Value, json};
 
 use self::gate::{Gate, Leading};
 use self::observe::Observe;
@@ -28,6 +29,22 @@ pub const AFTER_READY: &str = "after-ready";
 
 fn owned(all: &[&str]) -> Vec<String> {
     all.iter().map(|it| (*it).to_owned()).collect()
+}
+
+fn orderer_repair() -> Operation {
+    let mut hook = plugin_pods::descriptor::repair(
+        repair::OF_ORDERERS,
+        "rejoin an orderer that lost its data",
+        kind::ORDERER,
+        true,
+    );
+    if let Some(Value::Object(properties)) = hook.args.get_mut("properties") {
+        properties.insert(
+            "lostNodes".to_owned(),
+            json!({"type": "array", "items": {"type": "string"}}),
+        );
+    }
+    hook
 }
 
 /// The hooks as the plugin's descriptor lists them.
@@ -108,12 +125,7 @@ pub fn descriptions() -> impl Iterator<Item = Operation> {
         plugin_pods::descriptor::health(
             "check that each channel can commit, and that the nodes agree on its blocks",
         ),
-        plugin_pods::descriptor::repair(
-            repair::OF_ORDERERS,
-            "rejoin an orderer that lost its data",
-            kind::ORDERER,
-            true,
-        ),
+        orderer_repair(),
         plugin_pods::descriptor::repair(
             repair::OF_PEERS,
             "rebuild a peer that lost its data or differs from the orderers",

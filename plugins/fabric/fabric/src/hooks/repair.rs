@@ -7,10 +7,11 @@ mod orderer;
 mod peer;
 
 use chain_plugin_sdk::async_operation::AsyncOperation;
-use chain_plugin_sdk::repair::{Arguments, Plan};
+use chain_plugin_sdk::repair::{self, Plan};
 use chain_plugin_sdk::{Diagnostics, Host, Report, Request, Topology};
 use fabric_service::Network;
 use fabric_service::fault::{at as fault_at, refuse, refuse_with};
+use serde::Deserialize;
 use serde_json::json;
 
 use self::orderer::OrdererRepair;
@@ -30,11 +31,23 @@ pub const OF_PEERS: &str = "peer-repair";
 /// The volume that holds the blocks of an orderer or a peer.
 const LEDGER_VOLUME: &str = "ledger";
 
+/// The arguments of the hook.
+#[derive(Deserialize)]
+#[serde(rename_all = "camelCase")]
+struct Arguments {
+    #[serde(flatten)]
+    common: repair::Arguments,
+    /// The IDs of the nodes that lost a volume and are not repaired yet. Starting them brings no data back.
+    #[serde(default)]
+    lost_nodes: Vec<String>,
+}
+
 /// What is known about the node under repair, apart from its channels.
 struct Target<'a> {
     node: &'a Node,
     probe: &'a Probe,
     lost_volumes: &'a [String],
+    lost_nodes: &'a [String],
 }
 
 /// What a node needs.
@@ -96,7 +109,7 @@ async fn run(
     arguments: Arguments,
 ) -> Result<Report, Diagnostics> {
     let mut repair = diagnose(&context, &node, &arguments).await?;
-    if arguments.plan {
+    if arguments.common.plan {
         let plan = repair.plan(&node);
         return Ok(report(plan.actions.join("\n"), &json!(plan)));
     }
@@ -124,6 +137,7 @@ async fn diagnose(
     node: &Node,
     arguments: &Arguments,
 ) -> Result<Repair, Diagnostics> {
+    let (lost_nodes, arguments) = (&arguments.lost_nodes, &arguments.common);
     let is_asked = |id: &str| id == node.id || arguments.ready.iter().any(|ready| ready == id);
     let survey = survey(context, is_asked).await;
     let Some((_, probe)) = survey.nodes.get(node.id.as_str()) else {
@@ -140,6 +154,7 @@ async fn diagnose(
         node,
         probe,
         lost_volumes: &arguments.lost_volumes,
+        lost_nodes,
     };
     Ok(if node.is_peer() {
         Repair::Peer(PeerRepair::new(context, &survey, &target))

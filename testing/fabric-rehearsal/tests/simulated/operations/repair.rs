@@ -185,6 +185,12 @@ fn a_stopped_orderer_must_start_before_another_is_repaired() {
     ledger.stop(ORDERER0);
     let refusal = try_plan(&mut network, &mut ledger, ORDERER1, &[ORDERER0]).unwrap_err();
     assert_error(&refusal, "not running", "start orderer0.orderer");
+
+    // An orderer without a PVC cannot start, and has no blocks to contribute.
+    let args =
+        json!({"plan": true, "ready": running(&ledger, &[ORDERER0]), "lostNodes": [ORDERER0]});
+    let plan = run_operation(&mut network, &mut ledger, hook(ORDERER1), ORDERER1, &args).table;
+    assert!(plan.contains("has lost its quorum"), "{plan}");
 }
 
 #[test]

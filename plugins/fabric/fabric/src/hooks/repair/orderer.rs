@@ -77,7 +77,7 @@ impl OrdererRepair {
             // With a system channel, an orderer may have recovered from an empty volume by itself.
             let has_lost_data = target.probe.availability == Availability::Crashing
                 || !(target.lost_volumes.is_empty() || (has_system_channel && own.is_serving));
-            let others = Others::of(context, survey, state, target.node);
+            let others = Others::of(context, survey, state, target);
             if has_lost_data || !is_intact(own) {
                 repair.add(context, state, &others, target.node)?;
             } else {
@@ -299,8 +299,9 @@ impl<'a> Others<'a> {
         context: &OperationContext,
         survey: &Survey<'_>,
         state: &'a ChannelState<'a>,
-        orderer: &Node,
+        target: &Target<'_>,
     ) -> Self {
+        let orderer = target.node;
         let mut intact = active(context, state);
         intact.retain(|other| other.node.id != orderer.id && is_intact(other));
         let is_crashing = |node: &Node| {
@@ -308,7 +309,9 @@ impl<'a> Others<'a> {
             probe.is_some_and(|(_, probe)| probe.availability == Availability::Crashing)
         };
         let down = state.orderers.iter().find(|other| {
-            other.node.id != orderer.id && !other.is_serving && !is_crashing(other.node)
+            let has_lost_data =
+                is_crashing(other.node) || target.lost_nodes.contains(&other.node.id);
+            other.node.id != orderer.id && !other.is_serving && !has_lost_data
         });
         Self {
             available: intact.len() + state.foreign,
