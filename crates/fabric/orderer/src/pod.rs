@@ -3,7 +3,9 @@
 use chain_plugin_sdk::{CallContext, Change, Delivery, Diagnostics, RenderedBuilder, reference};
 use fabric_service::container::{self, IDENTITY, environment, probe};
 use fabric_service::facts::OrgIdentity;
-use fabric_service::{CHAIN, Network, Release, extra, image, item, kind, port as ports, role};
+use fabric_service::{
+    CHAIN, Network, Release, extra, image, item, kind, lifecycle, port as ports, role,
+};
 use serde_json::json;
 
 use crate::descriptor::listeners;
@@ -12,6 +14,8 @@ use crate::{CONTAINER, LEDGER, REPOSITORY};
 
 /// Where the volume of the ledger is mounted; the programs make the folders below it.
 const DATA: &str = "/var/hyperledger/production";
+/// The port of health checks and metrics.
+const OPS_PORT: &str = "8443";
 /// Where block 0 of the system channel lies, in a release that has one.
 const GENESIS: &str = "/etc/hyperledger/genesis/genesis.block";
 
@@ -38,6 +42,8 @@ pub struct Pod<'a> {
     /// Whether the consensus needs connections between orderers. Those of 1.4 then need a client certificate; later ones use
     /// that of the listener.
     pub cluster: bool,
+    /// Whether a stopping orderer waits for missing consenters. Only Raft reports which consenters are active.
+    pub waits_for_consenters: bool,
     /// The path that probes request; `/healthz` when absent.
     pub probe_path: Option<&'static str>,
     /// Further variables.
@@ -61,17 +67,28 @@ impl Pod<'_> {
             .filter(|port| port.reach != "pod")
             .collect();
         let probe_path = self.probe_path.unwrap_or("/healthz");
+        let startup = if release > Release::V1_4 {
+            lifecycle::startup_probe(OPS_PORT, &format!("{DATA}/orderer/chains"), None)
+        } else {
+            probe(probe_path, ports::ORDERER_OPS, 1, 300)
+        };
+        let mut grace_seconds = 30;
         let mut own = json!({
             "name": CONTAINER,
             "image": image::image(at, CONTAINER, REPOSITORY, &Release::ALL, release),
             "env": environment(&self.environment(release, &identity.msp_id, logging)),
             "ports": container::ports(&reached),
-            "startupProbe": probe(probe_path, ports::ORDERER_OPS, 1, 300),
+            "startupProbe": startup,
             "readinessProbe": probe(probe_path, ports::ORDERER_OPS, 5, 3),
             "securityContext": {"readOnlyRootFilesystem": true},
         });
         if release > Release::V1_4 {
             container::linger_after_stop(&mut own, "exec orderer start");
+            if let Some(own) = own.as_object_mut().filter(|_| self.waits_for_consenters) {
+                let hook = lifecycle::wait_for_consenters(OPS_PORT);
+                own.insert("lifecycle".to_owned(), json!({"preStop": hook}));
+                grace_seconds += lifecycle::STOP_SECONDS;
+            }
         } else if let Some(own) = own.as_object_mut() {
             // Pods of 1.4 stay as they were created.
             own.insert(
@@ -80,7 +97,7 @@ impl Pod<'_> {
             );
         }
         let builder = RenderedBuilder::new()
-            .pod(&json!({"spec": {"terminationGracePeriodSeconds": 30}}))
+            .pod(&json!({"spec": {"terminationGracePeriodSeconds": grace_seconds}}))
             .container(&own)
             .volume(CONTAINER, DATA, LEDGER, "");
         let builder = match self.log {
@@ -152,12 +169,17 @@ impl Pod<'_> {
                 set("ORDERER_GENERAL_BOOTSTRAPMETHOD", "none".to_owned());
                 set("ORDERER_CHANNELPARTICIPATION_ENABLED", "true".to_owned());
             }
+            // Peers send a keepalive every 10 seconds.
+            set(
+                "ORDERER_GENERAL_KEEPALIVE_SERVERMININTERVAL",
+                "5s".to_owned(),
+            );
             set("ORDERER_ADMIN_LISTENADDRESS", "127.0.0.1:9443".to_owned());
             set("ORDERER_ADMIN_TLS_ENABLED", "false".to_owned());
         }
         set(
             "ORDERER_OPERATIONS_LISTENADDRESS",
-            "0.0.0.0:8443".to_owned(),
+            format!("0.0.0.0:{OPS_PORT}"),
         );
         set("ORDERER_METRICS_PROVIDER", "prometheus".to_owned());
         set("ORDERER_FILELEDGER_LOCATION", format!("{DATA}/orderer"));

@@ -40,6 +40,9 @@ pub struct Node {
     pub host: String,
     /// Further names of its TLS certificate.
     pub sans: Vec<String>,
+    /// Names that new and renewed TLS certificates get, but that an existing certificate may lack.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub optional_sans: Vec<String>,
     /// Whether others of the channel know its organisation by it.
     pub anchor: bool,
 }
@@ -235,10 +238,6 @@ impl From<&Index> for package::Index {
 /// About the pod of a chaincode.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
-#[expect(
-    clippy::struct_excessive_bools,
-    reason = "the flags are independent, and stored"
-)]
 pub struct Server {
     /// Id of the chaincode.
     pub chaincode: String,
@@ -273,13 +272,6 @@ pub struct Server {
     /// Whether it serves an earlier package, and only runs until the peers have switched to the new one.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub draining: bool,
-    /// Whether its pod keeps serving for some seconds after it was told to stop. Pods that an older version created do not,
-    /// until they must be replaced for another reason.
-    #[serde(skip_serializing_if = "std::ops::Not::not")]
-    pub delayed_stop: bool,
-    /// Whether its pod has `CORE_PEER_LOCALMSPID`. Like `delayed_stop`, it is off in older pods until they are replaced.
-    #[serde(skip_serializing_if = "std::ops::Not::not")]
-    pub has_msp_id: bool,
 }
 
 /// The `extra` of a subject.

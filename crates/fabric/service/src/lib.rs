@@ -9,6 +9,7 @@ pub mod descriptor;
 pub mod extra;
 pub mod facts;
 pub mod image;
+pub mod lifecycle;
 pub mod network;
 pub mod release;
 
@@ -16,7 +17,7 @@ pub mod release;
 pub mod fixture;
 
 pub use network::Network;
-pub use plugin_pods::{CHAIN, fault, names, operation};
+pub use plugin_pods::{CHAIN, fault, istio, names, operation};
 pub use release::Release;
 
 /// The name of the stack.
@@ -60,7 +61,7 @@ pub mod kind {
     pub const CHANNEL: &str = "channel";
     /// A chaincode of a channel: `chaincode/basic`.
     pub const CHAINCODE: &str = "chaincode";
-    /// The pod of a chaincode for one organisation: `server/basic.org1`.
+    /// The pod of a chaincode for one organisation: `server/basic.org1`. Its replica, `server/basic--2.org1`, is its child.
     pub const SERVER: &str = "server";
     /// An organisation's CA server: `ca/ca.org1`.
     pub const CA: &str = "ca";

@@ -106,6 +106,13 @@ impl Network {
         Err(refuse("subject", "", message))
     }
 
+    /// If the subject is the replica of a chaincode server, returns the ID of that server. The two share a Service, a package
+    /// and a TLS certificate.
+    pub fn replica_of(subject: &Subject) -> Option<&str> {
+        let parent = subject.parent.as_deref()?;
+        (parent.split_once('/')?.0 == kind::SERVER).then_some(parent)
+    }
+
     /// The plugin that fills a role.
     pub fn service(&self, role: &str) -> Option<&ServiceSpec> {
         self.session.services.iter().find(|it| it.role == role)

@@ -1,4 +1,4 @@
-//! The chaincode runtime `ccaas`, chaincode as a service: a server in a pod for each organisation, to which peers connect.
+//! The chaincode runtime `ccaas`, chaincode as a service: one or two servers for each organization, to which peers connect.
 //!
 //! The package names an address and no image, so its id is known before anything runs: pods start with it beside the
 //! peers. A peer connects at the first call, and again at the first call after its connection broke.
@@ -75,7 +75,7 @@ impl Plugin for Ccaas {
             ..descriptor::plugin(
                 "ccaas",
                 role::CHAINCODE,
-                "chaincode as a service: one pod per organization, which peers connect to",
+                "chaincode as a service: servers in each organization, which peers connect to",
                 &[Release::V2_5, Release::V3_1],
             )
         }
@@ -115,6 +115,8 @@ impl Plugin for Ccaas {
     fn render(&self, at: &CallContext<'_>) -> Result<Rendered, Diagnostics> {
         let options: Options = at.options()?;
         let server = self.server(at)?;
+        let subject = self.network.subject(&at.call.subject)?;
+        let original = Network::replica_of(subject);
         let built = server.source.as_ref();
         let image = built.map_or_else(|| server.image.clone(), |code| source::image(at, code));
         if image.is_empty() {
@@ -141,7 +143,7 @@ impl Plugin for Ccaas {
         }
         if server.tls {
             for (path, name) in [(TLS_CERTIFICATE, item::TLS_CERT), (TLS_KEY, item::TLS_KEY)] {
-                let from = reference(role::MSP, &at.call.subject, name);
+                let from = reference(role::MSP, original.unwrap_or(&subject.id), name);
                 builder = builder.bind(CONTAINER, path, from, Delivery::Mounted, Change::Roll);
             }
         }
@@ -153,16 +155,10 @@ impl Plugin for Ccaas {
                 &json!({"spec": {"containers": [{"name": CONTAINER, "command": server.command}]}}),
             );
         }
-        if server.delayed_stop {
-            // A peer dials again as soon as its connection breaks. By then the Service must lead only to the new pod.
-            builder = builder.pod(&json!({"spec": {"containers": [{
-                "name": CONTAINER,
-                "lifecycle": {"preStop": {"sleep": {"seconds": STOP_DELAY_SECONDS}}},
-            }]}}));
-        }
-        let workload = self.network.subject(&at.call.subject)?.workload.as_deref();
+        let workload = subject.workload.as_deref().filter(|_| original.is_none());
         if let Some(name) = workload.and_then(|workload| workload.strip_prefix("deployment/")) {
-            // An organization has one server, and cannot endorse without it: the new pod starts before the old one stops.
+            // The new pod starts before the old pod stops, so the organization keeps endorsing. The replica is recreated instead:
+            // if both old pods counted for the spread, the scheduler could put both new pods on one Kubernetes node.
             builder = builder.object(&json!({
                 "apiVersion": "apps/v1", "kind": "Deployment",
                 "metadata": {"name": name},
@@ -182,6 +178,8 @@ impl Plugin for Ccaas {
                     "ports": container::ports(&ports),
                     "startupProbe": {"tcpSocket": listens, "periodSeconds": 1, "failureThreshold": 300},
                     "readinessProbe": {"tcpSocket": listens, "periodSeconds": 5, "timeoutSeconds": 5},
+                    // A peer dials again after its connection breaks. By then the Service must lead only to other pods.
+                    "lifecycle": {"preStop": {"sleep": {"seconds": STOP_DELAY_SECONDS}}},
                     "securityContext": {"readOnlyRootFilesystem": options.read_only_root},
                     "volumeMounts": [{"name": SCRATCH, "mountPath": "/tmp"}],
                 }],
@@ -220,11 +218,9 @@ impl Ccaas {
                 environment.extend(source::tls_variables(code));
             }
         }
-        if server.has_msp_id {
-            let subject = self.network.subject(&at.call.subject)?;
-            let org: extra::Org = extra::of(self.network.org(subject)?)?;
-            environment.push(("CORE_PEER_LOCALMSPID", org.msp_id));
-        }
+        let subject = self.network.subject(&at.call.subject)?;
+        let org: extra::Org = extra::of(self.network.org(subject)?)?;
+        environment.push(("CORE_PEER_LOCALMSPID", org.msp_id));
         environment.retain(|(name, _)| !server.env.contains_key(*name));
         let custom = server.env.iter();
         environment.extend(custom.map(|(name, value)| (name.as_str(), value.clone())));

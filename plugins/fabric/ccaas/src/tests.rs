@@ -269,23 +269,18 @@ fn variables_reach_the_server_and_leave_the_package_alone() {
 
 #[test]
 fn a_new_pod_starts_before_the_old_one_stops() {
-    let fragments = |delayed_stop: bool| -> Vec<Value> {
-        let topology = network(|server| server.delayed_stop = delayed_stop);
-        let fragments = render(topology, &json!({})).unwrap().fragments;
-        fragments
-            .iter()
-            .map(|it| from_str(&it.body).unwrap())
-            .collect()
-    };
+    let fragments = render(network(|_| {}), &json!({})).unwrap().fragments;
+    let fragments: Vec<Value> = fragments
+        .iter()
+        .map(|it| from_str(&it.body).unwrap())
+        .collect();
     let find = |fragments: &[Value], pointer: &str| {
         fragments.iter().find_map(|it| it.pointer(pointer).cloned())
     };
     let delay = "/spec/containers/0/lifecycle/preStop/sleep/seconds";
-    let (new, existing) = (fragments(true), fragments(false));
-    assert_eq!(find(&new, delay), Some(json!(5)));
-    assert_eq!(find(&existing, delay), None, "it would restart the pod");
+    assert_eq!(find(&fragments, delay), Some(json!(5)));
     assert_eq!(
-        find(&existing, "/spec/strategy/rollingUpdate"),
+        find(&fragments, "/spec/strategy/rollingUpdate"),
         Some(json!({"maxSurge": 1, "maxUnavailable": 0}))
     );
 }
@@ -300,10 +295,8 @@ fn variables(server: impl Fn(&mut Server), name: &str) -> Vec<Value> {
 #[test]
 fn a_server_knows_the_msp_id_of_its_organization() {
     let name = "CORE_PEER_LOCALMSPID";
-    let new = |server: &mut Server| server.has_msp_id = true;
-    assert_eq!(variables(new, name), ["Org1MSP"]);
+    assert_eq!(variables(|_| {}, name), ["Org1MSP"]);
     let custom = |server: &mut Server| {
-        new(server);
         server.env = [(name.to_owned(), "Custom".to_owned())].into();
     };
     assert_eq!(variables(custom, name), ["Custom"]);

@@ -13,7 +13,9 @@ use chain_plugin_sdk::{
 };
 use fabric_service::facts::{self, Runtime};
 use fabric_service::fault::refuse;
-use fabric_service::{CHAIN, Network, Release, container, descriptor, extra, kind, port, role};
+use fabric_service::{
+    CHAIN, Network, Release, container, descriptor, extra, istio, kind, port, role,
+};
 use serde::Deserialize;
 use serde_json::{Value, json};
 
@@ -220,8 +222,8 @@ fn network_policy(here: &Subject, peers: &[&Subject]) -> Result<Value, Diagnosti
             "from": [{"podSelector": {"matchExpressions": [
                 {"key": "chain.dev/workload", "operator": "In", "values": names},
             ]}}],
-            "ports": [{"protocol": "TCP", "port": PORT}],
-        }])
+            "ports": [{"protocol": "TCP", "port": PORT}, istio::tunnel_port()],
+        }, istio::probe_ingress()])
     };
     Ok(json!({
         "apiVersion": "networking.k8s.io/v1",

@@ -13,7 +13,7 @@ mod shared;
 
 pub use servers::digest;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use chain_plugin_sdk::spec::ExpandSpec;
 use chain_plugin_sdk::{Diagnostics, Subject};
@@ -43,7 +43,7 @@ pub fn expand(
         subjects.extend(orgs::subjects(&mut new_subjects, org)?);
     }
     let channels = shared::channels(&mut new_subjects, &orgs)?;
-    check_server_count(spec, &channels)?;
+    check_server_count(spec, &orgs, &channels)?;
     let chaincodes = shared::chaincodes(&mut new_subjects, &orgs, &channels)?;
     subjects.extend(channels);
     subjects.extend(chaincodes);
@@ -53,8 +53,12 @@ pub fn expand(
     Ok(subjects)
 }
 
-/// Refuses too many chaincode servers before any is created. Each chaincode has one for each member of its channel.
-fn check_server_count(spec: &ExpandSpec, channels: &[Subject]) -> Result<(), Diagnostics> {
+/// Refuses too many chaincode servers before any is created. Each chaincode has one or two for each member of its channel.
+fn check_server_count(
+    spec: &ExpandSpec,
+    orgs: &[orgs::Org],
+    channels: &[Subject],
+) -> Result<(), Diagnostics> {
     let builders = spec
         .services
         .iter()
@@ -64,6 +68,8 @@ fn check_server_count(spec: &ExpandSpec, channels: &[Subject]) -> Result<(), Dia
         return Ok(());
     }
     let chaincodes = input::list(spec, key::CHAINCODES, |_| input::Chaincode::default())?;
+    let replicated = orgs.iter().filter(|org| org.has_replicas());
+    let replicated: BTreeSet<String> = replicated.map(orgs::Org::id).collect();
     let mut servers = 0_usize;
     for channel in channels {
         let deployed = chaincodes.iter().flatten().filter(|chaincode| {
@@ -72,13 +78,14 @@ fn check_server_count(spec: &ExpandSpec, channels: &[Subject]) -> Result<(), Dia
         });
         let deployed = deployed.count();
         if deployed > 0 {
-            let members = extra::of::<extra::Channel>(channel)?.orgs.len();
-            servers = servers.saturating_add(deployed.saturating_mul(members));
+            let members = extra::of::<extra::Channel>(channel)?.orgs;
+            let replicas = members.iter().filter(|id| replicated.contains(*id)).count();
+            servers = servers.saturating_add(deployed.saturating_mul(members.len() + replicas));
         }
     }
     if servers > MAX_SERVERS {
         let message = format!(
-            "too many chaincode servers: {servers}; a chain has at most {MAX_SERVERS}, one for each chaincode and member of its channel"
+            "too many chaincode servers: {servers}; a chain has at most {MAX_SERVERS}, up to two for each chaincode and member of its channel"
         );
         return Err(refuse("limit", "/chaincodes", message));
     }

@@ -101,9 +101,7 @@ impl Plugin for Fabric {
                 let policy = objects::policy(&self.network, subject, exposure.is_open());
                 builder = builder.object(&policy);
             }
-            if self.options.peer_service
-                && let Some(service) = objects::peer_service(&self.network, subject)
-            {
+            if let Some(service) = objects::peer_service(&self.network, subject) {
                 builder = builder.object(&service);
             }
             if self.options.revocation_lists {
@@ -114,6 +112,10 @@ impl Plugin for Fabric {
         }
         let labels = objects::pod_labels(&self.network, subject)?;
         builder = builder.pod(&json!({"metadata": {"labels": labels}}));
+        if let Some(original) = Network::replica_of(subject) {
+            let budget = objects::server_budget(&self.network, self.network.subject(original)?);
+            return Ok(builder.object(&budget).build());
+        }
         builder = objects::service(builder, &self.network, subject);
         Ok(exposure.render(builder, &self.network, subject).build())
     }

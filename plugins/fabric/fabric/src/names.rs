@@ -31,7 +31,7 @@ pub fn shortened(name: &str, limit: usize) -> String {
 
 /// The Service in front of the peers of an organisation.
 pub fn peer_service(chain: &str, org: &str) -> String {
-    format!("{chain}-{org}")
+    shortened(&format!("{chain}-{org}"), LABEL)
 }
 
 /// The names of that Service in certificates.

@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 
 use chain_plugin_sdk::quorum::SPREAD_GROUP;
 use chain_plugin_sdk::{Diagnostics, RenderedBuilder, Subject};
-use fabric_service::{Network, kind, port};
+use fabric_service::{Network, istio, kind, port};
 use serde_json::{Value, json};
 
 use crate::names;
@@ -15,7 +15,7 @@ use crate::names;
 /// Label of all pods of a chain; the host's own, which every selector must have.
 const HOST_CHAIN: &str = "chain.dev/chain";
 
-/// Label of a subject's pod: its name.
+/// Label of a subject's pod: its name. The replica of a chaincode server has the name of that server.
 pub const NODE: &str = "fabric/node";
 
 /// Label by which a pod that is not of the chain is let in as a client.
@@ -29,6 +29,7 @@ pub fn pod_labels(
     network: &Network,
     subject: &Subject,
 ) -> Result<BTreeMap<&'static str, String>, Diagnostics> {
+    let subject = Network::replica_of(subject).map_or(Ok(subject), |id| network.subject(id))?;
     let mut labels = BTreeMap::from([(NODE, subject.name.clone())]);
     let group = match subject.kind.as_str() {
         kind::PEER => {
@@ -52,15 +53,40 @@ pub fn selector(network: &Network, subject: &Subject) -> Value {
     json!({HOST_CHAIN: network.topology.chain, NODE: subject.name})
 }
 
-/// The Service in front of all peers of an organisation.
+/// The disruption budget of a chaincode server and its replica.
+pub fn server_budget(network: &Network, server: &Subject) -> Value {
+    json!({
+        "apiVersion": "policy/v1", "kind": "PodDisruptionBudget",
+        "metadata": {"name": format!("{}-servers", fabric_service::names::workload_of(server))},
+        "spec": {
+            "minAvailable": 1,
+            "selector": {"matchLabels": selector(network, server)},
+            "unhealthyPodEvictionPolicy": "AlwaysAllow",
+        },
+    })
+}
+
+/// The Service in front of all peers of an organization. `None` without peers, or if its name is invalid or a node has it.
 pub fn peer_service(network: &Network, org: &Subject) -> Option<Value> {
     let peer = network.children(&org.id, kind::PEER).next()?;
     let endpoint = peer.endpoints.iter().find(|it| it.port == port::PEER)?;
     let chain = &network.topology.chain;
     let number = endpoint.number;
+    let name = names::peer_service(chain, &org.name);
+    let neighbors = network
+        .topology
+        .subjects
+        .iter()
+        .filter(|it| !it.foreign && it.namespace == org.namespace);
+    let is_taken = neighbors
+        .flat_map(|it| &it.endpoints)
+        .any(|it| it.service == name);
+    if is_taken || names::dns_label_error(&name).is_some() {
+        return None;
+    }
     Some(json!({
         "apiVersion": "v1", "kind": "Service",
-        "metadata": {"name": names::peer_service(chain, &org.name)},
+        "metadata": {"name": name},
         "spec": {
             "type": "ClusterIP",
             "selector": {HOST_CHAIN: chain, PEERS_OF: org.name},
@@ -128,6 +154,7 @@ pub fn policy(network: &Network, org: &Subject, open: bool) -> Value {
             ingress.push(json!({"ports": ports}));
         }
     }
+    ingress.push(istio::probe_ingress());
     json!({
         "apiVersion": "networking.k8s.io/v1", "kind": "NetworkPolicy",
         "metadata": {"name": format!("{chain}-{}", org.name)},
@@ -156,7 +183,7 @@ mod tests {
             policy(&network, org, false)["spec"]["ingress"].clone()
         };
         let closed = ingress(&all);
-        assert_eq!(closed.as_array().unwrap().len(), 1);
+        assert_eq!(closed.as_array().unwrap()[1..], [istio::probe_ingress()]);
         for subject in all.subjects.iter_mut().filter(|it| it.kind == kind::PEER) {
             subject.endpoints.push(Endpoint {
                 port: port::PEER_CHAINCODE.to_owned(),

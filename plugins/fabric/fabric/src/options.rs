@@ -92,7 +92,7 @@ pub struct Options {
     pub system_channel: String,
     /// allow only the chain's pods to connect to its nodes
     pub network_policy: bool,
-    /// create one Service for the peers of each organization, for clients without service discovery
+    /// require the name of the organization's shared Service in the peers' TLS certificates, and use it for the `peer` CLI too
     pub peer_service: bool,
     // No default, so that the stored options of chains that do not set it stay the same.
     /// add each organization's revocation list to the local MSP of its peers, which read it at startup

@@ -33,6 +33,19 @@ pub struct Environment<'a> {
     pub runtime: &'a ChaincodeRuntime,
     /// The user's options.
     pub options: &'a Options,
+    /// See [`owns_all_orderers`].
+    pub owns_all_orderers: bool,
+}
+
+/// Whether this chain configures all orderers of its channels. By default, an orderer disconnects a peer that sends more than
+/// one keepalive per minute.
+pub fn owns_all_orderers(network: &Network) -> bool {
+    let is_imported =
+        |channel| extra::of::<extra::Channel>(channel).is_ok_and(|about| about.block.is_some());
+    !network
+        .of_kind(kind::ORDERER)
+        .any(|orderer| orderer.foreign)
+        && !network.of_kind(kind::CHANNEL).any(is_imported)
 }
 
 impl Environment<'_> {
@@ -50,7 +63,11 @@ impl Environment<'_> {
         set("CORE_PEER_MSPCONFIGPATH", format!("{IDENTITY}/msp"));
         set("CORE_PEER_ADDRESS", address.clone());
         set("CORE_PEER_LISTENADDRESS", "0.0.0.0:7051".to_owned());
-        set("CORE_PEER_GOSSIP_BOOTSTRAP", self.bootstrap(&address));
+        let sibling = self.sibling().map(|(host, port)| format!("{host}:{port}"));
+        set(
+            "CORE_PEER_GOSSIP_BOOTSTRAP",
+            sibling.unwrap_or_else(|| address.clone()),
+        );
         // Peers of other organisations, and clients that use discovery, dial it there.
         let known = Network::outside(self.peer, port::PEER)
             .filter(|(host, _)| self.is_certified(host))
@@ -72,6 +89,19 @@ impl Environment<'_> {
         set("CORE_PEER_FILESYSTEMPATH", DATA.to_owned());
         if self.network.release > Release::V1_4 {
             set("CORE_LEDGER_SNAPSHOTS_ROOTDIR", format!("{DATA}/snapshots"));
+            // A Kubernetes node that loses power closes no connection. By default, a peer then gets no blocks for 80 seconds.
+            set("CORE_PEER_KEEPALIVE_MININTERVAL", "5s".to_owned());
+            set("CORE_PEER_KEEPALIVE_CLIENT_TIMEOUT", "10s".to_owned());
+            set(
+                "CORE_PEER_KEEPALIVE_DELIVERYCLIENT_TIMEOUT",
+                "10s".to_owned(),
+            );
+            if self.owns_all_orderers {
+                set(
+                    "CORE_PEER_KEEPALIVE_DELIVERYCLIENT_INTERVAL",
+                    "10s".to_owned(),
+                );
+            }
         }
         set("CORE_OPERATIONS_LISTENADDRESS", "0.0.0.0:9443".to_owned());
         set("CORE_METRICS_PROVIDER", "prometheus".to_owned());
@@ -102,8 +132,8 @@ impl Environment<'_> {
         certificate.is_none_or(|it| it.is_ok_and(|it| it.covers(host)))
     }
 
-    /// The address of another peer of the organisation for gossip, preferably one of the same cluster; `own` when there is none.
-    fn bootstrap(&self, own: &str) -> String {
+    /// The host and port of another peer of the organization, preferably in the same cluster.
+    pub fn sibling(&self) -> Option<(String, u16)> {
         let others = || {
             self.network
                 .children(&self.org.id, kind::PEER)
@@ -112,9 +142,5 @@ impl Environment<'_> {
         let near = others().filter(|it| !it.foreign && it.cluster == self.peer.cluster);
         near.chain(others())
             .find_map(|it| self.network.address(it, port::PEER).ok())
-            .map_or_else(
-                || own.to_owned(),
-                |(host, number)| format!("{host}:{number}"),
-            )
     }
 }

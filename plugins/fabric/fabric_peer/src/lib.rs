@@ -19,7 +19,7 @@ use chain_plugin_sdk::{
 use fabric_service::container::{self, requests};
 use fabric_service::descriptor::{disk, kinds, need, plugin, port, scratch, takes_identity};
 use fabric_service::facts::{self, NodeIdentity, OrgIdentity, StateDatabase};
-use fabric_service::{CHAIN, Network, Release, extra, image, kind, port as ports, role};
+use fabric_service::{CHAIN, Network, Release, extra, image, kind, lifecycle, port as ports, role};
 use serde_json::json;
 
 use chaincode::ChaincodeRuntime;
@@ -44,6 +44,10 @@ const DATA: &str = "/var/hyperledger/production";
 /// Where the configuration is mounted.
 const CONFIG_PATH: &str = "/etc/hyperledger/cfg";
 
+/// How long a peer keeps serving after it has left its organization's Service. Meanwhile, its clients finish their transactions,
+/// and gossip announces the peer that restarted before it.
+const STOP_DELAY_SECONDS: u32 = 5;
+
 /// Writes the image's `core.yaml` without the endpoint of a docker daemon. The indentation differs between releases.
 const REMOVE_DOCKER_ENDPOINT: &str = r#"sed '/^vm:/,/^[a-z]/s#^\( *endpoint:\).*#\1#' "${FABRIC_CFG_PATH:-/etc/hyperledger/fabric}/core.yaml" > /etc/hyperledger/cfg/core.yaml"#;
 
@@ -52,6 +56,7 @@ const REMOVE_DOCKER_ENDPOINT: &str = r#"sed '/^vm:/,/^[a-z]/s#^\( *endpoint:\).*
 pub struct Peer {
     network: Network,
     overrides: ChannelOverrides,
+    owns_all_orderers: bool,
 }
 
 impl Plugin for Peer {
@@ -105,8 +110,10 @@ impl Plugin for Peer {
     }
 
     fn open(topology: Topology) -> Result<Self, Diagnostics> {
+        let network = Network::new(topology)?;
         Ok(Self {
-            network: Network::new(topology)?,
+            owns_all_orderers: environment::owns_all_orderers(&network),
+            network,
             overrides: ChannelOverrides::default(),
         })
     }
@@ -130,6 +137,7 @@ impl Plugin for Peer {
             state: state.as_ref(),
             runtime: &runtime,
             options: &options,
+            owns_all_orderers: self.owns_all_orderers,
         };
         let without_docker = runtime.without_docker(network.release);
         let overrides = self.overrides.of(at, network, &org.id)?;
@@ -140,7 +148,7 @@ impl Plugin for Peer {
             .into_iter()
             .filter(|it| it.name != ports::PEER_CHAINCODE || runtime.dials_peer())
             .collect();
-        let (startup, readiness) = probes(network.release, &runtime);
+        let (startup, readiness) = probes(&environment);
         let mut own = json!({
             "name": CONTAINER,
             "image": from,
@@ -148,6 +156,7 @@ impl Plugin for Peer {
             "ports": container::ports(&open),
             "startupProbe": startup,
             "readinessProbe": readiness,
+            "lifecycle": {"preStop": {"sleep": {"seconds": STOP_DELAY_SECONDS}}},
             "securityContext": {"readOnlyRootFilesystem": true},
         });
         let upgrade = databases::upgrade(at, network.release);
@@ -213,7 +222,8 @@ fn start_command() -> String {
 
 /// The startup and the readiness probe. `/healthz` covers the docker daemon, in 1.4 even where there is none: there the probes
 /// only check that the peer listens.
-fn probes(release: Release, runtime: &ChaincodeRuntime) -> (serde_json::Value, serde_json::Value) {
+fn probes(peer: &Environment<'_>) -> (serde_json::Value, serde_json::Value) {
+    let (release, runtime) = (peer.network.release, peer.runtime);
     let probe = |period: u32, failures: u32| {
         if release == Release::V1_4 && !runtime.uses_docker() {
             json!({
@@ -226,7 +236,15 @@ fn probes(release: Release, runtime: &ChaincodeRuntime) -> (serde_json::Value, s
             container::probe("/healthz", ports::PEER_OPS, period, failures)
         }
     };
-    (probe(1, 300), probe(5, 3))
+    if release == Release::V1_4 {
+        return (probe(1, 300), probe(5, 3));
+    }
+    let channels = format!("{DATA}/ledgersData/chains/chains");
+    let sibling = peer.sibling().map(|(host, _)| host);
+    (
+        lifecycle::startup_probe("9443", &channels, sibling.as_deref()),
+        probe(5, 3),
+    )
 }
 
 export_plugin!(Peer);

@@ -209,6 +209,7 @@ pub fn certificate_names(
     let node: extra::Node = extra::of(subject)?;
     let mut sans = vec![node.host.clone()];
     sans.extend(node.sans);
+    sans.extend(node.optional_sans);
     Ok(CertificateNames {
         common_name: node.host,
         role: subject.kind.clone(),
@@ -317,14 +318,15 @@ pub fn hosts(
     })
 }
 
-/// Returns the host names of a node that its TLS certificate does not cover.
+/// Returns the required host names of a node that its TLS certificate does not cover.
 pub fn missing_names(
     subject: &Subject,
     org: &Subject,
     certificate: &Certificate,
 ) -> Result<Vec<String>, Diagnostics> {
     let mut names = hosts(subject, org, CertificateUse::Tls)?;
-    names.retain(|name| !certificate.covers(name));
+    let optional = extra::of::<extra::Node>(subject)?.optional_sans;
+    names.retain(|name| !certificate.covers(name) && !optional.contains(name));
     Ok(names)
 }
 

@@ -161,7 +161,9 @@ impl Plugin for Msp {
         if subject.kind == kind::ORG {
             return organization::provision(at, &self.network, subject, folder.as_ref(), validity);
         }
-        if subject.kind == kind::SERVER && !extra::of::<extra::Server>(subject)?.tls {
+        if subject.kind == kind::SERVER
+            && (Network::replica_of(subject).is_some() || !extra::of::<extra::Server>(subject)?.tls)
+        {
             return Ok(Provisioned {
                 keep: Vec::new(),
                 facts: "{}".to_owned(),

@@ -139,6 +139,7 @@ fn names_that_came_later_are_told_and_come_with_a_renewal() {
         let node = fabric_service::extra::Node {
             host: "peer1.org1".to_owned(),
             sans: vec!["peer1.example.com".to_owned(), "192.0.2.7".to_owned()],
+            optional_sans: vec!["demo-org1.org1".to_owned()],
             anchor: false,
         };
         subject.extra = serde_json::to_string(&node).unwrap();
@@ -150,7 +151,7 @@ fn names_that_came_later_are_told_and_come_with_a_renewal() {
     let note = &told.notes[0];
     assert!(
         note.message
-            .contains("peer1.org1 is not valid for peer1.example.com, 192.0.2.7"),
+            .contains("peer1.org1 is not valid for peer1.example.com, 192.0.2.7, so"),
         "{note:?}"
     );
     let hint = note.hint.as_deref().unwrap();
@@ -163,7 +164,12 @@ fn names_that_came_later_are_told_and_come_with_a_renewal() {
     let new = Certificate::parse_pem(text(&again.keep, item::TLS_CERT)).unwrap();
     let old = Certificate::parse_pem(text(&first.keep, item::TLS_CERT)).unwrap();
     assert_eq!(new.subject_public_key_info(), old.subject_public_key_info());
-    for name in ["peer1.org1", "peer1.example.com", "192.0.2.7"] {
+    for name in [
+        "peer1.org1",
+        "peer1.example.com",
+        "192.0.2.7",
+        "demo-org1.org1",
+    ] {
         assert!(new.covers(name), "{name}");
     }
     let kinds = |of: &Certificate| -> Vec<Vec<u8>> {

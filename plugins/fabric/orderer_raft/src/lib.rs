@@ -181,6 +181,7 @@ impl Plugin for Raft {
             series: &SERIES,
             log: Some(LOG),
             cluster: true,
+            waits_for_consenters: true,
             ..Pod::default()
         };
         Ok(pod.render(&self.network, at)?.build())

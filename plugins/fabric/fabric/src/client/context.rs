@@ -220,6 +220,7 @@ impl OperationContext {
                 let about: extra::Server = extra::of(server)?;
                 if about.chaincode == chaincode.id
                     && !about.draining
+                    && Network::replica_of(server).is_none()
                     && let Some(org) = &server.parent
                 {
                     packages.push((

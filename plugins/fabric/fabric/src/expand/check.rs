@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use chain_plugin_sdk::{Diagnostics, Subject};
 use fabric_service::fault::{refuse, refuse_with};
-use fabric_service::kind;
+use fabric_service::{Network, kind};
 
 use super::orgs::Org;
 use crate::exposure::main_port;
@@ -42,7 +42,10 @@ pub fn namespaces(orgs: &[Org], existing: &[Subject], chain: &str) -> Result<(),
 /// Refuses two subjects with the same Service.
 pub fn names(subjects: &[Subject]) -> Result<(), Diagnostics> {
     let mut taken: BTreeMap<(&str, &str), &str> = BTreeMap::new();
-    for subject in subjects {
+    for subject in subjects
+        .iter()
+        .filter(|subject| Network::replica_of(subject).is_none())
+    {
         let Some(endpoint) = subject.endpoints.first() else {
             continue;
         };

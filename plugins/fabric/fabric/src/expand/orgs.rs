@@ -47,6 +47,11 @@ impl Org {
         format!("{}/{}", kind::ORG, self.entry.name)
     }
 
+    /// Whether each of its chaincode servers has a replica. With one peer, the organization has no redundancy to keep.
+    pub fn has_replicas(&self) -> bool {
+        self.peers.len() > 1
+    }
+
     /// The name of the Service of its pod `name`.
     pub fn service(&self, chain: &str, name: &str) -> String {
         if self.has_own_namespace {
@@ -407,11 +412,25 @@ fn pod(
     };
     sans.extend(outside.as_ref().map(|it| bare(&it.host)));
     sans.extend(node.sans.iter().cloned());
-    if options.peer_service && of_kind == kind::PEER {
-        let org_name = &org.entry.name;
-        sans.extend(names::peer_service_hosts(&chain, org_name, &org.namespace));
+    let mut optional_sans = Vec::new();
+    if of_kind == kind::PEER {
+        let list = if options.peer_service {
+            &mut sans
+        } else {
+            &mut optional_sans
+        };
+        list.extend(names::peer_service_hosts(
+            &chain,
+            &org.entry.name,
+            &org.namespace,
+        ));
     }
-    let about = extra::Node { host, sans, anchor };
+    let about = extra::Node {
+        host,
+        sans,
+        optional_sans,
+        anchor,
+    };
     Ok(with_extra(
         new_subjects.pod(subject, &workload, &service, outside.as_ref()),
         &about,

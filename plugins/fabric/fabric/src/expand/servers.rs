@@ -85,12 +85,12 @@ impl Servers<'_> {
             let recorded = new_subjects.recorded::<extra::Server>(&id_of(&slot));
             match recorded.filter(|server| !server.digest.is_empty()) {
                 Some(server) if server.chaincode != self.chaincode_id => {}
-                Some(server) if server.digest == digest => current = Some((slot, Some(server))),
+                Some(server) if server.digest == digest => current = Some(slot),
                 Some(server) => earlier.push((slot, server)),
-                None => free = free.or(Some((slot, None))),
+                None => free = free.or(Some(slot)),
             }
         }
-        let Some((slot, recorded)) = current.or(free) else {
+        let Some(slot) = current.or(free) else {
             let message = format!(
                 "chaincode {} has {} servers for versions that were never fully deployed",
                 chaincode.name,
@@ -99,15 +99,6 @@ impl Servers<'_> {
             let hint = "deploy one of these versions first, such as the last working one with `kubectl chain rollback`";
             return Err(refuse_with("chaincode", self.path, message, hint));
         };
-        let gets_new_pod = match &recorded {
-            Some(before) => {
-                before.image != chaincode.image
-                    || before.env != chaincode.env
-                    || before.command != chaincode.command
-            }
-            None => !earlier.is_empty() || new_subjects.is_new(&id_of(&slot)),
-        };
-        let before = recorded.unwrap_or_default();
         let service = org.service(&new_subjects.spec.chain, &slot);
         let server = extra::Server {
             chaincode: self.chaincode_id.to_owned(),
@@ -123,13 +114,11 @@ impl Servers<'_> {
             command: chaincode.command.clone(),
             digest,
             draining: false,
-            delayed_stop: gets_new_pod || before.delayed_stop,
-            has_msp_id: gets_new_pod || before.has_msp_id,
         };
-        let mut subjects = vec![self.subject(new_subjects, org, &slot, &server)?];
+        let mut subjects = self.subjects(new_subjects, org, &slot, server)?;
         for (slot, mut server) in earlier.into_iter().filter(|_| self.keeps_earlier) {
             server.draining = true;
-            subjects.push(self.subject(new_subjects, org, &slot, &server)?);
+            subjects.extend(self.subjects(new_subjects, org, &slot, server)?);
         }
         Ok(subjects)
     }
@@ -155,13 +144,14 @@ impl Servers<'_> {
         std::iter::once(first).chain(later).collect()
     }
 
-    fn subject(
+    /// A server, and its replica behind the same Service if the organization has several peers.
+    fn subjects(
         &self,
         new_subjects: &mut NewSubjects<'_>,
         org: &Org,
         slot: &str,
-        server: &extra::Server,
-    ) -> Result<Subject, Diagnostics> {
+        mut server: extra::Server,
+    ) -> Result<Vec<Subject>, Diagnostics> {
         let (chain, name) = (&new_subjects.spec.chain, &self.chaincode.name);
         let (service, workload) = (org.service(chain, slot), org.workload(chain, slot));
         let path = format!("{}/name", self.path);
@@ -185,6 +175,24 @@ impl Servers<'_> {
         {
             endpoint.number = server.port.unwrap_or(self.port);
         }
-        Ok(with_extra(subject, server))
+        let subject = with_extra(subject, &server);
+        if !org.has_replicas() {
+            return Ok(vec![subject]);
+        }
+        let room = names::MAX_STATEFULSET_NAME
+            .saturating_sub(workload.len())
+            .min(names::MAX_LABEL_VALUE.saturating_sub(subject.name.len()));
+        let slot = names::shortened(&format!("{slot}--2"), slot.len() + room);
+        let replica = new_subjects.subject(
+            kind::SERVER,
+            &subject_name(&slot, org),
+            Some(&subject.id),
+            &org.namespace,
+        );
+        let mut replica = new_subjects.pod(replica, &org.workload(chain, &slot), &service, None);
+        replica.endpoints.clone_from(&subject.endpoints);
+        // The replica follows its parent, so the host need not record its settings.
+        server.digest.clear();
+        Ok(vec![subject, with_extra(replica, &server)])
     }
 }

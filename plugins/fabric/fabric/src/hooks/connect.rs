@@ -138,8 +138,12 @@ impl Connection<'_> {
                 Variable::path("TLS_CERT_PATH", &tls_ca),
                 Variable::path("CONNECTION_PROFILE", profile),
             ]);
+            let cli_address = match self.args.location {
+                Location::Cluster => &peer.cli_address,
+                Location::Local => &address,
+            };
             cli.extend([
-                Variable::new("CORE_PEER_ADDRESS", address),
+                Variable::new("CORE_PEER_ADDRESS", cli_address),
                 Variable::new("CORE_PEER_TLS_ENABLED", "true"),
                 Variable::path("CORE_PEER_TLS_ROOTCERT_FILE", tls_ca),
             ]);

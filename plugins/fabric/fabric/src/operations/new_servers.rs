@@ -1,7 +1,7 @@
 //! Keeps an organization from switching to a package whose source does not build or start.
 
 use chain_plugin_sdk::{Act, Diagnostics, Http, Tls};
-use fabric_service::{extra, kind, port};
+use fabric_service::{Network, extra, kind, port};
 use fabric_transaction::grpc;
 
 use crate::client::context::{Chaincode, Node, OperationContext};
@@ -17,7 +17,10 @@ pub async fn check(context: &OperationContext, chaincode: &Chaincode) -> Result<
     let mut servers = Vec::new();
     for subject in context.network.of_kind(kind::SERVER) {
         let server: extra::Server = extra::of(subject)?;
-        if !subject.foreign && server.chaincode == chaincode.id {
+        if !subject.foreign
+            && Network::replica_of(subject).is_none()
+            && server.chaincode == chaincode.id
+        {
             servers.push((subject, server));
         }
     }

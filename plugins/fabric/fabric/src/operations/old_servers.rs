@@ -2,7 +2,7 @@
 
 use chain_plugin_sdk::async_operation::join_all;
 use chain_plugin_sdk::{Diagnostic, Diagnostics, Subject, warning};
-use fabric_service::{extra, kind};
+use fabric_service::{Network, extra, kind};
 use serde_json::json;
 
 use crate::client::context::{Chaincode, Channel, OperationContext};
@@ -16,7 +16,9 @@ use crate::operations::current_peers::{catching_up, channel_height, peer_heights
 fn draining<'a>(context: &'a OperationContext, chaincode: &Chaincode) -> Vec<&'a Subject> {
     let is_draining = |subject: &&Subject| {
         let server = extra::of::<extra::Server>(subject);
-        !subject.foreign && server.is_ok_and(|it| it.draining && it.chaincode == chaincode.id)
+        !subject.foreign
+            && Network::replica_of(subject).is_none()
+            && server.is_ok_and(|it| it.draining && it.chaincode == chaincode.id)
     };
     let servers = context.network.of_kind(kind::SERVER);
     servers.filter(is_draining).collect()

@@ -151,16 +151,3 @@ fn an_error_names_the_key_and_the_file() {
         assert!(error.message.contains(text), "{}", error.message);
     }
 }
-
-#[test]
-fn an_existing_pod_gets_the_msp_id_when_it_is_replaced() {
-    let entry = json!({"image": "basic:1"});
-    let mut existing = expanded(&entry, &[]).unwrap();
-    assert!(servers(&existing)[0].has_msp_id);
-    for subject in &mut existing {
-        subject.extra = subject.extra.replace(",\"hasMspId\":true", "");
-    }
-    assert!(!servers(&expanded(&entry, &existing).unwrap())[0].has_msp_id);
-    let changed = json!({"image": "basic:2"});
-    assert!(servers(&expanded(&changed, &existing).unwrap())[0].has_msp_id);
-}

@@ -51,8 +51,9 @@ fn the_default_identity_is_the_first_client() {
         ("CHANNEL_NAME", "mychannel"),
         ("CHAINCODE_NAME", "basic"),
         ("MSP_ID", "Org1MSP"),
-        ("PEER_ENDPOINT", "peer0.org1.svc:7051"),
-        ("PEER_HOST_ALIAS", "peer0.org1"),
+        ("PEER_ENDPOINT", "demo-org1.org1.svc:7051"),
+        ("CORE_PEER_ADDRESS", "peer0.org1.svc:7051"),
+        ("PEER_HOST_ALIAS", "demo-org1.org1"),
         ("ORDERER_ADDRESS", "orderer0.orderer.svc:7050"),
     ] {
         assert_eq!(variable(&answer, name), value);

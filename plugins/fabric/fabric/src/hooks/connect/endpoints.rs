@@ -8,6 +8,7 @@ use fabric_service::{Network, kind, port, role};
 
 use crate::client::context::fact;
 use crate::names::peer_service_hosts;
+use crate::objects::peer_service;
 use crate::options::Options;
 
 /// The host's limit.
@@ -32,6 +33,8 @@ pub struct Route<'a> {
     pub node: &'a Subject,
     /// The endpoint, which has the name of the preferred node.
     pub endpoint: Endpoint,
+    /// The address in the cluster for the `peer` CLI, whose administrative commands must reach the same peer each time.
+    pub cli_address: String,
     cluster_tls_name: String,
     local_tls_name: String,
 }
@@ -109,20 +112,27 @@ fn route<'a>(
     let (node_host, port) = network.address(first, port_name)?;
     let [_, shared_host, ..] =
         peer_service_hosts(&network.topology.chain, &org.name, &org.namespace);
-    let has_shared_service = first.kind == kind::PEER
-        && Options::of(&network.session.options)?.peer_service
-        && all_cover(&shared_host);
+    // If the certificates lack the name of the shared Service, clients verify another name that all peers have.
+    let shared_tls_name = [shared_host.as_str(), LOCALHOST]
+        .into_iter()
+        .find(|name| all_cover(name))
+        .filter(|name| nodes.len() > 1 || *name != LOCALHOST)
+        .filter(|_| first.kind == kind::PEER && peer_service(network, org).is_some());
     let (local_tls_name, fallbacks) = if all_cover(LOCALHOST) {
         (LOCALHOST.to_owned(), nodes.len())
     } else {
         (node_host.clone(), 1)
     };
-    let cluster_tls_name = if has_shared_service {
-        shared_host
-    } else {
-        node_host
+    let (service_host, cluster_tls_name) = match shared_tls_name {
+        Some(name) => (&shared_host, name.to_owned()),
+        None => (&node_host, node_host.clone()),
     };
-    let outside = Network::outside(first, port_name);
+    let shares_cli =
+        Options::of(&network.session.options)?.peer_service && cluster_tls_name == shared_host;
+    let cli_host = if shares_cli { &shared_host } else { &node_host };
+    let outside = nodes
+        .iter()
+        .find_map(|node| Network::outside(node, port_name));
     let endpoint = Endpoint {
         name: first.name.clone(),
         scheme: scheme.to_owned(),
@@ -133,7 +143,7 @@ fn route<'a>(
             .take(fallbacks)
             .map(|node| node.id.clone())
             .collect(),
-        service: format!("{cluster_tls_name}.svc:{port}"),
+        service: format!("{service_host}.svc:{port}"),
         outside: outside
             .map(|(name, port)| format!("{scheme}://{name}:{port}"))
             .unwrap_or_default(),
@@ -142,7 +152,37 @@ fn route<'a>(
         org,
         node: first,
         endpoint,
+        cli_address: format!("{cli_host}.svc:{port}"),
         cluster_tls_name,
         local_tls_name,
     }))
+}
+
+#[cfg(test)]
+mod tests {
+    use chain_plugin_sdk::TestHost;
+    use fabric_service::Release;
+    use fabric_service::fixture::{ROLES, Size, topology};
+    use serde_json::json;
+
+    use super::*;
+
+    #[test]
+    fn certificates_without_the_shared_name_are_verified_as_localhost() {
+        let pem = include_str!(
+            "../../../../../../crates/fabric/identity/tests/fixtures/certs25/peer0-tls-server.crt"
+        );
+        let facts = json!({"certificate": "", "tlsCertificate": pem});
+        let network = Network::new(topology(Release::V2_5, Size::default(), &ROLES)).unwrap();
+        let mut host = TestHost::new();
+        for (peer, service, name) in [
+            ("peer/peer0.org1", "peer0.org1.svc:7051", "peer0.org1"),
+            ("peer/peer1.org1", "demo-org1.org1.svc:7051", LOCALHOST),
+        ] {
+            host = host.fact(peer, role::MSP, &facts);
+            let route = routes(&network, &host, &[]).unwrap().remove(0);
+            assert_eq!(route.endpoint.service, service);
+            assert_eq!(route.tls_name(Location::Cluster), name);
+        }
+    }
 }

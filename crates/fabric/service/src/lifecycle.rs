@@ -1,0 +1,129 @@
+//! The probe and the hook that keep a drain from stopping a node before the previous node works again.
+//!
+//! A drain trusts pod readiness, but `/healthz` succeeds before a node has opened its ledgers. The scripts read the node's
+//! metrics instead. Each wait has a time limit, so that a damaged node cannot block a start, a drain or its own repair.
+
+use serde_json::{Value, json};
+
+const CAUGHT_UP: &str = include_str!("lifecycle/caught-up.sh");
+const KEEPS_QUORUM: &str = include_str!("lifecycle/keeps-quorum.sh");
+const POLL: &str = include_str!("lifecycle/poll.sh");
+
+const STARTUP_SECONDS: u32 = 60;
+/// The longest duration of [`wait_for_consenters`], which counts against the pod's grace period.
+pub const STOP_SECONDS: u32 = 30;
+
+fn command(check: &str, seconds: u32, arguments: &[&str]) -> Vec<String> {
+    let lines = check.lines().chain(POLL.lines()).map(str::trim);
+    let script: Vec<&str> = lines.filter(|line| !line.starts_with('#')).collect();
+    let shell = ["sh", "-c", &script.join("\n"), "sh", &seconds.to_string()];
+    shell
+        .iter()
+        .chain(arguments)
+        .map(|word| (*word).to_owned())
+        .collect()
+}
+
+/// A startup probe that waits until the node has opened each ledger in the folder `channels`.
+///
+/// A peer must also have the blocks of the peer at the host `sibling`, and know as many peers. A sibling that is not ready is
+/// unreachable through its Service and is ignored, so two peers never wait for each other.
+pub fn startup_probe(metrics_port: &str, channels: &str, sibling: Option<&str>) -> Value {
+    let mut arguments = vec![metrics_port, channels];
+    arguments.extend(sibling.into_iter().flat_map(|host| [host, metrics_port]));
+    json!({
+        "exec": {"command": command(CAUGHT_UP, STARTUP_SECONDS, &arguments)},
+        "periodSeconds": 1,
+        "failureThreshold": 300,
+        "timeoutSeconds": STARTUP_SECONDS + 15,
+    })
+}
+
+/// A `preStop` hook that keeps a Raft orderer running while its channels need it for a quorum.
+///
+/// Readiness cannot wait for Raft, because the leader reaches a restarted orderer only after its pod is ready.
+pub fn wait_for_consenters(metrics_port: &str) -> Value {
+    json!({"exec": {"command": command(KEEPS_QUORUM, STOP_SECONDS, &[metrics_port])}})
+}
+
+#[cfg(test)]
+#[cfg(target_os = "linux")]
+mod tests {
+    use std::io::{BufRead as _, BufReader, Write as _};
+    use std::net::TcpListener;
+    use std::process::Command;
+
+    use super::*;
+
+    /// Serves metrics, and returns the port.
+    fn serve(metrics: &[(&str, &str)]) -> String {
+        let lines = metrics
+            .iter()
+            .map(|(name, value)| format!("{name}{{channel=\"main\"}} {value}\n"));
+        let body = lines.collect::<Vec<_>>().concat();
+        let listener = TcpListener::bind("127.0.0.1:0").unwrap();
+        let port = listener.local_addr().unwrap().port();
+        std::thread::spawn(move || {
+            for mut stream in listener.incoming().flatten() {
+                BufReader::new(&stream)
+                    .lines()
+                    .find(|line| line.as_ref().unwrap().is_empty());
+                write!(stream, "HTTP/1.0 200 OK\r\n\r\n{body}").unwrap();
+            }
+        });
+        port.to_string()
+    }
+
+    /// Whether the check passes. The script must succeed at its time limit in either case.
+    fn passes(check: &str, arguments: &[&str]) -> bool {
+        let mut words = command(check, 0, arguments);
+        words[2].push_str(" && { check \"$@\"; echo $?; }");
+        let output = Command::new(&words[0]).args(&words[1..]).output().unwrap();
+        assert!(
+            output.status.success() && output.stderr.is_empty(),
+            "{output:?}"
+        );
+        output.stdout == b"0\n"
+    }
+
+    #[test]
+    fn a_peer_starts_when_it_has_caught_up_with_its_sibling() {
+        let folder = tempfile::tempdir().unwrap();
+        let channels = folder.path().to_str().unwrap();
+        let peer = |height, known| {
+            serve(&[
+                ("ledger_blockchain_height", height),
+                ("gossip_membership_total_peers_known", known),
+            ])
+        };
+        let starts =
+            |own: &str, other: &str| passes(CAUGHT_UP, &[own, channels, "127.0.0.1", other]);
+        let (sibling, empty, down) = (peer("1e+06", "3"), serve(&[]), "0");
+        assert!(starts(&empty, &sibling), "a new peer has no channel");
+        assert!(!starts(down, &sibling));
+        std::fs::create_dir(folder.path().join("main")).unwrap();
+        assert!(!starts(&empty, down), "the ledger is not open");
+        assert!(!starts(&peer("999999", "3"), &sibling));
+        assert!(!starts(&peer("1e+06", "2"), &sibling));
+        assert!(!starts(&peer("5", "0"), &peer("5", "0")));
+        assert!(starts(&peer("1e+06", "3"), &sibling));
+        assert!(starts(&peer("5", "0"), down));
+        assert!(passes(CAUGHT_UP, &[&peer("5", "0"), channels]));
+    }
+
+    #[test]
+    fn an_orderer_delays_its_stop_only_if_a_returning_consenter_would_save_the_quorum() {
+        let stops = |(active, size)| {
+            let port = serve(&[
+                ("consensus_etcdraft_active_nodes", active),
+                ("consensus_etcdraft_cluster_size", size),
+            ]);
+            passes(KEEPS_QUORUM, &[&port])
+        };
+        assert_eq!([("2", "3"), ("3", "5")].map(stops), [false; 2]);
+        assert_eq!(
+            [("3", "3"), ("4", "5"), ("0", "3"), ("2", "2")].map(stops),
+            [true; 4]
+        );
+    }
+}
