@@ -99,7 +99,14 @@ pub(super) fn clients(
                 request.headers_mut().insert(AUTHORIZATION, header);
             }
             let log = RequestLog::start(&request);
-            let response = silence::observe(server.clone(), route.clone(), http.request(request));
+            let mut route = route.clone();
+            if ["/log", "/exec", "/portforward", "/stats/summary"]
+                .iter()
+                .any(|end| request.uri().path().ends_with(end))
+            {
+                route.push_str("; it may be waiting for a Kubernetes node that is down");
+            }
+            let response = silence::observe(server.clone(), route, http.request(request));
             async move {
                 let result = response.await;
                 if let Some(log) = log {

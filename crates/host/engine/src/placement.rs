@@ -232,12 +232,13 @@ impl Layout {
             .nodes()
             .filter(|node| !chain_model::addon::is_addon_kind(&node.kind))
         {
-            match hosts
+            // A pod stays ready for a minute after its Node is deleted.
+            let host = hosts
                 .get(&(&node.kind, &node.name))
-                .filter(|_| chain.head.lost_volumes(&node.id).is_empty())
-            {
+                .map(|host| host_name(&node.cluster, host))
+                .filter(|host| self.is_partial || self.hosts.contains_key(host));
+            match host.filter(|_| chain.head.lost_volumes(&node.id).is_empty()) {
                 Some(host) => {
-                    let host = host_name(&node.cluster, host);
                     self.hosts.entry(host.clone()).or_insert_with(|| Host {
                         cluster: node.cluster.clone(),
                         ..Host::default()

@@ -165,10 +165,15 @@ async fn repair_each(
         .into_iter()
         .map(repair)
         .collect();
-    Box::pin(infrastructure::recover(chain, request, &mut repairs)).await?;
+    let expanding = Box::pin(infrastructure::recover(chain, request, &mut repairs)).await?;
+    let expansion = |node: &Subject| expanding.iter().find(|live| live.subject.id == node.id);
+    repairs.sort_by_key(|repair| expansion(repair.node).is_some());
     for mut repair in repairs {
         let node = repair.node;
         repair.chain = chain.reload(engine).await?;
+        if let Some(live) = expansion(node) {
+            Box::pin(repair.expand_volumes(live)).await?;
+        }
         Box::pin(repair.run()).await?;
         if repair.reviewed.actions.is_empty() && repair.reviewed.losses.is_empty() {
             progress.emit(Event::NeedsNoRepair(node));

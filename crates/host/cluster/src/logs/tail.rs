@@ -397,6 +397,6 @@ impl Tail {
 fn timed_out(_: tokio::time::error::Elapsed) -> kube::Error {
     kube::Error::ReadEvents(std::io::Error::new(
         std::io::ErrorKind::TimedOut,
-        "the API server is not responding",
+        "the API server or the kubelet is not responding",
     ))
 }

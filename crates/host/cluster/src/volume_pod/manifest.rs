@@ -195,7 +195,7 @@ mod tests {
         );
         let path = at("/spec/containers/0/volumeMounts/0/mountPath");
         assert_eq!(path, "/volumes/c-0-data");
-        assert_eq!(at("/metadata/annotations"), Value::Null);
+        assert_eq!(at("/metadata/annotations"), json!({}));
         let workload = &json!({"spec": {"template": {"spec": {"containers": [{"name": "main"}]}}}});
         let without_id = manifest(
             "c-0-volumes",

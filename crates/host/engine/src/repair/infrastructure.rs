@@ -23,17 +23,17 @@ use crate::{ErrorContext as _, Result};
 
 const CLAIM: &str = "PersistentVolumeClaim";
 
-pub(super) async fn recover(
-    chain: &ChainContext,
+/// Returns the ready nodes whose volume expansion is pending. They are needed for quorum until the other nodes are repaired.
+pub(super) async fn recover<'a>(
+    chain: &'a ChainContext,
     request: &Request<'_>,
     repairs: &mut [NodeRepair<'_>],
-) -> Result<()> {
+) -> Result<Vec<LiveNode<'a>>> {
     let mut nodes = live_nodes::read(chain, &|node| {
         repairs.iter().any(|repair| repair.node.id == node.id)
     })
     .await?;
-    // The running nodes may be needed for quorum until the others are back.
-    nodes.sort_by_key(LiveNode::is_ready);
+
     let outages = live_nodes::outages(&nodes).await?;
     let lacks_consent = |outage: &&Outage| {
         (outage.host == Some(HostState::Silent)
@@ -45,7 +45,8 @@ pub(super) async fn recover(
     };
     let found: Vec<&Outage> = outages.iter().map(|(_, outage)| outage).collect();
     if !request.dry_run && found.iter().any(lacks_consent) {
-        live_nodes::refuse_outages(&chain.head.chain, &chain.resolved.namespace, &found)?;
+        live_nodes::refuse_outages(&chain.head.chain, &chain.resolved.namespace, &found)
+            .context("the repair needs a confirmation")?;
     }
     for (node, outage) in &outages {
         if let Some(repair) = repairs
@@ -73,11 +74,8 @@ pub(super) async fn recover(
         outages.iter().map(|(node, _)| &node.subject.id).collect();
     for node in nodes
         .iter()
-        .filter(|node| node.claims.iter().any(is_expanding))
+        .filter(|node| !node.is_ready() && node.claims.iter().any(is_expanding))
     {
-        if node.is_ready() {
-            await_starts(repairs, &restarted).await;
-        }
         if restarted.insert(&node.subject.id)
             && let Some(repair) = repairs
                 .iter_mut()
@@ -93,7 +91,8 @@ pub(super) async fn recover(
             .all(|(node, outage)| node.subject.id != **id || outage.unreachable_claims.is_empty())
     });
     await_starts(repairs, &restarted).await;
-    Ok(())
+    nodes.retain(|node| node.is_ready() && node.claims.iter().any(is_expanding));
+    Ok(nodes)
 }
 
 /// Keeps the plugins from mistaking a node that is starting for a broken node. They examine a node that does not start, too.
@@ -174,7 +173,7 @@ impl NodeRepair<'_> {
     }
 
     /// Pauses the node until its storage driver has expanded the volumes.
-    async fn expand_volumes(&mut self, node: &LiveNode<'_>) -> Result<()> {
+    pub(super) async fn expand_volumes(&mut self, node: &LiveNode<'_>) -> Result<()> {
         self.approve(Plan {
             actions: vec!["stop the node until its volumes are expanded".to_owned()],
             losses: Vec::new(),
