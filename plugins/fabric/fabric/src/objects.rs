@@ -55,9 +55,11 @@ pub fn selector(network: &Network, subject: &Subject) -> Value {
 
 /// The disruption budget of a chaincode server and its replica.
 pub fn server_budget(network: &Network, server: &Subject) -> Value {
+    let workload = server.workload.as_deref().unwrap_or_default();
+    let workload = workload.trim_start_matches("deployment/");
     json!({
         "apiVersion": "policy/v1", "kind": "PodDisruptionBudget",
-        "metadata": {"name": format!("{}-servers", fabric_service::names::workload_of(server))},
+        "metadata": {"name": format!("{workload}-servers")},
         "spec": {
             "minAvailable": 1,
             "selector": {"matchLabels": selector(network, server)},
