@@ -68,6 +68,7 @@ jobs:
       CHAIN_TEST_KUBECONFIG: ${{ github.workspace }}/target/kubeconfig
       CHAIN_TEST_BINARY: ${{ github.workspace }}/target/kubectl-chain
       CHAIN_TEST_LOGS: ${{ github.workspace }}/target/logs
+      CHAIN_TEST_POWER: ${{ github.workspace }}/tests/real/kind/power
     steps:
       - uses: actions/checkout@v7
         with:
@@ -82,13 +83,29 @@ jobs:
           path: target
       - run: chmod +x "$CHAIN_TEST_BINARY"
       # The runner's image includes kind, kubectl, Docker and Node.js.
-      - run: kind create cluster --kubeconfig "$CHAIN_TEST_KUBECONFIG" --wait 3m
+      - name: Create the cluster
+        run: |
+          export KUBECONFIG=$CHAIN_TEST_KUBECONFIG
+          mkdir /tmp/kind-volumes
+          kind create cluster --config tests/real/kind/cluster.yaml --wait 3m
+          kubectl wait nodes --all --for=condition=Ready --timeout=3m
+          kubectl apply --server-side --force-conflicts --field-manager=real -f tests/real/kind/storage.yaml
+          # DNS and the provisioner must keep running while a worker is off.
+          pinned='{"spec":{"template":{"spec":{"nodeSelector":{"node-role.kubernetes.io/control-plane":""}}}}}'
+          for target in kube-system/coredns local-path-storage/local-path-provisioner; do
+            kubectl -n "${target%/*}" patch deployment "${target#*/}" -p "$pinned"
+            kubectl -n "${target%/*}" rollout status deployment "${target#*/}" --timeout=3m
+          done
+          # The client connects to the ClusterIP of a Service.
+          sudo ip route add 10.96.0.0/16 via "$(docker inspect -f '{{.NetworkSettings.Networks.kind.IPAddress}}' kind-control-plane)"
       - name: Pull and tag the node images
         run: |
           for image in $IMAGES; do
             [[ ${image%%/*} == *.* ]] || image=docker.io/$image
-            docker exec kind-control-plane crictl pull "$image"
-            docker exec kind-control-plane ctr -n k8s.io images tag "$image" "$image-b"
+            for node in $(kind get nodes | grep worker); do
+              docker exec "$node" crictl pull "$image"
+              docker exec "$node" ctr -n k8s.io images tag "$image" "$image-b"
+            done
           done
       - name: Build the image for schedules
         run: |
@@ -107,6 +124,9 @@ jobs:
           git clone --depth 1 --branch v2.5.16 https://github.com/hyperledger/fabric "$RUNNER_TEMP/fabric"
           GOTOOLCHAIN=auto go -C "$RUNNER_TEMP/fabric" install ./cmd/cryptogen ./cmd/configtxgen
       - run: make test-real-cluster RUN="$NETWORK"
+        env:
+          # The volumes of kind have no size limit.
+          GOFLAGS: -skip=TestReal/./full-volume
       - uses: actions/upload-artifact@v7
         if: failure()
         with:

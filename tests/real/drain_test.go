@@ -56,4 +56,7 @@ func drainAll(r *run) {
 			r.succeed(drained)
 		}
 	})
+	r.awaitHealthy()
+	// The last Kubernetes node is now empty, so `doctor` may ask for a rebalance.
+	r.followDoctor()
 }

@@ -2,12 +2,10 @@ package real
 
 import (
 	"crypto/rand"
-	"encoding/json"
 	"errors"
 	"os"
 	"os/exec"
 	"path/filepath"
-	"strings"
 	"syscall"
 	"time"
 
@@ -31,7 +29,7 @@ func interruptBackups(r *run) {
 	r.check(killed.Process.Kill())
 	expectCanceled(killed)
 	r.expectUnhealthy("a killed backup has left a node stopped", "was interrupted")
-	r.followDoctor()
+	r.must(r.findings()[0].command()...)
 	r.awaitHealthy()
 
 	hungUp := r.startCopy(backup)
@@ -67,19 +65,4 @@ func (r *run) startCopy(backup []string) *exec.Cmd {
 		return err
 	}))
 	return command
-}
-
-// followDoctor runs the remedy of the first finding, as `doctor` prints it.
-func (r *run) followDoctor() {
-	// `doctor` exits with 1 when it finds an error.
-	output, _ := r.cluster.Command(interrupted, binary, "doctor", chainName, "-o", "json").Output()
-	var diagnosis struct{ Findings []struct{ Remedy string } }
-	r.check(json.Unmarshal(output, &diagnosis))
-	if len(diagnosis.Findings) == 0 {
-		r.check(errors.New("`doctor` has found nothing"))
-	}
-	words := strings.Fields(strings.TrimPrefix(diagnosis.Findings[0].Remedy, "kubectl chain "))
-	command := r.cluster.Command(interrupted, binary)
-	command.Args = append(command.Args[:1], words...)
-	r.succeed(execute(command))
 }

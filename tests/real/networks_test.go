@@ -43,7 +43,7 @@ type settings struct {
 	fork string
 	// fromSource deploys the chaincode from a folder instead of an image.
 	fromSource, compileError bool
-	schedules                object
+	schedules, storage       object
 	// arbitraryUser runs all pods with IDs like those that OpenShift assigns.
 	arbitraryUser bool
 }
@@ -106,6 +106,7 @@ func allScenarios(own ...scenario) []scenario {
 		{name: "restart", steps: restartAll, seamless: true},
 		{name: "change-image", steps: changeImage, seamless: true},
 		{name: "rollback", steps: rollBackImage, seamless: true},
+		{name: "drain", steps: drainAll, seamless: true},
 		{name: "stop-voter", steps: stopVoter},
 		{name: "lose-quorum", steps: loseQuorum},
 		{name: "backup-restore", steps: backUpAndRestore},
@@ -131,6 +132,9 @@ func qbft(name, stack, clientImage string, blockPeriod, requestTimeout int) netw
 		scenarios: allScenarios(
 			scenario{name: "add-remove-voter", steps: addRemoveValidator},
 			scenario{name: "lose-volume", steps: loseVolume("node1", "", mayResync)},
+			powerOff,
+			lostLocalVolume,
+			fullVolume("node1"),
 		),
 	}
 }
@@ -184,7 +188,11 @@ func fabric(release, version string) network {
 			scenario{name: "upgrade-chaincode", steps: upgradeChaincode},
 			scenario{name: "lose-volume-peer", steps: loseVolume("peer1.org1", "", needsRepair)},
 			scenario{name: "lose-volume-orderer", steps: loseVolume("orderer1.orderer", "", needsRepair)},
+			scenario{name: "lose-two-orderers", steps: loseTwoOrderers},
+			powerOff,
 			fabricRenewal,
+			lostLocalVolume,
+			fullVolume("peer1.org1"),
 			fabricExpiry,
 			scheduledRenewal,
 			scenario{name: "chaincode-source", steps: redeploySource, seamless: true, initial: &settings{fromSource: true}},

@@ -162,6 +162,9 @@ func (r *run) file(s settings) string {
 	if s.schedules != nil {
 		spec["schedules"] = s.schedules
 	}
+	if s.storage != nil {
+		spec["storage"] = s.storage
+	}
 	if s.arbitraryUser {
 		assignArbitraryUser(spec)
 	}
