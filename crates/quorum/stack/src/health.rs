@@ -16,7 +16,7 @@ use chain_plugin_sdk::{
 use quorum_service::fault::at as fault_at;
 use quorum_service::fork::{self, Fork};
 use quorum_service::operation::report;
-use quorum_service::probe::{ChainProbe, NodeState, POLL_INTERVAL_MS, Progress};
+use quorum_service::probe::{ChainProbe, MAX_WATCH_MS, NodeState, POLL_INTERVAL_MS, Progress};
 use quorum_service::restart_validators;
 use serde_json::json;
 
@@ -107,6 +107,11 @@ async fn check(runner: &StepRunner, probe: &ChainProbe, args: &Arguments) -> Dia
     // The errors above explain a stall, and waiting for a block would only delay them.
     if findings.iter().any(|note| note.severity == Severity::Error) {
         return findings;
+    }
+    // After an absent validator's turn, a stale timer in GoQuorum sometimes costs one more round.
+    let longer_gap = probe.timing.max_gap_ms(true, absent + 1);
+    if probe.has_rounds() && longer_gap.is_some_and(|gap| gap <= MAX_WATCH_MS) {
+        absent += 1;
     }
     let (progress, lagging) = join(
         probe.progress(runner, &states, absent),

@@ -85,7 +85,9 @@ fn long_rounds_after_an_outage_end_when_the_validators_restart_together() {
 
     // node3 stays stopped, and node4 is not a validator.
     network.silent.remove(&node(2));
-    assert_error(&mut network, "halted at block 5", "run restart-validators");
+    // With a validator down, the check allows for two round changes.
+    let halted = "halted at block 5: no block was produced in 36 s";
+    assert_error(&mut network, halted, "run restart-validators");
     let mut resumed = network.clone();
     for _ in 0..2 {
         run(&mut resumed, &restart, &BTreeMap::new());
