@@ -26,13 +26,18 @@ fn rendered(subject: &str) -> Rendered {
 }
 
 fn topology(subjects: Vec<Subject>) -> Topology {
+    let mut services = services();
+    let ports = services.iter_mut().flat_map(|service| &mut service.ports);
+    for port in ports.filter(|port| port.reach == "clients") {
+        "rpc".clone_into(&mut port.purpose);
+    }
     Topology {
         chain: "test-chain".to_owned(),
         stack: "cita-cloud".to_owned(),
         release: RELEASE.to_owned(),
         subjects,
         host_features: Vec::new(),
-        extra: json!({"services": services()[..5], "options": null}).to_string(),
+        extra: json!({"services": services[..5], "options": null}).to_string(),
     }
 }
 
