@@ -25,6 +25,10 @@ function channelTo({ address, serverName }) {
   const client = new grpc.Client(address, grpc.credentials.createSsl(Buffer.from(settings.tlsRoots)), {
     'grpc.ssl_target_name_override': serverName,
     'grpc.max_reconnect_backoff_ms': 1000,
+    // A peer that loses power does not close the connection.
+    'grpc.keepalive_time_ms': 10000,
+    'grpc.keepalive_timeout_ms': 10000,
+    'grpc.keepalive_permit_without_calls': 1,
     'grpc.enable_http_proxy': 0,
   });
   connections.set(serverName, { address, client });

@@ -77,8 +77,13 @@ pub fn connect(all: Topology, what: &Request, host: &dyn Host) -> Result<Report,
         snippets: Vec::new(),
         users: users::names(&network),
     };
+    let mut notes = users::notes(&network, host, &users, args.credentials)?;
+    let used = routes
+        .iter()
+        .filter(|route| orgs.iter().any(|org| org.id == route.org.id));
+    notes.extend(used.filter_map(|route| route.renewal_note(&network)));
     Ok(Report {
-        notes: users::notes(&network, host, &users, args.credentials)?,
+        notes,
         ..report("", &json!(answer))
     })
 }

@@ -1,12 +1,13 @@
 //! The endpoints of this party: one each for the peers, the orderers and the CA server of an organization.
 
 use chain_plugin_sdk::connect::{Endpoint, Location};
-use chain_plugin_sdk::{Diagnostics, Host, Subject};
+use chain_plugin_sdk::{Diagnostic, Diagnostics, Host, Subject, warning};
 use fabric_identity::certificate::Certificate;
 use fabric_service::facts::{CaServer, NodeIdentity};
 use fabric_service::{Network, kind, port, role};
 
 use crate::client::context::fact;
+use crate::client::hint;
 use crate::names::peer_service_hosts;
 use crate::objects::peer_service;
 use crate::options::Options;
@@ -37,9 +38,20 @@ pub struct Route<'a> {
     pub cli_address: String,
     cluster_tls_name: String,
     local_tls_name: String,
+    needs_renewal: bool,
 }
 
 impl Route<'_> {
+    /// The warning that pods get the address of one peer, because a certificate lacks the name of the shared Service.
+    pub fn renewal_note(&self, network: &Network) -> Option<Diagnostic> {
+        self.needs_renewal.then(|| {
+  let (node, org) = (&self.node.name, &self.org.name);
+  let message = format!("pods connect only to {node}, because the peers' TLS certificates lack the name of their shared Service");
+  let command = hint::command(network, &format!("run cert-renew {org}"));
+  warning("certificate", "", message).hint(format!("to get an address that fails over, run: {command}"))
+ })
+    }
+
     /// A host name in the TLS certificate of every node that can answer.
     pub fn tls_name(&self, location: Location) -> &str {
         match location {
@@ -112,23 +124,15 @@ fn route<'a>(
     let (node_host, port) = network.address(first, port_name)?;
     let [_, shared_host, ..] =
         peer_service_hosts(&network.topology.chain, &org.name, &org.namespace);
-    // If the certificates lack the name of the shared Service, clients verify another name that all peers have.
-    let shared_tls_name = [shared_host.as_str(), LOCALHOST]
-        .into_iter()
-        .find(|name| all_cover(name))
-        .filter(|name| nodes.len() > 1 || *name != LOCALHOST)
-        .filter(|_| first.kind == kind::PEER && peer_service(network, org).is_some());
+    let has_shared_service = first.kind == kind::PEER && peer_service(network, org).is_some();
+    let fails_over = has_shared_service && all_cover(&shared_host);
     let (local_tls_name, fallbacks) = if all_cover(LOCALHOST) {
         (LOCALHOST.to_owned(), nodes.len())
     } else {
         (node_host.clone(), 1)
     };
-    let (service_host, cluster_tls_name) = match shared_tls_name {
-        Some(name) => (&shared_host, name.to_owned()),
-        None => (&node_host, node_host.clone()),
-    };
-    let shares_cli =
-        Options::of(&network.session.options)?.peer_service && cluster_tls_name == shared_host;
+    let service_host = if fails_over { &shared_host } else { &node_host };
+    let shares_cli = fails_over && Options::of(&network.session.options)?.peer_service;
     let cli_host = if shares_cli { &shared_host } else { &node_host };
     let outside = nodes
         .iter()
@@ -153,7 +157,8 @@ fn route<'a>(
         node: first,
         endpoint,
         cli_address: format!("{cli_host}.svc:{port}"),
-        cluster_tls_name,
+        cluster_tls_name: service_host.clone(),
+        needs_renewal: has_shared_service && !fails_over && nodes.len() > 1,
         local_tls_name,
     }))
 }
@@ -168,21 +173,19 @@ mod tests {
     use super::*;
 
     #[test]
-    fn certificates_without_the_shared_name_are_verified_as_localhost() {
+    fn certificates_without_the_shared_name_keep_the_first_peer() {
         let pem = include_str!(
             "../../../../../../crates/fabric/identity/tests/fixtures/certs25/peer0-tls-server.crt"
         );
         let facts = json!({"certificate": "", "tlsCertificate": pem});
         let network = Network::new(topology(Release::V2_5, Size::default(), &ROLES)).unwrap();
-        let mut host = TestHost::new();
-        for (peer, service, name) in [
-            ("peer/peer0.org1", "peer0.org1.svc:7051", "peer0.org1"),
-            ("peer/peer1.org1", "demo-org1.org1.svc:7051", LOCALHOST),
-        ] {
-            host = host.fact(peer, role::MSP, &facts);
-            let route = routes(&network, &host, &[]).unwrap().remove(0);
-            assert_eq!(route.endpoint.service, service);
-            assert_eq!(route.tls_name(Location::Cluster), name);
-        }
+        let host = TestHost::new()
+            .fact("peer/peer0.org1", role::MSP, &facts)
+            .fact("peer/peer1.org1", role::MSP, &facts);
+        let route = routes(&network, &host, &[]).unwrap().remove(0);
+        assert_eq!(route.endpoint.service, "peer0.org1.svc:7051");
+        assert_eq!(route.tls_name(Location::Cluster), "peer0.org1");
+        let hint = route.renewal_note(&network).unwrap().hint.unwrap();
+        assert!(hint.contains("run cert-renew org1"), "{hint}");
     }
 }
