@@ -133,6 +133,7 @@ fn a_pod_serves_its_package_and_needs_nothing_of_the_image() {
             {"name": "CHAINCODE_ID", "value": id},
             {"name": "CORE_CHAINCODE_ID_NAME", "value": id},
             {"name": "CHAINCODE_SERVER_ADDRESS", "value": "0.0.0.0:9999"},
+            {"name": "CORE_PEER_LOCALMSPID", "value": "Org1MSP"},
         ])
     );
     assert_eq!(container["image"], "registry.example/basic:1.0");

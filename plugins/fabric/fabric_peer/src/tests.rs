@@ -76,6 +76,10 @@ fn the_environment_of_2_5_and_3_1_is_complete() {
         // Blocks come soon after an outage of all orderers, however long it was.
         "CORE_PEER_GOSSIP_MEMBERSHIPTRACKERINTERVAL=1s",
         "CORE_PEER_DELIVERYCLIENT_RECONNECTBACKOFFTHRESHOLD=5s",
+        "CORE_PEER_KEEPALIVE_MININTERVAL=5s",
+        "CORE_PEER_KEEPALIVE_CLIENT_TIMEOUT=10s",
+        "CORE_PEER_KEEPALIVE_DELIVERYCLIENT_TIMEOUT=10s",
+        "CORE_PEER_KEEPALIVE_DELIVERYCLIENT_INTERVAL=10s",
         "CORE_PEER_TLS_ENABLED=true",
         "CORE_PEER_TLS_CERT_FILE=/etc/hyperledger/id/tls/server.crt",
         "CORE_PEER_TLS_KEY_FILE=/etc/hyperledger/id/tls/server.key",
@@ -128,8 +132,10 @@ fn its_files_lie_where_it_looks_for_them() {
 fn it_is_asked_for_its_health_and_shows_only_the_ports_that_it_opens() {
     let container = fixture::container(&usual(Release::V3_1), CONTAINER);
     let health = json!({"path": "/healthz", "port": "peer-ops"});
+    assert_eq!(container["readinessProbe"]["httpGet"], health);
+    let startup = &container["startupProbe"]["exec"]["command"];
+    assert!(startup.as_array().unwrap().contains(&json!("peer1.org1")));
     for (probe, period, failures) in [("startupProbe", 1, 300), ("readinessProbe", 2, 2)] {
-        assert_eq!(container[probe]["httpGet"], health);
         assert_eq!(container[probe]["periodSeconds"], period);
         assert_eq!(container[probe]["failureThreshold"], failures);
     }

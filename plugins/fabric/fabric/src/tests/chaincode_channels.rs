@@ -16,7 +16,7 @@ fn expanded(channels: &[&str], existing: &[Subject]) -> Result<Vec<Subject>, Dia
     let entry = |channel: &&str| json!({"name": "sacks", "channel": channel, "image": "sacks:1"});
     let entries: Vec<Value> = channels.iter().map(entry).collect();
     let all = ["wheat", "rye", "a.b", "a-b", LONG];
-    let kinds = json!({"orgs": 1, "channels": all, "chaincodes": entries});
+    let kinds = json!({"orgs": 1, "peers": 1, "channels": all, "chaincodes": entries});
     expand(&spec(&kinds, &json!({})), existing, &BTreeMap::new(), 5)
 }
 

@@ -17,7 +17,7 @@ const COLLECTIONS: &str =
 fn expanded(entry: &Value, existing: &[Subject]) -> Result<Vec<Subject>, Diagnostics> {
     let mut entry = entry.clone();
     entry["name"] = json!("basic");
-    let kinds = json!({"orgs": 1, "channels": ["trade"], "chaincodes": [entry]});
+    let kinds = json!({"orgs": 1, "peers": 1, "channels": ["trade"], "chaincodes": [entry]});
     expand(&spec(&kinds, &json!({})), existing, &BTreeMap::new(), 5)
 }
 
