@@ -54,7 +54,7 @@ fn a_flag_changes_a_chaincode_on_all_its_channels() {
         .iter()
         .map(|server| &container(server)["image"])
         .collect();
-    assert_eq!(images, ["sacks:2", "sacks:2"]);
+    assert_eq!(images, ["sacks:2"; 4]);
 }
 
 #[test]

@@ -116,11 +116,9 @@ impl Engine {
             let (name, quiet) = (&chain.head.chain, &Progress::default());
             let request =
                 async || Result::<_>::Ok(Request::new(chain.file().await?, options.clone()));
+            let plan = Box::pin(self.plan_unchecked(request().await?, quiet)).await?;
             // An interrupted command may have restarted a node that has not caught up.
-            Box::pin(self.plan_unchecked(request().await?, quiet))
-                .await?
-                .finish_health_checks(true, progress)
-                .await?;
+            plan.finish_health_checks(true, progress).await?;
             let mut restarted = BTreeSet::new();
             loop {
                 let status = self
@@ -151,9 +149,15 @@ impl Engine {
                     subject: node,
                     text: "moving the pod away from the others of its group",
                 });
-                Box::pin(self.restart(request().await?, &[node.id.clone()].into(), progress))
-                    .await?;
-                restarted.insert(node.id.clone());
+                let moving = BTreeSet::from([node.id.clone()]);
+                Box::pin(self.restart(request().await?, &moving, progress)).await?;
+                // A restart does not wait for a Deployment outside a rollout group.
+                if crate::backup::volumes::workload_id(node)
+                    .is_some_and(|id| id.kind == "Deployment")
+                {
+                    plan.pass_health_checks(&moving, progress).await?;
+                }
+                restarted.extend(moving);
             }
         })
         .await

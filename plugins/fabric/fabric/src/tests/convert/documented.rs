@@ -71,5 +71,5 @@ fn documented_kinds_exist() {
             }
         }
     }
-    assert_eq!(named, 3);
+    assert_eq!(named, 2);
 }
