@@ -121,7 +121,7 @@ impl Process {
         }
         Self {
             // `run` has no `--timeout`, and would wait for a broken node for minutes.
-            limit: if is_doomed && command.verb() != "doctor" {
+            limit: if is_doomed && !["doctor", "repair"].contains(&command.verb()) {
                 Duration::from_secs(20)
             } else {
                 TIMEOUT
