@@ -269,7 +269,10 @@ async fn each_organisation_lives_in_a_namespace_of_its_own() {
         said.assert_contains(&format!("namespace/{namespace} created"));
     }
     // The Service is the host's name in certificates; the pod's controller carries the chain's name.
-    assert_eq!(names(&one, "", "Service", "nsa").await, ["net-nsa", "peer0"]);
+    assert_eq!(
+        names(&one, "", "Service", "nsa").await,
+        ["net-nsa", "peer0"]
+    );
     assert_eq!(
         names(&one, "apps", "StatefulSet", "nsa").await,
         ["net-peer0"]

@@ -168,8 +168,13 @@ impl Advisor<'_> {
             moved.contains(*id) && need.involves(id) && !member.volumes.is_empty()
         });
         let advice = if !essential.is_empty() && risk(restarted) >= risk(layout) {
+            let lacking = if matches!(need, Need::Quorum(_)) {
+                "voters"
+            } else {
+                "nodes"
+            };
             format!(
-                "no placement prevents that, because nothing can replace {}; add nodes to the chain",
+                "no placement prevents that, because nothing can replace {}; add {lacking} to the chain",
                 list(&essential)
             )
         } else if layout.is_outdated() {
