@@ -93,6 +93,7 @@ fn the_environment_is_that_of_3_1_with_a_log_and_no_snapshots() {
             "ORDERER_GENERAL_TLS_CERTIFICATE=/etc/hyperledger/id/tls/server.crt",
             "ORDERER_GENERAL_TLS_PRIVATEKEY=/etc/hyperledger/id/tls/server.key",
             "ORDERER_GENERAL_TLS_ROOTCAS=[/etc/hyperledger/id/tls/ca.crt]",
+            "ORDERER_GENERAL_KEEPALIVE_SERVERMININTERVAL=5s",
             "ORDERER_ADMIN_LISTENADDRESS=127.0.0.1:9443",
             "ORDERER_ADMIN_TLS_ENABLED=false",
             "ORDERER_OPERATIONS_LISTENADDRESS=0.0.0.0:8443",

@@ -59,6 +59,7 @@ fn the_environment_of_2_5_is_complete() {
             "ORDERER_GENERAL_TLS_ROOTCAS=[/etc/hyperledger/id/tls/ca.crt]",
             "ORDERER_GENERAL_BOOTSTRAPMETHOD=none",
             "ORDERER_CHANNELPARTICIPATION_ENABLED=true",
+            "ORDERER_GENERAL_KEEPALIVE_SERVERMININTERVAL=5s",
             "ORDERER_ADMIN_LISTENADDRESS=127.0.0.1:9443",
             "ORDERER_ADMIN_TLS_ENABLED=false",
             "ORDERER_OPERATIONS_LISTENADDRESS=0.0.0.0:8443",
@@ -153,8 +154,18 @@ fn it_is_asked_for_its_health_and_leaves_slowly() {
     let rendered = rendered(Release::V2_5, &json!({}));
     let container = fixture::container(&rendered, "orderer");
     let health = json!({"path": "/healthz", "port": "orderer-ops"});
+    assert_eq!(container["readinessProbe"]["httpGet"], health);
+    assert!(
+        container["startupProbe"]["exec"]
+            .to_string()
+            .contains("/orderer/chains")
+    );
+    assert!(
+        container["lifecycle"]["preStop"]
+            .to_string()
+            .contains("active_nodes")
+    );
     for (probe, period, failures) in [("startupProbe", 1, 300), ("readinessProbe", 2, 2)] {
-        assert_eq!(container[probe]["httpGet"], health);
         assert_eq!(container[probe]["periodSeconds"], period);
         assert_eq!(container[probe]["failureThreshold"], failures);
     }
@@ -163,7 +174,7 @@ fn it_is_asked_for_its_health_and_leaves_slowly() {
     assert!(script.contains("sleep 7") && script.contains("exec orderer start"));
     assert_eq!(
         fixture::pod_spec(&rendered)["terminationGracePeriodSeconds"],
-        30
+        60
     );
     let ports: Vec<&Value> = container["ports"].as_array().unwrap().iter().collect();
     assert_eq!(
