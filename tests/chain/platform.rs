@@ -64,7 +64,7 @@ async fn http_routes(plane: &ControlPlane) {
     user.run(&create);
     assert_eq!(
         fields(&user, "httproutes", "..path.value"),
-        "/quorum-rpc /quorum-ws"
+        "/quorum-rpc /quorum-ws /quorum-rpc /quorum-ws"
     );
     assert_eq!(fields(&user, "ingresses", ".kind"), "");
     user.run("apply demo").assert_lacks("configured");
@@ -75,7 +75,7 @@ async fn http_routes(plane: &ControlPlane) {
     assert_eq!(fields(&user, "httproutes", ".kind"), "");
     assert_eq!(
         fields(&user, "routes", "..externalCertificate.name"),
-        "tls tls"
+        "tls tls tls tls"
     );
     user.run("diff demo");
     status().assert_contains("https://node0.chain.example/quorum-rpc");

@@ -318,7 +318,10 @@ async fn each_organisation_lives_in_a_namespace_of_its_own() {
         before.iter().all(|it| after.contains(it)),
         "{before:?} {after:?}"
     );
-    assert_eq!(names(&one, "", "Service", "nsa").await, ["peer0", "peer1"]);
+    assert_eq!(
+        names(&one, "", "Service", "nsa").await,
+        ["net-nsa", "peer0", "peer1"]
+    );
     // Without --purge the places stay taken, as the home does.
     one.run("delete net -y");
     let said = other.fails("create net --stack fabric --orgs nsa --orderer-org nsother --peers 1");
