@@ -108,7 +108,11 @@ impl World {
             );
             kubectl(&format!("cordon {host}"), String::new());
             self.wait_for_host(&host, false);
-            kubectl(&format!("delete pod {pod}"), String::new());
+            // kubectl can wait forever if a new pod takes the name at once.
+            kubectl(&format!("delete pod {pod} --wait=false"), String::new());
+            wait_until("the pod is deleted", || {
+                self.read().pod_uid(node) != self.now.pod_uid(node)
+            });
             self.settle();
             kubectl(&format!("uncordon {host}"), String::new());
             self.wait_for_host(&host, true);
