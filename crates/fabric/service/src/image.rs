@@ -101,6 +101,16 @@ mod tests {
         assert_eq!(chosen(Release::V2_5, &given), "own/orderer:7");
     }
 
+    /// Chains keep the default images that they were created with, so a new default must still recognize this one.
+    #[test]
+    fn a_stored_default_does_not_count_as_set_by_the_user() {
+        let stored = [
+            ("orderer", "hyperledger/fabric-orderer:2.5.16"),
+            ("orderer-3.1", "x:3"),
+        ];
+        assert_eq!(chosen(Release::V3_1, &stored), "x:3");
+    }
+
     #[test]
     fn a_plugin_of_one_release_has_one() {
         let all = images("orderer", REPOSITORY, &[Release::V3_1]);
