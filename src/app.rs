@@ -147,7 +147,9 @@ fn command_for(
     for verb in WITH_PLUGIN_FLAGS.into_iter().filter(|verb| wanted(verb)) {
         command = command.mut_subcommand(verb, |sub| spec_flags::augment(sub, catalog, stack));
     }
-    command = command.mut_subcommands(crate::cli::force_unlock::with_flag);
+    command = command
+        .mut_subcommands(crate::cli::force_unlock::with_flag)
+        .mut_subcommands(crate::cli::accept_plugin::with_flag);
     if program::is_renamed() {
         command = with_renamed_texts(command);
     }
@@ -266,7 +268,7 @@ mod tests {
     use chain_runtime::flags::TAKEN_LATER;
 
     /// A flag that is added to one of these commands takes a name from all plugins. Those that have it already must keep working, so
-    /// it belongs into `TAKEN_LATER`.
+    /// it belongs into `SHARED`.
     #[test]
     fn every_flag_beside_those_of_plugins_is_reserved() {
         let mut command = command(&Catalog::default());
@@ -280,6 +282,7 @@ mod tests {
         let reserved = RESERVED
             .into_iter()
             .chain(TAKEN_LATER)
+            .chain(chain_runtime::flags::SHARED)
             .chain(["force-unlock"]);
         let reserved: BTreeSet<String> = reserved.map(ToOwned::to_owned).collect();
         let missing: Vec<_> = found.difference(&reserved).collect();

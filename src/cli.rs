@@ -1,5 +1,6 @@
 //! Argument types and value parsers that the commands share. The top-level parser is in [`crate::app`].
 
+pub(crate) mod accept_plugin;
 pub mod arguments;
 pub mod change;
 pub mod choice;

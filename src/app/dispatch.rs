@@ -48,11 +48,19 @@ pub fn main(args: Vec<OsString>) -> ExitCode {
         let words = args.get(2..).unwrap_or_default();
         return complete(words, &catalog, &plain);
     }
-    let parsed = parse(&args, &catalog).or_else(|error| match error.kind() {
-        // The flag may belong to a kept build that the chain uses.
-        ErrorKind::UnknownArgument => parse(&args, &catalog.with_kept_builds()).or(Err(error)),
-        _ => Err(error),
-    });
+    // The host's flag would hide the same flag of a kept build.
+    let mut flags = args
+        .iter()
+        .filter_map(|word| word.to_str()?.strip_prefix("--")?.split('=').next());
+    let with_kept = flags
+        .any(|flag| chain_runtime::flags::SHARED.contains(&flag))
+        .then(|| catalog.with_kept_builds());
+    let parsed =
+        parse(&args, with_kept.as_ref().unwrap_or(&catalog)).or_else(|error| match error.kind() {
+            // The flag may belong to a kept build that the chain uses.
+            ErrorKind::UnknownArgument => parse(&args, &catalog.with_kept_builds()).or(Err(error)),
+            _ => Err(error),
+        });
     let color = parsed.as_ref().map(|(cli, _)| cli.color);
     let printer = Printer::new(color.unwrap_or_default());
     if let Some(error) = unread.filter(|_| misses_installed(&parsed)) {
@@ -84,6 +92,11 @@ pub fn main(args: Vec<OsString>) -> ExitCode {
     let mut engine = Engine::new(connect, catalog);
     engine.command = matches.subcommand_name().unwrap_or_default().to_owned();
     engine.when_busy = crate::cli::force_unlock::when_busy(&matches);
+    engine.acceptance.names = crate::cli::accept_plugin::names(&matches);
+    let reviewer = printer.clone();
+    engine.acceptance.reviewer = Some(Box::new(move |offer| {
+        ui::plugin_review::review(offer, &reviewer)
+    }));
     engine.hook_timeout = typed_timeout(&matches);
     let context = Context {
         progress: ui::events::to(&printer),

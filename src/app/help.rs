@@ -23,7 +23,7 @@ const OPTIONS_HINT: &str =
     "Run `kubectl chain options` for global flags, such as -n and --context.";
 
 /// Flags that the short help of `create`, `apply`, `diff` and `join` only names.
-const ADVANCED_FLAGS: [&str; 18] = [
+const ADVANCED_FLAGS: [&str; 19] = [
     "accept-plugin",
     "adopt",
     "allow-quorum-loss",
@@ -42,6 +42,7 @@ const ADVANCED_FLAGS: [&str; 18] = [
     "routes-type",
     "seed-image",
     "storage-claim",
+    "unset",
 ];
 
 /// Renders the help of the command that `args` name.

@@ -18,12 +18,23 @@ pub(super) fn catalog(args: &[OsString]) -> Result<(Catalog, Option<InstalledErr
     let installed = InstalledPlugins::of_user().ok();
     let unread = installed.and_then(|plugins| catalog.add_installed(&plugins).err());
     // The words after `--` belong to another program.
-    for arg in args.iter().skip(1).take_while(|arg| *arg != "--") {
+    for (before, arg) in args
+        .iter()
+        .zip(args.iter().skip(1).take_while(|arg| *arg != "--"))
+    {
         let Some(text) = arg.to_str() else { continue };
         let value = text
             .strip_prefix("--")
             .and_then(|flag| flag.split_once('='))
             .map_or(text, |(_, value)| value);
+        // `--addon` takes NAME=PATH.
+        let is_addon = |word: &OsString| {
+            word.to_str().and_then(|word| word.split('=').next()) == Some("--addon")
+        };
+        let named = value
+            .split_once('=')
+            .filter(|(name, _)| !name.contains('/') && (is_addon(before) || is_addon(arg)));
+        let value = named.map_or(value, |(_, path)| path);
         let path = std::path::Path::new(value);
         if is_file_name(value)
             && !value.starts_with('-')

@@ -80,7 +80,7 @@ pub struct Change {
     /// Grant a plugin a permission for this run; may be repeated
     #[arg(help_heading = "Options", long, value_name = "PLUGIN=PERMISSION")]
     pub grant: Vec<String>,
-    /// Switch the chain to the installed or given build of a plugin; may be
+    /// Switch to your build of a plugin, or else accept the stored build; may be
     /// repeated
     #[arg(help_heading = "Options", long, value_name = "PLUGIN")]
     pub accept_plugin: Vec<String>,

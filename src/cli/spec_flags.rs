@@ -11,7 +11,9 @@ mod environment;
 mod platform;
 mod plugin_flag;
 mod selected;
+mod shared;
 mod unused;
+mod values;
 mod working_directory;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -20,17 +22,17 @@ use std::path::{Path, PathBuf};
 use anyhow::bail;
 use chain_plugin_sdk::descriptor::Descriptor;
 use clap::{Arg, ArgAction, ArgMatches, Args, Command};
-use serde_json::{Value, json};
 
 pub use self::chosen::install_hint;
 use self::chosen::{plugin_of, single_service, stack_of};
 use self::environment::{from_environment, variable};
 use self::plugin_flag::{CountedKind, FlagEffect, PluginFlag, plugin_flags};
+use self::values::{count_or_names, option_value};
 use super::number;
 use chain_engine::change::SpecOverlay;
 use chain_model::spec::{ChainSpec, LoadedSpec};
-use chain_render::options::{from_text, is_file, is_folder, is_secret, properties};
-use chain_runtime::flags::{RESERVED, kebab};
+use chain_render::options::{is_secret, properties};
+use chain_runtime::flags::{RESERVED, SHARED, kebab, qualified};
 use chain_runtime::{Catalog, is_file_name};
 
 /// The host's own flags for the spec.
@@ -70,6 +72,9 @@ pub struct SpecFlags {
     /// Image of the init container that seeds volumes
     #[arg(long, value_name = "IMAGE")]
     pub seed_image: Option<String>,
+    /// Return an option or image to its default, e.g. client.image; may be repeated
+    #[arg(long, value_name = "NAME.OPTION")]
+    unset: Vec<String>,
     #[command(flatten)]
     platform: platform::PlatformFlags,
     #[command(flatten)]
@@ -88,14 +93,23 @@ fn reserved_flags(command: &Command) -> BTreeSet<String> {
 
 /// Adds the flags of all plugins in the catalog to a command, or only those of `stack`.
 pub fn augment(mut command: Command, catalog: &Catalog, stack: Option<&str>) -> Command {
-    let reserved = reserved_flags(&command);
-    for (name, added) in plugin_flags(catalog, &reserved, stack) {
+    let mut reserved = reserved_flags(&command);
+    reserved.retain(|name| !SHARED.contains(&name.as_str()));
+    let flags = plugin_flags(catalog, &reserved, stack);
+    command = command.mut_args(|arg| {
+        match SHARED.into_iter().find(|name| arg.get_long() == Some(name)) {
+            Some(name) if flags.contains_key(name) => arg.long(qualified(name)),
+            Some(name) => arg.alias(qualified(name)),
+            None => arg,
+        }
+    });
+    for (name, added) in flags {
         let counted = added.kind.is_some() || matches!(added.effect, FlagEffect::Kind(_));
         let value = match added.effect {
             FlagEffect::Role(_) if !counted => "PLUGIN",
             _ => "VALUE",
         };
-        let action = if counted {
+        let action = if counted || SHARED.contains(&name.as_str()) {
             ArgAction::Append
         } else {
             ArgAction::Set
@@ -153,11 +167,18 @@ impl Overlay {
         loaded: &mut LoadedSpec,
         catalog: &mut Catalog,
     ) -> anyhow::Result<Vec<String>> {
-        let typed = TypedFlags {
-            values: &self.of_plugins,
-            folder: loaded.folder(),
-        };
-        self.own.overlay_flags(loaded, &typed, catalog)
+        loaded.file.spec.stack = self.own.stack.clone().or(loaded.file.spec.stack.take());
+        chain_render::resolve::yield_keys(&mut loaded.file.spec, catalog);
+        let (mut own, mut values) = (self.own.clone(), self.of_plugins.clone());
+        shared::return_to_host(&mut own, &mut values, &loaded.file.spec, catalog)?;
+        own.overlay_flags(
+            loaded,
+            &TypedFlags {
+                values: &values,
+                folder: loaded.folder(),
+            },
+            catalog,
+        )
     }
 }
 
@@ -183,9 +204,6 @@ impl SpecFlags {
         typed: &TypedFlags<'_>,
         catalog: &mut Catalog,
     ) -> anyhow::Result<Vec<String>> {
-        if let Some(stack) = &self.stack {
-            loaded.file.spec.stack = Some(stack.clone());
-        }
         let stack = stack_of(&loaded.file.spec, catalog)?;
         if self.stack.is_some() {
             // A file of an extended stack names a release of that stack.
@@ -197,6 +215,15 @@ impl SpecFlags {
         let mut warnings = unused::check(self, loaded, &stack)?;
         let LoadedSpec { file, flags, .. } = loaded;
         let spec = &mut file.spec;
+        for setting in self
+            .unset
+            .iter()
+            .filter(|setting| !chain_render::settings::unset(spec, setting))
+        {
+            warnings.push(format!(
+                "--unset {setting} has no effect, because the spec has no such setting"
+            ));
+        }
         let mut note = |pointer: &str, flag: &str| {
             flags.insert(format!("/spec/{pointer}"), format!("--{flag}"));
         };
@@ -416,15 +443,6 @@ fn set_option(
     Ok(true)
 }
 
-/// The text of a flag as the value of an option. `folder` is that of the chain file.
-fn option_value(schema: &Value, text: &str, folder: &Path) -> Value {
-    if is_folder(schema) || (is_file(schema) && !is_secret(schema)) {
-        working_directory::locate(text, folder)
-    } else {
-        from_text(schema, text)
-    }
-}
-
 /// The stacks that have a flag of this name, without those that only extend one of them.
 pub fn stacks_with<'c>(name: &str, catalog: &'c Catalog) -> Vec<&'c str> {
     let has =
@@ -448,46 +466,4 @@ fn wrong_stack(name: &str, stack: &Descriptor, catalog: &Catalog) -> String {
         stack.stack,
         others.first().unwrap_or(&"NAME")
     )
-}
-
-/// Parses `3` as a count and `a,b` as a list of names. In `a=x` the value is for the field `key`, if the kind has one.
-fn count_or_names(flag: &str, text: &str, key: &str) -> anyhow::Result<Value> {
-    if let Ok(count) = text.parse::<u64>() {
-        return Ok(json!(count));
-    }
-    let entries = text.split(',').map(str::trim).filter(|it| !it.is_empty());
-    let entries: Vec<Value> = entries
-        .map(|entry| match entry.split_once('=') {
-            Some((name, value)) if !key.is_empty() => json!({"name": name, key: value}),
-            _ => json!({"name": entry}),
-        })
-        .collect();
-    if entries.is_empty() || text.parse::<f64>().is_ok() {
-        bail!("--{flag} `{text}`: expected a count, such as 3, or comma-separated names");
-    }
-    Ok(Value::Array(entries))
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn a_kind_is_counted_or_named() {
-        let read = |text: &str, key: &str| count_or_names("orgs", text, key).unwrap();
-        assert_eq!(read("3", ""), json!(3));
-        assert_eq!(
-            read("org1, org2,", ""),
-            json!([{"name": "org1"}, {"name": "org2"}])
-        );
-        assert_eq!(
-            read("basic=registry.example/basic:1,other", "image"),
-            json!([{"name": "basic", "image": "registry.example/basic:1"}, {"name": "other"}])
-        );
-        for wrong in ["-1", "1.5", "", ",", "99999999999999999999"] {
-            let fault = count_or_names("orgs", wrong, "").unwrap_err().to_string();
-            let begins = format!("--orgs `{wrong}`: expected a count");
-            assert!(fault.starts_with(&begins), "{fault}");
-        }
-    }
 }

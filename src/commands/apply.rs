@@ -17,10 +17,9 @@ use chain_render::chain_update::Verb;
 
 /// Create or update a chain
 ///
-/// With a file, the command makes the chain match the file. Without a file, it
-/// applies the flags to the current configuration. It updates only the objects
-/// that differ and prunes unused objects. It never regenerates keys. Nodes that
-/// need a restart get a rolling restart within the limits of the stack.
+/// The command makes the chain match the file, or applies the flags to the current
+/// configuration. It updates the objects that differ and prunes unused objects. It
+/// never regenerates keys. Rolling restarts stay within the limits of the stack.
 ///
 /// A missing chain is created. Without --stack or a file, the command first
 /// checks that you did not mistype the name or forget -n.
@@ -80,6 +79,23 @@ impl Apply {
             .note(&format!("rolling back to revision {target}"));
         // The file may have named the namespace.
         context.engine.connect.namespace = Some(failed.namespace.clone());
+        // The rollback returns to the previous build of an upgraded plugin, if this computer has it.
+        let catalog = &context.engine.catalog;
+        let earlier = chain_engine::revision::earlier(
+            &context.engine,
+            Some(&failed.chain),
+            Some(target),
+            &context.progress,
+        )
+        .await;
+        let pins = earlier
+            .map(|revision| revision.file.spec.plugins)
+            .unwrap_or_default();
+        settings.options.accept_plugins.retain(|name| {
+            !pins
+                .iter()
+                .any(|pin| pin.name == *name && catalog.build(pin).is_some())
+        });
         let options = Options {
             wait: true,
             timeout: settings.options.timeout,

@@ -130,25 +130,29 @@ pub async fn resolve(
         None if options.verb == Verb::Apply => Source::ClusterIfReachable,
         None => Source::Nowhere,
     };
-    plugin_builds::select(
-        &engine.connect,
-        &mut engine.catalog,
-        source,
-        &loaded,
-        progress,
-    )
-    .await?;
-    for warning in flags.set(&mut loaded, &mut engine.catalog)? {
-        printer.warning(&warning);
-    }
-    if let Some(uid) = target.uid.filter(|_| loaded.flags.is_empty()) {
-        for path in local_folders::restore_paths(&uid, &mut loaded)? {
-            printer.note(&format!("reading {path} again"));
+    let mut catalog = engine.catalog.clone();
+    let declined = engine
+        .select_builds(&mut catalog, source, &mut loaded, progress)
+        .await?;
+    engine.catalog = catalog;
+    let mut pins = Vec::new();
+    let complete = || -> anyhow::Result<Resolved> {
+        for warning in flags.set(&mut loaded, &mut engine.catalog)? {
+            printer.warning(&warning);
         }
-    }
+        if let Some(uid) = target.uid.filter(|_| loaded.flags.is_empty()) {
+            for path in local_folders::restore_paths(&uid, &mut loaded)? {
+                printer.note(&format!("reading {path} again"));
+            }
+        }
 
-    let pins = loaded.file.spec.plugins.clone();
-    let resolved = resolve_pinned(Inputs { loaded, namespace }, &mut engine.catalog)?;
+        pins.clone_from(&loaded.file.spec.plugins);
+        Ok(resolve_pinned(
+            Inputs { loaded, namespace },
+            &mut engine.catalog,
+        )?)
+    };
+    let resolved = declined.check(complete())?;
     plugin_builds::check_accepted(&options.accept_plugins, &resolved)?;
     if settings.locked {
         plugin_builds::check_locked(&pins, &resolved)?;

@@ -122,6 +122,7 @@ impl Connect {
         let connection = Connection::open(&context.engine.connect).await?;
         let name = self.chain.as_deref();
         let chain = context.read_chain(&connection, name).await?;
+        context.warn_of_unavailable(&chain, "its connection settings are omitted");
         let (engine, printer) = (&context.engine, &context.printer);
         let progress = &events::styled(printer, Style::default());
         if let Some(name) = &self.secret {

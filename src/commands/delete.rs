@@ -13,6 +13,8 @@ use chain_engine::Error;
 use chain_engine::delete::{DeleteError, Plan, Request};
 use chain_process::suggestion::suggest;
 
+const NO_TERMINAL: &str = "cannot ask for confirmation: standard input is not a terminal\nhint: pass -y to delete without confirmation";
+
 /// Delete a chain
 ///
 /// Deletes the chain's workloads and other applied objects, but keeps its keys,
@@ -27,13 +29,16 @@ use chain_process::suggestion::suggest;
   kubectl chain delete test-chain --purge --dry-run
 
   # Permanently delete a chain with its keys and volumes
-  kubectl chain delete test-chain --purge")]
+  kubectl chain delete test-chain --purge
+
+  # Permanently delete the keys and volumes of the removed add-on explorer
+  kubectl chain delete test-chain addon/explorer --purge")]
 pub struct Delete {
     /// Name of the chain
     #[arg(value_name = "NAME")]
     pub name: String,
-    /// Accepted only to explain how to stop or remove a node
-    #[arg(value_name = "NODE", hide = true)]
+    /// With --purge, delete only the data of this removed add-on
+    #[arg(value_name = "addon/NAME")]
     pub nodes: Vec<String>,
     /// Also delete keys and volumes, permanently
     #[arg(long)]
@@ -53,7 +58,11 @@ impl Delete {
     /// Deletes the chain.
     pub async fn run(self, context: &Context) -> anyhow::Result<bool> {
         let (name, printer) = (&self.name, &context.printer);
-        if let Some(node) = self.nodes.first() {
+        if let [word] = self.nodes.as_slice()
+            && let Some(addon) = word.strip_prefix("addon/")
+        {
+            return Box::pin(self.purge_addon(addon, context)).await;
+        } else if let Some(node) = self.nodes.first() {
             bail!(
                 "cannot delete only `{node}` of chain `{name}`: this command deletes a whole chain\nhint: to stop the node, \
                  run `{}`; to remove it permanently, apply a chain file without it, or lower the node count: {}",
@@ -83,6 +92,45 @@ impl Delete {
         if !self.purge {
             printer.note(&next_steps(&plan));
         }
+        Ok(true)
+    }
+
+    /// Deletes the volumes and keys of a removed add-on.
+    async fn purge_addon(&self, addon: &str, context: &Context) -> anyhow::Result<bool> {
+        let (name, printer) = (&self.name, &context.printer);
+        let objects = context.engine.addon_data(name, addon).await?;
+        if objects.is_empty() {
+            printer.line(&format!(
+                "addon/{addon} unchanged (chain {name} has no data of this add-on)"
+            ))?;
+            return Ok(true);
+        } else if !self.purge {
+            bail!(
+                "add-on `{addon}` is already removed\nhint: to delete its keys and volumes permanently, add --purge"
+            );
+        } else if self.dry_run != DryRun::None {
+            objects
+                .iter()
+                .try_for_each(|id| printer.line(&format!("{id} deleted (dry run)")))?;
+            return Ok(true);
+        }
+        let objects: Vec<String> = objects.iter().map(ToString::to_string).collect();
+        let question = format!(
+            "PERMANENTLY delete {}? Type the add-on's name to confirm:",
+            objects.join(", ")
+        );
+        if !self.yes && question::ask(printer, &question, NO_TERMINAL)? != addon {
+            bail!("nothing was deleted: you must type the add-on's name, `{addon}`");
+        }
+        let request = Request {
+            chain: name.clone(),
+            purge: true,
+            timeout: self.timeout,
+        };
+        context
+            .engine
+            .purge_addon(&request, addon, &context.progress)
+            .await?;
         Ok(true)
     }
 
@@ -159,7 +207,7 @@ impl Delete {
         let nodes = head
             .subjects
             .values()
-            .filter(|it| it.pod && !it.retired)
+            .filter(|it| it.pod && !it.retired && !it.is_addon())
             .count();
         printer.note(&format!("context:   {}", connection.context_name));
         printer.note(&format!("namespace: {}", connection.namespace));
@@ -175,7 +223,7 @@ impl Delete {
                 "Delete chain {} ({nodes} nodes) {what}? Type its name to confirm:",
                 self.name
             ),
-            "cannot ask for confirmation: standard input is not a terminal\nhint: pass -y to delete without confirmation",
+            NO_TERMINAL,
         )?;
         if answer == self.name {
             Ok(())

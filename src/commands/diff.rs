@@ -51,7 +51,7 @@ pub struct Diff {
     #[arg(long, value_name = "N", value_parser = number::revision, conflicts_with_all = [
         "filename", "stack", "release", "nodes", "storage_class", "storage_size", "storage_claim", "expose_type",
         "expose_port", "image_prefix", "image_pull_secret", "seed_image", "platform", "routes_type", "routes_gateway",
-        "routes_listener",
+        "routes_listener", "unset",
     ])]
     pub revision: Option<u32>,
     #[command(flatten)]

@@ -11,12 +11,10 @@ use chain_cluster::Connection;
 use chain_cluster::addresses::Reach;
 use chain_engine::stored::ChainContext;
 use chain_engine::stored::address_finder::AddressFinder;
-use chain_model::addon::{ADDON, is_addon_kind};
 use chain_model::spec::names::invalid_label;
 use chain_model::state::bundle::{Bundle, ForeignEndpoint, ForeignSubject, Party};
 use chain_render::convert;
 use chain_render::manifest::yaml;
-use chain_render::resolve::split_key;
 use chain_runtime::contract::Subject;
 
 /// Longest name of a party: it is part of the names of subjects.
@@ -113,7 +111,7 @@ impl Export {
             .subjects
             .iter()
             .filter(|subject| !subject.foreign && subject.kind != "chain")
-            .filter(|subject| !is_addon_kind(&subject.kind));
+            .filter(|subject| chain_runtime::addon::addon_of(subject).is_none());
         let subjects = own
             .map(|subject| ForeignSubject {
                 id: subject.id.clone(),
@@ -157,7 +155,9 @@ impl Export {
 fn stack_facts(chain: &ChainContext, subject: &Subject) -> BTreeMap<String, Value> {
     let facts = chain.public.facts.get(&subject.id);
     let mut facts = facts.cloned().unwrap_or_default();
-    facts.retain(|key, _| split_key(key).0 != ADDON);
+    for addon in chain.services.iter().filter(|service| service.is_addon()) {
+        facts.remove(&addon.key());
+    }
     facts
 }
 
@@ -175,7 +175,8 @@ fn print_foreign_format(
     party: &Party,
 ) -> anyhow::Result<bool> {
     let mut subjects: Vec<Subject> = chain.topology.subjects.clone();
-    subjects.retain(|subject| !subject.foreign && !is_addon_kind(&subject.kind));
+    subjects
+        .retain(|subject| !subject.foreign && chain_runtime::addon::addon_of(subject).is_none());
     for subject in &mut subjects {
         let known = party.subjects.iter().find(|it| it.id == subject.id);
         for endpoint in &mut subject.endpoints {

@@ -18,7 +18,6 @@ use chain_cluster::{ClusterError, ClusterStore, Connection, Records, home_of, re
 use chain_engine::run_inputs::now_ms;
 use chain_engine::stored::home_connection::note_home;
 use chain_engine::stored::stored_spec::metadata_of;
-use chain_model::addon::is_addon_kind;
 use chain_model::state::{Activity, Head, HomeReference, Store as _};
 use chain_process::suggestion::suggest;
 use chain_render::holder::expire;
@@ -269,7 +268,7 @@ impl Row {
         let nodes = head
             .subjects
             .values()
-            .filter(|it| it.pod && !it.retired && !is_addon_kind(&it.kind))
+            .filter(|it| it.pod && !it.retired && !it.is_addon())
             .count();
         let old = Duration::from_millis(now_ms.saturating_sub(head.born_ms));
         vec![

@@ -76,6 +76,14 @@ pub struct Context {
 }
 
 impl Context {
+    /// Warns about each add-on that the command omits because its build is not accepted.
+    fn warn_of_unavailable(&self, chain: &ChainContext, effect: &str) {
+        for warning in chain.unavailable_addons(effect) {
+            self.printer
+                .message(&Message::new(Level::Warning, warning.message).hint(warning.hint));
+        }
+    }
+
     /// Reads the chain called `name`, or the only chain of the namespace.
     async fn read_chain(
         &mut self,

@@ -53,7 +53,8 @@ pub struct Restore {
     /// Timeout for each step, e.g. 90s or 10m
     #[arg(long, value_name = "DURATION", default_value = "5m", value_parser = crate::cli::number::duration)]
     pub timeout: Duration,
-    /// Switch the chain to the installed or given build of a plugin; may be repeated
+    /// Switch to your build of a plugin, or else accept the stored build; may be
+    /// repeated
     #[arg(long, value_name = "PLUGIN")]
     pub accept_plugin: Vec<String>,
     /// Load a plugin from a .wasm file; may be repeated

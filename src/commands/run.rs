@@ -85,6 +85,7 @@ impl Run {
         let chain = context
             .read_chain_for(&connection, self.chain.as_deref(), &typed)
             .await?;
+        context.warn_of_unavailable(&chain, "its operations are omitted");
         let (printer, chain_name) = (&context.printer, &chain.head.chain);
         let known: Vec<ServiceOperation<'_>> = operations(&chain.services).collect();
         // An operation may have the name of the chain, or begin with it: then the word is the operation.

@@ -1,5 +1,6 @@
 //! `kubectl chain run-schedule`: the hidden command that the pod of a schedule runs.
 
+use anyhow::Context as _;
 use anyhow::bail;
 use chain_cluster::Connection;
 use chain_engine::schedule::Run;
@@ -9,6 +10,7 @@ use clap::Args;
 use super::Context;
 use crate::ui::events::backup::size;
 use chain_engine::transaction::exclusive;
+use chain_model::spec::schedule::APPROVAL_VARIABLE;
 
 /// Run one schedule of a chain
 #[derive(Debug, Clone, Args)]
@@ -40,6 +42,10 @@ impl RunSchedule {
             progress,
             ..
         } = context;
+        if let Ok(approval) = std::env::var(APPROVAL_VARIABLE) {
+            engine.acceptance.approval = serde_json::from_str(&approval)
+                .with_context(|| format!("invalid ${APPROVAL_VARIABLE}"))?;
+        }
         let connection = Connection::open(&engine.connect).await?;
         let beginning = Run::begin(
             engine,

@@ -88,7 +88,8 @@ impl SetImage {
         let mut file = stored.file().await?;
         let mut services: Map<String, Value> =
             serde_json::from_value(serde_json::to_value(&file.spec.services)?)?;
-        let mut roles = Vec::new();
+        // The changed entries are marked as set by the user, so that an upgrade keeps their images.
+        let (mut roles, mut entries) = (Vec::new(), Vec::new());
         for word in words {
             let Some((name, image)) = word.split_once('=').filter(|(_, image)| !image.is_empty())
             else {
@@ -104,15 +105,27 @@ impl SetImage {
                     known(&stored.services)
                 );
             };
+            let siblings = stored.services.iter().filter(|other| {
+                other.role == service.role && other.is_addon() == service.is_addon()
+            });
+            let index = siblings
+                .take_while(|other| other.instance != service.instance)
+                .count();
             let mut addons = file.spec.addons.iter_mut().filter(|_| service.is_addon());
             if let Some(addon) = addons.find(|it| it.name.as_ref() == Some(&service.instance)) {
                 addon.image = Some(image.to_owned());
                 roles.push(service.instance.clone());
+                entries.push(format!("addons/{index}"));
                 continue;
             }
             let role = service.role.clone();
             let now = services.remove(&role);
             let now = with_image(now.unwrap_or_default(), &role, &service.instance, image);
+            entries.push(if now.is_array() {
+                format!("services/{role}/{index}")
+            } else {
+                format!("services/{role}")
+            });
             services.insert(role.clone(), now);
             roles.push(role);
         }
@@ -126,7 +139,12 @@ impl SetImage {
             command: Some(format!("set image {}", roles.join(" "))),
             ..Options::default()
         };
-        let request = Request::new(file, options);
+        let mut request = Request::new(file, options);
+        request.spec.flags.extend(
+            entries
+                .into_iter()
+                .map(|entry| (format!("/spec/{entry}/image"), "set image".to_owned())),
+        );
         context.engine.change(request, &context.progress).await?;
         Ok(true)
     }

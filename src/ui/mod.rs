@@ -19,6 +19,7 @@ pub mod external_diff;
 pub mod log_lines;
 pub mod object_changes;
 pub mod plugin_notes;
+pub(crate) mod plugin_review;
 pub mod printer;
 pub mod program;
 pub mod progress;

@@ -10,7 +10,6 @@ use super::table::Table;
 use super::{program, sanitize};
 use chain_cluster::status::FaultTolerance;
 use chain_engine::status::{ChainColumns, ChainStatus, EndpointStatus, ExtraColumns, NodeStatus};
-use chain_model::addon::is_addon_kind;
 use chain_model::reasons::{Reason, group_by_reason};
 
 /// Renders chains, a blank line between two. `extra` columns (a plugin's probe) stand behind those of the table;
@@ -147,7 +146,7 @@ fn chain_line(chain: &ChainStatus) -> String {
         line.push_str(phase);
         line.push_str(", ");
     }
-    let addons = || chain.nodes.iter().filter(|it| is_addon_kind(&it.kind));
+    let addons = || chain.nodes.iter().filter(|it| it.is_addon);
     let (count, ready) = (addons().count(), addons().filter(|it| it.is_ready).count());
     let nodes = chain.nodes.len() - count;
     let _ = write!(
@@ -268,6 +267,8 @@ mod tests {
             is_ready: why.is_none(),
             is_stopped: false,
             replicas: Some(1),
+            running_replicas: None,
+            is_addon: false,
             ready_containers: 1,
             containers: vec![container("a", true), container("b", why.is_none())],
             restarts: 4,

@@ -1,5 +1,6 @@
 //! A chain from `create` to `delete --purge`, through the command, on a real control plane: what is promised to a user.
 
+mod addon_features;
 mod addons;
 mod completion;
 mod connect;
@@ -15,6 +16,7 @@ mod meant;
 mod operations;
 mod outside_plugins;
 mod platform;
+mod plugin_defaults;
 mod plugin_versions;
 mod ports;
 mod race;
@@ -25,6 +27,7 @@ mod report;
 mod rights;
 mod rollback;
 mod status;
+mod stored_plugins;
 mod targets;
 mod touch;
 

@@ -58,7 +58,7 @@ async fn an_operation_amends_the_spec_and_the_whole_pipeline_runs_for_it() {
 
     // What the operation sets off needs the consent that the run before it had: it is not remembered anywhere else.
     let refused = tool.fails(&with_plugins("run invite guests=1 --chain brook"), 1);
-    refused.assert_contains("binds seed of talker");
+    refused.assert_contains("mounts seed of talker");
     refused.assert_contains("seed is a secret");
     tool.run(&format!(
         "plugin grant {} take:talker/seed",

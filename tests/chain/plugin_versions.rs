@@ -166,7 +166,7 @@ async fn only_unused_builds_are_pruned() {
         &user.fails("apply demo"),
         &[
             "the chain uses plugin `pebble_talker` 0.10.0",
-            "installed plugin is 1.0.0",
+            "to upgrade to your build 1.0.0",
         ],
     );
 }

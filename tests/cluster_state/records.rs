@@ -254,6 +254,7 @@ async fn revisions_in_parts_come_back_and_ten_are_kept() {
         by: by.into(),
         tool: "t".into(),
         command: None,
+        settings: None,
         spec: serde_json::json!({"nodes": number}),
         metadata: None,
         lock: BTreeMap::new(),

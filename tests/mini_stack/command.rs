@@ -89,7 +89,7 @@ fn the_command_says_which_secret_is_not_shared() {
         let home = tempfile::tempdir().unwrap();
         let output = create(words, home.path(), &["-o", "name"]).assert().code(1);
         let stderr = String::from_utf8_lossy(&output.get_output().stderr).into_owned();
-        stderr.assert_contains(&words.translate("plugin pebble_chorus binds seed of talker"));
+        stderr.assert_contains(&words.translate("plugin pebble_chorus mounts seed of talker"));
         assert!(output.get_output().stdout.is_empty());
     }
 }

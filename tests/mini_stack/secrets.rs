@@ -89,7 +89,7 @@ fn without_consent_the_secret_is_neither_read_nor_bound_and_the_message_says_who
         let problems = objects(&resolved, outcome, &refused.consents).unwrap_err();
         let texts: Vec<String> = problems.iter().map(ToString::to_string).collect();
         let expected = words.translate(
-            "node/circle0/node0: plugin pebble_chorus binds seed of talker (node/circle0/node0) to /etc/chorus/seed in container chorus: seed is a secret of role talker, which does not share it with role chorus",
+            "node/circle0/node0: plugin pebble_chorus mounts seed of talker (node/circle0/node0) at /etc/chorus/seed in container chorus: seed is a secret of role talker, which does not share it with role chorus",
         );
         assert!(texts.contains(&expected), "{texts:#?}");
     }

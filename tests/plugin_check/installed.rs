@@ -145,8 +145,9 @@ fn a_chain_of_installed_plugins_goes_round_by_its_files() {
 
     // If a plugin is missing, the error shows how to install it and blames no other option.
     user.run("plugin remove pebble_talker");
+    user.fails("apply demo --nodes 3 --output-dir out", 1)
+        .assert_contains("--accept-plugin pebble_talker@");
     for line in [
-        "apply demo --nodes 3 --output-dir out",
         again,
         "create -f chain.yaml --chorus pebble_chorus --dry-run=client",
     ] {
@@ -186,20 +187,13 @@ fn another_build_of_a_plugin_is_refused_until_the_user_accepts_it() {
         "create -f chain.yaml --dry-run=client",
     ] {
         let said = user.fails(line, 1);
-        for part in [
-            "but the installed plugin is",
-            &before,
-            &after,
-            "--accept-plugin pebble_talker",
-        ] {
+        for part in [&before, &after, "--accept-plugin pebble_talker"] {
             assert!(said.contains(part), "{line}: {said}");
         }
     }
+    // The name of the role accepts nothing.
     let said = user.fails("apply demo --accept-plugin talker --output-dir out", 1);
-    assert!(
-        said.contains("but the installed plugin is")
-            || said.contains("the chain does not use this plugin")
-    );
+    assert!(said.contains("have not accepted"), "{said}");
     user.run("apply demo --accept-plugin pebble_talker --output-dir out");
     // From then on it is the chain's.
     user.run("apply demo --nodes 3 --output-dir out");

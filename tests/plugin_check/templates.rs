@@ -74,6 +74,10 @@ fn new_projects_pass_their_checks_and_snapshot_tests() {
         ("my_addon", ""),
         ("my_storage", "--stack cita-cloud --role storage"),
         ("my_db", "--stack fabric --role state-db"),
+        (
+            "my_executor",
+            "--stack cita-cloud --role executor --release 6.7",
+        ),
     ] {
         user.run(&format!("plugin new {name} --language template {flags}"));
         user.run(&format!("plugin check ./{name}"))
@@ -87,6 +91,29 @@ fn new_projects_pass_their_checks_and_snapshot_tests() {
         1,
     )
     .assert_contains("use --language rust");
+}
+
+#[test]
+fn a_scaffold_gives_each_node_its_own_identity() {
+    let user = User::new();
+    let new = "plugin new my_client --language template --stack evm --role client";
+    user.fails(&format!("{new} --release 26.8.0"), 1)
+        .assert_contains("known releases: v1");
+    user.run(new);
+    let example = user.run("plugin run ./my_client provision");
+    let facts = |node| {
+        let mut input: serde_json::Value = serde_json::from_str(&example).unwrap();
+        input["call"]["subject"] = json!(format!("node/{node}"));
+        user.write("input.json", input.to_string().as_bytes());
+        user.run("plugin run ./my_client provision --input input.json")
+    };
+    let key = |node| facts(node).split_once("enode://").unwrap().1[..128].to_owned();
+    assert_ne!(key("node0"), key("node1"));
+    user.fails(
+        "create --stack evm --nodes 9 --client ./my_client --dry-run=client",
+        1,
+    )
+    .assert_contains("cover only a small chain");
 }
 
 #[test]

@@ -17,6 +17,8 @@ pub enum SampleNames {
     Pebble,
     /// The older ones, renamed: `tests/fixtures/sdk-1.0`.
     Renamed,
+    /// The older ones, with names that later hosts use too.
+    Colliding,
 }
 
 /// The names in the sample plugins, and the names that replace them in the copy.
@@ -31,12 +33,19 @@ const RENAMES: [(&str, &str); 5] = [
 impl SampleNames {
     /// A text with the names of the sample plugins replaced by those of this copy.
     pub fn translate(self, text: &str) -> String {
-        match self {
-            Self::Pebble => text.to_owned(),
-            Self::Renamed => RENAMES
-                .iter()
-                .fold(text.to_owned(), |text, (from, to)| text.replace(from, to)),
-        }
+        let renames: &[_] = match self {
+            Self::Pebble => &[],
+            Self::Renamed => &RENAMES,
+            Self::Colliding => &[
+                ("pebble", "shoal"),
+                ("talker", "platform"),
+                ("chorus", "addon"),
+                ("circle", "addon"),
+            ],
+        };
+        renames
+            .iter()
+            .fold(text.to_owned(), |text, (from, to)| text.replace(from, to))
     }
 
     /// The component of a sample plugin, by its name in `sample-plugins`.
@@ -108,7 +117,7 @@ pub fn with_plugin_sections(
 
 /// The folder with the built sample plugins. They are built once in each test binary; cargo compiles only what changed.
 fn built(words: SampleNames) -> &'static Path {
-    static BUILT: [OnceLock<PathBuf>; 2] = [OnceLock::new(), OnceLock::new()];
+    static BUILT: [OnceLock<PathBuf>; 3] = [const { OnceLock::new() }; 3];
     BUILT[words as usize].get_or_init(|| {
         let home = Path::new(env!("CARGO_MANIFEST_DIR")).join("sample-plugins");
         let out = target()
@@ -116,7 +125,7 @@ fn built(words: SampleNames) -> &'static Path {
             .join(words.translate("pebble"));
         let workspace = match words {
             SampleNames::Pebble => home,
-            SampleNames::Renamed => {
+            SampleNames::Renamed | SampleNames::Colliding => {
                 let copy = out.join("source");
                 let older = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/fixtures/sdk-1.0");
                 rename(&older, &copy, words);

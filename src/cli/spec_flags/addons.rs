@@ -120,7 +120,8 @@ fn set_option(
     let parts = text
         .split_once('=')
         .and_then(|(key, value)| Some((key.split_once('.')?, value)));
-    let ((name, typed), value) = parts.context("expected NAME.OPTION=VALUE")?;
+    let ((name, typed), value) = parts
+        .context("expected NAME.OPTION=VALUE\nhint: to remove a value, use --unset NAME.OPTION")?;
     let folder = loaded.folder();
     let index = position(&loaded.file.spec, name, catalog)?;
     let Some(entry) = loaded.file.spec.addons.get_mut(index) else {
@@ -139,7 +140,13 @@ fn set_option(
         let mut keys = suffixes
             .iter()
             .map(|suffix| (format!("{option}{suffix}"), *suffix));
-        Some((keys.find(|(key, _)| kebab(key) == kebab(typed))?, schema))
+        let names = || chain_render::options::aliases(schema).chain([option.as_str()]);
+        Some((
+            keys.find(|(_, suffix)| {
+                names().any(|name| kebab(&format!("{name}{suffix}")) == kebab(typed))
+            })?,
+            schema,
+        ))
     });
     let Some(((key, suffix), schema)) = found else {
         let known: Vec<&str> = options().map(|(option, _)| option.as_str()).collect();

@@ -6,10 +6,10 @@ use chain_plugin_sdk::descriptor::Descriptor;
 use serde_json::Value;
 
 use crate::ui::schema_text;
+use chain_render::options::aliases;
 use chain_render::options::{is_secret, properties};
 use chain_render::resolve::STACK_ROLE;
 use chain_runtime::Catalog;
-use chain_runtime::addon::is_addon;
 use chain_runtime::flags::{TAKEN_LATER, has_image, image_flag, kebab, longer};
 
 /// What a flag of a plugin sets.
@@ -97,7 +97,7 @@ pub(super) fn plugin_flags(
         |descriptor: &Descriptor| stack.is_none_or(|stack| catalog.is_of_stack(descriptor, stack));
     let plugins = || {
         let all = catalog.built_in_first();
-        all.filter(|plugin| wanted(&plugin.descriptor) && !is_addon(&plugin.descriptor))
+        all.filter(|plugin| wanted(&plugin.descriptor) && !catalog.is_addon(&plugin.descriptor))
     };
     for stack in plugins().filter(|plugin| plugin.descriptor.role.is_empty()) {
         let descriptor = &stack.descriptor;
@@ -126,9 +126,16 @@ pub(super) fn plugin_flags(
             );
         }
         for (option, schema) in properties(&descriptor.options) {
-            let effect = FlagEffect::StackOption(option.clone());
-            note(kebab(option), schema);
-            add(kebab(option), effect, &heading, summary(schema), None);
+            for name in aliases(schema).chain([option.as_str()]) {
+                note(kebab(name), schema);
+                add(
+                    kebab(name),
+                    FlagEffect::StackOption(option.clone()),
+                    &heading,
+                    summary(schema),
+                    None,
+                );
+            }
         }
         for kind in descriptor.kinds.iter().filter(|kind| !kind.flag.is_empty()) {
             let counted = CountedKind {
@@ -154,12 +161,17 @@ pub(super) fn plugin_flags(
             ..
         } = &plugin.descriptor;
         for (option, schema) in properties(options) {
-            let mut spellings = vec![option.clone()];
-            if is_secret(schema) {
-                spellings.push(format!("{option}File"));
-            }
-            for option in spellings {
-                let flag = format!("{}-{}", kebab(role), kebab(&option));
+            let suffixes: &[&str] = if is_secret(schema) {
+                &["", "File"]
+            } else {
+                &[""]
+            };
+            for (spelling, suffix) in aliases(schema)
+                .chain([option.as_str()])
+                .flat_map(|name| suffixes.iter().map(move |suffix| (name, suffix)))
+            {
+                let option = format!("{option}{suffix}");
+                let flag = format!("{}-{}{}", kebab(role), kebab(spelling), kebab(suffix));
                 note(flag.clone(), schema);
                 add(
                     flag,

@@ -9,11 +9,14 @@ use jiff::Timestamp;
 use crate::cli::unlock::UnlockArgs;
 use crate::ui::events::backup::size;
 use crate::ui::{Printer, sanitize};
+use chain_runtime::Catalog;
+use chain_runtime::installed::InstalledPlugins;
+use chain_runtime::recorded::{describe, first_word, install_command};
 
 /// Check a backup without restoring it
 ///
 /// Decrypts and decompresses the whole backup, and checks that it has the chain's
-/// state and all keys. The command needs no cluster and writes nothing.
+/// state, keys and plugins. The command needs no cluster and writes nothing.
 #[derive(Debug, Clone, Args)]
 #[command(after_help = "Examples:
   # Check a backup in S3
@@ -32,9 +35,31 @@ impl Verify {
     pub fn run(self, printer: &Printer) -> anyhow::Result<bool> {
         let unlock = self.unlock.read(&self.file, printer)?;
         let Verified {
+            plugins,
             contents,
             volume_bytes,
         } = verify(&self.file, &unlock)?;
+        let mut catalog = Catalog::default();
+        let mut lines = Vec::new();
+        for (build, is_included) in &plugins {
+            let title = format!("{} {}", first_word(&build.name), describe(build));
+            if !is_included && let Ok(installed) = InstalledPlugins::of_user() {
+                catalog.add_installed(&installed)?;
+            }
+            let place = match &build.source {
+                _ if *is_included => "included".to_owned(),
+                Some(source) => format!("not included; download it from {}", first_word(source)),
+                None if catalog.build(build).is_some() => {
+                    "not included; keep the copy on this computer".to_owned()
+                }
+                None => anyhow::bail!(
+                    "{} is undamaged, but cannot be restored without plugin {title}\nhint: get the build from its author, and run: {}",
+                    self.file.display(),
+                    install_command(build)
+                ),
+            };
+            lines.push(format!("Plugin:   {title}, {place}"));
+        }
         let created = Timestamp::from_millisecond(contents.created_ms.try_into()?)?;
         for line in [
             format!("{} is valid", self.file.display()),
@@ -48,7 +73,10 @@ impl Verify {
                 contents.volumes.len(),
                 size(volume_bytes)
             ),
-        ] {
+        ]
+        .into_iter()
+        .chain(lines)
+        {
             printer.line(&sanitize::one_line(&line))?;
         }
         Ok(true)

@@ -25,7 +25,7 @@ impl Grant {
         context.printer.line(&format!(
             "plugin/{} granted {}",
             plugin.name(),
-            self.permission
+            grants::describe(&self.permission)
         ))?;
         context
             .printer

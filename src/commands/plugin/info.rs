@@ -59,7 +59,12 @@ impl Info {
         line("origin:", &plugin.origin)?;
         line("digest:", &plugin.digest)?;
         line("signed by:", &plugin.signed_by)?;
-        line("permissions:", &descriptor.permissions.join(", "))?;
+        let permissions: Vec<String> = descriptor
+            .permissions
+            .iter()
+            .map(|name| chain_engine::grants::describe(name))
+            .collect();
+        line("permissions:", &permissions.join(", "))?;
         let secrets: Vec<&str> = descriptor
             .kept
             .iter()

@@ -209,12 +209,7 @@ fn show(
     printer: &Printer,
 ) {
     let about = &plugin.descriptor;
-    let line = |name: &str, value: &str| {
-        let value = sanitize::one_line(value);
-        if !value.is_empty() {
-            printer.note(&format!("{name:<12} {value}"));
-        }
-    };
+    let line = |name: &str, value: &str| crate::ui::plugin_review::show_line(name, value, printer);
     line("plugin:", &title(plugin));
     line("summary:", &about.summary);
     let place = match about.role.as_str() {
@@ -231,15 +226,7 @@ fn show(
             printer.warning(&format!("{} is a downgrade from {from}", title(plugin)));
         }
     }
-    for image in &about.images {
-        line("image:", &image.default);
-    }
-    let secrets = about.kept.iter().filter(|it| it.secret);
-    let secrets: Vec<&str> = secrets.map(|it| it.name.as_str()).collect();
-    line("secrets:", &secrets.join(", "));
-    for permission in asked(plugin) {
-        line("requests:", &permission);
-    }
+    crate::ui::plugin_review::show_access(plugin, printer);
     if let Some(built_in) = built_in {
         printer.warning(&format!(
             "this plugin overrides the built-in plugin {} in all new chains",

@@ -43,6 +43,9 @@ pub struct New {
     /// Role that the plugin implements
     #[arg(long, value_name = "ROLE")]
     pub role: Option<String>,
+    /// Release of the stack (default: its default release, if that has the role)
+    #[arg(long, value_name = "RELEASE", requires_all = ["stack", "role"])]
+    pub release: Option<String>,
     /// Project directory (default: the plugin name)
     #[arg(long, value_name = "DIR")]
     pub dir: Option<PathBuf>,
@@ -80,7 +83,14 @@ pub enum Kind {
 impl New {
     /// Writes the project.
     pub fn run(self, context: &mut Context) -> anyhow::Result<bool> {
+        let stack = self
+            .stack
+            .as_ref()
+            .and_then(|name| scaffold::find_stack(name, &mut context.engine.catalog).ok());
+        let has_own_role =
+            stack.is_some_and(|stack| chain_runtime::addon::is_role_of(&stack.descriptor));
         let files = match (self.kind, self.role.as_deref()) {
+            (Kind::Role, role @ Some(_)) if has_own_role => self.role_files(role, context)?,
             (Kind::Stack, _) => self.stack_files(context)?,
             (Kind::Addon, None) | (_, Some("addon")) => self.addon_files(context)?,
             (Kind::Addon, Some(_)) => bail!("an add-on has no role\nhint: remove --role"),
@@ -143,9 +153,26 @@ impl New {
             engine, printer, ..
         } = context;
         let stack = scaffold::find_stack(stack, &mut engine.catalog)?;
+        let mut descriptor = stack.descriptor.clone();
+        if let Some(release) = &self.release {
+            descriptor.releases.retain(|name, _| name == release);
+            if descriptor.releases.is_empty() {
+                let known: Vec<&str> = stack
+                    .descriptor
+                    .releases
+                    .keys()
+                    .map(String::as_str)
+                    .collect();
+                bail!(
+                    "stack `{}` has no release `{release}`\nhint: known releases: {}",
+                    descriptor.stack,
+                    known.join(", ")
+                );
+            }
+        }
         let request = scaffold::Request {
             name: &self.name,
-            stack: &stack.descriptor,
+            stack: &descriptor,
             role,
             language: match self.language {
                 None | Some(Language::Rust) => scaffold::Language::Rust { sdk: self.sdk() },

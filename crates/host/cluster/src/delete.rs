@@ -66,7 +66,7 @@ const EXTERNAL_SECRET_HASH: &str = "reconcile.external-secrets.io/data-hash";
 
 /// Whether an object runs pods, or is a pod.
 pub fn is_workload(id: &ObjectId) -> bool {
-    id.group == "apps" || (id.group.is_empty() && id.kind == "Pod")
+    matches!(id.group.as_str(), "apps" | "batch") || (id.group.is_empty() && id.kind == "Pod")
 }
 
 fn is_volume(id: &ObjectId) -> bool {
@@ -335,6 +335,26 @@ pub async fn purge_records<H: Hooks>(
         deleted += 1;
     }
     Ok(deleted)
+}
+
+/// Deletes one object of the chain and waits until it is gone, unless it is a PVC that the user has marked to be kept.
+pub async fn purge_object(
+    connection: &Connection,
+    id: &ObjectId,
+    object: &Value,
+    uid: &str,
+    timeout: Duration,
+) -> Result<Outcome, ClusterError> {
+    let kind = connection.kind_of_id(id).await?;
+    if !delete_if(connection, &kind, id, object, |object| {
+        is_of_chain(object, uid) && (id.kind == "Secret" || !is_kept(object))
+    })
+    .await?
+    {
+        return Ok(Outcome::Kept);
+    }
+    wait_gone(connection, &kind, id, timeout).await?;
+    Ok(Outcome::Deleted)
 }
 
 /// Returns the records that [`purge_records`] would delete. Writes nothing.

@@ -24,7 +24,6 @@ use super::error::{ClusterError, one_line};
 use super::heads::{OtherNamespace, OtherNamespaces};
 use super::store::ClusterStore;
 use crate::labels::meta;
-use chain_model::addon::is_addon_kind;
 use chain_model::finding::Finding;
 use chain_model::state::{Head, ObjectId, Store as _};
 
@@ -143,7 +142,7 @@ impl ChainStatus {
     /// Sorts the nodes and counts those that are ready.
     fn finish(&mut self) {
         self.nodes
-            .sort_by_cached_key(|node| (is_addon_kind(&node.kind), natural(&node.name)));
+            .sort_by_cached_key(|node| (node.is_addon, natural(&node.name)));
         self.ready = self.nodes.iter().filter(|node| node.is_ready).count();
     }
 }
@@ -198,6 +197,10 @@ impl StatusReader<'_> {
         let mut kinds: BTreeSet<String> = BTreeSet::new();
         for head in self.heads {
             kinds.extend(head.group_kinds.iter().cloned());
+            // Only its Jobs show that a manual run of a schedule has failed.
+            if head.group_kinds.contains("CronJob.batch") {
+                kinds.insert("Job.batch".to_owned());
+            }
             if head.subjects.values().any(|it| !it.vaults.is_empty()) {
                 kinds.insert("Secret".to_owned());
             }
@@ -312,6 +315,15 @@ fn entries<'a>(object: &'a Value, pointer: &str) -> impl Iterator<Item = &'a Val
         .and_then(Value::as_array)
         .into_iter()
         .flatten()
+}
+
+/// Returns when a Job reached the condition `Failed` or `Complete`.
+fn job_ended(job: &Value, outcome: &str) -> Option<jiff::Timestamp> {
+    let mut conditions = entries(job, "/status/conditions");
+    let condition = conditions.find(|condition| {
+        text(condition, "/type") == outcome && text(condition, "/status") == "True"
+    })?;
+    text(condition, "/lastTransitionTime").parse().ok()
 }
 
 /// A key that sorts numbers within names by their value.

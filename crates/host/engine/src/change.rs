@@ -83,10 +83,23 @@ pub struct Outcome {
 impl Engine {
     /// Selects the plugins of a request, and fills in the defaults of its spec.
     pub async fn resolve(&self, request: Request, progress: &Progress) -> Result<ResolvedRequest> {
+        self.resolve_with(request, false, progress).await
+    }
+
+    /// Like [`Engine::resolve`]. With `skips_addons`, placeholders replace the add-ons, and the plan cannot be stored.
+    async fn resolve_with(
+        &self,
+        request: Request,
+        skips_addons: bool,
+        progress: &Progress,
+    ) -> Result<ResolvedRequest> {
         let Request { mut spec, options } = request;
         spec.accepted_plugins
             .extend(options.accept_plugins.iter().cloned());
         let mut catalog = self.catalog.clone();
+        let declined =
+            Box::pin(self.provide_builds(&mut catalog, Source::Cluster, &mut spec, skips_addons))
+                .await?;
         // A stored spec pins the plugin builds of its chain, but a file may not.
         if spec.path.is_some() {
             let selecting = plugin_builds::select(
@@ -98,7 +111,7 @@ impl Engine {
             );
             Box::pin(selecting).await?;
         }
-        let resolved = request::resolve(self, spec, catalog)?;
+        let resolved = declined.check(request::resolve(self, spec, catalog))?;
         ResolvedRequest::new(self, resolved, options, progress)
     }
 
@@ -113,6 +126,23 @@ impl Engine {
     pub async fn plan_unchecked(&self, request: Request, progress: &Progress) -> Result<Plan> {
         let request = self.resolve(request, progress).await?;
         request.register_plugin_files(false, progress);
+        Box::pin(request.plan_unchecked(self, progress)).await
+    }
+
+    /// Plans the latest revision without the code of its add-ons, for a command that only inspects, stops or restarts nodes.
+    pub(crate) async fn plan_nodes(
+        &self,
+        chain: &ChainContext,
+        options: Options,
+        progress: &Progress,
+    ) -> Result<Plan> {
+        let request = self
+            .resolve_with(
+                Request::new(chain.latest_file().await?, options),
+                true,
+                progress,
+            )
+            .await?;
         Box::pin(request.plan_unchecked(self, progress)).await
     }
 
@@ -210,7 +240,8 @@ impl Engine {
     ) -> Result<()> {
         exclusive(async {
             self.lock_for(&request.spec.file, progress).await?;
-            let mut plan = Box::pin(self.plan_unchecked(request, progress)).await?;
+            let request = self.resolve_with(request, true, progress).await?;
+            let mut plan = Box::pin(request.plan_unchecked(self, progress)).await?;
             Box::pin(Rollout::new(&mut plan, progress).restart(subjects)).await
         })
         .await
@@ -253,6 +284,13 @@ pub(crate) async fn apply_amendment(
     progress: &Progress,
 ) -> Result<()> {
     let mut file = chain.latest_file().await?;
+    let before = engine
+        .resolve(
+            Request::new(file.clone(), Options::default()),
+            &Progress::default(),
+        )
+        .await?
+        .resolved;
     let mut options = Options {
         only_stops: matches!(amendment, Amendment::Stop(_)),
         allow_quorum_loss,
@@ -276,6 +314,34 @@ pub(crate) async fn apply_amendment(
     let request = engine
         .resolve(Request::new(file, options), progress)
         .await?;
+    let mut patches = request
+        .resolved
+        .spec
+        .patches
+        .iter()
+        .filter(|patch| !before.spec.patches.contains(patch));
+    if patches.any(|patch| names_object(&patch.patch))
+        || !request
+            .resolved
+            .existing_objects()
+            .is_subset(&before.existing_objects())
+    {
+        return Err(plugin_builds::PluginBuildError::ChosenByPlugin.into());
+    }
     let plan = Box::pin(request.plan(engine, progress)).await?;
     Box::pin(engine.apply(plan, progress)).await.map(drop)
+}
+
+/// Returns whether a patch has a field that can name a Secret or ConfigMap.
+fn names_object(patch: &serde_json::Value) -> bool {
+    let is_reference = |key: &str| {
+        ["secret", "configmap", "externalcertificate"]
+            .iter()
+            .any(|word| key.to_lowercase().contains(word))
+    };
+    let mut fields = patch.as_object().into_iter().flatten();
+    fields.any(|(key, value)| is_reference(key) || names_object(value))
+        || patch
+            .as_array()
+            .is_some_and(|items| items.iter().any(names_object))
 }

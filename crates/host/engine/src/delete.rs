@@ -1,5 +1,6 @@
 //! Deletes a chain. Its keys, volumes and state stay unless they are purged.
 
+mod addon;
 mod targets;
 
 use std::time::Duration;
@@ -55,6 +56,10 @@ pub enum DeleteEvent<'a> {
 #[derive(Debug, thiserror::Error)]
 #[allow(missing_docs, reason = "each variant has a message")]
 pub enum DeleteError {
+    #[error("add-on `{addon}` is still part of chain `{chain}`\nhint: to remove it first, run: {}", suggest!("apply", chain, "--remove-addon", addon))]
+    AddonInUse { chain: String, addon: String },
+    #[error("the last change of chain `{0}` is unfinished\nhint: to finish it, run: {command}", command = suggest!("apply", .0))]
+    Unfinished(String),
     #[error(
         "chain `{chain}` not found in namespace `{namespace}`\nhint: to list the chains in all namespaces, run: {}",
         suggest!("get", "-A")

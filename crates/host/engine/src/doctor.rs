@@ -70,6 +70,7 @@ impl Engine {
                     let resilience = Box::pin(resilience(&stored, &status, request.probe)).await;
                     findings.extend(resilience.unwrap_or_else(|error| vec![of_error(&error)]));
                     findings.extend(certificates::check(&stored));
+                    findings.extend(newer_images(&stored));
                     findings.extend(
                         schedules::missing_objects(&home, &stored.resolved.spec.schedules).await,
                     );
@@ -156,14 +157,14 @@ impl Engine {
             command: Some(FIX.to_owned()),
             ..Options::default()
         };
-        let request = change::Request::new(chain.latest_file().await?, options);
+        let request = change::Request::new(chain.latest_file().await?, options.clone());
         if applies && !self.has_pending_upgrade(&chain.reload(self).await?).await? {
             progress.emit(StatusEvent::Reapplying(name));
             self.change(request, progress).await?;
             return Ok(true);
         }
         if chain.head.unchecked_nodes().next().is_some() && !chain.head.is_unfinished() {
-            self.plan_unchecked(request, quiet)
+            self.plan_nodes(&chain, options, quiet)
                 .await?
                 .finish_health_checks(false, progress)
                 .await?;
@@ -173,16 +174,19 @@ impl Engine {
 
     /// Renders the stored spec, and compares the result with the cluster.
     async fn compare(&self, stored: &ChainContext, progress: &Progress) -> Result<Vec<Finding>> {
+        let unavailable = stored
+            .unavailable_addons("the objects were not checked for drift, quotas or admission");
+        if !unavailable.is_empty() {
+            return Ok(unavailable);
+        }
         let options = Options {
             dry_run: true,
             ..Options::default()
         };
         let request = change::Request::new(stored.file().await?, options);
-        let mut findings = self
-            .plan_unchecked(request, progress)
-            .await?
-            .examine()
-            .await;
+        let mut plan = self.plan_unchecked(request, progress).await?;
+        plan.omit_unreadable_roles().await?;
+        let mut findings = plan.examine().await;
         let (head, home) = (&stored.head, &stored.resolved.namespace);
         let is_drift =
             |finding: &Finding| finding.code == Code::Drift && finding.remedy == Remedy::APPLY;
@@ -209,6 +213,20 @@ impl Engine {
         }
         Ok(findings)
     }
+}
+
+/// Returns a warning for each default image that this binary would replace in a new chain.
+fn newer_images(chain: &ChainContext) -> impl Iterator<Item = Finding> {
+    chain_render::settings::newer_images(&chain.resolved, &chain.revision)
+        .into_iter()
+        .map(|(plugin, old, new)| {
+            let command = suggest!("apply", chain.head.chain, "--accept-plugin", plugin)
+                .in_namespace(&chain.resolved.namespace);
+            Code::ImageUpdate.warning(
+                format!("{plugin} uses {old}, but its default image is now {new}"),
+                format!("to upgrade, run: {command}"),
+            )
+        })
 }
 
 /// Returns the warnings about fault tolerance and volume expansion.

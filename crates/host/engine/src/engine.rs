@@ -22,6 +22,8 @@ pub struct Engine {
     pub hook_timeout: Option<Duration>,
     /// What to do if another command is changing the chain.
     pub when_busy: WhenBusy,
+    /// Which of the plugin builds that chains store may run.
+    pub acceptance: crate::acceptance::Acceptance,
     /// Whether the engine runs a schedule, with only the permissions of the schedule's Role.
     pub(crate) is_scheduled: bool,
     runtime: OnceLock<Runtime>,
@@ -37,6 +39,7 @@ impl Engine {
             command: "apply".to_owned(),
             hook_timeout: None,
             when_busy: WhenBusy::Fail,
+            acceptance: crate::acceptance::Acceptance::default(),
             is_scheduled: false,
             runtime: OnceLock::new(),
             change_id: OnceLock::new(),

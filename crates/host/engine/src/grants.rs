@@ -64,11 +64,17 @@ pub fn read(resolved: &Resolved, flags: &[String]) -> Result<Grants> {
     let stored = read_grants_file()?;
     let mut granted = Grants::new();
     for service in services(resolved) {
-        if let Some(entry) = stored.get(&service.plugin.digest) {
+        let saved = stored
+            .get(&service.plugin.digest)
+            .map(|entry| &entry.permissions);
+        for permissions in saved
+            .into_iter()
+            .chain(service.plugin.accepted_permissions())
+        {
             granted
                 .entry(service.plugin.name().to_owned())
                 .or_default()
-                .extend(entry.permissions.iter().cloned());
+                .extend(permissions.iter().cloned());
         }
     }
     for flag in flags {
@@ -94,6 +100,15 @@ pub fn asked(plugin: &Plugin) -> BTreeSet<String> {
         .cloned()
         .chain(takes)
         .collect()
+}
+
+/// Returns a permission with its effect, if the host cannot limit that effect.
+pub fn describe(permission: &str) -> String {
+    let effect = chain_render::manifest::unchecked_effect(permission);
+    effect.map_or_else(
+        || permission.to_owned(),
+        |effect| format!("{permission} ({effect})"),
+    )
 }
 
 /// What `grants.json` grants to this very build of a plugin.

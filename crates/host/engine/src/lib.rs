@@ -6,6 +6,7 @@
 
 #![deny(deprecated)]
 
+pub mod acceptance;
 pub mod backup;
 pub mod change;
 pub mod connect;

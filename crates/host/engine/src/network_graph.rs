@@ -216,7 +216,7 @@ pub fn id_of(node: &NodeStatus) -> String {
 
 /// The name of a node's owner, or else its kind.
 fn owner(node: &NodeStatus, head: Option<&Head>) -> String {
-    if chain_model::addon::is_addon_kind(&node.kind) {
+    if node.is_addon {
         return "add-ons".to_owned();
     }
     let id = id_of(node);

@@ -116,7 +116,7 @@ impl Engine {
             let (name, quiet) = (&chain.head.chain, &Progress::default());
             let request =
                 async || Result::<_>::Ok(Request::new(chain.file().await?, options.clone()));
-            let plan = Box::pin(self.plan_unchecked(request().await?, quiet)).await?;
+            let plan = Box::pin(self.plan_nodes(chain, options.clone(), quiet)).await?;
             // An interrupted command may have restarted a node that has not caught up.
             plan.finish_health_checks(true, progress).await?;
             let mut restarted = BTreeSet::new();
@@ -234,7 +234,7 @@ impl Layout {
             .collect();
         for node in chain
             .nodes()
-            .filter(|node| !chain_model::addon::is_addon_kind(&node.kind))
+            .filter(|node| chain_runtime::addon::addon_of(node).is_none())
         {
             // A pod stays ready for a minute after its Node is deleted.
             let host = hosts

@@ -12,10 +12,14 @@ use chain_render::resolve::DEFAULT_NAME;
 use chain_runtime::Catalog;
 use chain_runtime::recorded::{Direction, builds_of, describe, install_command, record_of};
 
+use crate::Engine;
+use crate::acceptance::{Builds, Declined, flag};
 use crate::local::Folder;
 use crate::stored::home_connection::follow_reference;
 use crate::target::LOOKUP_TIMEOUT;
 use crate::{Event, Progress, Result};
+use chain_model::spec::{ChainSpec, Services};
+use chain_model::state::Head;
 
 /// Where [`select`] looks for the chain.
 #[derive(Debug, Clone, Copy)]
@@ -49,12 +53,130 @@ pub enum PluginBuildError {
         used: Box<OutsidePlugin>,
         install: Option<String>,
     },
+    #[error("the chain uses {}, which you have not accepted\nhint: to accept the stored code and its permissions, add: {}{}",
+        builds.iter().map(|build| format!("plugin `{}` {}", build.name, describe(build))).collect::<Vec<_>>().join(" and "),
+        builds.iter().map(flag).collect::<Vec<_>>().join(" "),
+        hints.iter().flat_map(|hint| ["\nhint: ", hint]).collect::<String>())]
+    NotAccepted {
+        builds: Vec<OutsidePlugin>,
+        hints: Vec<String>,
+    },
+    #[error(
+        "only the user can give a Secret or ConfigMap to a pod, but a plugin's operation has tried to"
+    )]
+    ChosenByPlugin,
     #[error("--accept-plugin {0}: the chain does not use this plugin")]
     Unused(String),
     #[error(
         "--locked: the file does not pin a build of plugin `{name}`\nhint: under `spec`, add plugins: [{{name: {name}, digest: '{digest}'}}]"
     )]
     NotPinned { name: String, digest: String },
+}
+
+/// The state of a stored chain.
+struct Stored {
+    head: Head,
+    revision: Revision,
+    builds: Builds<'static>,
+}
+
+impl Engine {
+    /// Prepares `catalog` for a spec: asks about the stored builds that it needs, and calls [`select`]. Also removes the defaults
+    /// of accepted plugins from a stored spec.
+    pub async fn select_builds(
+        &self,
+        catalog: &mut Catalog,
+        source: Source<'_>,
+        loaded: &mut LoadedSpec,
+        progress: &Progress,
+    ) -> Result<Declined> {
+        let declined = Box::pin(self.provide_builds(catalog, source, loaded, false)).await?;
+        Box::pin(select(&self.connect, catalog, source, loaded, progress)).await?;
+        Ok(declined)
+    }
+
+    /// Like [`Engine::select_builds`], without the selection. With `skips_addons`, placeholders replace all add-ons.
+    pub(crate) async fn provide_builds(
+        &self,
+        catalog: &mut Catalog,
+        source: Source<'_>,
+        loaded: &mut LoadedSpec,
+        skips_addons: bool,
+    ) -> Result<Declined> {
+        let spec = &loaded.file.spec;
+        let skips_addons = skips_addons && !spec.addons.is_empty();
+        if !lacks_plugins(spec, catalog) && loaded.accepted_plugins.is_empty() && !skips_addons {
+            return Ok(Declined::default());
+        }
+        let Some(Stored {
+            head,
+            revision,
+            builds,
+        }) = read(&self.connect, source, loaded).await
+        else {
+            return Ok(Declined::default());
+        };
+        let (spec, accepted) = (&mut loaded.file.spec, &loaded.accepted_plugins);
+        if skips_addons {
+            catalog.select_placeholders(spec, &head, &revision, false);
+        }
+        // The spec of a rollback pins earlier builds.
+        let mut pins = builds_of(&revision);
+        pins.retain(|used| {
+            spec.plugins
+                .iter()
+                .all(|pin| pin.name != used.name || pin.digest.is_none())
+        });
+        pins.extend(spec.plugins.iter().cloned());
+        let is_needed = |name: &str| {
+            !accepted.contains(name)
+                && !catalog
+                    .known(name)
+                    .is_ok_and(|plugin| plugin.is_placeholder())
+        };
+        let declined = self
+            .acceptance
+            .review(catalog, &builds, &pins, &is_needed)
+            .await?;
+        if loaded.path.is_none() {
+            chain_render::settings::remove_defaults(spec, &revision, accepted, catalog);
+        }
+        Ok(declined)
+    }
+}
+
+/// Returns whether a spec needs a build that the catalog lacks. Adds the plugins that the spec names by path.
+fn lacks_plugins(spec: &ChainSpec, catalog: &mut Catalog) -> bool {
+    let services = spec
+        .services
+        .values()
+        .flat_map(Services::instances)
+        .filter_map(|service| service.plugin);
+    let addons = spec
+        .addons
+        .iter()
+        .filter_map(|addon| addon.plugin().map(str::to_owned));
+    let names = services.chain(addons).chain(spec.stack.clone());
+    let unknown = names.filter(|name| {
+        name != "none" && catalog.find(name).is_err() && catalog.stack(name).is_err()
+    });
+    unknown.count() > 0 || spec.plugins.iter().any(|pin| catalog.build(pin).is_none())
+}
+
+/// Reads the chain that a spec names. A later step reads it again, and reports any error.
+async fn read(connect: &ConnectFlags, source: Source<'_>, loaded: &LoadedSpec) -> Option<Stored> {
+    let metadata = &loaded.file.metadata;
+    let chain = metadata.name.as_deref().unwrap_or(DEFAULT_NAME);
+    let in_cluster = Box::pin(read_cluster(connect, metadata.namespace.as_deref(), chain));
+    match source {
+        Source::Cluster => in_cluster.await,
+        Source::ClusterIfReachable => tokio::time::timeout(LOOKUP_TIMEOUT, in_cluster)
+            .await
+            .ok()
+            .flatten(),
+        Source::Folder(folder) => read_folder(folder, chain).await,
+        Source::Nowhere => None,
+    }
 }
 
 /// Selects in the catalog the builds that the chain records and that its file pins, except for the accepted plugins. Call it
@@ -73,24 +195,8 @@ pub async fn select(
     if pins.is_empty() && accepted.is_empty() && !catalog.has_other_builds() {
         return Ok(());
     }
-    let metadata = &loaded.file.metadata;
-    let chain = metadata.name.as_deref().unwrap_or(DEFAULT_NAME);
-    // A later step reads the revision again, and reports any error.
-    let in_cluster = Box::pin(cluster_revision(
-        connect,
-        metadata.namespace.as_deref(),
-        chain,
-    ));
-    let revision = match source {
-        Source::Cluster => in_cluster.await,
-        Source::ClusterIfReachable => {
-            let answer = tokio::time::timeout(LOOKUP_TIMEOUT, in_cluster).await;
-            answer.ok().flatten()
-        }
-        Source::Folder(folder) => folder_revision(folder, chain).await,
-        Source::Nowhere => None,
-    };
-    if let Some(revision) = revision {
+    if let Some(Stored { head, revision, .. }) = read(connect, source, loaded).await {
+        let chain = &head.chain;
         catalog.select_recorded(&revision, accepted);
         let builds = builds_of(&revision);
         for used in builds.iter().filter(|used| !accepted.contains(&used.name)) {
@@ -117,21 +223,26 @@ pub async fn select(
     Ok(())
 }
 
-async fn folder_revision(folder: &Folder, chain: &str) -> Option<Revision> {
+async fn read_folder(folder: &Folder, chain: &str) -> Option<Stored> {
     let state = folder.output().state(chain);
     if !state.is_dir() {
         return None;
     }
     let store = DirectoryStore::open(&state, chain).ok()?;
     let head = store.load_head().await.ok()??.head;
-    store.read_revision(head.revision).await.ok()
+    let revision = store.read_revision(head.revision).await.ok()?;
+    Some(Stored {
+        head,
+        revision,
+        builds: Builds::Folder(store),
+    })
 }
 
-async fn cluster_revision(
+async fn read_cluster(
     connect: &ConnectFlags,
     namespace: Option<&str>,
     chain: &str,
-) -> Option<Revision> {
+) -> Option<Stored> {
     let mut connection = Connection::open(connect).await.ok()?;
     if let Some(namespace) = namespace {
         connection = connection.in_namespace(namespace);
@@ -140,7 +251,12 @@ async fn cluster_revision(
     let (primary, head) = follow_reference(connection, chain, &silent).await.ok()?;
     let head = head?;
     let store = ClusterStore::new(&primary, chain, &head.uid, &primary.namespace);
-    store.read_revision(head.revision).await.ok()
+    let revision = store.read_revision(head.revision).await.ok()?;
+    Some(Stored {
+        head,
+        revision,
+        builds: Builds::Cluster(Box::new(store)),
+    })
 }
 
 /// Refuses a file that pins another build than `used`, the build of the chain.
@@ -175,7 +291,9 @@ fn check_pin(
 /// Refuses an accepted plugin that the chain does not use.
 pub fn check_accepted(accepted: &[String], resolved: &Resolved) -> Result<(), PluginBuildError> {
     let services = || resolved.all().chain(resolved.overrides.values());
-    let is_unused = |name: &&String| !services().any(|service| service.plugin.name() == *name);
+    let is_unused = |name: &&String| {
+        !services().any(|service| name.split('@').next() == Some(service.plugin.name()))
+    };
     let unused = accepted.iter().find(is_unused);
     unused.map_or(Ok(()), |name| Err(PluginBuildError::Unused(name.clone())))
 }

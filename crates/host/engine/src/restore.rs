@@ -168,6 +168,7 @@ async fn check(engine: &Engine, request: Request) -> Result<Plan> {
     let revision = revisions.find(|revision| revision.number == head.revision);
     let revision = revision.ok_or(RestoreError::RevisionMissing(head.revision))?;
     let mut file = file_of(&connection, &head, revision).await?;
+    checks::plugins(engine, &request, &mut file, revision, &records.folders).await?;
     if let Some(class) = &request.storage_class {
         moving::set_storage_class(&mut file.spec, class);
     }

@@ -140,7 +140,7 @@ pub(crate) async fn previous_configuration<S: Store>(
 }
 
 /// Lists what a rollback does not restore. Keys and the genesis block are created once, renewed certificates stay, other parties
-/// decide for themselves, and a cluster stores no plugin builds.
+/// decide for themselves, and built-in plugins belong to the binary.
 fn stays(then: (&Revision, &PublicData), now: (&Revision, &PublicData)) -> Vec<String> {
     let mut lines = vec!["keys, the genesis block and all data of the chain".to_owned()];
     let (old, new) = (then.1, now.1);

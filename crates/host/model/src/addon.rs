@@ -8,7 +8,26 @@ pub const ADDON: &str = "addon";
 /// Label of an add-on's pods: the name of the add-on.
 pub const LABEL: &str = "chain.dev/addon";
 
-/// Returns whether subjects of this kind belong to an add-on.
+/// Annotation of an add-on's Deployment: its replicas while it runs, if these are not one.
+pub const REPLICAS: &str = "chain.dev/replicas";
+/// The mark in the record of a stack's own subject whose kind is named `addon`.
+pub const STACK_MARK: &str = "chain.dev/of-stack";
+
+/// Returns the replicas of a workload that is not stopped.
+pub fn running_replicas(workload: &serde_json::Value) -> i64 {
+    crate::object::text(workload, &["metadata", "annotations", REPLICAS])
+        .parse()
+        .unwrap_or(1)
+}
+
+impl crate::state::SubjectRecord {
+    /// Returns whether the subject belongs to an add-on.
+    pub fn is_addon(&self) -> bool {
+        is_addon_kind(&self.kind) && !self.state.contains_key(STACK_MARK)
+    }
+}
+
+/// Returns whether add-ons use this kind. A stack may also name one of its kinds `addon`.
 pub fn is_addon_kind(kind: &str) -> bool {
     kind == ADDON || suffix(kind).is_some()
 }

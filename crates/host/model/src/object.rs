@@ -115,7 +115,12 @@ pub fn list<'a>(value: &'a Value, path: &[&str]) -> &'a [Value] {
 pub fn pod_spec_pointer(kind: &str) -> Option<&'static str> {
     match kind {
         "Pod" => Some("/spec"),
-        "StatefulSet" | "Deployment" | "DaemonSet" | "Job" => Some("/spec/template/spec"),
+        "StatefulSet"
+        | "Deployment"
+        | "DaemonSet"
+        | "Job"
+        | "ReplicaSet"
+        | "ReplicationController" => Some("/spec/template/spec"),
         "CronJob" => Some("/spec/jobTemplate/spec/template/spec"),
         _ => None,
     }

@@ -4,6 +4,8 @@
 //! Steps run in parallel. Exec, logs and http reach the plugin's own containers and ports (and ports that are
 //! open to clients); what a step may not do comes back as the outcome `forbidden`, and the plugin goes on from there.
 
+mod access;
+mod addon_steps;
 mod error;
 mod step_log;
 
@@ -18,6 +20,7 @@ use futures::stream::{FuturesUnordered, StreamExt as _};
 use serde_json::{Value, json};
 use tokio::sync::Mutex;
 
+use self::access::{AllowedTargets, settings};
 use self::step_log::StepLog;
 use super::restore_state::{operation_states, restore_facts, restore_public_data};
 use super::run_state::{RunState, ServiceView};
@@ -25,13 +28,13 @@ use super::secrets::{Consents, Secrets, WHOLE_CHAIN};
 use crate::service::ResolvedService;
 use crate::view::{hide_in_arguments, topology_for};
 use chain_model::state::{Head, PublicData};
-use chain_model::tls::{Identity, TlsSettings};
+use chain_model::tls::TlsSettings;
 use chain_process::log_target::STEP;
 use chain_runtime::contract::operate::{
     Act, Failure, Outcome, Report, Request, Response, Step, Turn,
 };
-use chain_runtime::contract::{Ref, Subject, Topology};
-use chain_runtime::{GuestView as _, Runtime, Sandbox};
+use chain_runtime::contract::{Subject, Topology};
+use chain_runtime::{Runtime, Sandbox};
 
 pub use error::OperateError;
 
@@ -232,7 +235,7 @@ async fn run_in_sandbox<A: StepExecutor>(
     };
     let mut args = start.args;
     if !operation.hook.is_empty() {
-        hide_in_arguments(service, &mut args);
+        hide_in_arguments(service, scope.topology, &mut args);
     }
     let request = Request {
         operation: operation.name.clone(),
@@ -323,54 +326,6 @@ fn operation_view(
     Arc::new(view.for_whole_chain(operation.secrets_of == WHOLE_CHAIN))
 }
 
-/// Which containers and ports the steps of an operation may use.
-struct AllowedTargets {
-    containers: BTreeSet<String>,
-    ports: BTreeMap<String, u16>,
-}
-
-impl AllowedTargets {
-    /// A container is reached if it is the plugin's main one and nobody else's, or if the user granted `exec:<container>`;
-    /// a port if the plugin alone declares its number, if it is open to clients, or if its own plugin names the role among its
-    /// operators.
-    fn new(
-        service: &ResolvedService,
-        services: &[ResolvedService],
-        operation: &Operation,
-        granted: &BTreeSet<String>,
-    ) -> Self {
-        // The ports and containers of an add-on must not hide those of the stack, or of another add-on.
-        let visible = || {
-            let all = services.iter();
-            all.filter(|other| !other.is_addon() || other.key() == service.key())
-        };
-        let others = || visible().filter(|other| other.key() != service.key());
-        let own = service.plugin.descriptor.container.clone();
-        let own_alone = others().all(|other| other.plugin.descriptor.container != own);
-        let containers = operation
-            .exec
-            .iter()
-            .filter(|name| {
-                (**name == own && own_alone) || granted.contains(&format!("exec:{name}"))
-            })
-            .cloned()
-            .collect();
-        let own_ports = service.plugin.descriptor.ports.iter().filter(|port| {
-            others()
-                .flat_map(|other| &other.plugin.descriptor.ports)
-                .all(|theirs| theirs.number != port.number && theirs.name != port.name)
-        });
-        let open = visible()
-            .flat_map(|other| &other.plugin.descriptor.ports)
-            .filter(|port| port.reach == "clients" || port.operators.contains(&service.role));
-        let ports = own_ports
-            .chain(open)
-            .map(|port| (port.name.clone(), port.number))
-            .collect();
-        Self { containers, ports }
-    }
-}
-
 /// The failure of a step.
 pub fn failure(kind: &str, message: impl Into<String>) -> Failure {
     Failure {
@@ -431,6 +386,28 @@ async fn carry_out<A: StepExecutor>(
         return Err(failure(
             "forbidden",
             format!("`{}` is of another party", step.on),
+        ));
+    }
+    let is_granted = |permission: &str| {
+        scope
+            .granted
+            .get(service.plugin.name())
+            .is_some_and(|granted| granted.contains(permission))
+    };
+    if service.is_addon()
+        && !addon_steps::is_allowed(
+            &service.instance,
+            chain_runtime::addon::addon_of(on),
+            &step.act,
+            is_granted,
+        )
+    {
+        return Err(failure(
+            "forbidden",
+            format!(
+                "add-on {} may not run this step on `{}`",
+                service.instance, step.on
+            ),
         ));
     }
     if !step.says.is_empty() {
@@ -506,39 +483,6 @@ async fn carry_out<A: StepExecutor>(
             executor.other(on, &kind, argument).await
         }
     }
-}
-
-/// The TLS settings of a request. The plugin only refers to the client's key: it goes from the vault to the connection, and no
-/// plugin sees it.
-fn settings(
-    tls: &chain_runtime::contract::operate::Tls,
-    view: &ServiceView,
-) -> Result<TlsSettings, Failure> {
-    let bytes = |from: &Ref| {
-        view.kept(from)
-            .map_err(|why| failure("forbidden", why))?
-            .ok_or_else(|| {
-                failure(
-                    "not-found",
-                    format!(
-                        "secret `{}` of {} for {} is not available to this operation; list it under `secrets` in the descriptor",
-                        from.name, from.role, from.subject
-                    ),
-                )
-            })
-    };
-    let identity = match &tls.identity {
-        Some((certificates, key)) => Some(Identity {
-            certificates: bytes(certificates)?,
-            key: bytes(key)?,
-        }),
-        None => None,
-    };
-    Ok(TlsSettings {
-        server_name: tls.server_name.clone(),
-        roots: tls.roots.clone(),
-        identity,
-    })
 }
 
 /// The operations for `hook`, each with its service.

@@ -302,7 +302,12 @@ impl ServiceView {
                     || self.run_state.is_ancestor(&from.subject, &current)
                     || self.run_state.is_ancestor(&current, &from.subject)
             }
-            _ => from.subject == current,
+            // The pods of an add-on share its keys.
+            _ => {
+                from.subject == current
+                    || (own
+                        && chain_model::addon::owner_of_id(&from.subject) == Some(&self.instance))
+            }
         };
         in_reach && (own || self.takes.contains(&(from.role.clone(), from.name.clone())))
     }

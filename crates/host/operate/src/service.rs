@@ -23,12 +23,14 @@ pub struct ResolvedService {
     pub images: Vec<(String, String)>,
     /// Kubernetes `resources` of its main container; null for the descriptor's.
     pub resources: Value,
+    /// Whether the entry is in `spec.addons`. A stack may also name one of its roles `addon`.
+    pub is_addon: bool,
 }
 
 impl ResolvedService {
     /// Whether this is an add-on. Its instance is then the add-on's name.
     pub fn is_addon(&self) -> bool {
-        self.role == chain_runtime::addon::ROLE
+        self.is_addon
     }
 
     /// `role`, or `role/instance` when the instance has a name of its own.
@@ -83,6 +85,8 @@ pub struct Options {
     pub secret: BTreeMap<String, Secret>,
     /// The names of the options that the user set.
     pub given: BTreeSet<String>,
+    /// The settings in the spec, such as `options/rate`, `image` or `images/proxy`, each with whether a flag has set it.
+    pub listed: BTreeMap<String, bool>,
 }
 
 impl Options {

@@ -2,12 +2,12 @@
 
 use std::borrow::Cow;
 
-use chain_model::addon::{is_addon_kind, owner, owner_of_id};
 use chain_runtime::contract::{Subject, Topology};
 use serde_json::{Value, json};
 
 use crate::service::ResolvedService;
 use crate::service::service_spec;
+use chain_runtime::addon::addon_of;
 
 /// The kind with which an add-on selects all pods of any stack.
 const NODE: &str = "node";
@@ -15,9 +15,15 @@ const NODE: &str = "node";
 /// Returns the kind that a subject has for a plugin, or `None` if the plugin does not see the subject.
 pub fn kind_for<'a>(service: &ResolvedService, subject: &'a Subject) -> Option<&'a str> {
     let kind = subject.kind.as_str();
-    if is_addon_kind(kind) {
-        return is_own(service, owner(kind, &subject.name)).then_some(kind);
+    if let addon @ Some(_) = addon_of(subject) {
+        return is_own(service, addon).then_some(kind);
     }
+    // For an add-on, the kind `addon` means its own subject.
+    let kind = if service.is_addon() && chain_model::addon::is_addon_kind(kind) {
+        "stack-addon"
+    } else {
+        kind
+    };
     let lists = |kind: &str| {
         let mut listed = service.plugin.descriptor.on.values().flatten();
         listed.any(|it| it == kind)
@@ -36,7 +42,7 @@ pub fn topology_for<'a>(
     all: &'a Topology,
     connect: Option<&Value>,
 ) -> Cow<'a, Topology> {
-    if !service.is_addon() && !all.subjects.iter().any(|it| is_addon_kind(&it.kind)) {
+    if !service.is_addon() && !all.subjects.iter().any(|it| addon_of(it).is_some()) {
         return Cow::Borrowed(all);
     }
     let mut seen = all.clone();
@@ -56,13 +62,15 @@ pub fn topology_for<'a>(
 }
 
 /// Removes the subjects that a plugin does not see from the lists of IDs in a hook's arguments.
-pub(crate) fn hide_in_arguments(service: &ResolvedService, arguments: &mut Value) {
+pub(crate) fn hide_in_arguments(service: &ResolvedService, all: &Topology, arguments: &mut Value) {
+    let hidden: Vec<&Subject> = all
+        .subjects
+        .iter()
+        .filter(|subject| kind_for(service, subject).is_none())
+        .collect();
     for key in ["ready", "running"] {
         if let Some(Value::Array(ids)) = arguments.get_mut(key) {
-            ids.retain(|id| {
-                let addon = id.as_str().and_then(owner_of_id);
-                addon.is_none() || is_own(service, addon)
-            });
+            ids.retain(|id| hidden.iter().all(|subject| *id != subject.id));
         }
     }
 }

@@ -22,6 +22,8 @@ pub fn point(name: fmt::Arguments<'_>) {
     use std::sync::atomic::{AtomicU64, Ordering};
 
     static PASSED: AtomicU64 = AtomicU64::new(0);
+    static CRASH_MATCHES: AtomicU64 = AtomicU64::new(0);
+    static HOLD_MATCHES: AtomicU64 = AtomicU64::new(0);
 
     if tokio::task::try_id().is_some() {
         return;
@@ -38,14 +40,11 @@ pub fn point(name: fmt::Arguments<'_>) {
             let _ = file.write_all(line.as_bytes());
         }
     }
-    let stop = std::env::var("CHAIN_CRASH_AT")
-        .ok()
-        .and_then(|at| at.parse::<u64>().ok());
-    if stop == Some(number) {
+    if is_selected("CHAIN_CRASH_AT", &CRASH_MATCHES, &name.to_string()) {
         // No unwinding and no destructors: as a kill would have it.
         std::process::exit(EXIT_CODE);
     }
-    if is_hold_point(&name.to_string())
+    if is_selected("CHAIN_HOLD_AT", &HOLD_MATCHES, &name.to_string())
         && let Some(file) = std::env::var_os("CHAIN_HOLD_FILE")
         && std::fs::write(&file, "").is_ok()
     {
@@ -55,18 +54,16 @@ pub fn point(name: fmt::Arguments<'_>) {
     }
 }
 
-/// Counts the points that have the words of `CHAIN_HOLD_AT`, and returns whether this point also has its number.
+/// Counts the points that have the words in `variable`, and returns whether this point also has its number.
 #[cfg(feature = "crash-points")]
-fn is_hold_point(name: &str) -> bool {
-    use std::sync::atomic::{AtomicU64, Ordering};
+fn is_selected(variable: &str, matches: &std::sync::atomic::AtomicU64, name: &str) -> bool {
+    use std::sync::atomic::Ordering;
 
-    static MATCHED: AtomicU64 = AtomicU64::new(0);
-
-    let selector = std::env::var("CHAIN_HOLD_AT").unwrap_or_default();
+    let selector = std::env::var(variable).unwrap_or_default();
     let mut words = selector.split(',');
     let number = words.next().and_then(|number| number.parse().ok());
     words.all(|word| name.contains(word))
-        && number == Some(MATCHED.fetch_add(1, Ordering::SeqCst) + 1)
+        && number == Some(matches.fetch_add(1, Ordering::SeqCst) + 1)
 }
 
 /// Passes one crash point: nothing, in this build.

@@ -8,6 +8,7 @@ use serde_json::{Map, Value, json};
 use super::options::{is_secret, properties};
 use super::resolve::STACK_ROLE;
 use chain_model::spec::schema::{host_schema, service, services};
+use chain_model::spec::shared_keys;
 use chain_runtime::{Catalog, SharedPlugin};
 
 /// The whole schema. `options` are those of the stack that the file names, and of the plugin that fills a role there.
@@ -54,6 +55,12 @@ fn add_keys(keys: &mut Map<String, Value>, stacks: &[&Descriptor], catalog: &Cat
         for kind in stack.kinds.iter().filter(|it| !it.key.is_empty()) {
             let summary = format!("{} ({})", kind.summary, stack.stack);
             let added = || json!({"description": summary.trim()});
+            if shared_keys::KEYS.contains(&kind.key.as_str())
+                && let Some(of_host) = keys.remove(&kind.key)
+            {
+                keys.entry(shared_keys::qualified(&kind.key))
+                    .or_insert(json!({"anyOf": [of_host, {"type": "null"}]}));
+            }
             keys.entry(kind.key.as_str()).or_insert_with(added);
         }
     }

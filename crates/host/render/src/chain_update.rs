@@ -45,6 +45,7 @@ use chain_model::state::{ClusterRecord, Head, Inventory, Phase, Revision, Store,
 use chain_runtime::Runtime;
 
 pub use chain_transaction::LOCK_MS;
+pub(crate) use checks::recorded_entry;
 #[allow(deprecated)]
 pub use commit::{acquire, finish};
 pub use defaults::keep_previous;
@@ -118,6 +119,10 @@ pub struct Prepared {
     pub added_hosts: BTreeSet<String>,
     /// The voters of each consensus, as the records have them.
     pub quorums: Vec<Group>,
+    /// The builds of third-party plugins that the chain does not store yet.
+    pub builds: Vec<Vec<u8>>,
+    /// One line for each default that changes, and for each image that an upgrade keeps.
+    pub changed_defaults: Vec<String>,
 }
 
 /// Reads what is known and computes everything. Writes nothing.
@@ -147,6 +152,14 @@ pub async fn prepare_from<S: Store>(
     let (last, mut public) = load_last_revision(store, &head).await?;
     public.init_limits |= super::init_limits::can_enable(&resolved.spec, last.as_ref());
     public.architecture_affinity |= last.is_none();
+    head::forget_purged(&head, &mut public);
+    let is_from_git = stored
+        .as_ref()
+        .is_some_and(|stored| stored.version.is_from_git());
+    let with_kept = last
+        .as_ref()
+        .and_then(|last| crate::settings::keep_defaults(resolved, last));
+    let resolved = with_kept.as_ref().unwrap_or(resolved);
     let with_platforms = crate::platform::with_recorded(resolved, last.as_ref());
     let resolved = with_platforms.as_ref().unwrap_or(resolved);
     let with_defaults = last
@@ -273,7 +286,10 @@ pub async fn prepare_from<S: Store>(
     addons::layout::add(&mut shape, &mut parts, resolved, &for_addons);
     shape.connect_secrets = connect_secrets.objects;
     shape.schedules = crate::schedules::objects(&resolved.spec, &shape, phase == Phase::Stopped);
+    (shape.is_stopped, shape.removed) = (phase == Phase::Stopped, head::removed_pods(&head));
     super::local_folder::load_stored(store, resolved, &head, &outcome.public, &mut shape).await?;
+    let builds =
+        crate::stored_builds::add(resolved, &known.public.folders, !is_from_git, &mut outcome)?;
     let assembled =
         manifest::assemble(&shape, parts, &new_secrets(&outcome)).map_err(|problems| {
             ChainUpdateError::Objects {
@@ -286,11 +302,14 @@ pub async fn prepare_from<S: Store>(
     outcome.notes.extend(unused);
     outcome
         .notes
-        .extend(crate::platform::unused_routes(resolved, objects));
+        .extend(crate::platform::unused_routes(resolved, objects).filter(|_| !shape.is_partial));
     let mut claims = assembled.claims;
     claims.extend(node_port_claims(&assembled.objects));
     let mut inventory: Inventory = assembled.objects.iter().map(Finished::id).collect();
     inventory.extend(connect_secrets.unchanged);
+    if let Some(last) = last.as_ref().filter(|_| shape.is_partial) {
+        inventory.clone_from(&last.inventory);
+    }
     let mut revision = Revision {
         number: head.revision,
         created_ms: now_ms,
@@ -298,6 +317,7 @@ pub async fn prepare_from<S: Store>(
         tool: env!("CARGO_PKG_VERSION").to_owned(),
         command: None,
         spec,
+        settings: Some(crate::settings::record(resolved, last.as_ref())),
         metadata: Some(differs::metadata(resolved)),
         lock: resolved.lock.clone(),
         public: public_digest(&outcome.public)?,
@@ -310,7 +330,15 @@ pub async fn prepare_from<S: Store>(
             || last.public != revision.public
             || last.inventory != revision.inventory
     });
-    let is_new = changes_output || last.as_ref().is_some_and(|last| last.lock != revision.lock);
+    // The user may set a value that equals its default, so that an upgrade keeps it.
+    let pins_value = verb == Verb::Apply
+        && !is_from_git
+        && last
+            .as_ref()
+            .is_some_and(|last| last.settings.is_some() && last.settings != revision.settings);
+    let is_new = changes_output
+        || pins_value
+        || last.as_ref().is_some_and(|last| last.lock != revision.lock);
     if is_new {
         revision.number = head.revision.saturating_add(1);
     }
@@ -339,6 +367,10 @@ pub async fn prepare_from<S: Store>(
         changed_options,
         added_hosts,
         quorums: identity.quorums,
+        builds,
+        changed_defaults: last
+            .map(|last| crate::settings::describe_changes(resolved, &last))
+            .unwrap_or_default(),
     })
 }
 

@@ -19,6 +19,7 @@ use super::resolve::Resolved;
 use super::restore_state::restore_facts;
 use super::run_state::{RunState, ServiceView};
 use super::secrets::Consents;
+use chain_model::spec::{ChainFile, ChainSpec};
 use chain_model::spec::{LoadedSpec, RawFile, SpecError};
 use chain_model::state::bundle::{self, Bundle};
 use chain_process::suggestion::suggest;
@@ -202,12 +203,21 @@ pub fn convert(
         plugin: plugin.name().to_owned(),
         cause: fault.to_string(),
     };
-    let tree: Value = serde_json::from_str(&json).map_err(no_chain)?;
+    let mut tree: Value = serde_json::from_str(&json).map_err(no_chain)?;
     let made = if tree.get("kind").and_then(Value::as_str) == Some(bundle::KIND) {
         ConvertedFile::Bundle(Box::new(serde_json::from_value(tree).map_err(no_chain)?))
     } else {
+        let spec = tree.as_object_mut().and_then(|file| file.remove("spec"));
+        let spec = spec
+            .map(ChainSpec::from_json)
+            .transpose()
+            .map_err(no_chain)?
+            .unwrap_or_default();
         ConvertedFile::Chain(Box::new(LoadedSpec {
-            file: serde_json::from_value(tree).map_err(no_chain)?,
+            file: ChainFile {
+                spec,
+                ..serde_json::from_value(tree).map_err(no_chain)?
+            },
             path: Some(path),
             ..LoadedSpec::default()
         }))

@@ -111,7 +111,7 @@ fn options_in<'a>(spec: &'a mut ChainSpec, key: &str) -> Option<&'a mut Map<Stri
         return Some(&mut spec.options);
     }
     let (role, instance) = split_key(key);
-    if role == chain_runtime::addon::ROLE {
+    if role == chain_runtime::addon::ROLE && spec.addon(instance).is_some() {
         let mut addons = spec.addons.iter_mut();
         let entry = addons.find(|it| it.name.as_deref() == Some(instance))?;
         return Some(&mut entry.options);
@@ -195,6 +195,12 @@ impl Resolved {
                 services.extend(self.services.iter_mut().filter(|it| it.key() == key));
                 let of_nodes = self.overrides.iter_mut();
                 services.extend(of_nodes.filter(|((_, of), _)| of == key).map(|(_, it)| it));
+            }
+            // Only the user can give an existing object to a plugin.
+            if services.iter().any(|service| {
+                crate::options::existing_kind(&service.plugin.descriptor.options, option).is_some()
+            }) {
+                return;
             }
             let resolved = services
                 .into_iter()

@@ -49,16 +49,29 @@ pub fn expand(
 ) -> Result<Vec<Subject>, PluginError> {
     let input = spec_for_stack(resolved, &foreign);
     let text = serde_json::to_string(&input).unwrap_or_default();
+    let is_of_stack = |kind: &str| {
+        !is_addon_kind(kind)
+            || resolved
+                .stack
+                .plugin
+                .descriptor
+                .kinds
+                .iter()
+                .any(|own| own.name == kind)
+    };
+    let is_of_addon = |id| {
+        chain_model::addon::owner_of_id(id).is_some_and(|name| resolved.spec.addon(name).is_some())
+    };
     let known: Vec<Subject> = head
         .iter()
         .flat_map(|head| &head.subjects)
-        .filter(|(_, record)| !is_addon_kind(&record.kind))
+        .filter(|(id, record)| is_of_stack(&record.kind) && !is_of_addon(id))
         .map(|(id, record)| recorded_subject(id, record))
         .collect();
     let next: Vec<(String, u32)> = head
         .iter()
         .flat_map(|head| &head.next)
-        .filter(|(kind, _)| !is_addon_kind(kind))
+        .filter(|(kind, _)| is_of_stack(kind))
         .map(|(kind, number)| (kind.clone(), *number))
         .collect();
     let mut sandbox = Sandbox::new(runtime, &resolved.stack.plugin, Arc::new(EmptyView))?;

@@ -21,7 +21,6 @@ use super::disruption::members;
 use super::output_dir::OutputFile;
 use crate::manifest::names::short_hash;
 use crate::manifest::{Object, yaml};
-use chain_model::addon::is_addon_kind;
 use chain_model::gitops_annotations::{FOLDER_ANNOTATION, KEEP_ANNOTATIONS};
 use chain_model::object::{list, set, text};
 use chain_model::state::labels::{HEAD, RECORD};
@@ -181,9 +180,21 @@ impl GitOpsSource<'_> {
         steps
     }
 
-    /// Whether an object's health depends on an add-on: its workload, its claims, or its external Service.
+    /// Whether an object's health depends on an add-on: its workload, its Jobs, its claims, or its external Service.
     fn is_addon_health(&self, object: &Object) -> bool {
-        let addons = self.subjects.iter().filter(|it| is_addon_kind(&it.kind));
+        // A Job may wait for the add-on's own pods.
+        let is_of_addon = chain_model::object::get(
+            &object.value,
+            &["metadata", "labels", chain_model::addon::LABEL],
+        )
+        .is_some();
+        if is_of_addon && object.kind() == "Job" {
+            return true;
+        }
+        let addons = self
+            .subjects
+            .iter()
+            .filter(|it| chain_runtime::addon::addon_of(it).is_some());
         let mut workloads = addons.filter_map(|it| it.workload.as_deref()?.split_once('/'));
         workloads.any(
             |(_, name)| match (object.kind(), object.name().strip_prefix(name)) {

@@ -180,6 +180,7 @@ mod tests {
         };
         let text = serde_json::to_string(&descriptor).unwrap();
         ResolvedService {
+            is_addon: false,
             role: role.to_owned(),
             instance: role.to_owned(),
             plugin: Arc::new(Plugin::built_in(&text, "sha256:0", Code::Ready(b"")).unwrap()),

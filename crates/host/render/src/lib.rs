@@ -35,8 +35,10 @@ pub mod resolve;
 pub mod restore_state;
 pub mod run;
 pub mod schedules;
+pub mod settings;
 pub mod shape;
 pub mod stopped;
+mod stored_builds;
 mod unused;
 mod user_text;
 

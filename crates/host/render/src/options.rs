@@ -60,6 +60,48 @@ pub const NAME_TAKEN: &str = "x-chain-name-taken";
 /// The key in an option's schema for its default in earlier releases. A chain that has this value keeps it.
 pub const PREVIOUS_DEFAULT: &str = "x-chain-previous-default";
 
+/// The key in an option's schema that lists its former names.
+pub const ALIASES: &str = "x-chain-aliases";
+
+/// Returns the former names of an option.
+pub fn aliases(property: &Value) -> impl Iterator<Item = &str> {
+    chain_model::object::list(property, &[ALIASES])
+        .iter()
+        .filter_map(Value::as_str)
+}
+
+/// Gives options their current names. A value under the current name wins.
+pub(crate) fn rename(schema: &Value, options: &mut Map<String, Value>) {
+    for (name, property) in properties(schema) {
+        let suffixes: &[&str] = if is_secret(property) {
+            &["", "File", "Env"]
+        } else {
+            &[""]
+        };
+        for (alias, suffix) in
+            aliases(property).flat_map(|alias| suffixes.iter().map(move |suffix| (alias, suffix)))
+        {
+            if let Some(value) = options.remove(&format!("{alias}{suffix}")) {
+                options.entry(format!("{name}{suffix}")).or_insert(value);
+            }
+        }
+    }
+}
+
+/// Whether an option is immutable after the chain is created.
+pub(crate) fn is_fixed(property: &Value) -> bool {
+    property.get("x-chain-fixed") == Some(&Value::Bool(true))
+}
+
+/// Returns the kind of the user's object that an option names.
+pub(crate) fn existing_kind(schema: &Value, option: &str) -> Option<&'static str> {
+    match chain_model::object::text(schema, &["properties", option, "format"]) {
+        "existing-secret" => Some("Secret"),
+        "existing-configmap" => Some("ConfigMap"),
+        _ => None,
+    }
+}
+
 /// The stack's hint under [`NAME_TAKEN`]; empty when it has none.
 pub fn name_taken(schema: &Value) -> &str {
     properties(schema)

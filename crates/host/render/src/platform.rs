@@ -8,6 +8,7 @@ use serde::Deserialize as _;
 
 use crate::Resolved;
 use crate::manifest::{ChainLayout, Finished};
+use chain_model::spec::shared_keys::host_value;
 
 /// Returns the platform that a revision records for a cluster.
 pub fn recorded(revision: &Revision, cluster: &str) -> Option<Platform> {
@@ -15,7 +16,7 @@ pub fn recorded(revision: &Revision, cluster: &str) -> Option<Platform> {
         "" => &revision.spec,
         name => get(&revision.spec, &["clusters", name])?,
     };
-    Platform::deserialize(settings.get("platform")?).ok()
+    Platform::deserialize(host_value(settings, "platform")?).ok()
 }
 
 /// Returns the spec with the recorded platforms, if it omits one of them.

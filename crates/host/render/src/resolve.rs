@@ -108,6 +108,39 @@ impl Resolved {
         std::iter::once(&self.stack).chain(&self.services)
     }
 
+    /// Returns the existing objects that the user gives to plugins, as plugin, kind and name. A plugin's default is no such object.
+    pub fn existing_objects(&self) -> BTreeSet<(String, &'static str, String)> {
+        let objects = self
+            .all()
+            .chain(self.overrides.values())
+            .flat_map(|service| {
+                let schema = &service.plugin.descriptor.options;
+                let options = crate::options::properties(schema)
+                    .filter(|(_, property)| property.get("default").is_none());
+                options.filter_map(move |(option, _)| {
+                    let kind = crate::options::existing_kind(schema, option)?;
+                    Some((
+                        service.plugin.name().to_owned(),
+                        kind,
+                        service.options.public.get(option)?.as_str()?.to_owned(),
+                    ))
+                })
+            });
+        // Only the host mounts key Secrets.
+        objects
+            .filter(|(_, _, name)| !crate::shape::is_vault_name(name))
+            .collect()
+    }
+
+    /// Returns the builds that placeholders replace.
+    pub fn placeholders(&self) -> impl Iterator<Item = &chain_model::spec::OutsidePlugin> {
+        self.spec.plugins.iter().filter(|build| {
+            self.all().any(|service| {
+                service.plugin.is_placeholder() && service.plugin.name() == build.name
+            })
+        })
+    }
+
     /// The other clusters in the spec, still without the UIDs of their namespaces.
     pub fn clusters(&self) -> BTreeMap<String, ClusterRecord> {
         let record = |entry: &ClusterEntry| ClusterRecord {
@@ -155,6 +188,7 @@ pub fn resolve(inputs: Inputs, catalog: &mut Catalog) -> Result<Resolved, Resolv
         mut loaded,
         namespace,
     } = inputs;
+    yield_keys(&mut loaded.file.spec, catalog);
     loaded.check()?;
     values::check(&loaded)?;
     let mut spec = loaded.file.spec.clone();
@@ -271,9 +305,11 @@ pub fn resolve(inputs: Inputs, catalog: &mut Catalog) -> Result<Resolved, Resolv
                 )?,
                 None => base.plugin.clone(),
             };
+            let mut given = given.clone();
+            crate::options::rename(&plugin.descriptor.options, &mut given.options);
             let mut merged = merged(
                 chain_wide.get(key),
-                given,
+                &given,
                 plugin.name() == base.plugin.name(),
             );
             let schema = &plugin.descriptor.options;
@@ -353,6 +389,20 @@ pub fn resolve(inputs: Inputs, catalog: &mut Catalog) -> Result<Resolved, Resolv
         },
         accepted_plugins: loaded.accepted_plugins,
     })
+}
+
+/// Leaves the keys of a spec that its stack declares to the stack. An unknown stack is reported when the spec is resolved.
+pub fn yield_keys(spec: &mut ChainSpec, catalog: &mut Catalog) {
+    let stack = spec.stack.as_ref().map(|name| {
+        if is_file_name(name) {
+            catalog.find(name)
+        } else {
+            catalog.stack(name)
+        }
+    });
+    if let Some(Ok(stack)) = stack {
+        spec.yield_keys(stack.descriptor.kinds.iter().map(|kind| kind.key.as_str()));
+    }
 }
 
 fn stacks(catalog: &Catalog) -> impl Iterator<Item = &str> {

@@ -14,6 +14,8 @@ use chain_plugin_sdk::descriptor::Operation;
 use serde_json::{Value, json};
 
 use crate::manifest::{ChainLayout, harden_containers, harden_pod};
+use chain_model::spec::schedule::{APPROVAL_VARIABLE, Approval};
+use chain_model::state::labels::CHAIN;
 
 pub use chain_transaction::amend::affects_schedules as is_affected;
 
@@ -74,7 +76,7 @@ pub(crate) fn objects(spec: &ChainSpec, layout: &ChainLayout, is_stopped: bool) 
                 "suspend": schedule.suspend || is_stopped,
                 "concurrencyPolicy": "Forbid",
                 "successfulJobsHistoryLimit": 1,
-                "jobTemplate": {"metadata": {"labels": labels}, "spec": {
+                "jobTemplate": {"metadata": {"labels": {LABEL: key, CHAIN: layout.chain}}, "spec": {
                     // A retry also starts the node that a killed backup left stopped.
                     "backoffLimit": 2,
                     "activeDeadlineSeconds": u64::from(schedule.deadline_minutes) * 60,
@@ -136,6 +138,23 @@ fn pod(key: &str, schedule: &Schedule, spec: &ChainSpec, layout: &ChainLayout) -
         "terminationMessagePolicy": "FallbackToLogsOnError",
         "volumeMounts": [{"name": "tmp", "mountPath": "/tmp"}],
     });
+    let granted = |name: &str| layout.granted.get(name).cloned().unwrap_or_default();
+    let approval = Approval {
+        builds: spec
+            .plugins
+            .iter()
+            .filter_map(|build| Some((build.digest.clone()?, granted(&build.name))))
+            .collect(),
+        patches: granted(crate::manifest::PATCHES),
+    };
+    if approval != Approval::default() {
+        push(
+            &mut container,
+            &[],
+            "env",
+            json!({"name": APPROVAL_VARIABLE, "value": json!(approval).to_string()}),
+        );
+    }
     if !schedule.resources.is_null() {
         set(&mut container, &[], "resources", schedule.resources.clone());
     }

@@ -38,6 +38,13 @@ pub fn vault_name(chain: &str, subject: &str, version: u32) -> String {
     )
 }
 
+/// Returns whether a name has the form that [`vault_name`] returns.
+pub(crate) fn is_vault_name(name: &str) -> bool {
+    let words: Vec<&str> = name.split('-').collect();
+    name.contains("-vault-")
+        && matches!(words.as_slice(), [.., hash, version] if hash.len() == 6 && hex::decode(hash).is_ok() && version.parse::<u32>().is_ok())
+}
+
 /// What else the objects depend on: the chain's UID, the user's grants, which nodes are stopped, and the voters.
 #[derive(Debug, Default)]
 pub struct Identity {
@@ -115,6 +122,7 @@ pub fn shape(
             })
             .collect(),
         secrets: named_secrets(resolved, outcome),
+        existing: resolved.existing_objects(),
         init_limits: outcome.public.init_limits,
         ..ChainLayout::default()
     };
@@ -252,7 +260,7 @@ fn settings(
                 },
                 roles,
             };
-            let addon = chain_model::addon::owner(&subject.kind, &subject.name);
+            let addon = chain_runtime::addon::addon_of(subject);
             if let Some(addon) = addon.and_then(|name| spec.addon(name)) {
                 apply_addon_settings(&mut settings, spec, addon);
             }

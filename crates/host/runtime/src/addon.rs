@@ -7,6 +7,7 @@ use chain_model::spec::names::invalid_label;
 use chain_plugin_sdk::descriptor::{Descriptor, Phase};
 
 use super::catalog::{fits_release, is_made_for};
+use crate::contract::Subject;
 
 pub use chain_model::addon::ADDON as ROLE;
 
@@ -27,7 +28,15 @@ const HOOKS: [&str; 2] = ["connect", "status"];
 /// The longest suffix of a kind `addon.SUFFIX`.
 const MAX_SUFFIX: usize = 10;
 
-/// Returns whether a plugin is an add-on.
+/// The `extra` of an add-on's subjects. The kind alone does not identify them, because a stack may have a kind `addon`.
+pub const EXTRA: &str = r#"{"chain.dev/addon":true}"#;
+
+/// Returns the name of the add-on that owns a subject.
+pub fn addon_of(subject: &Subject) -> Option<&str> {
+    chain_model::addon::owner(&subject.kind, &subject.name).filter(|_| subject.extra == EXTRA)
+}
+
+/// Returns whether a plugin has the role `addon`. [`Catalog::is_addon`](crate::Catalog::is_addon) also considers its stack.
 pub fn is_addon(plugin: &Descriptor) -> bool {
     plugin.role == ROLE
 }
@@ -85,6 +94,15 @@ pub fn violations(addon: &Descriptor) -> Vec<(String, String)> {
         }
     }
     found
+}
+
+/// Returns whether a stack has its own role named `addon`.
+pub fn is_role_of(stack: &Descriptor) -> bool {
+    stack
+        .releases
+        .values()
+        .flat_map(|release| &release.roles)
+        .any(|role| role.name == ROLE)
 }
 
 #[cfg(test)]

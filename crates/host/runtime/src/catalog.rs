@@ -26,6 +26,8 @@ pub struct Catalog {
     unusable: BTreeMap<String, String>,
     /// For each name whose build was selected for a chain: the default build, if there is one.
     displaced: BTreeMap<String, Option<SharedPlugin>>,
+    /// The stored builds that this process has accepted. All clones share them.
+    accepted: Arc<std::sync::Mutex<Vec<SharedPlugin>>>,
     /// The folder of kept builds, and those builds once they were read.
     kept: Option<(KeptBuilds, Arc<OnceLock<Vec<SharedPlugin>>>)>,
 }
@@ -190,6 +192,13 @@ impl Catalog {
         plugin.stack == stack
             || plugin.stack == super::addon::ANY_STACK
             || stacks.any(|it| it.stack == stack && is_made_for(plugin, it))
+    }
+
+    /// Whether a plugin is an add-on, and does not fill a role that its stack has named `addon`.
+    pub fn is_addon(&self, plugin: &Descriptor) -> bool {
+        let mut stacks = self.stacks().map(|stack| &stack.descriptor);
+        super::addon::is_addon(plugin)
+            && !stacks.any(|stack| stack.stack == plugin.stack && super::addon::is_role_of(stack))
     }
 
     /// Those that fill `role` of `stack`.

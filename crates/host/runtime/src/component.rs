@@ -1,6 +1,7 @@
 //! A plugin: a component with its digest and descriptor, compiled at the latest when it is first called.
 
 use std::borrow::Cow;
+use std::collections::BTreeSet;
 use std::io::Read as _;
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, OnceLock, PoisonError};
@@ -39,6 +40,10 @@ enum Source {
     Component(Vec<u8>),
     /// The file of an installed component. It is read when the component has to be compiled.
     Installed(PathBuf),
+    /// A component that a chain stores and the user has accepted, with the permissions that it then received.
+    Accepted(Vec<u8>, BTreeSet<String>),
+    /// No code. See [`crate::placeholder`].
+    Placeholder,
 }
 
 /// Limits of one plugin's sandbox.
@@ -205,6 +210,44 @@ impl Plugin {
         Ok(Self::new(descriptor, digest, what, contract, source))
     }
 
+    pub(crate) fn placeholder(descriptor: Descriptor, digest: String) -> Self {
+        Self::new(
+            descriptor,
+            digest,
+            "placeholder",
+            contract_version::HOST,
+            Source::Placeholder,
+        )
+    }
+
+    /// Whether it only stands in for an add-on, and has no code.
+    pub fn is_placeholder(&self) -> bool {
+        matches!(self.source, Source::Placeholder)
+    }
+
+    /// Turns a component that was read from a chain into an accepted build with these permissions.
+    pub(crate) fn accepted(mut self, permissions: BTreeSet<String>) -> Self {
+        if let Source::Component(bytes) = self.source {
+            self.source = Source::Accepted(bytes, permissions);
+        }
+        self
+    }
+
+    /// The permissions of a stored build that this process has accepted.
+    pub fn accepted_permissions(&self) -> Option<&BTreeSet<String>> {
+        match &self.source {
+            Source::Accepted(_, permissions) => Some(permissions),
+            _ => None,
+        }
+    }
+
+    /// The bytes to store with a chain. None for a built-in plugin, and for a component above the limit.
+    pub fn storable(&self) -> Result<Option<Cow<'_, [u8]>>, PluginError> {
+        Ok(self
+            .component()?
+            .filter(|bytes| bytes.len() <= recorded::MAX_STORED_BYTES))
+    }
+
     /// Its name.
     pub fn name(&self) -> &str {
         &self.descriptor.name
@@ -237,8 +280,10 @@ impl Plugin {
     /// The file of an installed component is gone or damaged.
     pub fn component(&self) -> Result<Option<Cow<'_, [u8]>>, PluginError> {
         let path = match &self.source {
-            Source::BuiltIn(_) => return Ok(None),
-            Source::Component(bytes) => return Ok(Some(Cow::Borrowed(bytes))),
+            Source::BuiltIn(_) | Source::Placeholder => return Ok(None),
+            Source::Component(bytes) | Source::Accepted(bytes, _) => {
+                return Ok(Some(Cow::Borrowed(bytes)));
+            }
             Source::Installed(path) => path,
         };
         let damaged = |why: String| PluginError::Damaged {
@@ -274,7 +319,7 @@ impl Plugin {
     pub fn stamped(&self) -> Option<&[u8]> {
         match &self.source {
             Source::Component(bytes) => section::read(bytes, section::DESCRIPTOR).ok().flatten(),
-            Source::BuiltIn(_) | Source::Installed(_) => None,
+            _ => None,
         }
     }
 
@@ -288,7 +333,7 @@ impl Plugin {
         let component = match (self.loaded(), &self.source) {
             (Some(prepared), _) => prepared.component().clone(),
             (None, Source::BuiltIn(_)) => self.prepared(runtime)?.component().clone(),
-            (None, Source::Component(_) | Source::Installed(_)) => self.load(runtime)?,
+            (None, _) => self.load(runtime)?,
         };
         let kind = component.component_type();
         Ok(Interfaces {
@@ -348,6 +393,13 @@ impl Plugin {
             why: "wasmtime rejected the component".to_owned(),
             source,
         };
+        // The cache may have the code of a build that the user has not accepted.
+        if self.is_placeholder() {
+            return Err(PluginError::Unusable(format!(
+                "plugin `{}` is not loaded",
+                self.name()
+            )));
+        }
         if let Source::BuiltIn(code) = &self.source {
             return cache::embedded(&runtime.engine, *code).map_err(|source| {
                 if builtin::is_for_another_processor(*code) {

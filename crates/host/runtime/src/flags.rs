@@ -9,7 +9,7 @@ use serde_json::Value;
 use super::addon::is_addon;
 
 /// Long flags of the commands that take flags of plugins, and words that the host keeps for itself.
-pub const RESERVED: [&str; 61] = [
+pub const RESERVED: [&str; 57] = [
     "adopt",
     "all",
     "as",
@@ -46,15 +46,11 @@ pub const RESERVED: [&str; 61] = [
     "output-dir",
     "party",
     "password",
-    "platform",
     "plugin",
     "purge",
     "release",
     "remove",
     "request-timeout",
-    "routes-gateway",
-    "routes-listener",
-    "routes-type",
     "seed-image",
     "selector",
     "server",
@@ -86,6 +82,24 @@ pub const TAKEN_LATER: [&str; 9] = [
     "rollback-on-failure",
     "v",
 ];
+
+/// Flags for the spec that the host added after the first release. A plugin's flag with such a name wins, and the host's flag is
+/// always available under its [qualified] name. Every new flag for the spec belongs here.
+pub const SHARED: [&str; 8] = [
+    "addon",
+    "addon-option",
+    "platform",
+    "remove-addon",
+    "routes-gateway",
+    "routes-listener",
+    "routes-type",
+    "unset",
+];
+
+/// The name of a flag from [`SHARED`] that always means the host's flag: `chain.platform`.
+pub fn qualified(name: &str) -> String {
+    format!("chain.{name}")
+}
 
 /// The name under which a plugin's flag from [`TAKEN_LATER`] is there at every command: `stack-revision`.
 pub fn longer(name: &str) -> String {
@@ -191,7 +205,7 @@ pub fn images(descriptor: &Descriptor) -> Vec<Flag> {
 pub fn reserved(descriptor: &Descriptor) -> impl Iterator<Item = Flag> {
     added(descriptor)
         .into_iter()
-        .filter(|flag| RESERVED.contains(&flag.name.as_str()))
+        .filter(|flag| RESERVED.contains(&flag.name.as_str()) || flag.name.starts_with("chain."))
 }
 
 #[cfg(test)]

@@ -14,6 +14,7 @@ pub mod error;
 pub mod flags;
 pub mod installed;
 pub mod limits;
+mod placeholder;
 pub mod recorded;
 pub mod sandbox;
 pub mod template;

@@ -11,9 +11,21 @@ use chain_signature::Signer;
 /// The names of the built-in plugins of the first release, one per line.
 const FIRST_RELEASE: &str = include_str!("../../../../plugins/first-release.txt");
 
+/// The size of the largest build that is stored with a chain and in its backups.
+pub const MAX_STORED_BYTES: usize = 16 << 20;
+
+/// Returns the address of a build among the archives of a chain, if `digest` is valid.
+pub fn stored_address(digest: &str) -> Option<&str> {
+    digest
+        .strip_prefix("sha256:")
+        .filter(|digits| digits.len() == 64 && hex::decode(digits).is_ok())
+}
+
 /// The builds that a revision lists in `spec.plugins`.
 pub fn listed_builds(revision: &Revision) -> Vec<OutsidePlugin> {
-    let listed = revision.spec.get("plugins").cloned().unwrap_or_default();
+    let listed = chain_model::spec::shared_keys::host_value(&revision.spec, "plugins")
+        .cloned()
+        .unwrap_or_default();
     serde_json::from_value(listed).unwrap_or_default()
 }
 

@@ -25,12 +25,12 @@ pub async fn amended_spec<S: Store>(store: &S, patch: &Value) -> Result<ChainSpe
         .load_head()
         .await?
         .map_or(0, |stored| stored.head.revision);
-    let latest: ChainSpec = serde_json::from_value(store.read_revision(number).await?.spec)?;
-    let before = serde_json::to_value(&latest)?;
+    let before = store.read_revision(number).await?.spec;
+    let latest = ChainSpec::from_json(before.clone())?;
     let mut spec = before.clone();
     json_patch::merge(&mut spec, patch);
     complete_folders(&mut spec, &before);
-    let amended = serde_json::from_value(spec)?;
+    let amended = ChainSpec::from_json(spec)?;
     if affects_schedules(&latest, &amended) {
         return Err(AmendError::AffectsSchedules);
     }

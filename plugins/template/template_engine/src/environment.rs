@@ -205,6 +205,20 @@ fn describe(error: Error) -> Failure {
     let message = match (innermost.kind(), innermost.detail()) {
         (ErrorKind::InvalidOperation, Some(detail)) => detail.to_owned(),
         (ErrorKind::OutOfFuel, _) => format!("the template exceeded the limit of {FUEL} steps"),
+        (ErrorKind::SyntaxError, Some(detail)) if detail.contains("unexpected `.`") => {
+            format!(
+                "syntax error: {detail}; templates use Jinja, so Helm's `.Values.NAME` is `options.NAME`"
+            )
+        }
+        (ErrorKind::UnknownFilter, Some(detail))
+            if detail
+                .split(' ')
+                .any(|word| ["quote", "nindent", "toYaml"].contains(&word)) =>
+        {
+            format!(
+                "{detail}; remove this Helm filter, because values need no quoting or indenting"
+            )
+        }
         (kind, Some(detail)) => format!("{kind}: {detail}"),
         (kind, None) => kind.to_string(),
     };

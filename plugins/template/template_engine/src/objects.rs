@@ -57,7 +57,6 @@ const DEFAULT_MODE: u32 = 0o644;
 struct Output<'a> {
     plugin: &'a TemplatePlugin,
     context: &'a CallContext<'a>,
-    kind: &'a str,
     rendered: Rendered,
     /// The modes of the files to render, by name.
     files: BTreeMap<String, u32>,
@@ -74,7 +73,6 @@ pub fn render(plugin: &TemplatePlugin, context: &CallContext<'_>) -> Result<Rend
     let mut output = Output {
         plugin,
         context,
-        kind: plugin.variables.kind(&context.call.subject),
         rendered: RenderedBuilder::new().build(),
         files: exports.map(|name| (name.clone(), DEFAULT_MODE)).collect(),
     };
@@ -105,19 +103,32 @@ impl Output<'_> {
         if let (Place::Pod, Some(fields)) = (&place, body.as_object_mut()) {
             fields.remove("apiVersion");
             fields.remove("kind");
-            self.take_mounts(&mut body).map_err(|(pointer, message)| {
+        }
+        // The host finds a container outside the subject's pod as `OBJECT/CONTAINER`.
+        let object = body.pointer("/metadata/name").and_then(Json::as_str);
+        let prefix = match &place {
+            Place::Pod => String::new(),
+            Place::Object(_) => format!("{}/", object.unwrap_or_default()),
+        };
+        self.take_mounts(&mut body, &prefix)
+            .map_err(|(pointer, message)| {
                 documents.error(node.find(&pointer).unwrap_or(node.mark), &message)
             })?;
-        }
         let body = body.to_string();
         self.rendered.fragments.push(Fragment { place, body });
         Ok(())
     }
 
     /// Replaces the `mounts` of a pod's containers with bindings. An error has a JSON pointer and a message.
-    fn take_mounts(&mut self, pod: &mut Json) -> Result<(), (String, String)> {
-        for list in ["/spec/initContainers", "/spec/containers"] {
-            let containers = pod.pointer_mut(list).and_then(Json::as_array_mut);
+    fn take_mounts(&mut self, document: &mut Json, prefix: &str) -> Result<(), (String, String)> {
+        let pods = [
+            "/spec",
+            "/spec/template/spec",
+            "/spec/jobTemplate/spec/template/spec",
+        ];
+        let lists = pods.map(|pod| [format!("{pod}/initContainers"), format!("{pod}/containers")]);
+        for list in lists.as_flattened() {
+            let containers = document.pointer_mut(list).and_then(Json::as_array_mut);
             for (position, container) in containers.into_iter().flatten().enumerate() {
                 let mounts = container.as_object_mut().and_then(|it| it.remove("mounts"));
                 let Some(mounts) = mounts else { continue };
@@ -127,7 +138,7 @@ impl Output<'_> {
                     .map_err(|error| (pointer(&error.pointer), format!("mounts{error}")))?;
                 let name = container.get("name").and_then(Json::as_str);
                 for (index, mount) in mounts.iter().enumerate() {
-                    self.add_binding(name.unwrap_or_default(), mount)
+                    self.add_binding(&format!("{prefix}{}", name.unwrap_or_default()), mount)
                         .map_err(|message| (pointer(&format!("/{index}")), message))?;
                 }
             }
@@ -253,15 +264,22 @@ impl Output<'_> {
         Ok(())
     }
 
-    /// The private keys of the subject. The host does not let `render` read those of other subjects.
+    /// The private keys that the host lets `render` read: those of the subject, and those of an add-on's own subjects.
     fn secrets(&self) -> Value {
-        let keys = self.plugin.bundle.keys.iter();
-        let own = keys.filter(|(_, key)| key.belongs_to(self.kind));
-        Value::from_pairs(own.filter_map(|(name, _)| {
-            let value = match String::from_utf8(self.context.kept(name)?) {
-                Ok(text) => Value::from(text),
-                Err(binary) => Value::from_bytes(binary.into_bytes()),
+        let (call, variables) = (self.context.call, &self.plugin.variables);
+        Value::from_pairs(self.plugin.bundle.keys.iter().filter_map(|(name, key)| {
+            let is_shared = |owner: &str| {
+                call.role == "addon" && variables.kind(owner).split('.').next() == Some("addon")
             };
+            let owner = variables
+                .owner(key, &call.subject)
+                .filter(|owner| *owner == call.subject || is_shared(owner))?;
+            let value =
+                match String::from_utf8(self.context.host.kept(&self.context.own_of(owner, name))?)
+                {
+                    Ok(text) => Value::from(text),
+                    Err(binary) => Value::from_bytes(binary.into_bytes()),
+                };
             Some((name, value))
         }))
     }

@@ -19,6 +19,9 @@ pub(super) fn print_summary(summary: &Summary, printer: &Printer) {
             printer.note(&format!("plan: {verb} {}", ids.join(", ")));
         }
     }
+    for line in &summary.defaults {
+        printer.note(&format!("plan: {}", crate::ui::sanitize::one_line(line)));
+    }
     let updates = summary.updates.as_ref();
     let mut steps = Vec::new();
     for (verb, count, noun) in [

@@ -108,8 +108,10 @@ fn kept(check: &mut Check, new: &Descriptor, old: &Descriptor) {
 fn options(check: &mut Check, new: &Descriptor, old: &Descriptor) {
     for (name, was) in properties(&old.options) {
         let path = format!("/options/properties/{name}");
-        let Some((_, is)) = properties(&new.options).find(|(it, _)| *it == name) else {
-            let hint = "specs that set this option will be rejected";
+        let Some((_, is)) = properties(&new.options).find(|(it, schema)| {
+            *it == name || chain_render::options::aliases(schema).any(|alias| alias == name)
+        }) else {
+            let hint = "specs that set this option will be rejected; to rename it, list the old name in `x-chain-aliases`";
             check.warn(
                 "/options",
                 format!("option `{name}` was removed"),

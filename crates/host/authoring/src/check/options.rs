@@ -10,7 +10,8 @@ use chain_render::options::{NAME_TAKEN, PREVIOUS_DEFAULT, is_secret, properties,
 use chain_runtime::flags;
 
 /// The keys that begin with `x-chain-` and have a meaning for this host.
-const KEYS: [&str; 15] = [
+const KEYS: [&str; 16] = [
+    chain_render::options::ALIASES,
     "x-chain-allow-empty",
     "x-chain-bulk",
     "x-chain-secret",
@@ -55,6 +56,15 @@ pub fn check(subject: &CheckedPlugin<'_>) -> Check {
                     None,
                 );
             }
+        }
+        for alias in
+            chain_render::options::aliases(property).filter(|alias| known.contains_key(alias))
+        {
+            check.fault(
+                &path,
+                format!("the alias `{alias}` is also the name of an option"),
+                None,
+            );
         }
         if is_secret(property) {
             secret(&mut check, &path, name, property, &known);
@@ -192,7 +202,9 @@ pub fn flags(subject: &CheckedPlugin<'_>) -> Check {
     }
     let mut seen: BTreeMap<&str, &str> = BTreeMap::new();
     for flag in &all {
-        if flags::TAKEN_LATER.contains(&flag.name.as_str()) {
+        if flags::TAKEN_LATER.contains(&flag.name.as_str())
+            && !flags::SHARED.contains(&flag.name.as_str())
+        {
             let message = format!("--{} is reserved by the host in some commands", flag.name);
             let hint = format!(
                 "in those commands, the option's flag is --{}",

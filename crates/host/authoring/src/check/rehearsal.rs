@@ -130,7 +130,7 @@ pub(crate) fn small_chain(subject: &CheckedPlugin<'_>, release: Option<&str>) ->
 /// Puts the plugin where the file names none.
 pub(crate) fn fill_in_plugin(subject: &CheckedPlugin<'_>, spec: &mut ChainSpec) {
     let it = subject.descriptor();
-    if chain_runtime::addon::is_addon(it) {
+    if subject.catalog.is_addon(it) {
         super::addon::fill_in(subject, spec);
         return;
     }

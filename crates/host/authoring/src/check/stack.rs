@@ -4,6 +4,7 @@ use chain_plugin_sdk::descriptor::{Descriptor, Role};
 
 use super::options::check_schema;
 use super::{Check, CheckedPlugin, first_duplicate, is_word};
+use chain_model::spec::shared_keys;
 use chain_render::resolve::HOST_KEYS;
 use chain_runtime::{fits_release, nearest};
 
@@ -23,7 +24,7 @@ pub fn check(subject: &CheckedPlugin<'_>) -> Check {
             None,
         );
     }
-    if chain_runtime::addon::is_addon(it) {
+    if subject.catalog.is_addon(it) {
         super::addon::check(subject, &mut check);
         return check;
     }
@@ -178,7 +179,10 @@ fn kinds(it: &Descriptor, check: &mut Check) {
             let message = format!("invalid kind name `{}`", kind.name);
             check.fault(format!("{path}/name"), message, None);
         }
-        if HOST_KEYS.contains(&kind.key.as_str()) && kind.name != "node" {
+        let key = kind.key.as_str();
+        let is_reserved = (HOST_KEYS.contains(&key) && !shared_keys::KEYS.contains(&key))
+            || key.starts_with(shared_keys::PREFIX);
+        if is_reserved && kind.name != "node" {
             let message = format!("`spec.{}` is reserved by the host", kind.key);
             check.fault(format!("{path}/key"), message, Some("choose another key"));
         }

@@ -136,17 +136,32 @@ pub fn generate_addon(name: &str, stack: Option<&Descriptor>, catalog: &Catalog)
         .into())
 }
 
-/// The example facts by subject kind. If they differ between subjects, those of the first subject are used.
+/// The example facts by subject kind. A fact that differs between subjects, such as an identity, is looked up by the subject's ID.
 fn facts(project: &Project) -> Map<String, Value> {
     let example = &project.example;
+    let mut by_fact: BTreeMap<(&str, &str), BTreeMap<&str, &Value>> = BTreeMap::new();
+    for (id, subject) in &example.subjects {
+        for (name, value) in &subject.facts {
+            by_fact
+                .entry((id.split('/').next().unwrap_or(id), name))
+                .or_default()
+                .insert(id, value);
+        }
+    }
     let mut facts: Map<String, Value> = example.facts.values().flat_map(BTreeMap::clone).collect();
-    for (id, subject) in example
-        .subjects
-        .iter()
-        .filter(|(_, it)| !it.facts.is_empty())
-    {
-        let kind = id.split('/').next().unwrap_or(id);
-        facts.entry(kind).or_insert_with(|| json!(subject.facts));
+    for ((kind, name), values) in by_fact {
+        let common = values
+            .values()
+            .next()
+            .filter(|first| values.values().all(|value| value == *first));
+        let lookup = || {
+            let (ids, values) = (json!(values.keys().collect::<Vec<_>>()), json!(values));
+            format!(
+                "{{{{ {values:#}[subject.id] if subject.id in {ids}\nelse fail(\"the example values cover only a small chain; derive {name} from a key\") }}}}"
+            )
+        };
+        let value = common.map_or_else(|| json!(lookup()), |value| json!(value));
+        chain_model::object::set(facts.entry(kind).or_insert(Value::Null), &[], name, value);
     }
     facts
 }

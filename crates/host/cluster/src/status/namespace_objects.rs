@@ -232,7 +232,7 @@ async fn list_kind(
         Err(error) if error.is_forbidden() => return Ok(None),
         found => found?,
     };
-    let whole = is_of_nodes(group, kind) || kind == "Ingress" || kind == "CronJob";
+    let whole = is_of_nodes(group, kind) || ["Ingress", "CronJob", "Job"].contains(&kind.as_str());
     let query = ListQuery {
         labels,
         metadata_only: !whole,

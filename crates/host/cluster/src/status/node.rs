@@ -50,6 +50,12 @@ pub struct NodeStatus {
     /// Pods that its workload is set to have; nothing where there is no workload.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub replicas: Option<i64>,
+    /// The replicas of an add-on that runs more than one pod.
+    #[serde(skip)]
+    pub running_replicas: Option<i64>,
+    /// Whether the pod belongs to an add-on.
+    #[serde(skip)]
+    pub is_addon: bool,
     /// Containers that are ready.
     pub ready_containers: usize,
     /// All containers.
@@ -112,7 +118,10 @@ pub(super) fn nodes(place: &NamespaceObjects, chain: &str) -> Vec<NodeStatus> {
     let own = |object: &&Value| label(object, CHAIN) == chain;
     let workloads: Vec<&Value> = place.workloads().filter(own).collect();
     let mut pods: BTreeMap<(&str, &str), Vec<&Value>> = BTreeMap::new();
-    let is_temporary = |pod| !label(pod, chain_model::state::labels::RECORD).is_empty();
+    let is_temporary = |pod| {
+        !label(pod, chain_model::state::labels::RECORD).is_empty()
+            || text(pod, "/metadata/ownerReferences/0/kind") == "Job"
+    };
     for pod in place
         .all("", "Pod")
         .filter(|pod| own(pod) && !is_temporary(*pod))
@@ -206,6 +215,10 @@ fn node(set: Option<&Value>, pods: &[&Value], events: &[Value]) -> NodeStatus {
         is_ready,
         is_stopped,
         replicas: state.map(|state| state.wanted),
+        running_replicas: set
+            .map(chain_model::addon::running_replicas)
+            .filter(|replicas| *replicas > 1),
+        is_addon: !labelled(chain_model::addon::LABEL).is_empty(),
         ready_containers: containers
             .iter()
             .filter(|container| container.is_ready)

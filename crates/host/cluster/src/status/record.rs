@@ -216,7 +216,9 @@ impl RecordedChain<'_> {
             match node.replicas {
                 None => node.mark_without_workload(),
                 Some(replicas)
-                    if is_known && !paused.contains(id) && replicas != i64::from(runs) =>
+                    if is_known
+                        && !paused.contains(id)
+                        && replicas != i64::from(runs) * node.running_replicas.unwrap_or(1) =>
                 {
                     node.mark_scaled(replicas, runs);
                     scaled = true;
@@ -288,6 +290,23 @@ fn objects<'a>(
         match place.map_or(Presence::Unknown, |place| place.find(id)) {
             Presence::Missing => missing.push(id),
             Presence::Present(object) if is_terminating(object) => leaving.push(id),
+            Presence::Present(job)
+                if id.kind == "Job" && super::job_ended(job, "Failed").is_some() =>
+            {
+                let kubectl = |verb: &str| {
+                    chain_process::suggestion::Suggestion::kubectl([verb, &id.to_string()])
+                        .in_namespace(&id.namespace)
+                        .to_string()
+                };
+                let hint = format!(
+                    "see `{}`; to retry, run `{}`, then apply the chain",
+                    kubectl("logs"),
+                    kubectl("delete")
+                );
+                chain
+                    .faults
+                    .push(Code::JobFailed.error(format!("{id} failed"), hint));
+            }
             Presence::Present(_) | Presence::Unknown => {}
         }
     }
@@ -348,7 +367,11 @@ const MISSING: &str = "Missing";
 impl NodeStatus {
     /// Marks a node whose workload was scaled to `replicas` by another tool. `runs` is whether the node should run.
     fn mark_scaled(&mut self, replicas: i64, runs: bool) {
-        let (wanted, verb) = if runs { (1, "stop") } else { (0, "start") };
+        let (wanted, verb) = if runs {
+            (self.running_replicas.unwrap_or(1), "stop")
+        } else {
+            (0, "start")
+        };
         self.is_stopped = false;
         self.is_ready = false;
         self.why = Some(format!(
@@ -363,6 +386,7 @@ impl NodeStatus {
         let mut node = Self {
             name: name.to_owned(),
             kind: subject.kind.clone(),
+            is_addon: subject.is_addon(),
             cluster: subject.cluster.clone(),
             ..Self::default()
         };

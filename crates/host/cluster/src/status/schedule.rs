@@ -54,7 +54,25 @@ pub(super) fn schedules(
     objects
         .all("batch", "CronJob")
         .filter(|job| label(job, CHAIN) == chain && !label(job, LABEL).is_empty())
-        .map(|job| status(job, now))
+        .map(|job| {
+            let mut schedule = status(job, now);
+            let runs = || {
+                objects.all("batch", "Job").filter(|run| {
+                    label(run, CHAIN) == chain && label(run, LABEL) == label(job, LABEL)
+                })
+            };
+            let [failed, succeeded] = ["Failed", "Complete"].map(|outcome| {
+                runs()
+                    .filter_map(|run| super::job_ended(run, outcome))
+                    .max()
+            });
+            if failed > succeeded.max(schedule.last_success)
+                && schedule.status != ScheduleState::Suspended
+            {
+                schedule.status = ScheduleState::Failed;
+            }
+            schedule
+        })
         .collect()
 }
 

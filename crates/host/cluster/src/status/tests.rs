@@ -271,6 +271,7 @@ fn compared(head: &Head, stopped: Value, listed: &Listed) -> ChainStatus {
     // Nobody looked for these.
     inventory.insert(id("", "ConfigMap", "c"));
     let revision = chain_model::state::Revision {
+        settings: None,
         number: 1,
         created_ms: 1,
         by: String::new(),

@@ -127,7 +127,8 @@ async fn write(
     let mut head = chain.head.clone();
     head.lock = None;
     head.edit_journal(Journal::keep_only_repairs);
-    let records = Records::read(&chain.store, head).await?;
+    let mut records = Records::read(&chain.store, head).await?;
+    records.add_builds(&chain.resolved)?;
     let contents = contents(chain, &nodes).await?;
     let not_written = format!("{}: the backup was not written", request.output.display());
     let encryptor = match encrypt(target, &request.lock, request.armor) {

@@ -10,11 +10,13 @@ use serde_json::Value;
 
 use super::ArchiveWriter;
 use chain_cluster::{vault_from_manifest, vault_manifest};
+use chain_model::spec::OutsidePlugin;
 use chain_model::state::store::NewVault;
 use chain_model::state::store::digest_of;
 use chain_model::state::{
     Head, PublicData, Revision, Store, StoreError, SubjectRecord, Vault, VaultCreation,
 };
+use chain_runtime::recorded::{builds_of, stored_address};
 use chain_transaction::{CommitError, Transaction};
 
 /// How many vaults are read or written at once.
@@ -46,7 +48,7 @@ pub struct Records {
     pub revisions: Vec<Revision>,
     /// Their public parts, by digest.
     pub public: BTreeMap<String, PublicData>,
-    /// The archives of their folders, by digest.
+    /// The archives of their folders, and their plugin builds, by digest.
     pub folders: BTreeMap<String, Vec<u8>>,
     /// The vaults, by the names of their Secrets.
     pub vaults: BTreeMap<String, Vault>,
@@ -98,6 +100,37 @@ impl Records {
         records.vaults = vaults.into_iter().flatten().collect();
         records.head = Some(head);
         Ok(records)
+    }
+
+    /// Adds the local builds of a chain from an earlier release, which stores none.
+    pub(crate) fn add_builds(&mut self, resolved: &chain_render::Resolved) -> crate::Result<()> {
+        for plugin in chain_render::resolve::outside::plugins(resolved) {
+            if let Some(address) = stored_address(&plugin.digest)
+                .filter(|address| !self.folders.contains_key(*address))
+                && let Some(component) = plugin.storable()?
+            {
+                self.folders
+                    .insert(address.to_owned(), component.into_owned());
+            }
+        }
+        Ok(())
+    }
+
+    /// Returns the third-party builds of a revision, each with whether it is among these records.
+    pub(crate) fn builds(&self, number: u32) -> Vec<(OutsidePlugin, bool)> {
+        let builds = self
+            .revisions
+            .iter()
+            .filter(|revision| revision.number == number)
+            .flat_map(builds_of);
+        let has = |build: &OutsidePlugin| {
+            build
+                .digest
+                .as_deref()
+                .and_then(stored_address)
+                .is_some_and(|address| self.folders.contains_key(address))
+        };
+        builds.map(|build| (build.clone(), has(&build))).collect()
     }
 
     /// Adds them to an archive.

@@ -8,7 +8,11 @@ use chain_process::suggestion::suggest;
 use super::Plan;
 use super::checks::{check_claims, namespace_states};
 use super::part::Part;
+use chain_cluster::object_api::identify;
+use chain_cluster::rights::Right;
 use chain_model::finding::{Code, Remedy};
+use chain_model::spec::schedule::object_name;
+use chain_model::state::ObjectId;
 
 /// How many differences of one object a finding names.
 const MAX_NAMED: usize = 3;
@@ -33,6 +37,36 @@ impl Plan {
             found.extend(findings);
         }
         found
+    }
+
+    /// Leaves out the RBAC objects of schedules if the user may not read them, as with the role `edit`.
+    pub(crate) async fn omit_unreadable_roles(&mut self) -> Result<(), ClusterError> {
+        const RBAC: &str = "rbac.authorization.k8s.io";
+        let (resolved, home) = (&self.request.resolved, &self.chain.primary);
+        let names: Vec<String> = resolved
+            .spec
+            .schedules
+            .keys()
+            .map(|key| object_name(&resolved.chain, key))
+            .collect();
+        if names.is_empty()
+            || home
+                .rights(&home.namespace)
+                .await?
+                .missing(&Right::each(RBAC, "roles", &["list"]))
+                .is_empty()
+        {
+            return Ok(());
+        }
+        let is_kept = |id: &ObjectId| id.group != RBAC || !names.contains(&id.name);
+        self.prepared.revision.inventory.retain(is_kept);
+        self.prepared.previous.retain(is_kept);
+        for part in &mut self.parts {
+            part.objects.retain(|object| {
+                identify(object, &part.cluster, &home.namespace).is_ok_and(|id| is_kept(&id))
+            });
+        }
+        Ok(())
     }
 
     async fn examine_part(&self, part: &Part) -> Result<Vec<Finding>, ClusterError> {

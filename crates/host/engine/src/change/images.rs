@@ -60,6 +60,7 @@ mod tests {
         let plugin = Plugin::built_in(descriptor, "sha256:0", Code::Ready(b"")).unwrap();
         let image = |name: &str, image: &str| (name.to_owned(), image.to_owned());
         let services = [ResolvedService {
+            is_addon: false,
             role: "controller".to_owned(),
             instance: "controller".to_owned(),
             plugin: Arc::new(plugin),

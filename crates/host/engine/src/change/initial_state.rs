@@ -191,7 +191,18 @@ impl ResolvedRequest {
             };
             resolve(engine, loaded, engine.catalog.clone())
         };
-        let stored = resolve_file(file.clone(), BTreeMap::new())?;
+        let builds = crate::acceptance::Builds::Cluster(Box::new(store.clone()));
+        let is_needed = |name: &str| {
+            self.options
+                .accept_plugins
+                .iter()
+                .all(|accepted| accepted != name)
+        };
+        let declined = engine
+            .acceptance
+            .review(&engine.catalog, &builds, &file.spec.plugins, &is_needed)
+            .await?;
+        let stored = declined.check(resolve_file(file.clone(), BTreeMap::new()))?;
         // The settings of one stack do not fit the spec of another.
         let is_same_stack = stored.spec.stack == self.resolved.spec.stack;
         let overlay = self.options.overlay.as_ref();

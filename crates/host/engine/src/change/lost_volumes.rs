@@ -47,8 +47,18 @@ impl Engine {
             no_prune: true,
             ..Options::default()
         };
-        let request = Request::new(chain.latest_file().await?, options);
-        let mut plan = Box::pin(self.plan_unchecked(request, &Progress::default())).await?;
+        let quiet = &Progress::default();
+        let is_of_addon = |volume: &String| {
+            chain.services.iter().any(|service| {
+                service.is_addon() && volume.starts_with(&format!("{}-", service.instance))
+            })
+        };
+        let mut plan = if lost.values().flatten().any(is_of_addon) {
+            Box::pin(self.plan_unchecked(Request::new(chain.latest_file().await?, options), quiet))
+                .await?
+        } else {
+            Box::pin(self.plan_nodes(chain, options, quiet)).await?
+        };
         let mut claims = Vec::new();
         for (node, volumes) in chain
             .nodes()

@@ -38,8 +38,15 @@ impl Engine {
         Ok(Latest::of(chain)?.upgrade(self, &[]).await?.is_some())
     }
 
-    /// Fails if rendering the chain would roll out more than `command` asks for.
+    /// Fails if rendering the chain would roll out more than `command` asks for, or needs an add-on that is not accepted.
     pub(crate) async fn check_may_render(&self, chain: &ChainContext, command: &str) -> Result<()> {
+        if chain.resolved.placeholders().next().is_some() {
+            self.resolve(
+                Request::new(chain.file().await?, Options::default()),
+                &Progress::default(),
+            )
+            .await?;
+        }
         let latest = Latest::of(chain)?;
         latest.check_finished(command, &chain.revision.spec).await?;
         latest.check_same_output(self, &[]).await

@@ -46,7 +46,7 @@ impl Plan {
         let mut changes = prepared.changes.clone();
         let keeps_running = self
             .own_subjects()
-            .filter(|node| !chain_model::addon::is_addon_kind(&node.kind))
+            .filter(|node| chain_runtime::addon::addon_of(node).is_none())
             .any(|node| node.workload.is_some() && !changes.stopped.contains(&node.id));
         if options.allow_quorum_loss {
             return Ok(());

@@ -1,6 +1,6 @@
 //! Stops, starts and pauses nodes without changing their configuration.
 //!
-//! The chain is rendered, but only the replicas, the limits of the disruption budgets and the suspension of schedules are taken
+//! The chain is rendered, but only the replicas, the limits of the disruption budgets and the suspension of Jobs are taken
 //! from the result. All other fields keep their live values, so neither a failed revision nor a new binary reaches a pod.
 //!
 //! A node is in the journal whenever it may be down although the spec wants it to run. So a cleanup undoes a killed `stop`, and
@@ -24,6 +24,7 @@ use chain_cluster::compare::{applied_fields, is_unchanged};
 use chain_cluster::object_api::{ApiKind, identify};
 use chain_cluster::readiness::readiness;
 use chain_cluster::{apply, live::is_of_chain};
+use chain_model::addon::REPLICAS;
 use chain_model::object::{get, set, text};
 use chain_model::spec::Stopped;
 use chain_model::state::head::name_of_id;
@@ -34,7 +35,7 @@ use chain_render::stopped::stopped;
 fn scaled_fields(kind: &str) -> &'static [&'static [&'static str]] {
     match kind {
         "StatefulSet" | "Deployment" => &[&["spec", "replicas"]],
-        "CronJob" => &[&["spec", "suspend"]],
+        "CronJob" | "Job" => &[&["spec", "suspend"]],
         "PodDisruptionBudget" => &[
             &["spec", "minAvailable"],
             &["spec", "maxUnavailable"],
@@ -55,12 +56,28 @@ fn rescaled(id: &ObjectId, live: &Value, rendered: &Value) -> Value {
     // The first apply after a chain has left Git removes the labels and annotations of the tool.
     if let Some(metadata) = rendered
         .get("metadata")
-        .filter(|_| is_applied_from_git(live))
+        .filter(|_| is_applied_from_git(live) && id.kind != "Job")
     {
         set(&mut object, &[], "metadata", metadata.clone());
+        if let Some(replicas) = get(live, &["metadata", "annotations", REPLICAS]) {
+            set(
+                &mut object,
+                &["metadata", "annotations"],
+                REPLICAS,
+                replicas.clone(),
+            );
+        }
     }
     for path in scaled_fields(&id.kind) {
-        let wanted = get(rendered, path);
+        // Only the live object knows the replicas of an add-on.
+        let running = json!(chain_model::addon::running_replicas(live));
+        let wanted = get(rendered, path).map(|value| {
+            if id.group == "apps" && *value == 1 {
+                &running
+            } else {
+                value
+            }
+        });
         if let Some((name, parent)) = path.split_last().filter(|_| wanted != get(&object, path)) {
             set(
                 &mut patch,
@@ -91,7 +108,9 @@ impl Engine {
             no_prune: true,
             ..options
         };
-        let mut request = self.resolve(Request::new(file, options), progress).await?;
+        let mut request = self
+            .resolve_with(Request::new(file, options), true, progress)
+            .await?;
         request.scaled = Some(nodes.clone());
         let (mut plan, namespace) = Box::pin(Plan::read(request, self, progress)).await?;
         let changed = plan.keep_replicas(nodes).await?;
@@ -240,6 +259,18 @@ impl Plan {
         for part in &mut parts {
             part.objects
                 .retain(|object| !scaled_fields(text(object, &["kind"])).is_empty());
+            let jobs =
+                self.prepared.revision.inventory.iter().filter(|id| {
+                    id.group == "batch" && id.kind == "Job" && id.cluster == part.cluster
+                });
+            let spec = if self.prepared.phase == Phase::Stopped {
+                json!({"suspend": true})
+            } else {
+                json!({})
+            };
+            part.objects.extend(jobs.filter(|_| !self.request.is_scheduled).map(|id| {
+                json!({"apiVersion": "batch/v1", "kind": "Job", "metadata": {"name": id.name, "namespace": id.namespace}, "spec": spec})
+            }));
             let live = apply::list(&part.connection, &self.apply_plan(part)).await;
             let live = live.map_err(|error| error.of_cluster(&part.cluster))?;
             let mut wanted: BTreeMap<ObjectId, Value> = unpruned

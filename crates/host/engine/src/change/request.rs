@@ -178,7 +178,11 @@ impl ResolvedRequest {
         progress: &Progress,
     ) -> Result<Self> {
         crate::schedule::check_recipients(&resolved.spec)?;
-        let granted = grants::read(&resolved, &options.grants)?;
+        let mut granted = grants::read(&resolved, &options.grants)?;
+        granted
+            .entry(chain_render::manifest::PATCHES.to_owned())
+            .or_default()
+            .extend(engine.acceptance.approval.patches.clone());
         let entropy = draw()?;
         let runtime = engine.runtime()?;
         for (plugin, permission) in &grants::missing_grants(&resolved, &granted) {

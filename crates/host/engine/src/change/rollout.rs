@@ -204,7 +204,14 @@ impl<'a> Rollout<'a> {
     fn recheck_draining(&mut self) {
         let mut stopped = self.plan.prepared.changes.stopped.iter();
         if !self.plan.request.options.wait
-            || stopped.any(|id| chain_model::addon::owner_of_id(id).is_none())
+            || stopped.any(|id| {
+                self.plan
+                    .prepared
+                    .head
+                    .subjects
+                    .get(id)
+                    .is_none_or(|record| !record.is_addon())
+            })
         {
             return;
         }

@@ -19,6 +19,8 @@ pub struct Summary {
     pub stop: Vec<String>,
     /// The subjects to start.
     pub start: Vec<String>,
+    /// One line for each default that changes, and for each image that an upgrade keeps.
+    pub defaults: Vec<String>,
     /// The number of objects to create.
     pub create: usize,
     /// The number of objects to delete.
@@ -50,6 +52,7 @@ impl Plan {
             remove: only_in(&stored.head, &prepared.head),
             stop: prepared.changes.stopping.iter().cloned().collect(),
             start: prepared.changes.starting.iter().cloned().collect(),
+            defaults: prepared.changed_defaults.clone(),
             create: after.difference(before).count(),
             delete: deleted.len(),
             keep: kept.len(),

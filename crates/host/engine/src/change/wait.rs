@@ -3,7 +3,6 @@
 use std::collections::BTreeSet;
 
 use chain_cluster::watch;
-use chain_model::addon::is_addon_kind;
 use chain_model::state::ObjectId;
 use chain_render::chain_update::draining::is_draining;
 use chain_runtime::contract::Subject;
@@ -45,7 +44,7 @@ impl Plan {
     fn addon_workloads(&self) -> BTreeSet<ObjectId> {
         let subjects = self.prepared.outcome.subjects.iter();
         subjects
-            .filter(|it| is_addon_kind(&it.kind))
+            .filter(|it| chain_runtime::addon::addon_of(it).is_some())
             .filter_map(workload)
             .collect()
     }

@@ -100,8 +100,12 @@ impl NodeSteps<'_> {
 
     /// Renders the latest revision, and returns a digest of its configuration.
     async fn digest(self) -> Result<String> {
-        let request = change::Request::new(self.chain.latest_file().await?, self.options());
-        let plan = Box::pin(self.engine.plan_unchecked(request, &Progress::default())).await?;
+        let plan = Box::pin(self.engine.plan_nodes(
+            self.chain,
+            self.options(),
+            &Progress::default(),
+        ))
+        .await?;
         Ok(plan.configuration_digest())
     }
 
@@ -113,11 +117,12 @@ impl NodeSteps<'_> {
             None if journal.awaiting_rollout.contains(&self.node.id) => String::new(),
             None => self.digest().await?,
         };
-        let may_render = self
-            .engine
-            .check_may_render(self.chain, &self.revision_name())
-            .await
-            .is_ok();
+        let may_render = self.chain.resolved.placeholders().next().is_none()
+            && self
+                .engine
+                .check_may_render(self.chain, &self.revision_name())
+                .await
+                .is_ok();
         Ok(Configuration {
             digest: digest.into(),
             may_render,

@@ -1,5 +1,6 @@
 //! Checks before a restore: the name and the namespaces are free, and the storage classes exist.
 
+use std::collections::BTreeMap;
 use std::collections::BTreeSet;
 
 use chain_cluster::object_api::ApiKind;
@@ -12,6 +13,10 @@ use chain_process::suggestion::suggest;
 
 use super::RestoreError;
 use crate::Result;
+use crate::acceptance::Builds;
+use chain_model::spec::{ChainFile, LoadedSpec};
+use chain_model::state::Revision;
+use chain_render::{Inputs, resolve_pinned, settings};
 
 /// How far an earlier run got with the same backup.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -120,4 +125,37 @@ pub(super) async fn storage_classes(clusters: &Clusters, spec: &ChainSpec) -> Re
         }
     }
     Ok(())
+}
+
+/// Asks about the builds in the backup, and checks that the available plugins accept the spec. Removes the defaults of the plugins
+/// that the request upgrades.
+pub(super) async fn plugins(
+    engine: &crate::Engine,
+    request: &super::Request,
+    file: &mut ChainFile,
+    revision: &Revision,
+    archives: &BTreeMap<String, Vec<u8>>,
+) -> crate::Result<()> {
+    let (mut catalog, mut loaded) = (engine.catalog.clone(), LoadedSpec::default());
+    loaded
+        .accepted_plugins
+        .extend(request.accept_plugins.iter().cloned());
+    let is_needed = |name: &str| !loaded.accepted_plugins.contains(name);
+    let declined = engine
+        .acceptance
+        .review(
+            &catalog,
+            &Builds::Backup(archives),
+            &file.spec.plugins,
+            &is_needed,
+        )
+        .await?;
+    settings::remove_defaults(&mut file.spec, revision, &loaded.accepted_plugins, &catalog);
+    loaded.file = file.clone();
+    let namespace = file.metadata.namespace.clone().unwrap_or_default();
+    declined
+        .check(
+            resolve_pinned(Inputs { loaded, namespace }, &mut catalog).map_err(crate::Error::from),
+        )
+        .map(drop)
 }

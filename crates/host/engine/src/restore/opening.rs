@@ -30,6 +30,8 @@ pub(super) struct Saved {
 
 /// A backup that is complete and undamaged.
 pub struct Verified {
+    /// The third-party builds that a restore needs, each with whether the backup contains it.
+    pub plugins: Vec<(chain_model::spec::OutsidePlugin, bool)>,
     /// The chain and the volumes in the backup.
     pub contents: Contents,
     /// The uncompressed size of all volumes.
@@ -39,8 +41,9 @@ pub struct Verified {
 /// Decrypts and decompresses a whole backup, and checks that it has the chain's state and all keys. Needs no cluster.
 pub fn verify(path: &Path, unlock: &Unlock) -> Result<Verified> {
     let saved = read(path, unlock)?;
-    saved.records.check()?;
+    let head = saved.records.check()?;
     Ok(Verified {
+        plugins: saved.records.builds(head.revision),
         contents: saved.contents,
         volume_bytes: saved.volume_bytes,
     })

@@ -130,7 +130,7 @@ fn growth_hint(
     let mut overrides = chain.resolved.spec.clone();
     overrides.storage.size = None;
     if crate::revision::has_size(&json!(overrides))
-        || chain_model::addon::is_addon_kind(&node.subject.kind)
+        || chain_runtime::addon::addon_of(node.subject).is_some()
     {
         return format!(
             "increase storage.size for {} in the chain file, and apply the file",

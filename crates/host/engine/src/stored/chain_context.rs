@@ -4,8 +4,11 @@ use std::collections::BTreeSet;
 
 use super::home_connection::{self, HomeConnection};
 use super::{StoredError, StoredEvent, given_by_path, stored_spec};
+use crate::acceptance::{Builds, Declined};
 use crate::{Engine, ErrorContext as _, Progress, Result};
 use chain_cluster::{ClusterStore, Clusters, Connection};
+use chain_model::finding::{Code, Finding};
+use chain_model::spec::OutsidePlugin;
 use chain_model::spec::{ChainFile, LoadedSpec};
 use chain_model::state::{Head, ObjectMetadata, PublicData, Revision, Store as _};
 use chain_process::suggestion::suggest;
@@ -14,6 +17,7 @@ use chain_render::resolve::outside::check_record;
 use chain_render::stopped::stopped;
 use chain_render::{Inputs, Resolved, ResolvedService, parties, resolve_pinned};
 use chain_runtime::contract::{Subject, Topology};
+use chain_runtime::recorded::{first_word, install_command, stored_address};
 use chain_runtime::{Catalog, Runtime};
 
 /// One chain, with what operations need of it.
@@ -75,7 +79,15 @@ impl ChainContext {
         progress: &Progress,
     ) -> Result<Self> {
         let mut catalog = engine.catalog.clone();
-        let chain = Box::pin(Self::load(engine, &mut catalog, connection, head, progress)).await;
+        let chain = Box::pin(Self::load(
+            engine,
+            &mut catalog,
+            connection,
+            head,
+            true,
+            progress,
+        ))
+        .await;
         engine.catalog = catalog;
         chain
     }
@@ -85,13 +97,22 @@ impl ChainContext {
         let store = ClusterStore::new(home, name, "", &home.namespace);
         let stored = store.load_head().await?;
         let stored = stored.ok_or_else(|| StoredError::Deleted(name.to_owned()))?;
-        Self::quietly(engine, home, stored.head).await
+        let (mut catalog, quiet) = (engine.catalog.clone(), Progress::default());
+        Box::pin(Self::load(
+            engine,
+            &mut catalog,
+            home,
+            stored.head,
+            true,
+            &quiet,
+        ))
+        .await
     }
 
-    /// Like [`Self::of`], but reports no warnings and leaves the engine's plugin builds unchanged.
+    /// Like [`Self::of`], but asks nothing, reports no warnings, and leaves the engine's plugin builds unchanged.
     pub(crate) async fn quietly(engine: &Engine, home: &Connection, head: Head) -> Result<Self> {
         let (mut catalog, quiet) = (engine.catalog.clone(), Progress::default());
-        Box::pin(Self::load(engine, &mut catalog, home, head, &quiet)).await
+        Box::pin(Self::load(engine, &mut catalog, home, head, false, &quiet)).await
     }
 
     /// Reads this chain again, after it was changed.
@@ -104,6 +125,7 @@ impl ChainContext {
         catalog: &mut Catalog,
         connection: &Connection,
         head: Head,
+        may_ask: bool,
         progress: &Progress,
     ) -> Result<Self> {
         let namespace = connection.namespace.clone();
@@ -117,7 +139,23 @@ impl ChainContext {
         let revision = store.read_revision(head.revision).await?;
         let public = store.read_public(&revision.public).await?;
         let file = stored_spec::with_metadata(&head.chain, &revision, ObjectMetadata::default())?;
+        let is_needed = |name: &str| {
+            may_ask
+                && file
+                    .spec
+                    .addons
+                    .iter()
+                    .all(|addon| addon.plugin.as_deref() != Some(name))
+        };
+        let builds = Builds::Cluster(Box::new(store.clone()));
+        let declined: Declined = engine
+            .acceptance
+            .review(catalog, &builds, &file.spec.plugins, &is_needed)
+            .await?;
         catalog.select_recorded(&revision, &BTreeSet::new());
+        // A later request of this engine may need the add-ons.
+        let catalog = &mut catalog.clone();
+        catalog.select_placeholders(&file.spec, &head, &revision, true);
         // For a plugin that the spec lists, `resolve_pinned` reports the required build and how to install it.
         let listed = &file.spec.plugins;
         let is_listed = |name: &str| listed.iter().any(|plugin| plugin.name == name);
@@ -143,7 +181,9 @@ impl ChainContext {
             file,
             ..LoadedSpec::default()
         };
-        let resolved = resolve_pinned(Inputs { loaded, namespace }, catalog)?;
+        let resolved = declined.check(
+            resolve_pinned(Inputs { loaded, namespace }, catalog).map_err(crate::Error::from),
+        )?;
         check_record(&resolved, &revision)?;
         given_by_path::warn_of_overrides(&resolved, progress);
         given_by_path::keep_copies(&resolved, progress);
@@ -166,6 +206,39 @@ impl ChainContext {
             revision,
             from: None,
         })
+    }
+
+    /// Returns a warning for each add-on whose build is not accepted. `effect` says what the command therefore omits.
+    pub fn unavailable_addons(&self, effect: &str) -> Vec<Finding> {
+        let warning = |build: &OutsidePlugin| {
+            let is_stored = build
+                .digest
+                .as_deref()
+                .and_then(stored_address)
+                .is_some_and(|address| self.public.folders.contains(address));
+            let (state, hint) = if is_stored {
+                (
+                    "accepted",
+                    format!(
+                        "to review and accept it, run: {}",
+                        suggest!("diff", self.head.chain).in_namespace(&self.resolved.namespace)
+                    ),
+                )
+            } else {
+                (
+                    "installed",
+                    format!("to install it, run: {}", install_command(build)),
+                )
+            };
+            Code::PluginUnavailable.warning(
+                format!(
+                    "plugin `{}` is not {state}, so {effect}",
+                    first_word(&build.name)
+                ),
+                hint,
+            )
+        };
+        self.resolved.placeholders().map(warning).collect()
     }
 
     /// The chain's stored file.

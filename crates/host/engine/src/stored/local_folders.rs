@@ -63,6 +63,6 @@ pub fn restore_paths(uid: &str, loaded: &mut LoadedSpec) -> serde_json::Result<V
             restored.push(path.to_owned());
         }
     }
-    loaded.file.spec = serde_json::from_value(spec)?;
+    loaded.file.spec = chain_model::spec::ChainSpec::from_json(spec)?;
     Ok(restored)
 }

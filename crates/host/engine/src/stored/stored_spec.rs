@@ -62,7 +62,7 @@ pub(super) fn with_metadata(
             labels,
             annotations,
         },
-        spec: serde_json::from_value(revision.spec.clone())
+        spec: chain_model::spec::ChainSpec::from_json(revision.spec.clone())
             .context(format!("cannot read the spec of chain `{chain}`"))?,
         ..ChainFile::default()
     })

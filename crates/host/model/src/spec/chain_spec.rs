@@ -70,7 +70,7 @@ pub struct Metadata {
 
 /// What the user wants.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
-#[serde(rename_all = "camelCase")]
+#[serde(rename_all = "camelCase", remote = "Self")]
 pub struct ChainSpec {
     /// The stack; chosen from the installed ones when absent, see `pipeline::resolve`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -89,9 +89,11 @@ pub struct ChainSpec {
     pub services: BTreeMap<String, Services>,
     /// Plugins that run beside the nodes and fill no role.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    #[serde(alias = "chain.dev/addons")]
     pub addons: Vec<Addon>,
     /// The plugins among them that are not built in, each with the build that the chain has.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    #[serde(alias = "chain.dev/plugins")]
     pub plugins: Vec<OutsidePlugin>,
     /// Volumes.
     #[serde(default, skip_serializing_if = "is_default")]
@@ -101,9 +103,11 @@ pub struct ChainSpec {
     pub expose: Expose,
     /// Which objects route external traffic.
     #[serde(default, skip_serializing_if = "is_default")]
+    #[serde(alias = "chain.dev/routes")]
     pub routes: Routes,
     /// The type of the primary cluster; detected for a new chain, and otherwise unchanged, when absent.
     #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[serde(alias = "chain.dev/platform")]
     pub platform: Option<Platform>,
     /// Where images come from.
     #[serde(default, skip_serializing_if = "is_default")]
@@ -119,13 +123,18 @@ pub struct ChainSpec {
     pub stopped: Option<Stopped>,
     /// Secrets with connection settings for applications, by name; unchanged when absent.
     #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[serde(alias = "chain.dev/connectSecrets")]
     pub connect_secrets: Option<BTreeMap<String, ConnectSecret>>,
     /// Backups and certificate renewals that run in the cluster, by name.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    #[serde(alias = "chain.dev/schedules")]
     pub schedules: super::schedule::Schedules,
     /// Patches of the rendered objects, which win over everything else.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub patches: Vec<Patch>,
+    /// Which keys belong to the stack although the host has them too.
+    #[serde(skip)]
+    pub shared: super::shared_keys::SharedKeys,
     /// What the stack's kinds declare, each under its key.
     #[serde(flatten)]
     pub kinds: BTreeMap<String, Value>,

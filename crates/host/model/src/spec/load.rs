@@ -15,6 +15,7 @@ use super::names::{
     invalid_subdomain,
 };
 use super::redact::{hide_quoted_value, hide_url_passwords, is_sensitive_at};
+use super::shared_keys::{self, qualified, with_spec_keys};
 
 /// What is wrong with what the user wrote.
 #[derive(Debug, thiserror::Error)]
@@ -76,7 +77,26 @@ impl LoadedSpec {
                 cause: "the file is empty".to_owned(),
             });
         }
-        let file = tree.read().map_err(|fault| schema_error(&raw, &fault));
+        let short = shared_keys::KEYS.into_iter().filter_map(|key| {
+            let entries = tree.get("spec")?.entries();
+            let value = entries.iter().find(|entry| entry.key == key)?.value.words();
+            let has_both = entries.iter().any(|entry| entry.key == qualified(key));
+            Some((
+                key,
+                value,
+                has_both
+                    || with_spec_keys(&tree, |other| other == key)
+                        .read::<ChainFile>()
+                        .is_err(),
+            ))
+        });
+        let short: Vec<_> = short.collect();
+        let of_host = with_spec_keys(&tree, |key| {
+            !short
+                .iter()
+                .any(|(other, _, is_of_stack)| *other == key && *is_of_stack)
+        });
+        let file = of_host.read().map_err(|fault| schema_error(&raw, &fault));
         let RawFile { path, text } = raw;
         let mut loaded = Self {
             file: file?,
@@ -92,6 +112,7 @@ impl LoadedSpec {
                 *value = said.words();
             }
         }
+        loaded.file.spec.note_short_keys(short);
         if loaded.file.api_version != API_VERSION {
             return Err(loaded.refuse(
                 "/apiVersion",
@@ -143,6 +164,16 @@ impl LoadedSpec {
     /// Checks the fields that belong to the host, not to plugins: names, counts, images, sizes, ports.
     pub fn check(&self) -> Result<(), SpecError> {
         let spec = &self.file.spec;
+        // An invalid setting of the host could have been a key of the stack, so `parse` has not reported it.
+        if let Some(path) = self.path.clone().filter(|_| spec.has_stray_key()) {
+            let raw = RawFile {
+                path,
+                text: self.text.clone(),
+            };
+            raw.tree()?
+                .read::<ChainFile>()
+                .map_err(|fault| schema_error(&raw, &fault))?;
+        }
         if let Some(name) = &self.file.metadata.name
             && let Some(why) = invalid_label(name, MAX_CHAIN_NAME)
         {

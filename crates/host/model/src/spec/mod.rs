@@ -22,6 +22,7 @@ pub mod redact;
 mod scalars;
 pub mod schedule;
 pub mod schema;
+pub mod shared_keys;
 #[cfg(test)]
 mod spellings;
 pub mod text;

@@ -25,6 +25,19 @@ pub const APPLIED_KINDS: [&str; 5] = [
     "PodDisruptionBudget",
 ];
 
+/// The environment variable of a schedule's pod that has its [`Approval`] as JSON.
+pub const APPROVAL_VARIABLE: &str = "KUBECTL_CHAIN_APPROVAL";
+
+/// What the user who applied a schedule has approved. It is part of the `CronJob`, so the chain's state cannot extend it.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct Approval {
+    /// The permissions of each third-party build, by digest.
+    pub builds: BTreeMap<String, std::collections::BTreeSet<String>>,
+    /// The permissions of the user's patches.
+    pub patches: std::collections::BTreeSet<String>,
+}
+
 /// A task and the times at which it runs. Exactly one of `backup` and `renew` is set.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", default, deny_unknown_fields)]

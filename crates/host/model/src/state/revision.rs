@@ -124,6 +124,16 @@ pub struct RevisionCommand {
     pub user: Option<String>,
 }
 
+/// The value of an image, or of an option that has a default.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub enum Setting {
+    /// The user has not set it.
+    Default(Value),
+    /// The user has set it.
+    User(Value),
+}
+
 /// One numbered revision.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
@@ -141,6 +151,9 @@ pub struct Revision {
     pub command: Option<RevisionCommand>,
     /// The user's spec, resolved, without secrets.
     pub spec: Value,
+    /// Which values in `spec` are defaults, by names such as `ROLE:PLUGIN/options/NAME`. None in revisions of older hosts.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub settings: Option<BTreeMap<String, Setting>>,
     /// Labels and annotations of the user's file. None in revisions of older hosts, which did not store them: then they
     /// are known from the objects in the cluster alone.
     #[serde(default, skip_serializing_if = "Option::is_none")]

@@ -1,16 +1,18 @@
 //! Adds the add-ons to the input of the manifest layer.
 
+use serde_json::json;
 use std::collections::BTreeMap;
 
-use chain_model::addon::is_addon_kind;
 use chain_plugin_sdk::connect::Answer;
-use chain_runtime::addon::{CONNECT, CREDENTIALS, NODE_VOLUMES, ROLE, SIDECAR, own_kinds};
+use chain_runtime::addon::{CONNECT, CREDENTIALS, NODE_VOLUMES, SIDECAR, own_kinds};
 use chain_runtime::contract::{Place, Rendered, Source};
 
 use super::subjects::ports_of;
 use super::{connect, requests};
 use crate::manifest::input::{AddonLayout, ChainLayout, Owner, Part};
 use crate::resolve::{Resolved, ResolvedService};
+use chain_runtime::addon::addon_of;
+use chain_runtime::contract::Fragment;
 
 /// Describes each add-on in `layout`, and lets it bind its connection `settings`.
 pub(crate) fn add(
@@ -23,9 +25,29 @@ pub(crate) fn add(
         let (name, plugin) = (&addon.instance, &addon.plugin.descriptor);
         let owner = crate::shape::owner(addon);
         let uses_node_volumes = rename_volumes(layout, parts, &owner);
-        let has_sidecars = parts
-            .iter()
-            .any(|part| part.owner == owner && is_sidecar(part));
+        let own = || {
+            layout
+                .subjects
+                .iter()
+                .filter(|subject| addon_of(subject) == Some(name))
+        };
+        if addon.plugin.is_placeholder() {
+            layout.is_partial = true;
+            for subject in own().filter(|subject| subject.workload.is_some()) {
+                let body = json!({"spec": {"containers": [{"name": "placeholder", "image": "placeholder"}]}}).to_string();
+                let mut part = empty_part(&owner, &subject.id);
+                part.rendered.fragments.push(Fragment {
+                    place: Place::Pod,
+                    body,
+                });
+                parts.push(part);
+            }
+        }
+        let has_sidecars = parts.iter().any(|part| {
+            part.owner == owner
+                && changes_pod(part)
+                && own().all(|subject| subject.id != part.subject)
+        });
         let answer = settings.get(name);
         let endpoints = answer.iter().flat_map(|answer| &answer.endpoints);
         let by_kind = own_kinds(plugin)
@@ -41,30 +63,36 @@ pub(crate) fn add(
                 .addon(name)
                 .map(|it| it.expose.clone())
                 .unwrap_or_default(),
+            options: addon.options.public.clone().into(),
             has_sidecars,
             permissions: permissions(addon, has_sidecars, uses_node_volumes),
         });
         if let Some(answer) = answer {
-            let rendered = Rendered {
-                files: connect::files(answer),
-                bindings: Vec::new(),
-                fragments: Vec::new(),
-                claims: Vec::new(),
-                notes: Vec::new(),
-            };
-            parts.push(Part {
-                owner,
-                subject: "chain".to_owned(),
-                rendered,
-            });
+            let mut part = empty_part(&owner, "chain");
+            part.rendered.files = connect::files(answer);
+            parts.push(part);
         }
     }
 }
 
-fn is_sidecar(part: &Part) -> bool {
-    let kind = part.subject.split('/').next().unwrap_or(ROLE);
+fn empty_part(owner: &Owner, subject: &str) -> Part {
+    let rendered = Rendered {
+        files: Vec::new(),
+        bindings: Vec::new(),
+        fragments: Vec::new(),
+        claims: Vec::new(),
+        notes: Vec::new(),
+    };
+    Part {
+        owner: owner.clone(),
+        subject: subject.to_owned(),
+        rendered,
+    }
+}
+
+fn changes_pod(part: &Part) -> bool {
     let mut fragments = part.rendered.fragments.iter();
-    !is_addon_kind(kind) && fragments.any(|fragment| matches!(fragment.place, Place::Pod))
+    fragments.any(|fragment| matches!(fragment.place, Place::Pod))
 }
 
 /// Returns the permissions that the add-on needs, each with the action that needs it.
@@ -89,7 +117,7 @@ fn permissions(
         (
             uses_node_volumes,
             NODE_VOLUMES,
-            "binding a volume that the add-on does not declare",
+            "mounting a volume that the add-on does not declare",
         ),
     ];
     let needed = all.into_iter().filter(|(is_needed, ..)| *is_needed);
@@ -107,7 +135,14 @@ fn rename_volumes(layout: &mut ChainLayout, parts: &mut [Part], owner: &Owner) -
         let name = format!("{}-{}", owner.instance, volume.name);
         renamed.insert(std::mem::replace(&mut volume.name, name.clone()), name);
     }
-    let mut binds_others = false;
+    // A prefixed name may equal the name of another plugin's volume.
+    let others = layout
+        .services
+        .iter()
+        .filter(|service| service.owner != *owner);
+    let mut binds_others = others
+        .flat_map(|service| &service.volumes)
+        .any(|volume| renamed.values().any(|name| *name == volume.name));
     let own = parts.iter_mut().filter(|part| part.owner == *owner);
     for binding in own.flat_map(|part| &mut part.rendered.bindings) {
         if let Source::Volume((volume, _)) = &mut binding.source {

@@ -80,7 +80,7 @@ fn new_subject(resolved: &Resolved, addon: &ResolvedService, kind: &str, now_ms:
         workload: has_pod.then(|| format!("{}/{object_name}", workload_kind(plugin, kind))),
         endpoints: endpoints.collect(),
         folder: format!("addons/{name}"),
-        extra: "{}".to_owned(),
+        extra: chain_runtime::addon::EXTRA.to_owned(),
         name,
     }
 }

@@ -4,14 +4,14 @@ use std::collections::BTreeMap;
 
 use serde_json::{Value, json};
 
-use super::checks::recorded_service;
+use super::checks::recorded_entry;
 use crate::resolve::Resolved;
 use chain_model::state::{Head, Revision, Store, StoreError};
 
 /// The options until now of each service whose options change, by the service's key. A service that comes later had none.
 pub(super) fn changed_options(resolved: &Resolved, last: &Revision) -> BTreeMap<String, Value> {
     let changed = resolved.services.iter().filter_map(|service| {
-        let recorded = recorded_service(last, &service.role, &service.instance)?;
+        let recorded = recorded_entry(last, service)?;
         let before = recorded.get("options").cloned();
         let before = before.unwrap_or_else(|| json!({}));
         let same = before.as_object() == Some(&service.options.public);

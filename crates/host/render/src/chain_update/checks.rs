@@ -47,23 +47,28 @@ pub(super) fn check_fixed(resolved: &Resolved, last: &Revision) -> Result<(), Ch
         let recorded = if role.is_empty() {
             Some(&last.spec)
         } else {
-            recorded_service(last, &role, &service.instance)
+            recorded_entry(last, service)
         };
         // A service that comes later was not there to read anything.
         let Some(recorded) = recorded else { continue };
         let old = recorded.get("options");
         for (name, property) in crate::options::properties(&service.plugin.descriptor.options) {
-            let fixed = property
-                .get("x-chain-fixed")
-                .and_then(Value::as_bool)
-                .unwrap_or(false);
-            if !fixed || crate::options::is_secret(property) {
+            if !crate::options::is_fixed(property) || crate::options::is_secret(property) {
                 continue;
             }
             let (was, is) = (
-                old.and_then(|old| old.get(name)),
+                crate::options::aliases(property)
+                    .chain([name.as_str()])
+                    .find_map(|name| old?.get(name)),
                 service.options.public.get(name),
             );
+            // The option is new in this build.
+            if was.is_none()
+                && !service.options.given.contains(name)
+                && crate::settings::is_upgraded(last, service)
+            {
+                continue;
+            }
             if was != is && service.is_addon() {
                 let addon = &service.instance;
                 return Err(ChainUpdateError::Fixed {
@@ -82,13 +87,14 @@ pub(super) fn check_fixed(resolved: &Resolved, last: &Revision) -> Result<(), Ch
 }
 
 /// What a revision says of one instance of a role.
-pub(super) fn recorded_service<'a>(
+pub(crate) fn recorded_entry<'a>(
     last: &'a Revision,
-    role: &str,
-    instance: &str,
+    service: &crate::ResolvedService,
 ) -> Option<&'a Value> {
-    let all = if role == chain_runtime::addon::ROLE {
-        last.spec.get("addons")
+    let (role, instance) = (&service.role, &service.instance);
+    let all = if service.is_addon() {
+        chain_model::spec::shared_keys::host_value(&last.spec, "addons")
+            .filter(|entries| entries.is_array())
     } else {
         last.spec.get("services").and_then(|all| all.get(role))
     };

@@ -61,9 +61,12 @@ impl Prepared {
         Ok(())
     }
 
-    /// Returns the records to store. Fails if only Git may change them.
+    /// Returns the records to store. Fails if only Git may change them, or if placeholders have replaced add-ons.
     pub fn records<'a>(&'a self, resolved: &'a Resolved) -> Result<Commit<'a>, ChainUpdateError> {
         self.check_not_from_git()?;
+        if let Some(build) = resolved.placeholders().next() {
+            return Err(crate::resolve::outside::not_installed(build).into());
+        }
         let (locations, home) = (
             self.locations(),
             ClusterNamespace::home(&resolved.namespace),
@@ -90,6 +93,7 @@ impl Prepared {
                 .packed
                 .values()
                 .map(|folder| &folder.archive[..])
+                .chain(self.builds.iter().map(Vec::as_slice))
                 .collect(),
             vaults: self.outcome.vaults.iter().map(placed).collect(),
             found: self.outcome.found.iter().map(placed).collect(),

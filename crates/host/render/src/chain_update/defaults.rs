@@ -2,7 +2,7 @@
 
 use serde_json::Value;
 
-use super::checks::recorded_service;
+use super::checks::recorded_entry;
 use crate::exclusive::place_of;
 use crate::options::{PREVIOUS_DEFAULT, properties};
 use crate::resolve::Resolved;
@@ -14,12 +14,7 @@ use chain_model::state::Revision;
 pub fn keep_previous(resolved: &Resolved, last: &Revision) -> Option<Resolved> {
     let stack = std::iter::once((&resolved.stack, Some(&last.spec)));
     let services = resolved.services.iter();
-    let services = services.map(|service| {
-        (
-            service,
-            recorded_service(last, &service.role, &service.instance),
-        )
-    });
+    let services = services.map(|service| (service, recorded_entry(last, service)));
     let mut kept: Vec<(String, &Value)> = Vec::new();
     let mut newer: Vec<(String, &Value)> = Vec::new();
     for (service, recorded) in stack.chain(services) {

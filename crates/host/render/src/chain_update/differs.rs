@@ -6,6 +6,7 @@ use serde_json::{Map, Value, json};
 
 use super::ChainUpdateError;
 use crate::resolve::Resolved;
+use chain_model::spec::shared_keys::{PREFIX, qualified};
 use chain_model::state::{Head, ObjectMetadata, Phase, Revision};
 use chain_process::suggestion::suggest;
 
@@ -74,7 +75,9 @@ fn tree(resolved: &Resolved) -> Value {
 /// node; and the builds of plugins are judged by themselves.
 fn without_empty(spec: &mut Value) {
     if let Value::Object(spec) = spec {
-        spec.remove("plugins");
+        spec.remove(&qualified("plugins"))
+            .or_else(|| spec.remove("plugins"));
+        spec.retain(|_, value| !value.is_null());
     }
     let nodes = spec.get_mut("nodes").and_then(Value::as_array_mut);
     for node in nodes.into_iter().flatten().filter_map(Value::as_object_mut) {
@@ -177,7 +180,7 @@ fn differences(was: &Value, asked: &Value) -> Vec<Difference> {
             .keys()
             .chain(asked.keys().filter(|key| !was.contains_key(*key)));
         for key in rest.filter(|key| !IMMUTABLE.contains(&key.as_str())) {
-            if !["stopped", "platform", "connectSecrets"].contains(&key.as_str())
+            if !["stopped", "platform", "connectSecrets"].contains(&key.trim_start_matches(PREFIX))
                 || asked.contains_key(key)
             {
                 compare(key, &of(was, key), &of(asked, key), &mut all);

@@ -126,9 +126,37 @@ pub(super) fn update_subjects(
                 ..SubjectRecord::default()
             });
         record.parent.clone_from(&subject.parent);
-        if chain_model::addon::is_addon_kind(&subject.kind) {
+        if chain_runtime::addon::addon_of(subject).is_some() {
             // Another version of the plugin may add or remove the pod.
             record.pod = subject.workload.is_some();
+        } else if record.is_addon() {
+            record
+                .state
+                .insert(chain_model::addon::STACK_MARK.to_owned(), true.into());
         }
     }
+}
+
+/// Forgets the keys of purged add-ons, so that an add-on with the same name gets new keys.
+pub(super) fn forget_purged(head: &Head, public: &mut PublicData) {
+    let is_kept = |id: &String| {
+        chain_model::addon::owner_of_id(id).is_none()
+            || head
+                .subjects
+                .get(id)
+                .is_some_and(|record| !record.pending || !record.vaults.is_empty())
+    };
+    public.items.retain(|id, _| is_kept(id));
+    public.sealed.retain(|id, _| is_kept(id));
+}
+
+/// Returns the name and ordinal of each removed subject that had a pod.
+pub(super) fn removed_pods(head: &Head) -> Vec<(String, u32)> {
+    let removed = head
+        .subjects
+        .iter()
+        .filter(|(_, record)| record.retired && record.pod);
+    removed
+        .map(|(id, record)| (head::name_of_id(id).to_owned(), record.ordinal))
+        .collect()
 }

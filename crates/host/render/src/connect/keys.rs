@@ -84,7 +84,7 @@ impl LoadedKeys {
             }
             let mut subjects = scope.topology.subjects.iter();
             let node = subjects.find(|it| it.id == address.subject && it.workload.is_some());
-            let node = node.filter(|it| !chain_model::addon::is_addon_kind(&it.kind));
+            let node = node.filter(|it| chain_runtime::addon::addon_of(it).is_none());
             if let Some(node) = node.filter(|_| arguments.user.is_none()) {
                 return Err(ConnectError::NodeKey {
                     plugin: plugin(),

@@ -15,6 +15,7 @@ use crate::resolve::Resolved;
 use crate::run::Outcome;
 use chain_model::object::Object;
 use chain_model::spec::ConnectSecret;
+use chain_model::spec::shared_keys::host_value;
 use chain_model::state::{Head, Inventory, Revision, Store};
 use chain_process::suggestion::{Suggestion, suggest};
 use chain_runtime::contract::{Diagnostic, Severity};
@@ -54,7 +55,7 @@ pub struct SecretError {
 }
 
 fn recorded(revision: Option<&Revision>) -> BTreeMap<String, ConnectSecret> {
-    let entries = revision.and_then(|revision| revision.spec.get("connectSecrets"));
+    let entries = revision.and_then(|revision| host_value(&revision.spec, "connectSecrets"));
     let entries = entries.and_then(|entries| serde_json::from_value(entries.clone()).ok());
     entries.unwrap_or_default()
 }

@@ -1,8 +1,9 @@
 //! The objects that the host creates for add-ons, and the permissions that add-ons need.
 
+pub mod isolation;
 mod policies;
+mod routes;
 
-use chain_model::addon::owner;
 use chain_model::object::{Object, get, push, set};
 use chain_plugin_sdk::descriptor::Port;
 use serde_json::{Value, json};
@@ -14,15 +15,13 @@ use super::parsed::parse_workload;
 use super::problem::Problem;
 
 /// Adds the Services and network policies of all add-ons, and adapts the stack's objects to them.
-pub fn add(
-    layout: &ChainLayout,
-    origin: &Origin<'_>,
+pub fn add<'a>(
+    layout: &'a ChainLayout,
+    origin: &mut Origin<'a>,
     objects: &mut Vec<Object>,
     problems: &mut Vec<Problem>,
 ) {
-    if layout.addons.is_empty() {
-        return;
-    }
+    check_main_containers(layout, origin, problems);
     let mut added = Vec::new();
     let is_of = |object: &Object, addon: &AddonLayout| {
         let plugins = origin.plugins.get(&object.id());
@@ -46,7 +45,7 @@ pub fn add(
         check_permissions(layout, addon, problems);
         for subject in &layout.subjects {
             let workload = subject.workload.as_deref().and_then(parse_workload);
-            let is_own = owner(&subject.kind, &subject.name) == Some(addon.name.as_str());
+            let is_own = chain_runtime::addon::addon_of(subject) == Some(addon.name.as_str());
             let Some((_, name)) = workload.filter(|_| is_own) else {
                 continue;
             };
@@ -66,12 +65,69 @@ pub fn add(
                 let object = Object { cluster, value };
                 // The add-on may render its own version of the object.
                 if !is_of(&object, addon) {
+                    origin.addons.insert(object.id(), addon);
                     added.push(object);
                 }
             }
         }
     }
     objects.extend(added);
+}
+
+/// Labels the PVCs of a subject that hold the data of an add-on, so that they can be found after its removal.
+pub fn label_claims(layout: &ChainLayout, subject: &Subject, claims: &mut [Object]) {
+    for service in layout
+        .services
+        .iter()
+        .filter(|service| layout.addon(&service.owner).is_some())
+    {
+        for volume in &service.volumes {
+            let name = super::volumes::claim_name(subject, &volume.name);
+            if let Some(claim) = claims.iter_mut().find(|claim| claim.name() == name) {
+                set(
+                    &mut claim.value,
+                    &["metadata", "labels"],
+                    chain_model::addon::LABEL,
+                    json!(service.owner.instance),
+                );
+            }
+        }
+    }
+}
+
+/// The operations of a sidecar can run commands in its main container, so no other container of a node may have that name.
+fn check_main_containers(layout: &ChainLayout, origin: &Origin<'_>, problems: &mut Vec<Problem>) {
+    for service in layout
+        .services
+        .iter()
+        .filter(|service| layout.addon(&service.owner).is_some())
+    {
+        let plugin = service.owner.plugin.as_str();
+        if !layout
+            .granted
+            .get(plugin)
+            .is_some_and(|granted| granted.contains(chain_runtime::addon::SIDECAR))
+        {
+            continue;
+        }
+        for (id, containers) in origin
+            .containers
+            .iter()
+            .filter(|(id, _)| !origin.addons.contains_key(id))
+        {
+            if containers
+                .iter()
+                .any(|(name, owner)| service.container.as_ref() == Some(name) && *owner != plugin)
+            {
+                problems.push(Problem::never(
+                    id,
+                    "container",
+                    plugin,
+                    "a main container with the name of another plugin's container",
+                ));
+            }
+        }
+    }
 }
 
 fn check_permissions(layout: &ChainLayout, addon: &AddonLayout, problems: &mut Vec<Problem>) {
@@ -96,7 +152,11 @@ fn exclude_addon_pods(layout: &ChainLayout, object: &mut Object) {
             "app.kubernetes.io/instance",
         ];
         let selector = selector.and_then(Value::as_object);
-        selector.is_some_and(|it| it.keys().all(|key| shared.contains(&key.as_str())))
+        // A stack may have its own kind `addon`.
+        let is_shared = |(key, value): (&String, &Value)| {
+            shared.contains(&key.as_str()) || *value == chain_model::addon::ADDON
+        };
+        selector.is_some_and(|labels| labels.iter().all(is_shared))
     };
     let field = match object.kind() {
         "NetworkPolicy" => "podSelector",

@@ -3,13 +3,14 @@
 //!
 //! Pod templates are most of a large chain. Each is made only when its workload is finished, so that few are trees at a time.
 
+mod pods;
+
 use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 
-use serde_json::Value;
-
+use super::addons::isolation;
 use super::allow_list;
-use super::bind::{BindContext, ContentLocation, PodPlan, plan_bindings};
+use super::bind::{BindContext, ContentLocation, PodPlan, object_of, plan_bindings};
 use super::file_objects::{FileObjects, Group, SharedFiles};
 use super::finish::Finisher;
 use super::finished::Finished;
@@ -18,10 +19,8 @@ use super::input::{
     ChainLayout, KeptPlace, Owner, Part, Service, Subject, SubjectSettings, VolumeDecl,
 };
 use super::leak::Scanner;
-use super::merge::{Layer, combine};
-use super::mounts::WriteContext;
 use super::parsed::{ParsedPart, parse_workload, workload_display};
-use super::pod::{TemplateParts, budgets, make_template, make_workload};
+use super::pod::{budgets, make_workload};
 use super::problem::{Problem, in_parallel};
 use super::seed;
 use super::sources::Sources;
@@ -82,6 +81,7 @@ pub fn assemble(
         first_disk,
         store: FileObjects::new(&layout.chain),
         pods: HashMap::new(),
+        object_mounts: HashMap::new(),
         usual: &SubjectSettings::default(),
         services: layout.services.iter().map(|s| (&s.owner, s)).collect(),
         groups: HashMap::new(),
@@ -95,12 +95,29 @@ pub fn assemble(
     };
     assembler.check_layout();
     let mut objects = assembler.objects(&parts, &subjects, &sources);
-    super::addons::add(
-        layout,
-        &assembler.origin,
-        &mut objects,
-        &mut assembler.problems,
-    );
+    if !layout.addons.is_empty() {
+        super::addons::add(
+            layout,
+            &mut assembler.origin,
+            &mut objects,
+            &mut assembler.problems,
+        );
+        let pods = assembler.pods.iter().map(|(id, pod)| {
+            let group = assembler.groups.get(&*pod.plan.subject.id).copied();
+            isolation::Pod::of_subject(
+                layout,
+                id,
+                super::labels::pod(layout, pod.plan.subject, pod.name, group),
+                &pod.parts,
+            )
+        });
+        assembler.problems.extend(isolation::enforce(
+            layout,
+            &assembler.origin,
+            pods.collect(),
+            &mut objects,
+        ));
+    }
     super::routes::replace_ingresses(
         &layout.routes,
         &mut objects,
@@ -148,6 +165,8 @@ struct Assembler<'a> {
     store: FileObjects<'a>,
     /// The pods, by their workloads.
     pods: HashMap<ObjectId, PlannedPod<'a>>,
+    /// The files that plugins mount into their own objects, such as Jobs, by plugin, cluster, namespace and name.
+    object_mounts: HashMap<[&'a str; 4], PodPlan<'a>>,
     origin: allow_list::Origin<'a>,
     problems: Vec<Problem>,
 }
@@ -170,7 +189,7 @@ struct PlannedWorkload<'a> {
 
 /// Parses the parts of one subject; none if it is not one of this party's.
 fn parse_subject<'a>(
-    layout: &ChainLayout,
+    layout: &'a ChainLayout,
     parts: &'a [Part],
     subjects: &HashMap<&'a str, &'a Subject>,
     problems: &mut Vec<Problem>,
@@ -253,16 +272,45 @@ impl<'a> Assembler<'a> {
                 problems,
             };
             let planned = self.plan_workload(subject, &parsed, &mut context);
-            Some((parsed, planned))
+            let mut mounts = Vec::new();
+            for part in &parsed {
+                for name in part
+                    .part
+                    .rendered
+                    .bindings
+                    .iter()
+                    .filter_map(object_of)
+                    .collect::<BTreeSet<_>>()
+                {
+                    let plan = plan_bindings(
+                        subject,
+                        name,
+                        Some(name),
+                        std::slice::from_ref(part),
+                        &mut context,
+                    );
+                    mounts.push((
+                        [part.plugin(), &subject.cluster, &subject.namespace, name],
+                        plan,
+                    ));
+                }
+            }
+            Some((parsed, planned, mounts))
         };
         let planned = in_parallel(by_subject, PODS_PER_THREAD, &mut problems, plan);
         self.problems = problems;
-        for (mut parts, planned) in planned.into_iter().flatten() {
+        for (mut parts, planned, mounts) in planned.into_iter().flatten() {
+            self.object_mounts.extend(mounts);
             for one in &mut parts {
                 fragments.add(layout, one, &mut self.problems);
             }
             if let Some(planned) = planned {
                 let (name, plan) = (planned.name, planned.plan);
+                if let Some(addon) = layout.addon_of(plan.subject) {
+                    self.origin
+                        .addons
+                        .extend(planned.objects.iter().map(|object| (object.id(), addon)));
+                }
                 self.record(planned.id, PlannedPod { name, plan, parts });
                 objects.extend(planned.objects);
             }
@@ -300,13 +348,16 @@ impl<'a> Assembler<'a> {
         context: &mut BindContext<'_, 'a>,
     ) -> Option<PlannedWorkload<'a>> {
         let Some(text) = subject.workload.as_deref() else {
-            for one in parsed
-                .iter()
-                .filter(|p| !p.part.rendered.bindings.is_empty())
-            {
+            for one in parsed.iter().filter(|p| {
+                p.part
+                    .rendered
+                    .bindings
+                    .iter()
+                    .any(|binding| object_of(binding).is_none())
+            }) {
                 context.problems.push(one.unusable(
                     &subject.id,
-                    "the plugin returned bindings, but the subject has no pod",
+                    "the plugin mounts files, but the subject has no pod",
                 ));
             }
             return None;
@@ -327,7 +378,7 @@ impl<'a> Assembler<'a> {
             });
         }
         let (settings, store) = (self.settings_of(subject), context.store);
-        let mut plan = plan_bindings(subject, name, parsed, context);
+        let mut plan = plan_bindings(subject, name, None, parsed, context);
         let (volumes, storage) = (&self.volumes, &settings.storage);
         let manifest = seed::manifest(self.layout, &plan, volumes, self.first_disk, storage);
         let group = Group {
@@ -357,6 +408,7 @@ impl<'a> Assembler<'a> {
         let [account, workload] = make_workload(self.layout, subject, (kind, name), settings);
         let id = workload.id();
         let mut objects = volumes::claims(&plan, volumes, settings);
+        super::addons::label_claims(self.layout, subject, &mut objects);
         objects.extend([account, workload]);
         Some(PlannedWorkload {
             id,
@@ -379,33 +431,6 @@ impl<'a> Assembler<'a> {
         self.pods.insert(workload, pod);
     }
 
-    /// Merges what plugins rendered of a pod, and adds what the host has for it.
-    fn template(&self, id: &ObjectId, pod: &PlannedPod<'a>, problems: &mut Vec<Problem>) -> Value {
-        let subject = pod.plan.subject;
-        let layer = |part: &ParsedPart<'a>| Layer {
-            plugin: part.plugin(),
-            fragments: part.pod(),
-        };
-        let layers = pod.parts.iter().map(layer).collect();
-        let service = |part: &ParsedPart<'a>| self.services.get(&part.part.owner).copied();
-        let parts = TemplateParts {
-            layout: self.layout,
-            name: pod.name,
-            plan: &pod.plan,
-            template: combine("PodTemplate", &id.to_string(), layers, problems),
-            group: self.groups.get(&*subject.id).copied(),
-            services: pod.parts.iter().filter_map(service).collect(),
-        };
-        let mut context = WriteContext {
-            store: &self.store,
-            volumes: &self.volumes,
-            first_disk: self.first_disk,
-            settings: self.settings_of(subject),
-            problems,
-        };
-        make_template(parts, &mut context)
-    }
-
     /// Sorts the objects, gives workloads their pods, and finishes each.
     fn finish(&mut self, mut objects: Vec<Object>, secrets: &Scanner<'_>) -> Vec<Finished> {
         objects.sort_by_cached_key(apply_order);
@@ -418,11 +443,14 @@ impl<'a> Assembler<'a> {
             OBJECTS_PER_THREAD,
             &mut problems,
             |(id, mut object), problems| {
+                let unmounted = self
+                    .mount_into(id, &mut object, problems)
+                    .filter(|_| !self.pods.contains_key(id));
                 if let Some(pod) = self.pods.get(id) {
                     let template = self.template(id, pod, problems);
                     set(&mut object.value, &["spec"], "template", template);
                 }
-                finisher.finish(id, object, problems)
+                finisher.finish(id, object, unmounted, problems)
             },
         );
         self.problems = problems;

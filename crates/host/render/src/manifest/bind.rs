@@ -129,10 +129,16 @@ pub struct BindContext<'s, 'a> {
     pub problems: &'s mut Vec<Problem>,
 }
 
-/// Plans the pod of a subject from its parts, in container order.
+/// Returns the object that has the container of a binding, unless the container is in the subject's pod.
+pub fn object_of(binding: &Binding) -> Option<&str> {
+    Some(binding.container.split_once('/')?.0)
+}
+
+/// Plans the pod of a subject from its parts, in container order. With `object`, plans the pods of that object instead.
 pub fn plan_bindings<'a>(
     subject: &'a Subject,
     workload: &'a str,
+    object: Option<&str>,
     parts: &[ParsedPart<'a>],
     context: &mut BindContext<'_, 'a>,
 ) -> PodPlan<'a> {
@@ -146,9 +152,13 @@ pub fn plan_bindings<'a>(
         archives: BTreeMap::new(),
         script: None,
     };
+    let bindings_of = |part: &ParsedPart<'a>| {
+        let all = part.part.rendered.bindings.iter();
+        all.filter(|binding| object_of(binding) == object)
+    };
     // Volumes first: whether a file can be seeded depends on them.
     for part in parts {
-        for binding in &part.part.rendered.bindings {
+        for binding in bindings_of(part) {
             let result = check_binding(part, binding).and_then(|()| match &binding.source {
                 Source::Volume((volume, folder)) => {
                     plan.volume(binding, volume, folder, context.volumes)
@@ -161,7 +171,7 @@ pub fn plan_bindings<'a>(
         }
     }
     for part in parts {
-        for binding in &part.part.rendered.bindings {
+        for binding in bindings_of(part) {
             let Source::File(of) = &binding.source else {
                 continue;
             };
@@ -189,23 +199,26 @@ pub fn plan_bindings<'a>(
     if let Some(path) = copied_twice {
         context.problems.push(Problem::Layout {
             subject: subject.id.clone(),
-            why: format!("two bindings write {path} on the same volume"),
+            why: format!("two mounts write {path} on the same volume"),
         });
     }
     plan
 }
 
 fn check_binding(part: &ParsedPart<'_>, binding: &Binding) -> Result<(), String> {
-    if !part.containers.contains(&binding.container) {
+    if !part.has_container(&binding.container) {
         return Err(format!(
             "plugin {} does not render this container",
             part.plugin()
         ));
     }
     match (&binding.target, &binding.source) {
+        (_, Source::Volume(_)) if object_of(binding).is_some() => {
+            Err("only the subject's own pod can mount a declared volume".to_owned())
+        }
         (Target::Path(path), _) => check_container_path(path),
         (Target::Env(_), Source::Volume(_)) => {
-            Err("a volume cannot be bound to an environment variable; bind it to a path".to_owned())
+            Err("a volume cannot be an environment variable; mount it at a path".to_owned())
         }
         (Target::Env(name), _) if matches!(binding.delivery, Delivery::Mounted) => {
             check_variable_name(name)
@@ -276,7 +289,7 @@ impl<'a> PodPlan<'a> {
         };
         match self.volume_uses.insert((container, path), new) {
             Some(old) if old.volume != volume || old.folder != folder => {
-                Err("another volume is bound to the same path".to_owned())
+                Err("another volume is mounted at the same path".to_owned())
             }
             _ => Ok(()),
         }
@@ -301,7 +314,7 @@ impl<'a> PodPlan<'a> {
         items: &[(&'a str, Item<'a>)],
         store: &SharedFiles<'a>,
     ) -> Result<(), String> {
-        let container = binding.container.as_str();
+        let container = binding.container.rsplit('/').next().unwrap_or_default();
         let path = match &binding.target {
             Target::Env(name) => {
                 let [("", item)] = items else {
@@ -338,7 +351,7 @@ impl<'a> PodPlan<'a> {
                     });
                 } else if tree {
                     return Err(
-                        "an empty directory in a tree requires a volume, but no volume is bound at this path"
+                        "an empty directory in a tree requires a volume, but no volume is mounted at this path"
                             .to_owned(),
                     );
                 } else {
@@ -379,7 +392,7 @@ impl<'a> PodPlan<'a> {
             };
             let Some((volume, volume_path)) = self.on_volume(container, &at) else {
                 return Err(
-                    "a seeded file requires a volume, but no volume is bound at this path"
+                    "a seeded file requires a volume, but no volume is mounted at this path"
                         .to_owned(),
                 );
             };

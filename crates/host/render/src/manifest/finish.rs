@@ -5,11 +5,15 @@ use super::finished::Finished;
 use super::input::ChainLayout;
 use super::labels::OwnershipLabels;
 use super::leak::Scanner;
+use super::names::short_hash;
 use super::patch::Patches;
 use super::problem::Problem;
 use super::{architecture, init_limits, openshift};
+use chain_model::addon::REPLICAS;
 use chain_model::object::Object;
+use chain_model::object::{get, map_mut, set};
 use chain_model::state::ObjectId;
+use serde_json::{Value, json};
 
 /// Finishes the objects of a chain, in any order and side by side.
 pub struct Finisher<'a> {
@@ -18,6 +22,7 @@ pub struct Finisher<'a> {
     allow_list: FinalCheck<'a>,
     secrets: &'a Scanner<'a>,
     layout: &'a ChainLayout,
+    origin: &'a Origin<'a>,
 }
 
 impl<'a> Finisher<'a> {
@@ -38,7 +43,12 @@ impl<'a> Finisher<'a> {
             }
         }
         Self {
-            patches: Patches::new(&layout.patches, objects, problems),
+            patches: Patches::new(
+                &layout.patches,
+                (!layout.is_partial).then_some(objects),
+                problems,
+            ),
+            origin,
             ownership: OwnershipLabels::new(layout, objects),
             allow_list: FinalCheck::new(layout, objects, origin, problems),
             secrets,
@@ -46,22 +56,19 @@ impl<'a> Finisher<'a> {
         }
     }
 
-    /// Finishes one of them.
+    /// Finishes one of them. `unmounted` is the object as its plugin rendered it, if the host has mounted files into it.
     pub fn finish(
         &self,
         id: &ObjectId,
         mut object: Object,
+        unmounted: Option<Object>,
         problems: &mut Vec<Problem>,
     ) -> Finished {
         // Before the patches, so that a patch can set an ID.
         if self.layout.openshift.contains(&object.cluster) {
             openshift::adapt(&mut object);
         }
-        let unpatched = self.patches.has_one_for(id).then(|| {
-            let mut required = Vec::new();
-            allow_list::requirements(&id.kind, &object.value, &mut required);
-            required
-        });
+        let unpatched = self.patches.has_one_for(id).then(|| object.clone());
         self.patches.apply(id, &mut object.value, problems);
         // After the patches, which may set the limits of any container.
         if self.layout.init_limits {
@@ -69,9 +76,83 @@ impl<'a> Finisher<'a> {
         }
         problems.extend(architecture::require(&self.layout.architectures, &mut object).err());
         self.ownership.apply(&mut object);
-        self.allow_list
-            .check(id, &object, unpatched.as_deref(), problems);
+        self.allow_list.check(
+            id,
+            &object,
+            &allow_list::Earlier {
+                unmounted,
+                unpatched,
+            },
+            problems,
+        );
         problems.extend(self.secrets.scan(&object));
+        match (
+            id.group.as_str(),
+            id.kind.as_str(),
+            self.origin.addons.get(id),
+        ) {
+            ("batch", "Job", addon) => {
+                self.finish_job(id, &mut object.value, addon.map(|addon| &addon.options));
+            }
+            ("apps", "Deployment", Some(_)) if self.origin.from_bindings.contains(id) => {
+                self.record_replicas(id, &mut object.value);
+            }
+            // With the stack's name, the pod would join a Service that selects the whole stack.
+            ("", "Pod", Some(addon)) => {
+                set(
+                    &mut object.value,
+                    &["metadata", "labels"],
+                    "app.kubernetes.io/name",
+                    json!(format!("addon-{}", addon.name)),
+                );
+            }
+            _ => {}
+        }
         object.into()
+    }
+
+    /// Names a Job after its content. A Job is immutable, so a change creates a new Job, and the old Job is pruned.
+    fn finish_job(&self, id: &ObjectId, job: &mut Value, options: Option<&Value>) {
+        let Some(spec) = map_mut(job, &["spec"]) else {
+            return;
+        };
+        // The next `apply` would run an expired Job again.
+        spec.remove("ttlSecondsAfterFinished");
+        let hash = short_hash(&[&id.name, &json!([spec, options]).to_string()], 8);
+        if self.layout.is_stopped {
+            spec.insert("suspend".to_owned(), json!(true));
+        }
+        let name = format!("{:.54}", id.name);
+        set(
+            job,
+            &["metadata"],
+            "name",
+            json!(format!("{}-{hash}", name.trim_end_matches('.'))),
+        );
+    }
+
+    /// Records the replicas that an add-on or a patch has set, so that `start` and `status` know them without the plugin.
+    fn record_replicas(&self, id: &ObjectId, deployment: &mut Value) {
+        let replicas = get(deployment, &["spec", "replicas"]).and_then(Value::as_u64);
+        if let Some(replicas) = replicas.filter(|replicas| *replicas > 1) {
+            set(
+                deployment,
+                &["metadata", "annotations"],
+                REPLICAS,
+                json!(replicas.to_string()),
+            );
+        }
+        let workload = Some(format!("deployment/{}", id.name));
+        let subject = self
+            .layout
+            .subjects
+            .iter()
+            .find(|subject| subject.workload == workload);
+        if subject
+            .and_then(|subject| self.layout.settings.get(&subject.id))
+            .is_some_and(|settings| settings.stopped)
+        {
+            set(deployment, &["spec"], "replicas", json!(0));
+        }
     }
 }

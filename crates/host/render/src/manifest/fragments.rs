@@ -12,7 +12,9 @@ use super::labels;
 use super::merge::{Layer, combine};
 use super::names;
 use super::parsed::{ParsedPart, parse_workload};
+use super::pod::apply_placement;
 use super::pod::{harden_containers, harden_pod};
+use super::pod_templates;
 use super::problem::Problem;
 use chain_model::object::{Object, display, fill_missing, map_mut, override_with, set, text};
 use chain_model::state::ObjectId;
@@ -101,7 +103,7 @@ impl<'a> FragmentsByObject<'a> {
     /// Merges the fragments of each object. Fragments of an object that the host made are merged into that one.
     pub fn finish(
         self,
-        layout: &ChainLayout,
+        layout: &'a ChainLayout,
         settings: &HashMap<&str, &SubjectSettings>,
         host_objects: &mut [Object],
         origin: &mut allow_list::Origin<'a>,
@@ -122,6 +124,20 @@ impl<'a> FragmentsByObject<'a> {
                 .and_then(|(_, f)| f.first())
                 .map_or("", |f| text(f, &["apiVersion"]));
             let display_name = display(api, &id.kind, &id.name);
+            let addon = gathered
+                .layers
+                .iter()
+                .find_map(|(owner, _)| layout.addon(owner));
+            if let Some(addon) = addon {
+                let is_of_stack =
+                    index.contains_key(&id) && origin.addon_plugin(&id) != Some(first);
+                if plugins.len() > 1 || is_of_stack {
+                    let action = "changing an object that is not the add-on's own";
+                    problems.push(Problem::never(&id, "metadata.name", &addon.plugin, action));
+                    continue;
+                }
+                origin.addons.entry(id.clone()).or_insert(addon);
+            }
             let layers = gathered
                 .layers
                 .into_iter()
@@ -132,8 +148,22 @@ impl<'a> FragmentsByObject<'a> {
                 .collect();
             let value = combine(&id.kind, &display_name, layers, problems);
             if let Some(host) = index.get(&id).and_then(|at| host_objects.get_mut(*at)) {
-                merge_into_host_object(host, value, first, problems);
-                origin.plugins.entry(id).or_default().extend(plugins);
+                merge_into_host_object(host, value, first, addon.is_some(), problems);
+                // An annotation does not entitle a plugin to the ServiceAccount of a pod in which it has no container.
+                let pods = origin
+                    .containers
+                    .iter()
+                    .filter(|(pod, _)| pod.name == id.name && pod.namespace == id.namespace);
+                let in_pod = |plugin: &&str| {
+                    pods.clone()
+                        .flat_map(|(_, containers)| containers)
+                        .any(|(_, owner)| owner == plugin)
+                };
+                let entitled: Vec<&str> = plugins
+                    .into_iter()
+                    .filter(|plugin| id.kind != "ServiceAccount" || in_pod(plugin))
+                    .collect();
+                origin.plugins.entry(id).or_default().extend(entitled);
                 continue;
             }
             let mut object = Object {
@@ -202,6 +232,7 @@ fn merge_into_host_object(
     host: &mut Object,
     fragment: Value,
     plugin: &str,
+    is_addon: bool,
     problems: &mut Vec<Problem>,
 ) {
     let object = host.display();
@@ -243,7 +274,11 @@ fn merge_into_host_object(
             "spec" => {
                 let mut refused = None;
                 for (field, value) in value.as_object().into_iter().flatten() {
-                    if fields.contains(&field.as_str()) {
+                    let scales = is_addon
+                        && field == "replicas"
+                        && host.kind() == "Deployment"
+                        && value.as_u64() > Some(0);
+                    if scales || fields.contains(&field.as_str()) {
                         set(&mut host.value, &["spec"], field, value.clone());
                     } else {
                         refused = Some(format!("spec.{field}"));
@@ -314,13 +349,18 @@ fn add_host_fields(
                     map.extend(labels.clone());
                 }
             }
-            if let Some(template) = object.value.pointer_mut("/spec/template") {
-                harden_pod(template, None);
-                harden_containers(template);
+        }
+        "Job" => {
+            if let Some(pod) = object.value.pointer_mut("/spec/template/spec") {
+                apply_placement(pod, settings);
             }
         }
         _ => {}
     }
+    pod_templates::edit(&mut object.value, |template| {
+        harden_pod(template, None);
+        harden_containers(template);
+    });
 }
 
 /// Applies the user's `expose` to a Service that a plugin marks with [`labels::EXPOSE`].

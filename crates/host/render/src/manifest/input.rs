@@ -212,6 +212,8 @@ pub struct AddonLayout {
     pub node_ports: BTreeSet<u16>,
     /// How its client ports are reached from outside the cluster.
     pub expose: chain_model::spec::Expose,
+    /// Its public options. Its Jobs run again when they change.
+    pub options: Value,
     /// Whether it changes the pods of nodes.
     pub has_sidecars: bool,
     /// The permissions that it needs, each with the action that needs it.
@@ -264,6 +266,14 @@ pub struct ChainLayout {
     pub consents: BTreeSet<Consent>,
     /// Secrets that the user made and names in the spec (certificates of an Ingress), by namespace and name.
     pub secrets: BTreeSet<(String, String)>,
+    /// The existing objects that the user has given to a plugin in its options, as plugin, kind and name.
+    pub existing: BTreeSet<(String, &'static str, String)>,
+    /// The name and ordinal of each removed subject with a pod. Their PVCs still exist.
+    pub removed: Vec<(String, u32)>,
+    /// Whether placeholders replace the add-ons, so that some objects are missing.
+    pub is_partial: bool,
+    /// Whether the whole chain is stopped.
+    pub is_stopped: bool,
     /// The Secrets for applications. No object of the chain may refer to them.
     pub connect_secrets: Vec<chain_model::object::Object>,
     /// The objects of schedules. No other object of the chain may refer to them.
@@ -276,4 +286,25 @@ pub struct ChainLayout {
     pub architectures: Vec<(String, Vec<String>)>,
     /// Which objects replace Ingresses.
     pub routes: chain_model::spec::Routes,
+}
+
+impl ChainLayout {
+    /// Returns the add-on that `owner` is, if any.
+    pub(super) fn addon(&self, owner: &Owner) -> Option<&AddonLayout> {
+        self.addons
+            .iter()
+            .find(|addon| addon.plugin == owner.plugin && addon.name == owner.instance)
+    }
+
+    /// Returns the add-on that owns a subject, if any.
+    pub(super) fn addon_of(&self, subject: &Subject) -> Option<&AddonLayout> {
+        let name = chain_runtime::addon::addon_of(subject)?;
+        self.addons.iter().find(|addon| addon.name == name)
+    }
+
+    /// Returns whether the user has given an existing object to a plugin.
+    pub(super) fn is_given(&self, plugin: &str, kind: &'static str, name: &str) -> bool {
+        self.existing
+            .contains(&(plugin.to_owned(), kind, name.to_owned()))
+    }
 }

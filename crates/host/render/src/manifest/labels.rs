@@ -30,7 +30,7 @@ pub fn pod(layout: &ChainLayout, subject: &Subject, workload: &str, group: Optio
     if let (Some(group), Some(map)) = (group, labels.as_object_mut()) {
         map.insert(GROUP.to_owned(), json!(group));
     }
-    let addon = chain_model::addon::owner(&subject.kind, &subject.name);
+    let addon = chain_runtime::addon::addon_of(subject);
     if let (Some(addon), Some(map)) = (addon, labels.as_object_mut()) {
         map.insert(chain_model::addon::LABEL.to_owned(), json!(addon));
         let name = json!(format!("addon-{addon}"));

@@ -28,7 +28,7 @@ pub fn list_kind_at(kind: &str, path: &[&str]) -> ListKind {
     }
     match (kind, path) {
         ("PodTemplate", path) => in_pod(path),
-        ("StatefulSet" | "Deployment", ["spec", "template", rest @ ..])
+        ("StatefulSet" | "Deployment" | "Job", ["spec", "template", rest @ ..])
         | ("CronJob", ["spec", "jobTemplate", "spec", "template", rest @ ..]) => in_pod(rest),
         ("Service", ["spec", "ports"]) => Keyed(&["port", "protocol"]),
         ("ServiceAccount", ["secrets"]) => Keyed(NAME),

@@ -492,7 +492,7 @@ mod tests {
         assert_eq!(
             problems.iter().map(ToString::to_string).collect::<Vec<_>>(),
             [
-                "statefulset.apps/c-0: plugin net rendered an invalid fragment: an entry of spec.containers has no name"
+                "statefulset.apps/c-0: plugin net rendered an invalid manifest: an entry of spec.containers has no name"
             ]
         );
     }

@@ -30,6 +30,7 @@ mod openshift;
 mod parsed;
 mod patch;
 mod pod;
+mod pod_templates;
 mod problem;
 mod routes;
 pub mod schema;
@@ -47,7 +48,7 @@ mod fixture;
 #[cfg(test)]
 mod tests;
 
-pub use allow_list::PATCHES;
+pub use allow_list::{PATCHES, unchecked_effect};
 pub use assemble::{Assembled, assemble};
 pub use chain_model::object;
 pub use finished::Finished;

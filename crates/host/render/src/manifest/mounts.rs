@@ -148,7 +148,7 @@ pub fn write_plan<'a>(
             context.problems.push(Problem::Layout {
                 subject: plan.subject.id.clone(),
                 why: format!(
-                    "volume {name} is declared by a descriptor, so a fragment may not define it; use a binding instead"
+                    "volume {name} is already declared in a plugin's `volumes`; remove it from the pod's spec.volumes"
                 ),
             });
             continue;
@@ -297,7 +297,7 @@ fn add_to_containers(
             problems.push(Problem::Layout {
                 subject: plan.subject.id.clone(),
                 why: format!(
-                    "plugin {} binds to {} in container {} (directory {}), which conflicts with another binding",
+                    "plugin {} mounts {} in container {} (directory {}), which conflicts with another mount",
                     file.plugin,
                     file.path,
                     file.container,

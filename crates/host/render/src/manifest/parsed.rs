@@ -15,6 +15,7 @@ pub const HOST_PREFIX: &str = "chain-";
 /// A part with its fragments parsed.
 #[derive(Debug)]
 pub struct ParsedPart<'a> {
+    layout: &'a ChainLayout,
     /// The part.
     pub part: &'a Part,
     /// Its subject.
@@ -30,12 +31,13 @@ pub struct ParsedPart<'a> {
 impl<'a> ParsedPart<'a> {
     /// Parses all fragments of a part.
     pub fn new(
-        layout: &ChainLayout,
+        layout: &'a ChainLayout,
         part: &'a Part,
         subject: &'a Subject,
         problems: &mut Vec<Problem>,
     ) -> Self {
         let mut parsed = Self {
+            layout,
             part,
             subject,
             pod: Vec::new(),
@@ -74,6 +76,36 @@ impl<'a> ParsedPart<'a> {
         parsed
     }
 
+    /// Returns whether the part renders a container, which is named `OBJECT/CONTAINER` outside the subject's pod.
+    pub fn has_container(&self, name: &str) -> bool {
+        let Some((object, name)) = name.split_once('/') else {
+            return self.containers.iter().any(|own| own == name);
+        };
+        let objects = self
+            .objects
+            .iter()
+            .filter(|(_, body)| text(body, &["metadata", "name"]) == object);
+        let pods = objects.flat_map(|(_, body)| super::pod_templates::all(body));
+        let lists = pods.flat_map(|(_, pod)| {
+            ["containers", "initContainers"].map(|field| list(pod, &["spec", field]))
+        });
+        lists
+            .flatten()
+            .any(|container| text(container, &["name"]) == name)
+    }
+
+    /// Returns whether the user has given the object that `source` names to this plugin.
+    fn is_given(&self, field: &str, source: &Value) -> bool {
+        let (kind, key) = match field {
+            "secret" => ("Secret", "secretName"),
+            "secretRef" | "secretKeyRef" => ("Secret", "name"),
+            "configMap" | "configMapRef" | "configMapKeyRef" => ("ConfigMap", "name"),
+            _ => return false,
+        };
+        self.layout
+            .is_given(self.plugin(), kind, text(source, &[key]))
+    }
+
     /// The fragments of the subject's pod template.
     pub fn pod(&self) -> Vec<Value> {
         let parse = |text: &&str| serde_json::from_str(text).ok();
@@ -108,8 +140,17 @@ impl<'a> ParsedPart<'a> {
             .flat_map(|pod| list(pod, &["spec", "volumes"]))
             .map(|volume| text(volume, &["name"]))
             .collect();
+        let is_sidecar =
+            layout.addon(&self.part.owner).is_some() && layout.addon_of(self.subject).is_none();
         for pod in fragments {
             let mut required = Vec::new();
+            if is_sidecar && get(pod, &["spec", "shareProcessNamespace"]).is_some() {
+                required.push(allow_list::Requirement {
+                    path: "spec.template.spec.shareProcessNamespace".to_owned(),
+                    what: "reaching the files of a node through its processes".to_owned(),
+                    permission: Some(chain_runtime::addon::NODE_VOLUMES.to_owned()),
+                });
+            }
             allow_list::template_requirements(pod, "spec.template.", &mut required);
             allow_list::check_fragment(layout, self.plugin(), &object, required, problems);
             for volume in list(pod, &["spec", "volumes"]) {
@@ -124,7 +165,7 @@ impl<'a> ParsedPart<'a> {
             for label in labels.into_iter().flat_map(|map| map.keys()) {
                 let is_reserved =
                     label.starts_with("chain.dev/") || label.starts_with("applyset.kubernetes.io/");
-                if is_reserved && label != chain_plugin_sdk::quorum::SPREAD_GROUP {
+                if is_reserved && (is_sidecar || label != chain_plugin_sdk::quorum::SPREAD_GROUP) {
                     let why = format!("metadata.labels: label {label} is reserved");
                     problems.push(self.unusable(&object, &why));
                 }
@@ -133,9 +174,7 @@ impl<'a> ParsedPart<'a> {
                 if key != "spec" && key != "metadata" {
                     problems.push(self.unusable(
                         &object,
-                        &format!(
-                            "unexpected field {key}: a pod fragment can have only metadata and spec"
-                        ),
+                        &format!("unexpected field {key}: a pod can have only metadata and spec"),
                     ));
                 }
             }
@@ -157,7 +196,10 @@ impl<'a> ParsedPart<'a> {
             ("projected", "projected sources"),
             ("persistentVolumeClaim", "a PVC"),
         ] {
-            if volume.get(field).is_some() {
+            if volume
+                .get(field)
+                .is_some_and(|source| !self.is_given(field, source))
+            {
                 problems.push(self.needs_binding(object, format!("{path}.{field}"), what));
             }
         }
@@ -179,7 +221,11 @@ impl<'a> ParsedPart<'a> {
                 &format!("{path}: names that start with {HOST_PREFIX} are reserved"),
             ));
         }
-        if container.get("envFrom").is_some() {
+        let mut sources = list(container, &["envFrom"])
+            .iter()
+            .filter_map(Value::as_object)
+            .flatten();
+        if sources.any(|(field, source)| field != "prefix" && !self.is_given(field, source)) {
             problems.push(self.needs_binding(
                 object,
                 format!("{path}.envFrom"),
@@ -191,7 +237,7 @@ impl<'a> ParsedPart<'a> {
                 ("secretKeyRef", "a Secret"),
                 ("configMapKeyRef", "a ConfigMap"),
             ] {
-                if get(env, &["valueFrom", key]).is_some() {
+                if get(env, &["valueFrom", key]).is_some_and(|source| !self.is_given(key, source)) {
                     let at = format!("{path}.env[{}].valueFrom.{key}", text(env, &["name"]));
                     problems.push(self.needs_binding(object, at, what));
                 }
@@ -274,10 +320,10 @@ mod tests {
         assert_eq!(messages.len(), 7, "{messages:#?}");
         assert_eq!(
             messages[0],
-            "statefulset.apps/c-0: spec.volumes[k].secret: plugin net refers to a Secret in a raw fragment; use a binding instead"
+            "statefulset.apps/c-0: spec.volumes[k].secret: plugin net cannot refer directly to a Secret"
         );
         assert!(messages[6].contains(
-            "spec.containers[net].volumeMounts[/data]: plugin net refers to volume data"
+            "spec.containers[net].volumeMounts[/data]: plugin net cannot refer directly to volume data"
         ));
     }
 

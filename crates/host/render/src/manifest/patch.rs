@@ -16,15 +16,19 @@ use chain_model::state::ObjectId;
 pub struct Patches<'a>(Vec<(usize, &'a Patch)>);
 
 impl<'a> Patches<'a> {
-    /// Checks the patches. One that fits none of the objects is a problem: it is a spelling mistake.
-    pub fn new(all: &'a [Patch], objects: &[ObjectId], problems: &mut Vec<Problem>) -> Self {
+    /// Checks the patches. If all `objects` are known, a patch that fits none of them is a spelling mistake.
+    pub fn new(
+        all: &'a [Patch],
+        objects: Option<&[ObjectId]>,
+        problems: &mut Vec<Problem>,
+    ) -> Self {
         let mut usable = Vec::new();
         for (index, patch) in all.iter().enumerate() {
             let why = if !patch.patch.is_object() {
                 "a patch must be a map".to_owned()
             } else if let Some(field) = touches_identity(&patch.patch) {
                 format!("{field} cannot be patched")
-            } else if !objects.iter().any(|id| fits(patch, id)) {
+            } else if objects.is_some_and(|ids| !ids.iter().any(|id| fits(patch, id))) {
                 "no object of the chain has this kind and name".to_owned()
             } else {
                 usable.push((index, patch));
@@ -208,7 +212,7 @@ mod tests {
             patch,
         }];
         let (id, mut value) = (object.id(), object.value);
-        let patches = Patches::new(&patches, std::slice::from_ref(&id), &mut problems);
+        let patches = Patches::new(&patches, Some(std::slice::from_ref(&id)), &mut problems);
         patches.apply(&id, &mut value, &mut problems);
         value.as_object_mut().unwrap().remove("kind");
         value.as_object_mut().unwrap().remove("metadata");
@@ -269,7 +273,7 @@ mod tests {
             name: "nobody".to_owned(),
             patch: json!({}),
         }];
-        Patches::new(&patches, &[], &mut problems);
+        Patches::new(&patches, Some(&[]), &mut problems);
         assert_eq!(
             problems[0].to_string(),
             "patches[0] (Service/nobody): no object of the chain has this kind and name"

@@ -210,7 +210,8 @@ fn containers<'a>(spec: Option<&'a mut Value>, field: &str) -> impl Iterator<Ite
         .flatten()
 }
 
-fn apply_placement(spec: &mut Value, settings: &SubjectSettings) {
+/// Adds the user's placement and pull secrets to a pod spec.
+pub fn apply_placement(spec: &mut Value, settings: &SubjectSettings) {
     override_with(spec, &settings.placement);
     for name in &settings.pull_secrets {
         if list(spec, &["imagePullSecrets"])

@@ -5,6 +5,7 @@
 
 use std::collections::BTreeMap;
 
+use chain_model::state::ObjectId;
 use chain_process::suggestion::suggest;
 use thiserror::Error;
 
@@ -42,9 +43,7 @@ pub enum Problem {
         plugin: String,
     },
     /// A raw fragment refers to an object or volume that only a binding may refer to.
-    #[error(
-        "{object}: {path}: plugin {plugin} refers to {what} in a raw fragment; use a binding instead"
-    )]
+    #[error("{object}: {path}: plugin {plugin} cannot refer directly to {what}")]
     NeedsBinding {
         /// The object.
         object: String,
@@ -56,7 +55,7 @@ pub enum Problem {
         what: String,
     },
     /// A fragment that cannot be read.
-    #[error("{object}: plugin {plugin} rendered an invalid fragment: {why}")]
+    #[error("{object}: plugin {plugin} rendered an invalid manifest: {why}")]
     Fragment {
         /// The object, or the subject when the object has no name.
         object: String,
@@ -79,7 +78,7 @@ pub enum Problem {
     },
     /// A binding that cannot be used.
     #[error(
-        "{subject}: plugin {plugin} binds {source_name} to {target} in container {container}: {why}"
+        "{subject}: plugin {plugin} mounts {source_name} at {target} in container {container}: {why}"
     )]
     Binding {
         /// The subject.
@@ -162,7 +161,10 @@ fn plugin_prefix(plugin: &str) -> String {
 fn permission_suffix(permission: Option<&String>) -> String {
     permission.map_or_else(
         || " is never allowed".to_owned(),
-        |name| format!(" requires the permission {name}"),
+        |name| match super::unchecked_effect(name) {
+            Some(effect) => format!(" requires the permission {name}, which {effect}"),
+            None => format!(" requires the permission {name}"),
+        },
     )
 }
 
@@ -182,6 +184,17 @@ fn grant_hint(plugin: &str, permission: &str, files: &BTreeMap<String, String>) 
 }
 
 impl Problem {
+    /// Creates the problem for an action that no permission allows.
+    pub(super) fn never(object: &ObjectId, path: &str, plugin: &str, action: &str) -> Self {
+        Self::Forbidden {
+            object: object.to_string(),
+            path: path.to_owned(),
+            plugin: plugin.to_owned(),
+            why: action.to_owned(),
+            permission: None,
+        }
+    }
+
     /// What to do about it, when that can be said in one line. `files` has the paths of plugins that are files, by their names:
     /// the user names them so.
     pub fn hint(&self, files: &BTreeMap<String, String>) -> Option<String> {
@@ -192,11 +205,18 @@ impl Problem {
                 ..
             } => grant_hint(plugin, permission, files),
             Self::NeedsBinding { .. } => Some(
-                "use a file, a kept item or a volume as the source of a binding; the host then creates the object, the volume and the mount"
+                "mount a file, key or volume with `mounts` in a template, or with `RenderedBuilder` in Rust; for an object of the \
+                 user, declare an option with `format: existing-secret` or `format: existing-configmap` and no default"
                     .to_owned(),
             ),
+            Self::NotOwner { path, .. } if path == "spec.replicas" => {
+                Some("only an add-on's pod without a disk volume can set replicas, to 1 or more".to_owned())
+            }
+            Self::NotOwner { owner, .. } if owner == "kubectl-chain" => {
+                Some("give the object another name; to change the pod, use a document with `kind: Pod`".to_owned())
+            }
             Self::NotOwner { owner, .. } => Some(format!(
-                "provide the value as a fact that {owner} consumes, or bind a file into your own container"
+                "provide the value as a fact that {owner} consumes, or mount a file into your own container"
             )),
             _ => None,
         }

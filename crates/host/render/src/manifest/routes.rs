@@ -77,6 +77,9 @@ pub fn replace_ingresses(
                 for route in converted {
                     origin.plugins.insert(route.id(), plugins.clone());
                     origin.routes.insert(route.id());
+                    if let Some(addon) = origin.addons.get(&ingress.id()).copied() {
+                        origin.addons.insert(route.id(), addon);
+                    }
                     routes.push(route);
                 }
             }

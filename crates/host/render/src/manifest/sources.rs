@@ -284,10 +284,13 @@ impl<'a> Sources<'a> {
                 place(at)
             ));
         }
-        if !self.is_self_or_ancestor(subject, at) {
+        let own = taker.role == role && taker.instance == instance;
+        // The pods of an add-on share its keys.
+        let is_shared =
+            own && home.is_some_and(|home| chain_runtime::addon::addon_of(home).is_some());
+        if !is_shared && !self.is_self_or_ancestor(subject, at) {
             return Err(format!("{name} is a secret of {subject}"));
         }
-        let own = taker.role == role && taker.instance == instance;
         if own || self.has_consent(role, &taker.role, name) {
             return Ok(());
         }

@@ -3,7 +3,6 @@
 //! The preference for zones is a pod anti-affinity. A topology spread constraint would make the scheduler ignore every
 //! Kubernetes node without a zone label, and so disable all spreading in a cluster without zones.
 
-use chain_model::addon;
 use chain_model::object::{get, push, set, text};
 use chain_model::spec::Spread;
 use chain_plugin_sdk::quorum::SPREAD_GROUP;
@@ -25,7 +24,7 @@ pub(super) fn apply(
     spread: Spread,
 ) {
     let declared = text(template, &["metadata", "labels", SPREAD_GROUP]);
-    let (group, namespaces) = match addon::owner(&subject.kind, &subject.name) {
+    let (group, namespaces) = match chain_runtime::addon::addon_of(subject) {
         // An add-on must not displace the pods of the stack.
         Some(addon) => (format!("addon-{addon}"), Vec::new()),
         None if declared.is_empty() => (

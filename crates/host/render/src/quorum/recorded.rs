@@ -23,7 +23,7 @@ pub async fn broken_quorums(
 ) -> Result<Vec<String>, OperateError> {
     let (outcome, changes) = (&prepared.outcome, &prepared.changes);
     let pods = outcome.subjects.iter().filter(|it| it.workload.is_some());
-    let mut pods = pods.filter(|it| !chain_model::addon::is_addon_kind(&it.kind));
+    let mut pods = pods.filter(|it| chain_runtime::addon::addon_of(it).is_none());
     // A user who stops the whole chain wants it to halt.
     let is_stopped = pods.all(|pod| pod.foreign || changes.stopped.contains(&pod.id));
     if is_stopped || (changes.removed.is_empty() && changes.stopping.is_empty()) {

@@ -39,10 +39,21 @@ pub(super) fn resolve(
         if let Some(reason) = invalid_name(&name) {
             return Err(refuse(format!("invalid add-on name: {reason}"), rename));
         }
-        if services.iter().any(|other| other.instance == name) {
+        let of_role = spec
+            .services
+            .get(ROLE)
+            .map(chain_model::spec::Services::instances)
+            .unwrap_or_default();
+        if services.iter().any(|other| other.instance == name)
+            || of_role
+                .iter()
+                .any(|other| other.name.as_ref() == Some(&name))
+        {
             return Err(refuse(format!("two add-ons are named `{name}`"), rename));
         }
-        if let Some(message) = unused_setting(entry, &plugin.descriptor) {
+        if let Some(message) =
+            unused_setting(entry, &plugin.descriptor).filter(|_| !plugin.is_placeholder())
+        {
             return Err(refuse(format!("add-on {name}: {message}"), None));
         }
         let schema = &plugin.descriptor.options;
@@ -50,7 +61,10 @@ pub(super) fn resolve(
         let given = entry.service();
         let resolved = service(loaded, &pointer, ROLE, &name, &plugin, &given, spec)?;
         fill_in(entry, &resolved);
-        services.push(resolved);
+        services.push(ResolvedService {
+            is_addon: true,
+            ..resolved
+        });
     }
     spec.addons = entries;
     Ok(services)

@@ -72,6 +72,7 @@ pub(super) fn fill_in(
                 // The node may have another plugin in this role than the chain, with secrets of its own.
                 let resolved = overrides.get(&(index, key.clone()));
                 let schema = resolved.map(|it| it.plugin.descriptor.options.clone());
+                options::rename(schema.as_ref().unwrap_or_default(), &mut service.options);
                 let secret: Vec<String> = schema
                     .iter()
                     .flat_map(|schema| {

@@ -180,7 +180,7 @@ pub fn stack(
 }
 
 /// The error for a plugin that a file lists, and that is not in sight.
-pub(super) fn not_installed(listed: &OutsidePlugin) -> PluginError {
+pub(crate) fn not_installed(listed: &OutsidePlugin) -> PluginError {
     PluginError::NotInstalled {
         plugin: first_word(&listed.name).to_owned(),
         install: install_command(listed).to_string(),

@@ -82,7 +82,7 @@ impl SpecFolders {
         Ok(())
     }
 
-    /// Replaces the options with `format: folder` of the service at `pointer`.
+    /// Replaces former option names, and the options with `format: folder`, of the service at `pointer`.
     pub(super) fn replace_in_options(
         &mut self,
         loaded: &LoadedSpec,
@@ -90,6 +90,7 @@ impl SpecFolders {
         options: &mut Map<String, Value>,
         pointer: &str,
     ) -> Result<(), SpecError> {
+        crate::options::rename(schema, options);
         for (name, property) in properties(schema).filter(|(_, property)| is_folder(property)) {
             let patterns = |keyword: &str| {
                 let list = property.get(keyword).cloned().unwrap_or_default();

@@ -50,7 +50,7 @@ pub(super) fn service(
     let folder: PathBuf = loaded.folder();
     let unchanged = options::unchanged_defaults(&descriptor.options, &given.options);
     let checked = || options::check(&descriptor.options, &given.options, &folder);
-    let options = unchanged
+    let mut options = unchanged
         .filter(|_| plugin.is_built_in())
         .map_or_else(checked, Ok)
         .map_err(|faults| {
@@ -58,6 +58,15 @@ pub(super) fn service(
             let (below, message, hint) = first
                 .map(|it| (it.pointer, it.message, it.hint))
                 .unwrap_or_default();
+            let stored = below.strip_prefix('/').filter(|name| {
+                given.options.contains_key(*name)
+                    && !loaded.is_given(&format!("{pointer}/options{below}"))
+            });
+            let hint = stored
+                .map(|option| {
+                    format!("to remove the stored value, add `--unset {instance}.{option}`")
+                })
+                .or(hint);
             let name = &descriptor.name;
             let message = if plugin.replaces.is_some() {
                 format!("{name} (installed in place of the built-in plugin): {message}")
@@ -81,6 +90,17 @@ pub(super) fn service(
                 )
                 .into());
         }
+    }
+    let paths = given.options.keys().map(|name| format!("options/{name}"));
+    let paths = paths.chain(
+        given
+            .images
+            .keys()
+            .map(|name| crate::settings::image_path(descriptor, name)),
+    );
+    for path in paths.chain(given.image.as_ref().map(|_| "image".to_owned())) {
+        let is_flag = loaded.flags.contains_key(&format!("{pointer}/{path}"));
+        options.listed.insert(path, is_flag);
     }
     let prefix = spec.images.prefix.as_deref().unwrap_or_default();
     let images = descriptor
@@ -107,6 +127,7 @@ pub(super) fn service(
         options,
         images,
         resources: given.resources.clone(),
+        is_addon: false,
     })
 }
 

@@ -29,7 +29,11 @@ impl Run<'_> {
         service: usize,
         wanted: impl Fn(&usize) -> bool,
     ) -> Vec<Job> {
-        let Some(called) = self.services.get(service) else {
+        let Some(called) = self
+            .services
+            .get(service)
+            .filter(|called| !called.plugin.is_placeholder())
+        else {
             return Vec::new();
         };
         let Some(kinds) = called.plugin.descriptor.on.get(&phase) else {

@@ -4,11 +4,14 @@
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
+use std::sync::{MutexGuard, PoisonError};
 
 use super::Catalog;
 use crate::component::{Plugin, SharedPlugin};
 use crate::recorded::{builds_of, was_built_in};
+use chain_model::spec::ChainSpec;
 use chain_model::spec::OutsidePlugin;
+use chain_model::state::Head;
 use chain_model::state::Revision;
 
 impl Catalog {
@@ -41,6 +44,33 @@ impl Catalog {
         }
     }
 
+    /// Replaces the add-ons of a stored chain with placeholders, which run no code. With `only_missing`, available builds stay.
+    pub fn select_placeholders(
+        &mut self,
+        spec: &ChainSpec,
+        head: &Head,
+        revision: &Revision,
+        only_missing: bool,
+    ) {
+        for pin in &spec.plugins {
+            if (!only_missing || self.build(pin).is_none())
+                && let Some(placeholder) = crate::placeholder::of(pin, spec, head, revision)
+            {
+                self.select(Arc::new(placeholder));
+            }
+        }
+    }
+
+    /// Makes a build that a chain stores available to the chains that record it, with these permissions.
+    pub fn add_accepted(&self, mut build: Plugin, permissions: BTreeSet<String>) {
+        build.replaces = self.built_in_named(build.name());
+        self.accepted().push(Arc::new(build.accepted(permissions)));
+    }
+
+    fn accepted(&self) -> MutexGuard<'_, Vec<SharedPlugin>> {
+        self.accepted.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
     /// The build that a new chain gets for this name.
     pub fn default_build(&self, name: &str) -> Option<&SharedPlugin> {
         let displaced = self.displaced.get(name);
@@ -53,14 +83,21 @@ impl Catalog {
         let is_pinned = |it: &&SharedPlugin| it.name() == pin.name && it.digest == *digest;
         let default = self.default_build(&pin.name);
         let built_in = default.and_then(|it| it.replaces.as_ref());
-        let known = default.into_iter().chain(built_in).find(is_pinned);
+        let accepted = self.accepted();
+        let known = accepted
+            .iter()
+            .chain(default)
+            .chain(built_in)
+            .find(is_pinned);
         let found = known.or_else(|| self.kept_builds().iter().find(is_pinned));
         found.cloned()
     }
 
     /// Whether a chain may use another build than the default build of some plugin.
     pub fn has_other_builds(&self) -> bool {
-        self.all().any(|it| it.replaces.is_some()) || !self.kept_builds().is_empty()
+        self.all().any(|it| it.replaces.is_some())
+            || !self.kept_builds().is_empty()
+            || !self.accepted().is_empty()
     }
 
     /// A copy that also lists every kept build, to parse the flags of those builds before the chain is known.
@@ -96,7 +133,11 @@ impl Catalog {
 
     fn select(&mut self, build: SharedPlugin) {
         let name = build.name().to_owned();
-        if self.plugins.get(&name).is_some_and(|it| it.is_from_file()) {
+        if self
+            .plugins
+            .get(&name)
+            .is_some_and(|it| it.is_from_file() || it.is_placeholder())
+        {
             return;
         }
         let default = self.plugins.insert(name.clone(), build);

@@ -7,7 +7,7 @@ use super::Request;
 use super::copying::Copier;
 use super::nodes::Node;
 use crate::backup::{BackupError, volumes};
-use crate::change::{self, Options, with_descendants};
+use crate::change::{Options, with_descendants};
 use crate::stored::ChainContext;
 use crate::{Engine, Progress, Result, transaction};
 
@@ -25,8 +25,10 @@ impl Pauses<'_> {
         if nodes.is_empty() {
             return Ok(());
         }
-        let request = change::Request::new(self.chain.file().await?, self.options());
-        let plan = self.engine.plan_unchecked(request, self.progress).await?;
+        let plan = self
+            .engine
+            .plan_nodes(self.chain, self.options(), self.progress)
+            .await?;
         let mut waiting: BTreeSet<String> = nodes.iter().map(|node| node.own.id.clone()).collect();
         while let Some(first) = waiting.first() {
             let next = plan.next_to_stop(&waiting, None, self.progress).await?;
@@ -50,7 +52,13 @@ impl Pauses<'_> {
     /// Refuses to stop the only running node. The quorum check allows that, because `stop` is meant to halt such a chain.
     pub(super) fn check_others_run(&self, node: &Node) -> Result<()> {
         let mut running = self.chain.running()?;
-        running.retain(|id| chain_model::addon::owner_of_id(id).is_none());
+        for addon in self
+            .chain
+            .nodes()
+            .filter(|node| chain_runtime::addon::addon_of(node).is_some())
+        {
+            running.remove(&addon.id);
+        }
         if running.len() == 1 && running.contains(&node.own.id) && !self.request.allow_quorum_loss {
             let (chain, node) = (self.chain.head.chain.clone(), node.own.name.clone());
             return Err(BackupError::WouldHalt { chain, node }.into());

@@ -128,6 +128,7 @@ fn full() -> ChainFile {
         renew: Some(crate::spec::schedule::RenewTask { days_before: 1 }),
     };
     let spec = ChainSpec {
+        shared: crate::spec::shared_keys::SharedKeys::default(),
         schedules: one(schedule),
         addons: vec![addon],
         platform: cluster.platform,

@@ -54,6 +54,7 @@ fn revision(number: u32, by: &str, public: &str) -> Revision {
         by: by.into(),
         tool: "t".into(),
         command: None,
+        settings: None,
         spec: json!({"nodes": number}),
         metadata: None,
         lock: BTreeMap::new(),

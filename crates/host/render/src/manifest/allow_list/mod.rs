@@ -24,9 +24,10 @@ use std::collections::{BTreeSet, HashMap, HashSet};
 
 use serde_json::Value;
 
-pub use objects::requirements;
+pub use objects::{requirements, unchecked_effect};
 pub use pod::template_requirements;
 
+use super::input::AddonLayout;
 use super::input::ChainLayout;
 use super::problem::Problem;
 use chain_model::object::Object;
@@ -51,6 +52,8 @@ pub const PATCHES: &str = "patches";
 pub struct Origin<'a> {
     /// Plugins whose fragments are in an object.
     pub plugins: HashMap<ObjectId, BTreeSet<&'a str>>,
+    /// The objects that belong to an add-on alone.
+    pub addons: HashMap<ObjectId, &'a AddonLayout>,
     /// The containers of each workload, with their owners.
     pub containers: HashMap<ObjectId, Vec<(String, &'a str)>>,
     /// Workloads that the host made from bindings; these may refer to everything of the chain.
@@ -59,6 +62,21 @@ pub struct Origin<'a> {
     pub routes: HashSet<ObjectId>,
     /// Vaults: cluster, namespace, name.
     pub vaults: HashSet<(&'a str, &'a str, &'a str)>,
+}
+
+impl Origin<'_> {
+    /// Returns the plugin of the add-on that owns an object.
+    pub fn addon_plugin(&self, id: &ObjectId) -> Option<&str> {
+        self.addons.get(id).map(|addon| addon.plugin.as_str())
+    }
+}
+
+/// The earlier versions of an object, which show who has added a field. A version is `None` if the next step changed nothing.
+pub struct Earlier {
+    /// Before the host mounted files into a plugin's own object.
+    pub unmounted: Option<Object>,
+    /// Before the user's patches.
+    pub unpatched: Option<Object>,
 }
 
 /// Checks what a fragment of a plugin requires, before it is merged with others.
@@ -108,12 +126,12 @@ impl<'a> FinalCheck<'a> {
         }
     }
 
-    /// Checks one of them. Of an object that was patched, `unpatched` is what it required before.
+    /// Checks one of them.
     pub fn check(
         &self,
         id: &ObjectId,
         object: &Object,
-        unpatched: Option<&[Requirement]>,
+        earlier: &Earlier,
         problems: &mut Vec<Problem>,
     ) {
         let Self { layout, origin, .. } = *self;
@@ -131,14 +149,24 @@ impl<'a> FinalCheck<'a> {
         if origin.routes.contains(id) {
             found.retain(|requirement| requirement.path != "kind");
         }
-        self.references.check(object, id, origin, &mut found);
+        self.references
+            .check(object, earlier, id, origin, &mut found);
+        let unpatched = earlier.unpatched.as_ref().map(|object| {
+            let mut required = Vec::new();
+            requirements(&id.kind, &object.value, &mut required);
+            self.references
+                .check(object, earlier, id, origin, &mut required);
+            required
+        });
         for one in found {
             let display = id.to_string();
             if self.reported.contains(&(display.clone(), one.path.clone())) {
                 continue;
             }
             let permission = one.permission.as_deref();
-            let by_patch = unpatched.is_some_and(|before| !before.contains(&one));
+            let by_patch = unpatched
+                .as_ref()
+                .is_some_and(|before| !before.contains(&one));
             let plugin = if by_patch {
                 PATCHES
             } else {

@@ -7,7 +7,31 @@ use serde_json::Value;
 use super::{Requirement, check_fields, forbid, require, template_requirements};
 use crate::manifest::input::ChainLayout;
 use crate::manifest::labels;
+use crate::manifest::pod_templates;
 use chain_model::object::{Object, get, list, split_api_version, text};
+
+/// The kinds that need a permission, but whose only effect is to run pods that the host checks.
+const INSPECTED_KINDS: [&str; 6] = [
+    "batch/Job",
+    "batch/CronJob",
+    "apps/DaemonSet",
+    "apps/ReplicaSet",
+    "/ReplicationController",
+    "/Pod",
+];
+
+/// Explains a permission whose effect the host cannot limit.
+pub fn unchecked_effect(permission: &str) -> Option<&'static str> {
+    match permission.strip_prefix("kind:") {
+        Some(kind) if !INSPECTED_KINDS.contains(&kind) => Some(
+            "allows everything that the controller of this kind can do, which may include reading keys and redirecting traffic",
+        ),
+        _ if permission == "rbac" => {
+            Some("allows any Role that you can create, including one that reads all keys")
+        }
+        _ => None,
+    }
+}
 
 /// Adds everything in an object, or in a part of one, that is not on the list.
 pub fn requirements(kind: &str, value: &Value, out: &mut Vec<Requirement>) {
@@ -31,6 +55,9 @@ pub fn requirements(kind: &str, value: &Value, out: &mut Vec<Requirement>) {
         }
     }
     metadata(value, out);
+    for (prefix, template) in pod_templates::all(value) {
+        template_requirements(template, &prefix, out);
+    }
     match kind {
         "StatefulSet" | "Deployment" => workload(kind, value, out),
         "Service" => service(value, out),
@@ -63,6 +90,13 @@ fn metadata(value: &Value, out: &mut Vec<Requirement>) {
     };
     let allowed = ["name", "namespace", "labels", "annotations"];
     check_fields(metadata, "metadata", &allowed, &["ownerReferences"], out);
+    if get(metadata, &["labels", labels::RECORD]).is_some() {
+        forbid(
+            out,
+            "metadata.labels",
+            "the label of the chain's state objects",
+        );
+    }
     if metadata.get("ownerReferences").is_some() {
         forbid(out, "metadata.ownerReferences", "an owner reference");
     }
@@ -87,9 +121,6 @@ fn workload(kind: &str, value: &Value, out: &mut Vec<Requirement>) {
         DEPLOYMENTS
     };
     check_fields(spec, "spec", ANY, more, out);
-    if let Some(template) = spec.get("template") {
-        template_requirements(template, "spec.template.", out);
-    }
 }
 
 fn service(value: &Value, out: &mut Vec<Requirement>) {
@@ -151,6 +182,10 @@ pub fn check_identity(
         let what = format!("a name that does not start with {}-", layout.chain);
         forbid(out, "metadata.name", &what);
     }
+    // A plugin may mount the Secrets that it renders.
+    if object.kind() == "Secret" && crate::shape::is_vault_name(name) {
+        forbid(out, "metadata.name", "the name of a key Secret");
+    }
     let namespace = object.namespace();
     if !chain_namespaces.contains(&(&*object.cluster, namespace)) {
         let what = format!("namespace {namespace}, which is not a namespace of this chain,");
@@ -181,6 +216,17 @@ pub fn check_isolation(
             forbid(out, &path.join("."), "selecting pods outside this chain");
         }
     }
+    for (prefix, template) in pod_templates::all(value) {
+        if get(template, &["metadata", "labels", labels::CHAIN])
+            .is_some_and(|chain| *chain != layout.chain)
+        {
+            forbid(
+                out,
+                &format!("{prefix}metadata.labels"),
+                "the label of another chain",
+            );
+        }
+    }
     if from_bindings
         && object.kind() == "StatefulSet"
         && get(value, &["spec", "replicas"])
@@ -190,7 +236,7 @@ pub fn check_isolation(
         forbid(
             out,
             "spec.replicas",
-            "running several replicas with the same identity",
+            "running several replicas with the same identity or volume",
         );
     }
     if object.kind() == "RoleBinding" {

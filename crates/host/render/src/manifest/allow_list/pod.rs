@@ -103,7 +103,13 @@ const VOLUMES: &[&str] = &[
 pub fn template_requirements(template: &Value, prefix: &str, out: &mut Vec<Requirement>) {
     if let Some(metadata) = template.get("metadata") {
         let path = format!("{prefix}metadata");
-        check_fields(metadata, &path, &["labels", "annotations"], &[], out);
+        check_fields(
+            metadata,
+            &path,
+            &["name", "namespace", "labels", "annotations"],
+            &[],
+            out,
+        );
     }
     let Some(spec) = template.get("spec") else {
         return;
@@ -147,7 +153,7 @@ pub fn template_requirements(template: &Value, prefix: &str, out: &mut Vec<Requi
     for volume in list(spec, &["volumes"]) {
         self::volume(volume, &path, out);
     }
-    for kind in ["containers", "initContainers"] {
+    for kind in ["containers", "initContainers", "ephemeralContainers"] {
         for container in list(spec, &[kind]) {
             let at = format!("{path}.{kind}[{}]", text(container, &["name"]));
             self::container(container, &at, out);

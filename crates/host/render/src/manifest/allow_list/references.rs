@@ -1,11 +1,13 @@
-//! What objects refer to: every Secret, `ConfigMap`, claim, account and Service that is named must be the chain's own.
+//! What objects refer to: every Secret, `ConfigMap`, PVC, account and Service must be the plugin's own, or named by the user.
 
 use std::collections::HashSet;
 
 use serde_json::Value;
 
+use super::Earlier;
 use super::{Origin, Requirement, forbid};
 use crate::manifest::input::ChainLayout;
+use crate::manifest::pod_templates;
 use chain_model::object::{Object, get, list, text};
 use chain_model::state::ObjectId;
 
@@ -23,11 +25,27 @@ struct Reference<'a> {
 /// Everything that an object refers to by name.
 fn references(object: &Object) -> Vec<Reference<'_>> {
     let mut out = Vec::new();
+    for (prefix, template) in pod_templates::all(&object.value) {
+        if let Some(spec) = get(template, &["spec"]) {
+            in_pod(spec, &format!("{prefix}spec"), &mut out);
+        }
+    }
     match object.kind() {
-        "StatefulSet" | "Deployment" => {
-            if let Some(spec) = get(&object.value, &["spec", "template", "spec"]) {
-                in_pod(spec, "spec.template.spec", &mut out);
-            }
+        "Secret" => {
+            let account = text(
+                &object.value,
+                &[
+                    "metadata",
+                    "annotations",
+                    "kubernetes.io/service-account.name",
+                ],
+            );
+            add(
+                &mut out,
+                "ServiceAccount",
+                account,
+                "metadata.annotations".to_owned(),
+            );
         }
         "Ingress" => in_ingress(&object.value, &mut out),
         "ServiceAccount" => {
@@ -96,6 +114,16 @@ fn in_pod<'a>(spec: &'a Value, path: &str, out: &mut Vec<Reference<'a>>) {
         );
         let csi = text(volume, &["csi", "nodePublishSecretRef", "name"]);
         add(out, "Secret", csi, format!("{at}.csi.nodePublishSecretRef"));
+        for (driver, source) in volume
+            .as_object()
+            .into_iter()
+            .flatten()
+            .filter(|(key, _)| *key != "secret")
+        {
+            for field in [&["secretRef", "name"][..], &["secretName"]] {
+                add(out, "Secret", text(source, field), format!("{at}.{driver}"));
+            }
+        }
         for source in list(volume, &["projected", "sources"]) {
             add(
                 out,
@@ -111,7 +139,7 @@ fn in_pod<'a>(spec: &'a Value, path: &str, out: &mut Vec<Reference<'a>>) {
             );
         }
     }
-    for kind in ["containers", "initContainers"] {
+    for kind in ["containers", "initContainers", "ephemeralContainers"] {
         for container in list(spec, &[kind]) {
             let at = format!("{path}.{kind}[{}]", text(container, &["name"]));
             for env in list(container, &["env"]) {
@@ -176,6 +204,18 @@ fn in_route<'a>(field: &str, value: &'a Value, out: &mut Vec<Reference<'a>>) {
     }
 }
 
+/// Adds the other ways in which an object of an add-on can send traffic to a Service, or receive the traffic of a Service.
+fn in_addon_object<'a>(object: &'a Object, out: &mut Vec<Reference<'a>>) {
+    let metadata = |field, key| text(&object.value, &["metadata", field, key]);
+    let service = match object.kind() {
+        "Endpoints" => object.name(),
+        "EndpointSlice" => metadata("labels", "kubernetes.io/service-name"),
+        "Ingress" => metadata("annotations", "nginx.ingress.kubernetes.io/default-backend"),
+        _ => "",
+    };
+    add(out, "Service", service, "metadata".to_owned());
+}
+
 /// Everything that may be referred to.
 pub struct AllowedReferences<'a> {
     layout: &'a ChainLayout,
@@ -212,20 +252,52 @@ impl<'a> AllowedReferences<'a> {
     pub fn check(
         &self,
         object: &Object,
+        earlier: &Earlier,
         id: &ObjectId,
         origin: &Origin<'_>,
         out: &mut Vec<Requirement>,
     ) {
         let from_bindings = origin.from_bindings.contains(id);
-        let mut found = references(object);
-        let is_route = origin.routes.contains(id);
-        if is_route {
-            in_route("", &object.value, &mut found);
-        }
+        let addon = origin.addon_plugin(id);
+        let is_route =
+            origin.routes.contains(id) || (addon.is_some() && id.kind.ends_with("Route"));
         let is_ingress = is_route || object.kind() == "Ingress";
-        for one in found {
-            let at = (&*object.cluster, object.namespace(), one.kind, one.name);
-            let own = self.objects.contains(&at);
+        let collect = |object| {
+            let mut found = references(object);
+            if is_route {
+                in_route("", &object.value, &mut found);
+            }
+            if addon.is_some() {
+                in_addon_object(object, &mut found);
+            }
+            found
+        };
+        let [unmounted, unpatched] =
+            [&earlier.unmounted, &earlier.unpatched].map(|version| version.as_ref().map(collect));
+        for one in collect(object) {
+            let is_new = |before: &Option<Vec<_>>| {
+                before.as_ref().is_some_and(|before| !before.contains(&one))
+            };
+            let is_by_user = is_new(&unpatched) && matches!(one.kind, "Secret" | "ConfigMap");
+            let is_by_host = is_new(&unmounted) && !is_new(&unpatched);
+            let is_given = |plugin: &&str| self.layout.is_given(plugin, one.kind, one.name);
+            // The fragments of a subject's pod were checked one by one.
+            let plugins = origin
+                .plugins
+                .get(id)
+                .filter(|plugins| from_bindings || plugins.len() == 1);
+            let is_named =
+                is_by_user || plugins.is_some_and(|plugins| plugins.iter().any(is_given));
+            // The keys of another chain must not run twice.
+            if is_by_host || (is_named && !crate::shape::is_vault_name(one.name)) {
+                continue;
+            }
+            let own = if addon.is_some() && !from_bindings && !is_new(&unpatched) {
+                origin.addon_plugin(&one.target(id)) == addon
+            } else {
+                self.objects
+                    .contains(&(&*object.cluster, object.namespace(), one.kind, one.name))
+            };
             let pulled =
                 one.path.ends_with("imagePullSecrets") && self.pull_secrets.contains(one.name);
             let fine = match one.kind {
@@ -243,8 +315,14 @@ impl<'a> AllowedReferences<'a> {
                 }
                 "PersistentVolumeClaim" if from_bindings => own || self.claims.contains(one.name),
                 "ServiceAccount" if from_bindings => one.name == object.name(),
-                _ if from_bindings || is_ingress || object.kind() == "RoleBinding" => own,
-                _ => own && shares_plugin(object, &one, id, origin),
+                _ if from_bindings
+                    || is_ingress
+                    || addon.is_some()
+                    || object.kind() == "RoleBinding" =>
+                {
+                    own
+                }
+                _ => own && shares_plugin(&one, id, origin),
             };
             if !fine {
                 let what = format!("{} {}, which it does not own,", one.kind, one.name);
@@ -254,20 +332,35 @@ impl<'a> AllowedReferences<'a> {
     }
 }
 
-fn shares_plugin(object: &Object, one: &Reference<'_>, id: &ObjectId, origin: &Origin<'_>) -> bool {
-    let group = match one.kind {
-        "Role" => "rbac.authorization.k8s.io",
-        _ => "",
+impl Reference<'_> {
+    /// Returns the ID of the object that this reference in `holder` means.
+    fn target(&self, holder: &ObjectId) -> ObjectId {
+        let group = if self.kind == "Role" {
+            "rbac.authorization.k8s.io"
+        } else {
+            ""
+        };
+        ObjectId {
+            group: group.to_owned(),
+            kind: self.kind.to_owned(),
+            name: self.name.to_owned(),
+            ..holder.clone()
+        }
+    }
+}
+
+fn shares_plugin(reference: &Reference<'_>, holder: &ObjectId, origin: &Origin<'_>) -> bool {
+    let Some((users, owners)) = origin
+        .plugins
+        .get(holder)
+        .zip(origin.plugins.get(&reference.target(holder)))
+    else {
+        return false;
     };
-    let other = ObjectId {
-        group: group.to_owned(),
-        kind: one.kind.to_owned(),
-        namespace: object.namespace().to_owned(),
-        name: one.name.to_owned(),
-        cluster: object.cluster.clone(),
-    };
-    match (origin.plugins.get(id), origin.plugins.get(&other)) {
-        (Some(a), Some(b)) => a.intersection(b).next().is_some(),
-        _ => false,
+    // Any plugin can add a label to an object of another plugin, so being one of several authors gives no access.
+    if reference.kind == "ConfigMap" {
+        !users.is_disjoint(owners)
+    } else {
+        users.len() == 1 && users == owners
     }
 }

@@ -2,16 +2,14 @@
 
 use chain_model::object::Object;
 
-use super::{Requirement, forbid, requirements, template_requirements};
+use super::{Requirement, forbid, requirements};
 
 /// Returns what `patched` requires beyond `original`.
 pub(super) fn added_requirements(original: &Object, patched: &Object) -> Vec<Requirement> {
     let of = |object: &Object| {
         let mut found = Vec::new();
         requirements(object.kind(), &object.value, &mut found);
-        if let Some(template) = object.value.pointer("/spec/jobTemplate/spec/template") {
-            template_requirements(template, "spec.jobTemplate.spec.template.", &mut found);
-        }
+
         found
     };
     let (before, mut added) = (of(original), of(patched));

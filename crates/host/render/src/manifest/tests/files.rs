@@ -136,7 +136,7 @@ fn a_secret_of_another_role_needs_consent_and_of_another_node_is_never_given() {
     assert_eq!(
         messages(&layout, bind("node/0")),
         [
-            "node/0: plugin net binds key of vote (node/0) to /keys/key in container net: key is a secret of role vote, which does not share it with role net"
+            "node/0: plugin net mounts key of vote (node/0) at /keys/key in container net: key is a secret of role vote, which does not share it with role net"
         ]
     );
     layout.consents.insert(Consent {
@@ -359,7 +359,7 @@ fn a_seed_needs_a_volume_and_a_binding_its_own_container() {
     });
     assert!(
         messages(&layout(1), seed)[0]
-            .ends_with("a seeded file requires a volume, but no volume is bound at this path")
+            .ends_with("a seeded file requires a volume, but no volume is mounted at this path")
     );
     let other = one(|p| {
         p.rendered

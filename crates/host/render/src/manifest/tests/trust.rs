@@ -75,14 +75,14 @@ fn an_identity_never_runs_twice_and_nothing_foreign_is_referred_to() {
     assert_eq!(
         patched(json!({"spec": {"replicas": 2}})),
         [
-            "statefulset.apps/c-0: spec.replicas: patches: running several replicas with the same identity is never allowed"
+            "statefulset.apps/c-0: spec.replicas: patches: running several replicas with the same identity or volume is never allowed"
         ]
     );
     let spec = |spec: Value| patched(json!({"spec": {"template": {"spec": spec}}}));
     for (body, kind) in [
         (
-            json!({"volumes": [{"name": "x", "secret": {"secretName": "chain-other-v1"}}]}),
-            "Secret chain-other-v1",
+            json!({"volumes": [{"name": "x", "secret": {"secretName": "other-vault-node-0-abcdef-1"}}]}),
+            "Secret other-vault-node-0-abcdef-1",
         ),
         (
             json!({"volumes": [{"name": "x", "persistentVolumeClaim": {"claimName": "other-data"}}]}),
@@ -92,11 +92,6 @@ fn an_identity_never_runs_twice_and_nothing_foreign_is_referred_to() {
             json!({"serviceAccountName": "admin"}),
             "ServiceAccount admin",
         ),
-        (
-            json!({"containers": [{"name": "net", "envFrom": [{"secretRef": {"name": "s"}}]}]}),
-            "Secret s",
-        ),
-        (json!({"imagePullSecrets": [{"name": "s"}]}), "Secret s"),
     ] {
         let messages = spec(body);
         assert!(

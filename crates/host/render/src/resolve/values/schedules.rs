@@ -13,14 +13,18 @@ use crate::schedules::{PUBLISHED_IMAGE, is_renewal};
 /// The longest name of a `CronJob`.
 const MAX_CRON_JOB_NAME: usize = 52;
 
-/// Checks the schedules of `spec`, which lists the plugins that are not built in.
+/// Checks the schedules of `spec`.
 pub(in crate::resolve) fn check<'a>(
     loaded: &LoadedSpec,
     spec: &ChainSpec,
-    services: impl Iterator<Item = &'a ResolvedService>,
+    services: impl Iterator<Item = &'a ResolvedService> + Clone,
 ) -> Result<(), SpecError> {
     let explicit = ExplicitValues(loaded);
     let chain = loaded.file.metadata.name.as_deref().unwrap_or(DEFAULT_NAME);
+    let plugins = services.clone().map(|service| &service.plugin);
+    let too_large = plugins.filter(|plugin| {
+        !plugin.is_built_in() && !plugin.is_placeholder() && matches!(plugin.storable(), Ok(None))
+    });
     let can_renew = services
         .flat_map(|service| &service.plugin.descriptor.operations)
         .any(is_renewal);
@@ -75,11 +79,11 @@ pub(in crate::resolve) fn check<'a>(
             explicit.refuse_value(&format!("{pointer}/image"), image, || {
                 invalid_image_reference(image)
             })?;
-        } else if let Some(plugin) = spec.plugins.first() {
+        } else if let Some(plugin) = too_large.clone().next() {
             // A flag can add the plugin to a chain that already has the schedule.
             let message = format!(
-                "schedules.{name}: the default image lacks plugin `{}`",
-                plugin.name
+                "schedules.{name}: plugin `{}` is too large to be stored with the chain",
+                plugin.name()
             );
             let hint = "set the schedule's `image` to an image in which the plugin is installed";
             return Err(loaded.refuse(&pointer, message, Some(hint.to_owned())));

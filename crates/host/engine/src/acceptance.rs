@@ -1,0 +1,215 @@
+//! Lets a user accept the plugin builds that a chain or a backup stores.
+//!
+//! Stored data grants nothing. No code of a stored build runs until the user accepts the build, which copies the build and its
+//! grants to the user's folders.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::{Mutex, PoisonError};
+
+use chain_cluster::ClusterStore;
+use chain_model::spec::OutsidePlugin;
+use chain_model::spec::schedule::Approval;
+use chain_model::state::directory::DirectoryStore;
+use chain_model::state::{Store, StoreError};
+use chain_process::log_target::PLUGIN;
+use chain_render::Resolved;
+use chain_runtime::installed::{InstalledPlugin, InstalledPlugins};
+use chain_runtime::recorded::{
+    Direction, describe, first_word, install_command, record_of, stored_address,
+};
+use chain_runtime::{Catalog, Plugin};
+
+use crate::plugin_builds::PluginBuildError;
+use crate::{ErrorContext, Result, grants};
+
+/// A stored build that waits for the user's decision.
+pub struct Offer<'a> {
+    /// The build. Only its descriptor was read.
+    pub plugin: &'a Plugin,
+    /// What the chain records about the build. The signer and the source are not verified.
+    pub record: &'a OutsidePlugin,
+    /// Whether [`Acceptance::names`] accepts the build.
+    pub is_named: bool,
+}
+
+/// Shows an offer, and returns whether the user accepts the build with all permissions that it requests.
+pub type Reviewer = Box<dyn Fn(&Offer<'_>) -> bool + Send + Sync>;
+
+/// Decides which stored builds may run. The default accepts none.
+#[derive(Default)]
+pub struct Acceptance {
+    /// The builds to accept, as `NAME` or `NAME@DIGEST`. A name alone does not count if it means a local build.
+    pub names: Vec<String>,
+    /// Without a reviewer, only the named builds are accepted.
+    pub reviewer: Option<Reviewer>,
+    /// What the `CronJob` of a schedule approves, for this process only.
+    pub approval: Approval,
+    /// The digests that the reviewer has declined.
+    declined: Mutex<BTreeSet<String>>,
+}
+
+/// Where builds are stored.
+pub(crate) enum Builds<'a> {
+    Cluster(Box<ClusterStore>),
+    Folder(DirectoryStore),
+    Backup(&'a BTreeMap<String, Vec<u8>>),
+}
+
+impl Builds<'_> {
+    async fn read(&self, build: &OutsidePlugin) -> Result<Option<Plugin>> {
+        let Some(address) = build.digest.as_deref().and_then(stored_address) else {
+            return Ok(None);
+        };
+        let component = match self {
+            Self::Cluster(store) => store.read_folder(address).await.map(Some),
+            Self::Folder(store) => store.read_folder(address).await.map(Some),
+            Self::Backup(archives) => Ok(archives.get(address).cloned()),
+        };
+        let component = match component {
+            Err(StoreError::Missing { .. }) => None,
+            component => component?,
+        };
+        let plugin = component
+            .map(|bytes| Plugin::from_component("the stored build", bytes))
+            .transpose()?;
+        Ok(plugin.filter(|plugin| plugin.name() == build.name))
+    }
+}
+
+/// The stored builds that the user has not accepted. A request that replaces or removes them still succeeds.
+#[derive(Default)]
+#[must_use]
+pub struct Declined(Vec<(OutsidePlugin, Vec<String>)>);
+
+impl Declined {
+    /// Returns the resolved spec, unless it needs one of these builds.
+    pub fn check<E: From<PluginBuildError>>(
+        self,
+        resolved: Result<Resolved, E>,
+    ) -> Result<Resolved, E> {
+        let uses = |resolved: &Resolved, name: &str| {
+            chain_render::resolve::outside::plugins(resolved).any(|plugin| plugin.name() == name)
+        };
+        let needed = self.0.into_iter().filter(|(build, _)| {
+            resolved
+                .as_ref()
+                .map_or(true, |resolved| uses(resolved, &build.name))
+        });
+        let (builds, hints): (Vec<_>, Vec<_>) = needed.unzip();
+        if builds.is_empty() {
+            return resolved;
+        }
+        Err(PluginBuildError::NotAccepted {
+            builds,
+            hints: hints.concat(),
+        }
+        .into())
+    }
+}
+
+/// Returns the flag that accepts exactly this build. The record may come from someone else, so it is reduced to one word.
+pub fn flag(build: &OutsidePlugin) -> String {
+    let mut word = format!(
+        "{}@{}",
+        build.name,
+        build.digest.as_deref().unwrap_or_default()
+    );
+    word.retain(|letter| letter.is_ascii_alphanumeric() || "_-@:".contains(letter));
+    format!("--accept-plugin {word}")
+}
+
+impl Acceptance {
+    /// Adds those of `builds` that are stored and accepted to the catalog. Asks the reviewer only about builds that `is_needed`.
+    pub(crate) async fn review(
+        &self,
+        catalog: &Catalog,
+        source: &Builds<'_>,
+        builds: &[OutsidePlugin],
+        is_needed: &(dyn Fn(&str) -> bool + Sync),
+    ) -> Result<Declined> {
+        let mut declined = Declined::default();
+        for record in builds {
+            let (name, digest) = (&record.name, record.digest.as_deref().unwrap_or_default());
+            let (local, approved) = (
+                catalog.default_build(name),
+                self.approval.builds.get(digest),
+            );
+            let is_named = self.names.iter().any(|word| {
+                *word == format!("{name}@{digest}") || (word == name && local.is_none())
+            });
+            let is_available = catalog
+                .build(record)
+                .is_some_and(|build| approved.is_none() || build.accepted_permissions().is_some());
+            if is_available || !(is_named || approved.is_some() || is_needed(name)) {
+                continue;
+            }
+            let Some(mut plugin) = source.read(record).await? else {
+                continue;
+            };
+            if let Some(permissions) = approved {
+                catalog.add_accepted(plugin, permissions.clone());
+            } else if self.ask(&Offer {
+                plugin: &plugin,
+                record,
+                is_named,
+            }) {
+                match save(&plugin, record) {
+                    Ok(path) => plugin.origin = path,
+                    Err(error) => {
+                        tracing::info!(target: PLUGIN, "{name} is accepted for this command only: {error}");
+                    }
+                }
+                let permissions = grants::asked(&plugin);
+                catalog.add_accepted(plugin, permissions);
+            } else {
+                declined.0.push((
+                    record.clone(),
+                    alternatives(record, local.map(|local| record_of(local))),
+                ));
+            }
+        }
+        Ok(declined)
+    }
+
+    fn ask(&self, offer: &Offer<'_>) -> bool {
+        let mut declined = self.declined.lock().unwrap_or_else(PoisonError::into_inner);
+        let is_accepted = !declined.contains(&offer.plugin.digest)
+            && self
+                .reviewer
+                .as_ref()
+                .map_or(offer.is_named, |review| review(offer));
+        declined.extend((!is_accepted).then(|| offer.plugin.digest.clone()));
+        is_accepted
+    }
+}
+
+/// Returns the hints for using a plugin without accepting its stored build.
+fn alternatives(record: &OutsidePlugin, local: Option<OutsidePlugin>) -> Vec<String> {
+    let name = first_word(&record.name);
+    let install = record.source.as_ref().map(|_| {
+        format!(
+            "to get {name} from its source instead, run: {}",
+            install_command(record)
+        )
+    });
+    let switch = local.map(|local| {
+        let verb = Direction::of_builds(record, &local).verb();
+        format!(
+            "to {verb} to your build {}, pass `--accept-plugin {name}` to create or apply",
+            describe(&local)
+        )
+    });
+    install.into_iter().chain(switch).collect()
+}
+
+/// Saves the grants, and then the build, which marks it as accepted. Returns the path of the build.
+fn save(plugin: &Plugin, record: &OutsidePlugin) -> Result<String> {
+    let kept = InstalledPlugins::of_user()
+        .context("cannot keep the build")?
+        .kept();
+    grants::add(plugin, grants::asked(plugin))?;
+    let entry = InstalledPlugin::new(plugin, "", record.source.as_deref().unwrap_or_default());
+    kept.add(&plugin.component()?.unwrap_or_default(), &entry)
+        .context("cannot keep the build")?;
+    Ok(kept.component(&plugin.digest).display().to_string())
+}

@@ -1,0 +1,221 @@
+//! Keys of `spec` that the host added after the first release, and that a stack may therefore use for itself.
+//!
+//! The stack's key wins. The host's setting is always available as `chain.dev/KEY`. A spec is parsed before its stack is known, so
+//! a short key is first read as the host's setting, and [`ChainSpec::yield_keys`] corrects that.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::rc::Rc;
+
+use plugin_yaml::{Kind, Node};
+use serde::{Deserialize, Deserializer, Serialize, Serializer};
+use serde_json::{Value, json};
+
+use super::ChainSpec;
+
+/// The keys. Every new key of the host belongs here.
+pub const KEYS: [&str; 6] = [
+    "addons",
+    "connectSecrets",
+    "platform",
+    "plugins",
+    "routes",
+    "schedules",
+];
+/// The prefix of the names that always belong to the host.
+pub const PREFIX: &str = "chain.dev/";
+
+/// What is known about the owner of each key.
+#[derive(Debug, Clone, Default)]
+pub struct SharedKeys {
+    /// The values that were read as the host's settings, as they were written.
+    undecided: BTreeMap<String, Value>,
+    of_stack: BTreeSet<String>,
+}
+
+/// Two specs with the same settings are equal, however they were written.
+impl PartialEq for SharedKeys {
+    fn eq(&self, _: &Self) -> bool {
+        true
+    }
+}
+
+/// Returns the name that always means the host's setting.
+pub fn qualified(key: &str) -> String {
+    format!("{PREFIX}{key}")
+}
+
+/// Returns the host's setting in a stored spec.
+pub fn host_value<'a>(spec: &'a Value, key: &str) -> Option<&'a Value> {
+    spec.get(qualified(key)).or_else(|| spec.get(key))
+}
+
+/// Returns a chain file with only those keys of `spec` that `is_kept` selects.
+pub(super) fn with_spec_keys(file: &Node, is_kept: impl Fn(&str) -> bool) -> Node {
+    let mut file = file.clone();
+    if let Kind::Map(entries) = &mut file.kind
+        && let Some(spec) = entries.iter_mut().find(|entry| entry.key == "spec")
+        && let Kind::Map(keys) = &mut Rc::make_mut(&mut spec.value).kind
+    {
+        keys.retain(|entry| is_kept(&entry.key));
+    }
+    file
+}
+
+impl ChainSpec {
+    /// Reads a spec whose stack may use some of the host's keys. Fails if any other key is invalid.
+    pub fn from_json(mut spec: Value) -> Result<Self, serde_json::Error> {
+        let mut short = Vec::new();
+        if let Some(fields) = spec.as_object_mut() {
+            for key in KEYS {
+                let has_both = fields.contains_key(&qualified(key));
+                fields.retain(|name, value| !value.is_null() || *name != qualified(key));
+                let Some(value) = fields.get(key).cloned() else {
+                    continue;
+                };
+                let is_of_stack =
+                    has_both || serde_json::from_value::<Self>(json!({key: value})).is_err();
+                if is_of_stack {
+                    fields.remove(key);
+                }
+                short.push((key, value, is_of_stack));
+            }
+        }
+        let mut parsed: Self = serde_json::from_value(spec)?;
+        parsed.note_short_keys(short);
+        Ok(parsed)
+    }
+
+    /// Records the values of the short keys, each with whether it can only belong to the stack.
+    pub(super) fn note_short_keys(&mut self, short: Vec<(&str, Value, bool)>) {
+        for (key, value, is_of_stack) in short {
+            let values = if is_of_stack {
+                &mut self.kinds
+            } else {
+                &mut self.shared.undecided
+            };
+            values.insert(key.to_owned(), value);
+        }
+    }
+
+    /// Leaves these keys to the stack.
+    pub fn yield_keys<'a>(&mut self, of_stack: impl Iterator<Item = &'a str>) {
+        for key in of_stack.filter(|key| KEYS.contains(key)) {
+            self.shared.of_stack.insert(key.to_owned());
+            let Some(value) = self.shared.undecided.remove(key) else {
+                continue;
+            };
+            self.kinds.insert(key.to_owned(), value);
+            match key {
+                "addons" => self.addons.clear(),
+                "connectSecrets" => self.connect_secrets = None,
+                "platform" => self.platform = None,
+                "plugins" => self.plugins.clear(),
+                "routes" => self.routes = super::Routes::default(),
+                _ => self.schedules.clear(),
+            }
+        }
+    }
+
+    /// Returns whether a key has a value that is not the host's setting, although the stack does not use the key.
+    pub(super) fn has_stray_key(&self) -> bool {
+        KEYS.iter()
+            .any(|key| self.kinds.contains_key(*key) && !self.shared.of_stack.contains(*key))
+    }
+}
+
+impl<'de> Deserialize<'de> for ChainSpec {
+    fn deserialize<D: Deserializer<'de>>(from: D) -> Result<Self, D::Error> {
+        Self::deserialize(from)
+    }
+}
+
+/// Writes the qualified name beside each key of the stack, even without a value, so that readers need not know the stack.
+impl Serialize for ChainSpec {
+    fn serialize<S: Serializer>(&self, to: S) -> Result<S::Ok, S::Error> {
+        let is_of_stack =
+            |key: &&str| self.kinds.contains_key(*key) || self.shared.of_stack.contains(*key);
+        if !KEYS.iter().any(is_of_stack) {
+            return Self::serialize(self, to);
+        }
+        let of_host = Self {
+            kinds: BTreeMap::new(),
+            ..self.clone()
+        };
+        let mut spec = Self::serialize(&of_host, serde_json::value::Serializer)
+            .map_err(serde::ser::Error::custom)?;
+        if let Some(fields) = spec.as_object_mut() {
+            for key in KEYS.into_iter().filter(is_of_stack) {
+                let value = fields.remove(key).unwrap_or_default();
+                fields.insert(qualified(key), value);
+            }
+            fields.extend(self.kinds.clone());
+        }
+        spec.serialize(to)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::spec::{LoadedSpec, RawFile};
+
+    fn load(spec: &Value) -> LoadedSpec {
+        LoadedSpec::parse(RawFile {
+            path: "chain.yaml".into(),
+            text: json!({"spec": spec}).to_string(),
+        })
+        .unwrap()
+    }
+
+    #[test]
+    fn a_stack_gets_its_key_whether_or_not_the_host_could_read_the_value() {
+        for key in KEYS {
+            for value in [
+                json!(2),
+                json!(["a"]),
+                json!([{"name": "a"}]),
+                json!({"a": {}}),
+                json!({}),
+                json!("openshift"),
+            ] {
+                let written = json!({key: value});
+                for mut spec in [
+                    load(&written).file.spec,
+                    ChainSpec::from_json(written).unwrap(),
+                ] {
+                    spec.yield_keys([key].into_iter());
+                    assert_eq!(json!(spec), json!({key: value, qualified(key): null}));
+                    assert_eq!(ChainSpec::from_json(json!(spec)).unwrap(), spec);
+                    assert_eq!(load(&json!(spec)).file.spec, spec);
+                }
+            }
+        }
+    }
+
+    #[test]
+    fn an_invalid_setting_of_the_host_is_still_reported() {
+        let error = load(&json!({"routes": {"gatewy": "a"}}))
+            .check()
+            .unwrap_err()
+            .to_string();
+        assert!(
+            error.starts_with("chain.yaml:1: ") && error.contains("did you mean `gateway`?"),
+            "{error}"
+        );
+    }
+
+    #[test]
+    fn every_key_since_the_first_release_is_shared() {
+        let first = "stack release nodes options services storage expose images placement clusters stopped patches";
+        let schema = crate::spec::schema::host_schema();
+        let keys = schema["properties"]["spec"]["properties"]
+            .as_object()
+            .unwrap()
+            .keys();
+        assert_eq!(
+            keys.filter(|key| first.split(' ').all(|old| old != *key))
+                .collect::<Vec<_>>(),
+            KEYS
+        );
+    }
+}

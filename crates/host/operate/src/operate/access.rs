@@ -1,0 +1,94 @@
+//! Decides which containers, ports and TLS keys the steps of an operation may use.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use chain_plugin_sdk::descriptor::Operation;
+
+use super::failure;
+use crate::run_state::ServiceView;
+use crate::service::ResolvedService;
+use chain_model::tls::{Identity, TlsSettings};
+use chain_runtime::GuestView as _;
+use chain_runtime::contract::Ref;
+use chain_runtime::contract::operate::Failure;
+
+/// Which containers and ports the steps of an operation may use.
+pub(super) struct AllowedTargets {
+    pub containers: BTreeSet<String>,
+    pub ports: BTreeMap<String, u16>,
+}
+
+impl AllowedTargets {
+    /// A container is reached if it is the plugin's main one and nobody else's, or if the user granted `exec:<container>`;
+    /// a port if the plugin alone declares its number, if it is open to clients, or if its own plugin names the role among its
+    /// operators.
+    pub(super) fn new(
+        service: &ResolvedService,
+        services: &[ResolvedService],
+        operation: &Operation,
+        granted: &BTreeSet<String>,
+    ) -> Self {
+        // The ports and containers of an add-on must not hide those of the stack, or of another add-on.
+        let visible = || {
+            let all = services.iter();
+            all.filter(|other| !other.is_addon() || other.key() == service.key())
+        };
+        let others = || visible().filter(|other| other.key() != service.key());
+        let own = service.plugin.descriptor.container.clone();
+        let own_alone = others().all(|other| other.plugin.descriptor.container != own);
+        let containers = operation
+            .exec
+            .iter()
+            .filter(|name| {
+                (**name == own && own_alone) || granted.contains(&format!("exec:{name}"))
+            })
+            .cloned()
+            .collect();
+        let own_ports = service.plugin.descriptor.ports.iter().filter(|port| {
+            others()
+                .flat_map(|other| &other.plugin.descriptor.ports)
+                .all(|theirs| theirs.number != port.number && theirs.name != port.name)
+        });
+        let open = visible()
+            .flat_map(|other| &other.plugin.descriptor.ports)
+            .filter(|port| port.reach == "clients" || port.operators.contains(&service.role));
+        let ports = own_ports
+            .chain(open)
+            .map(|port| (port.name.clone(), port.number))
+            .collect();
+        Self { containers, ports }
+    }
+}
+
+/// The TLS settings of a request. The plugin only refers to the client's key: it goes from the vault to the connection, and no
+/// plugin sees it.
+pub(super) fn settings(
+    tls: &chain_runtime::contract::operate::Tls,
+    view: &ServiceView,
+) -> Result<TlsSettings, Failure> {
+    let bytes = |from: &Ref| {
+        view.kept(from)
+            .map_err(|why| failure("forbidden", why))?
+            .ok_or_else(|| {
+                failure(
+                    "not-found",
+                    format!(
+                        "secret `{}` of {} for {} is not available to this operation; list it under `secrets` in the descriptor",
+                        from.name, from.role, from.subject
+                    ),
+                )
+            })
+    };
+    let identity = match &tls.identity {
+        Some((certificates, key)) => Some(Identity {
+            certificates: bytes(certificates)?,
+            key: bytes(key)?,
+        }),
+        None => None,
+    };
+    Ok(TlsSettings {
+        server_name: tls.server_name.clone(),
+        roots: tls.roots.clone(),
+        identity,
+    })
+}

@@ -1,0 +1,56 @@
+//! Limits the steps of an add-on's operations to the add-on's own pods and items.
+
+use chain_runtime::addon::SIDECAR;
+use chain_runtime::contract::operate::{Act, Exec, Logs};
+
+/// Returns whether `addon` may act on a subject. `owner` is the add-on of that subject, or `None` for the stack.
+pub(super) fn is_allowed(
+    addon: &str,
+    owner: Option<&str>,
+    act: &Act,
+    is_granted: impl Fn(&str) -> bool,
+) -> bool {
+    match (act, owner) {
+        // A renewal applies to the items of all plugins.
+        (Act::Amend(_), _) | (Act::Renew(_) | Act::Other(_), None) => false,
+        (_, Some(owner)) => owner == addon,
+        // An add-on could give its main container the name of a node's container.
+        (Act::Exec(Exec { container, .. }) | Act::Logs(Logs { container, .. }), None) => {
+            is_granted(SIDECAR) || is_granted(&format!("exec:{container}"))
+        }
+
+        (_, None) => true,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_addon_acts_only_on_its_own_subjects() {
+        let exec = Act::Exec(Exec {
+            container: "sync".to_owned(),
+            command: Vec::new(),
+            stdin: Vec::new(),
+            tty: false,
+        });
+        let (amend, renew) = (Act::Amend("{}".to_owned()), Act::Renew(Vec::new()));
+        for (act, owner, grant, expected) in [
+            (&exec, Some("own"), "", true),
+            (&exec, Some("other"), SIDECAR, false),
+            (&exec, None, "", false),
+            (&exec, None, SIDECAR, true),
+            (&exec, None, "exec:sync", true),
+            (&amend, Some("own"), "", false),
+            (&renew, Some("own"), "", true),
+            (&renew, None, SIDECAR, false),
+        ] {
+            assert_eq!(
+                is_allowed("own", owner, act, |permission| permission == grant),
+                expected,
+                "{act:?} {owner:?} {grant}"
+            );
+        }
+    }
+}

@@ -1,0 +1,353 @@
+//! Limits each add-on to its own pods. The user's patches come later, and are not limited.
+//!
+//! Every pod of an add-on gets the add-on's label, and every selector of the add-on requires that label. In the other direction, no
+//! label that an add-on chooses may change what a selector of another plugin matches.
+
+use std::collections::HashMap;
+
+use chain_model::addon::LABEL;
+use chain_model::object::{Object, get, list, pod_spec_pointer, set, text};
+use chain_model::state::ObjectId;
+use serde_json::{Map, Value, json};
+
+use crate::manifest::allow_list::Origin;
+use crate::manifest::input::{AddonLayout, ChainLayout};
+use crate::manifest::labels::{CHAIN, WORKLOAD};
+use crate::manifest::parsed::ParsedPart;
+use crate::manifest::{Problem, pod_templates};
+
+type Labels = Map<String, Value>;
+
+/// A pod template of the chain.
+pub struct Pod<'a> {
+    object: ObjectId,
+    labels: Labels,
+    /// The labels that add-ons have chosen, each with the plugin.
+    chosen: Vec<(String, &'a str)>,
+    /// The names and numbers of the ports in a subject's pod, each with the plugin of its container.
+    ports: Vec<(Value, &'a str)>,
+}
+
+fn labels_of(template: &Value) -> Labels {
+    get(template, &["metadata", "labels"])
+        .and_then(Value::as_object)
+        .cloned()
+        .unwrap_or_default()
+}
+
+impl<'a> Pod<'a> {
+    /// Describes the pod of a subject. The parts of add-ons come last.
+    pub fn of_subject(
+        layout: &ChainLayout,
+        object: &ObjectId,
+        host_labels: Value,
+        parts: &[ParsedPart<'a>],
+    ) -> Self {
+        let labels = serde_json::from_value(host_labels).unwrap_or_default();
+        let mut pod = Self {
+            object: object.clone(),
+            labels,
+            chosen: Vec::new(),
+            ports: Vec::new(),
+        };
+        for part in parts {
+            let addon = layout.addon(&part.part.owner);
+            for fragment in part.pod() {
+                for (key, value) in labels_of(&fragment) {
+                    if !pod.labels.contains_key(&key) {
+                        pod.chosen
+                            .extend(addon.map(|_| (key.clone(), part.plugin())));
+                        pod.labels.insert(key, value);
+                    }
+                }
+                let containers = ["containers", "initContainers"]
+                    .into_iter()
+                    .flat_map(|field| list(&fragment, &["spec", field]));
+                let entries = containers.flat_map(|container| list(container, &["ports"]));
+                let keys = entries
+                    .flat_map(|port| [port.get("name"), port.get("containerPort")])
+                    .flatten();
+                pod.ports
+                    .extend(keys.map(|key| (key.clone(), part.plugin())));
+                let declared = addon
+                    .into_iter()
+                    .flat_map(|addon| addon.ports.values().flatten());
+                pod.ports
+                    .extend(declared.map(|port| (json!(port.number), part.plugin())));
+            }
+        }
+        pod
+    }
+
+    /// Returns whether a Service reaches only the sidecars of `plugin` in this pod.
+    fn serves_from_sidecars(&self, service: &Value, plugin: &str) -> bool {
+        list(service, &["spec", "ports"]).iter().all(|port| {
+            let target = port.get("targetPort").or(port.get("port"));
+            let mut owners = self
+                .ports
+                .iter()
+                .filter(|(key, _)| Some(key) == target)
+                .peekable();
+            owners.peek().is_some() && owners.all(|(_, owner)| *owner == plugin)
+        })
+    }
+}
+
+/// A label selector, or the plain labels that a Service selects.
+#[derive(Clone, Copy)]
+struct Selector<'a>(&'a Value);
+
+impl<'a> Selector<'a> {
+    /// Returns the selector of the pods that an object acts on.
+    fn of(object: &'a Object) -> Option<Self> {
+        let field = match object.kind() {
+            "NetworkPolicy" => "podSelector",
+            kind if matches!(kind, "Service" | "PodDisruptionBudget")
+                || pod_spec_pointer(kind).is_some() =>
+            {
+                "selector"
+            }
+            _ => return None,
+        };
+        get(&object.value, &["spec", field]).map(Self)
+    }
+
+    /// Returns the selectors of the pods that a network policy admits.
+    fn of_peers(policy: &'a Object) -> impl Iterator<Item = Self> {
+        let rules = ["ingress", "egress"]
+            .into_iter()
+            .flat_map(|field| list(&policy.value, &["spec", field]));
+        let peers = rules
+            .flat_map(|rule| [list(rule, &["from"]), list(rule, &["to"])])
+            .flatten();
+        peers.filter_map(|peer| peer.get("podSelector").map(Self))
+    }
+
+    fn labels(self) -> impl Iterator<Item = (&'a str, &'a str)> {
+        let labels = self
+            .0
+            .get("matchLabels")
+            .and_then(Value::as_object)
+            .or(self.0.as_object());
+        labels
+            .into_iter()
+            .flatten()
+            .filter_map(|(key, value)| Some((key.as_str(), value.as_str()?)))
+    }
+
+    fn keys(self) -> impl Iterator<Item = &'a str> {
+        let expressions = list(self.0, &["matchExpressions"]).iter();
+        self.labels()
+            .map(|(key, _)| key)
+            .chain(expressions.map(|expression| text(expression, &["key"])))
+    }
+
+    fn matches(self, labels: &Labels) -> bool {
+        self.labels()
+            .all(|(key, value)| labels.get(key).is_some_and(|own| own == value))
+            && list(self.0, &["matchExpressions"])
+                .iter()
+                .all(|expression| {
+                    let value = labels.get(text(expression, &["key"]));
+                    let is_listed =
+                        value.is_some_and(|value| list(expression, &["values"]).contains(value));
+                    match text(expression, &["operator"]) {
+                        "In" => is_listed,
+                        "NotIn" => !is_listed,
+                        "Exists" => value.is_some(),
+                        _ => value.is_none(),
+                    }
+                })
+    }
+}
+
+/// Labels the pods of add-ons and narrows their selectors. `pods` are those of the subjects. Returns what cannot be allowed.
+pub fn enforce<'a>(
+    layout: &ChainLayout,
+    origin: &Origin<'a>,
+    mut pods: Vec<Pod<'a>>,
+    objects: &mut [Object],
+) -> Vec<Problem> {
+    let mut problems = super::routes::check(origin, objects);
+    for object in objects.iter_mut() {
+        let id = object.id();
+        let addon = origin.addons.get(&id).copied();
+        let mut label = |target: &mut Value| {
+            addon
+                .map(|addon| add_labels(layout, addon, &id, target, &mut problems))
+                .unwrap_or_default()
+        };
+        pod_templates::edit(&mut object.value, |template| {
+            let chosen = label(template);
+            pods.push(Pod {
+                object: id.clone(),
+                labels: labels_of(template),
+                chosen,
+                ports: Vec::new(),
+            });
+        });
+        if let Some(addon) = addon.filter(|_| origin.plugins.contains_key(&id)) {
+            label(&mut object.value);
+            if is_name_of_stack(layout, addon, &id) {
+                problems.push(Problem::never(
+                    &id,
+                    "metadata.name",
+                    &addon.plugin,
+                    "a name that belongs to a node or another add-on",
+                ));
+            }
+        }
+    }
+    for object in objects.iter_mut() {
+        let id = object.id();
+        // The host's own selectors name one workload.
+        if let Some(addon) = origin
+            .addons
+            .get(&id)
+            .filter(|_| origin.plugins.contains_key(&id))
+        {
+            problems.extend(narrow_selector(addon, origin, &pods, object));
+        }
+    }
+    problems.extend(check_chosen_labels(origin, &pods, objects));
+    problems
+}
+
+/// Marks an object or a pod template as the add-on's own, and refuses reserved labels. Returns the other labels with the plugin.
+fn add_labels<'a>(
+    layout: &ChainLayout,
+    addon: &'a AddonLayout,
+    id: &ObjectId,
+    target: &mut Value,
+    problems: &mut Vec<Problem>,
+) -> Vec<(String, &'a str)> {
+    let mut chosen = labels_of(target);
+    for (key, value) in [(CHAIN, &layout.chain), (LABEL, &addon.name)] {
+        chosen.remove(key);
+        set(target, &["metadata", "labels"], key, json!(value));
+    }
+    for key in chosen
+        .keys()
+        .filter(|key| key.starts_with("chain.dev/") && *key != WORKLOAD)
+    {
+        problems.push(Problem::never(
+            id,
+            "metadata.labels",
+            &addon.plugin,
+            &format!("the reserved label {key}"),
+        ));
+    }
+    chosen
+        .into_iter()
+        .map(|(key, _)| (key, addon.plugin.as_str()))
+        .collect()
+}
+
+/// Returns whether an object would take the address of another subject, or the PVC that a removed subject has left.
+fn is_name_of_stack(layout: &ChainLayout, addon: &AddonLayout, id: &ObjectId) -> bool {
+    match id.kind.as_str() {
+        "Service" => {
+            let others = layout.subjects.iter().filter(|subject| {
+                layout
+                    .addon_of(subject)
+                    .is_none_or(|owner| owner.plugin != addon.plugin)
+            });
+            others
+                .flat_map(|subject| &subject.endpoints)
+                .any(|endpoint| endpoint.service == id.name)
+        }
+        "PersistentVolumeClaim" => {
+            let rest = id.name.strip_prefix(&layout.chain).unwrap_or_default();
+            let is_left = |(name, ordinal): &(String, u32)| {
+                rest.contains(&format!("-{}-", name.replace('.', "-")))
+                    || rest.starts_with(&format!("-{ordinal}-"))
+            };
+            !rest.starts_with(&format!("-{}-", addon.name)) && layout.removed.iter().any(is_left)
+        }
+        _ => false,
+    }
+}
+
+/// Limits the selector of an add-on's object to the add-on's pods. Refuses a selector that is meant for other pods.
+fn narrow_selector(
+    addon: &AddonLayout,
+    origin: &Origin<'_>,
+    pods: &[Pod<'_>],
+    object: &mut Object,
+) -> Option<Problem> {
+    let selector = Selector::of(object)?;
+    let matched = pods.iter().filter(|pod| selector.matches(&pod.labels));
+    let (own, foreign): (Vec<_>, Vec<_>) =
+        matched.partition(|pod| origin.addon_plugin(&pod.object) == Some(&addon.plugin));
+    let labels: Option<&[&str]> = match object.kind() {
+        "Service" => Some(&["spec", "selector"]),
+        "NetworkPolicy" => Some(&["spec", "podSelector", "matchLabels"]),
+        "PodDisruptionBudget" => Some(&["spec", "selector", "matchLabels"]),
+        // The selector of a workload is immutable.
+        _ => None,
+    };
+    if let Some(other) = foreign.iter().map(|pod| &pod.object).min() {
+        let is_of_sidecars = addon.has_sidecars && object.kind() == "Service";
+        if is_of_sidecars
+            && foreign
+                .iter()
+                .all(|pod| pod.serves_from_sidecars(&object.value, &addon.plugin))
+        {
+            return None;
+        }
+        if own.is_empty() || labels.is_none() {
+            return Some(Problem::never(
+                &object.id(),
+                "selector",
+                &addon.plugin,
+                &format!("selecting the pods of {other}"),
+            ));
+        }
+    }
+    // Kubernetes adds labels to pods, so a selector that matches no other template could still match another pod.
+    set(&mut object.value, labels?, LABEL, json!(addon.name));
+    None
+}
+
+/// Refuses the labels with which a pod would enter or leave a selector of another plugin.
+fn check_chosen_labels(origin: &Origin<'_>, pods: &[Pod<'_>], objects: &[Object]) -> Vec<Problem> {
+    let mut by_key: HashMap<&str, Vec<(&Object, Option<&str>, Selector<'_>)>> = HashMap::new();
+    for object in objects {
+        let addon = origin.addon_plugin(&object.id());
+        for selector in Selector::of(object)
+            .into_iter()
+            .chain(Selector::of_peers(object).filter(|_| addon.is_none()))
+        {
+            for key in selector.keys() {
+                by_key
+                    .entry(key)
+                    .or_default()
+                    .push((object, addon, selector));
+            }
+        }
+    }
+    let mut problems = Vec::new();
+    for pod in pods {
+        let mut without = pod.labels.clone();
+        for (key, _) in &pod.chosen {
+            without.remove(key);
+        }
+        for (key, plugin) in &pod.chosen {
+            let mut selectors = by_key.get(key.as_str()).into_iter().flatten();
+            let changed = selectors.find(|(_, owner, selector)| {
+                *owner != Some(plugin)
+                    && selector.matches(&pod.labels) != selector.matches(&without)
+            });
+            if let Some((object, ..)) = changed {
+                let action = format!("the label {key}, which {} selects,", object.display());
+                problems.push(Problem::never(
+                    &pod.object,
+                    "metadata.labels",
+                    plugin,
+                    &action,
+                ));
+            }
+        }
+    }
+    problems
+}

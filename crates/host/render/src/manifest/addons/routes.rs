@@ -1,0 +1,96 @@
+//! Keeps the Ingresses and routes of an add-on from receiving the requests of another plugin.
+
+use chain_model::object::{Object, get, list, text};
+use serde_json::Value;
+
+use crate::manifest::Problem;
+use crate::manifest::allow_list::Origin;
+
+/// A host, which is empty for all hosts, and a path, which is `None` unless it is plain text.
+type Address<'a> = (&'a str, Option<&'a str>);
+
+/// Refuses addresses that another plugin serves, and annotations with which an ingress controller would serve more addresses.
+pub(super) fn check(origin: &Origin<'_>, objects: &[Object]) -> Vec<Problem> {
+    let routes = objects
+        .iter()
+        .filter(|object| object.kind() == "Ingress" || object.kind().ends_with("Route"));
+    let routes: Vec<_> = routes
+        .map(|route| (route, origin.addon_plugin(&route.id()), addresses(route)))
+        .collect();
+    let mut problems = Vec::new();
+    for (route, addon, own) in &routes {
+        let Some(plugin) = addon else { continue };
+        let annotations =
+            get(&route.value, &["metadata", "annotations"]).and_then(Value::as_object);
+        for key in annotations
+            .into_iter()
+            .flat_map(|annotations| annotations.keys())
+        {
+            if key.contains("snippet") || key.ends_with("/server-alias") {
+                problems.push(Problem::never(
+                    &route.id(),
+                    "metadata.annotations",
+                    plugin,
+                    &format!("the annotation {key}"),
+                ));
+            }
+        }
+        for (other, _, served) in routes.iter().filter(|(_, owner, _)| owner != addon) {
+            if own
+                .iter()
+                .any(|address| served.iter().any(|served| takes_from(*address, *served)))
+            {
+                let action = format!("a host and path that {} serves", other.display());
+                problems.push(Problem::never(&route.id(), "spec.rules", plugin, &action));
+            }
+        }
+    }
+    problems
+}
+
+/// The more specific rule receives a request.
+fn takes_from((host, path): Address<'_>, (other_host, other_path): Address<'_>) -> bool {
+    let has_host = host == other_host
+        || other_host
+            .strip_prefix('*')
+            .is_some_and(|domain| host.ends_with(domain));
+    has_host
+        && path
+            .zip(other_path)
+            .is_none_or(|(path, other)| path.starts_with(other.trim_end_matches('/')))
+}
+
+fn addresses(route: &Object) -> Vec<Address<'_>> {
+    if route.kind() != "Ingress" {
+        let hosts: Vec<_> = list(&route.value, &["spec", "hostnames"])
+            .iter()
+            .map(|host| (text(host, &[]), None))
+            .collect();
+        return if hosts.is_empty() {
+            vec![(text(&route.value, &["spec", "host"]), None)]
+        } else {
+            hosts
+        };
+    }
+    // TLS passthrough applies to a whole host.
+    let has_paths = !get(&route.value, &["metadata", "annotations"])
+        .is_some_and(|all| all.to_string().contains("passthrough"));
+    let is_plain = |path: &&str| {
+        has_paths
+            && path
+                .chars()
+                .all(|letter| letter.is_ascii_alphanumeric() || "/-_".contains(letter))
+    };
+    let mut found = Vec::new();
+    for rule in list(&route.value, &["spec", "rules"]) {
+        let paths = list(rule, &["http", "paths"]).iter();
+        found.extend(paths.map(|entry| {
+            (
+                text(rule, &["host"]),
+                Some(text(entry, &["path"])).filter(is_plain),
+            )
+        }));
+    }
+    found.extend(get(&route.value, &["spec", "defaultBackend"]).map(|_| ("", Some(""))));
+    found
+}

@@ -1,0 +1,400 @@
+//! Tells the defaults in a stored spec from the values that the user has set.
+//!
+//! A stored spec has every default written out. Its revision records which values those are, so that an accepted upgrade can take
+//! the new defaults, and a new binary can keep the old images.
+
+mod entries;
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use chain_model::object::text;
+use chain_model::spec::ChainSpec;
+use chain_model::state::Revision;
+use chain_model::state::revision::Setting;
+use chain_plugin_sdk::descriptor::Descriptor;
+use chain_runtime::recorded::Direction;
+use chain_runtime::{Catalog, Plugin};
+use serde_json::{Value, json};
+
+use crate::chain_update::recorded_entry;
+use crate::options::{aliases, is_fixed, properties};
+use crate::resolve::{Resolved, ResolvedService, STACK_ROLE};
+
+pub use entries::unset;
+
+/// Returns the path of an image in a service's entry.
+pub(crate) fn image_path(plugin: &Descriptor, name: &str) -> String {
+    if name == plugin.container {
+        "image".to_owned()
+    } else {
+        format!("images/{name}")
+    }
+}
+
+fn is_image(path: &str) -> bool {
+    !path.starts_with("options/")
+}
+
+/// Returns the name of a setting in a revision.
+fn place(key: &str, plugin: &str, path: &str) -> String {
+    format!("{key}:{plugin}/{path}")
+}
+
+/// Returns the default of a setting.
+fn default_of(plugin: &Descriptor, path: &str, image_prefix: &str) -> Option<Value> {
+    if let Some(option) = path.strip_prefix("options/") {
+        return plugin
+            .options
+            .get("properties")?
+            .get(option)?
+            .get("default")
+            .cloned();
+    }
+    let image = plugin
+        .images
+        .iter()
+        .find(|image| image_path(plugin, &image.name) == path)?;
+    Some(json!(format!("{image_prefix}{}", image.default)))
+}
+
+/// Returns whether a value of a stored spec is a default. Without a record of that value, `build` decides.
+fn was_default(
+    last: &Revision,
+    place: &str,
+    path: &str,
+    value: &Value,
+    build: Option<&Plugin>,
+) -> bool {
+    match last
+        .settings
+        .as_ref()
+        .and_then(|settings| settings.get(place))
+    {
+        Some(Setting::Default(recorded)) if recorded == value => true,
+        Some(Setting::User(recorded)) if recorded == value => false,
+        _ => build.is_some_and(|build| {
+            let default = default_of(
+                &build.descriptor,
+                path,
+                text(&last.spec, &["images", "prefix"]),
+            )
+            .unwrap_or_default();
+            // The built-in plugins of an older host are not available.
+            let is_guessed = build.is_built_in() && is_image(path);
+            *value == default
+                || (is_guessed && is_older_image(text(value, &[]), text(&default, &[])))
+        }),
+    }
+}
+
+fn is_older_image(image: &str, other: &str) -> bool {
+    let split = |image: &str| {
+        let (repository, tag) = image.rsplit_once(':')?;
+        let (version, variant) = tag.split_once('-').unwrap_or((tag, ""));
+        Some((format!("{repository}:{variant}"), version.to_owned()))
+    };
+    split(image).zip(split(other)).is_some_and(|(old, new)| {
+        old.0 == new.0 && Direction::between(&old.1, &new.1) == Direction::Upgrade
+    })
+}
+
+/// One image or option of a resolved service.
+struct Field<'a> {
+    service: &'a ResolvedService,
+    path: String,
+    value: Value,
+    default: Value,
+}
+
+impl Field<'_> {
+    fn place(&self) -> String {
+        place(&self.service.key(), self.service.plugin.name(), &self.path)
+    }
+
+    fn is_listed(&self) -> bool {
+        self.service.options.listed.contains_key(&self.path)
+    }
+
+    fn was_default(&self, last: &Revision, value: &Value) -> bool {
+        was_default(
+            last,
+            &self.place(),
+            &self.path,
+            value,
+            Some(&self.service.plugin),
+        )
+    }
+
+    /// Returns the value in the last revision, if that revision has the same plugin.
+    fn previous<'r>(&self, last: &'r Revision) -> Option<&'r Value> {
+        let Some(settings) = &last.settings else {
+            recorded_digest(last, self.service)?;
+            let is_of_spec = self.service.role == STACK_ROLE && !is_image(&self.path);
+            let entry = if is_of_spec {
+                &last.spec
+            } else {
+                recorded_entry(last, self.service)?
+            };
+            return entry.pointer(&format!("/{}", self.path));
+        };
+        let (Setting::Default(value) | Setting::User(value)) = settings.get(&self.place())?;
+        Some(value)
+    }
+}
+
+/// Returns the fields that have a default. A node with its own plugin adds the images that it does not set.
+fn fields(resolved: &Resolved) -> Vec<Field<'_>> {
+    let prefix = resolved.spec.images.prefix.as_deref().unwrap_or_default();
+    let (mut seen, mut fields) = (BTreeSet::new(), Vec::new());
+    let of_nodes = resolved.overrides.values().map(|service| (service, true));
+    for (service, is_of_node) in resolved
+        .all()
+        .map(|service| (service, false))
+        .chain(of_nodes)
+    {
+        let plugin = &service.plugin.descriptor;
+        let mut add = |path: String, value: &Value| {
+            let Some(default) = default_of(plugin, &path, prefix) else {
+                return;
+            };
+            let field = Field {
+                service,
+                path,
+                value: value.clone(),
+                default,
+            };
+            if !(is_of_node && field.is_listed()) && seen.insert(field.place()) {
+                fields.push(field);
+            }
+        };
+        for (name, image) in &service.images {
+            add(image_path(plugin, name), &json!(image));
+        }
+        for (name, value) in service.options.public.iter().filter(|_| !is_of_node) {
+            add(format!("options/{name}"), value);
+        }
+    }
+    fields
+}
+
+fn recorded_digest<'a>(last: &'a Revision, service: &ResolvedService) -> Option<&'a str> {
+    let key = if service.role == STACK_ROLE {
+        String::new()
+    } else {
+        service.key()
+    };
+    last.lock
+        .get(&key)
+        .filter(|pin| pin.plugin == service.plugin.name())
+        .map(|pin| pin.digest.as_str())
+}
+
+/// Returns whether a service switches to another build of its third-party plugin.
+pub(crate) fn is_upgraded(last: &Revision, service: &ResolvedService) -> bool {
+    !service.plugin.is_built_in()
+        && recorded_digest(last, service).is_some_and(|digest| digest != service.plugin.digest)
+}
+
+/// Returns the settings for a new revision.
+pub(crate) fn record(resolved: &Resolved, last: Option<&Revision>) -> BTreeMap<String, Setting> {
+    let fields = fields(resolved);
+    // A file that lists every value comes from `get -o yaml`, so its unchanged values are not the user's choice.
+    let is_in_spec = |field: &Field<'_>, last| {
+        recorded_digest(last, field.service).is_some()
+            && field.previous(last) == Some(&field.default)
+    };
+    let source = last.filter(|last| {
+        resolved.source.path.is_none()
+            || fields
+                .iter()
+                .all(|field| field.is_listed() || !is_in_spec(field, last))
+    });
+    let settings = fields.iter().map(|field| {
+        let is_default = match field.service.options.listed.get(&field.path) {
+            Some(is_flag) => {
+                !is_flag && source.is_some_and(|last| field.was_default(last, &field.value))
+            }
+            None => true,
+        };
+        (
+            field.place(),
+            if is_default {
+                Setting::Default
+            } else {
+                Setting::User
+            }(field.value.clone()),
+        )
+    });
+    settings.collect()
+}
+
+/// Removes the defaults of the `accepted` plugins from a stored spec. Of a built-in plugin, removes only the images.
+pub fn remove_defaults(
+    spec: &mut ChainSpec,
+    last: &Revision,
+    accepted: &BTreeSet<String>,
+    catalog: &Catalog,
+) {
+    let pins = spec.plugins.clone();
+    entries::edit(spec, |mut entry| {
+        let of_stack = last.lock.get("").map(|pin| pin.plugin.as_str());
+        let Some(plugin) = entry
+            .plugin
+            .or(of_stack)
+            .filter(|plugin| accepted.contains(*plugin))
+        else {
+            return;
+        };
+        let pin = pins.iter().find(|pin| pin.name == plugin);
+        let build = pin.map_or_else(|| catalog.built_in_named(plugin), |pin| catalog.build(pin));
+        let key = entry.key.clone();
+        entry.remove_if(|path, value| {
+            (pin.is_some() || is_image(path))
+                && was_default(
+                    last,
+                    &place(&key, plugin, path),
+                    path,
+                    value,
+                    build.as_deref(),
+                )
+        });
+    });
+}
+
+/// Returns the request with the earlier defaults that must not change by themselves, or `None` if there are none. These are the
+/// fixed options of an upgraded plugin, and the images of a built-in plugin that the user has not accepted.
+pub(crate) fn keep_defaults(resolved: &Resolved, last: &Revision) -> Option<Resolved> {
+    let mut kept: Option<Resolved> = None;
+    for service in resolved
+        .all()
+        .filter(|service| !service.plugin.is_built_in())
+    {
+        let entry = if service.role == STACK_ROLE {
+            Some(&last.spec)
+        } else {
+            recorded_entry(last, service)
+        };
+        let fixed = properties(&service.plugin.descriptor.options)
+            .filter(|(name, schema)| is_fixed(schema) && !service.options.given.contains(*name));
+        for (name, schema) in fixed {
+            let previous = aliases(schema).chain([name.as_str()]).find_map(|name| {
+                let (value, path) = (entry?.get("options")?.get(name)?, format!("options/{name}"));
+                let place = place(&service.key(), service.plugin.name(), &path);
+                (is_upgraded(last, service) || was_default(last, &place, &path, value, None))
+                    .then_some(value)
+            });
+            if let Some(value) =
+                previous.filter(|value| service.options.public.get(name) != Some(value))
+            {
+                let kept = kept.get_or_insert_with(|| resolved.clone());
+                kept.choose(&crate::exclusive::place_of(service, name), value);
+                kept.chosen.clone_from(&resolved.chosen);
+            }
+        }
+    }
+    let (prefix, old_prefix) = (
+        resolved.spec.images.prefix.as_deref().unwrap_or_default(),
+        text(&last.spec, &["images", "prefix"]),
+    );
+    for field in fields(resolved)
+        .iter()
+        .filter(|field| is_image(&field.path) && !field.is_listed())
+    {
+        let plugin = &field.service.plugin;
+        let is_pinned = plugin.is_built_in()
+            && !resolved.accepted_plugins.contains(plugin.name())
+            && text(&last.spec, &["release"]) == resolved.release;
+        if let Some(old) = field
+            .previous(last)
+            .filter(|old| is_pinned && field.was_default(last, old))
+            .and_then(Value::as_str)
+            && let Some(image) = old
+                .strip_prefix(old_prefix)
+                .map(|name| format!("{prefix}{name}"))
+            && field.value != image
+        {
+            set_image(kept.get_or_insert_with(|| resolved.clone()), field, &image);
+        }
+    }
+    kept
+}
+
+fn set_image(resolved: &mut Resolved, field: &Field<'_>, image: &str) {
+    let (key, plugin) = (field.service.key(), &field.service.plugin.descriptor);
+    let services = resolved
+        .services
+        .iter_mut()
+        .chain([&mut resolved.stack])
+        .chain(resolved.overrides.values_mut());
+    for service in services.filter(|service| {
+        service.key() == key
+            && service.plugin.name() == plugin.name
+            && !service.options.listed.contains_key(&field.path)
+    }) {
+        for (_, value) in service
+            .images
+            .iter_mut()
+            .filter(|(name, _)| image_path(plugin, name) == field.path)
+        {
+            image.clone_into(value);
+        }
+    }
+    entries::edit(&mut resolved.spec, |entry| {
+        if entry.key == key && entry.plugin.is_none_or(|name| name == plugin.name) {
+            match field.path.strip_prefix("images/") {
+                Some(name) => entry.images.insert(name.to_owned(), image.to_owned()),
+                None => entry.image.replace(image.to_owned()),
+            };
+        }
+    });
+}
+
+/// Describes the defaults that a request takes, and the images that an upgrade keeps because they are set.
+pub(crate) fn describe_changes(resolved: &Resolved, last: &Revision) -> Vec<String> {
+    let show = |value: &Value| format!("{:.200}", value.to_string().trim_matches('"'));
+    let lines = fields(resolved).into_iter().filter_map(|field| {
+        let name = format!(
+            "{}.{}",
+            field.service.instance,
+            field.path.trim_start_matches("options/").replace('/', ".")
+        );
+        let (previous, is_upgraded) = (field.previous(last), is_upgraded(last, field.service));
+        if field.value != field.default {
+            let is_notable = is_upgraded && is_image(&field.path);
+            return is_notable.then(|| {
+                format!(
+                    "keep {name} {}; for the default {}, add --unset {name}",
+                    show(&field.value),
+                    show(&field.default)
+                )
+            });
+        }
+        let is_taken =
+            !field.is_listed() && previous.map_or(is_upgraded, |previous| *previous != field.value);
+        is_taken.then(|| {
+            format!(
+                "use the default of {name}: {} -> {}",
+                previous.map_or("none".to_owned(), show),
+                show(&field.value)
+            )
+        })
+    });
+    lines.collect()
+}
+
+/// Returns each default image for which a built-in plugin now has another default: the plugin, the image, and the new default.
+pub fn newer_images(resolved: &Resolved, last: &Revision) -> BTreeSet<(String, String, String)> {
+    let images = fields(resolved)
+        .into_iter()
+        .filter(|field| field.service.plugin.is_built_in() && is_image(&field.path));
+    let outdated = images.filter_map(|field| {
+        let old = field
+            .previous(last)
+            .filter(|old| field.was_default(last, old))?
+            .as_str()?;
+        let plugin = &field.service.plugin.descriptor;
+        let new = default_of(plugin, &field.path, "")?.as_str()?.to_owned();
+        (!old.ends_with(&new)).then(|| (plugin.name.clone(), old.to_owned(), new))
+    });
+    outdated.collect()
+}

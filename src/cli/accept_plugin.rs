@@ -1,0 +1,64 @@
+//! `--accept-plugin` for the commands that run the plugins of a chain, but cannot switch their builds.
+
+use clap::{Arg, ArgAction, ArgMatches, Command};
+
+/// The ID that the flag has in all commands.
+const ID: &str = "accept_plugin";
+const COMMANDS: [&str; 19] = [
+    "backup",
+    "connect",
+    "dashboard",
+    "doctor",
+    "export",
+    "graph",
+    "image",
+    "images",
+    "metrics",
+    "repair",
+    "report",
+    "restart",
+    "run",
+    "scale",
+    "start",
+    "status",
+    "stop",
+    "take-over",
+    "wait",
+];
+
+/// Adds the flag to a command, unless a plugin has a flag with this name.
+pub(crate) fn with_flag(command: Command) -> Command {
+    if command.get_name() == "set" {
+        return command.mut_subcommands(with_flag);
+    }
+    if !COMMANDS.contains(&command.get_name())
+        || command
+            .get_arguments()
+            .any(|arg| arg.get_long() == Some("accept-plugin"))
+    {
+        return command;
+    }
+    let flag = Arg::new(ID)
+        .long("accept-plugin")
+        .value_name("PLUGIN")
+        .action(ArgAction::Append);
+    command.arg(
+        flag.help("Accept a plugin build that the chain stores; may be repeated")
+            .help_heading(None),
+    )
+}
+
+/// Returns the values of the flag in a parsed command line.
+pub(crate) fn names(matches: &ArgMatches) -> Vec<String> {
+    match matches.subcommand() {
+        Some((_, inner)) => names(inner),
+        None => matches
+            .try_get_many(ID)
+            .ok()
+            .flatten()
+            .into_iter()
+            .flatten()
+            .cloned()
+            .collect(),
+    }
+}
