@@ -5,6 +5,7 @@ mod files;
 mod large_files;
 mod platform;
 mod pods;
+mod sandbox;
 mod trust;
 
 use std::collections::BTreeSet;
