@@ -101,9 +101,8 @@ impl Chain {
         self.nodes.contains("gateway")
     }
 
-    /// A schedule's image has only the built-in plugins.
     pub fn has_schedules(&self) -> bool {
-        matches!(self.origin, Origin::Created(_)) && !self.has_addon()
+        matches!(self.origin, Origin::Created(_))
     }
 
     /// Whether the current plugins render other pods than the release that created the chain.

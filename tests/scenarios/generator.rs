@@ -41,6 +41,7 @@ const STEPS: &[Choice] = &[
     (3, CREATED, "drain {node}"),
     (2, CREATED, "drain {node}; kill {point} restart --rebalance"),
     (3, CREATED, "power-off {point} {node}"),
+    (8, Chain::has_addon, "teammate {operation}"),
     (2, ALL, "recreate {1-80}"),
     (2, ALL, "purge-restore {1-160}"),
     (12, ALL, "heal"),
@@ -73,6 +74,7 @@ const COMMANDS: &[Choice] = &[
     (1, |chain| chain.stack != Stack::Cita, "connect --secret app{1-2}"),
     (3, |chain| chain.id == "goquorum", "join --party other -f external_nodes.yaml"),
     (2, |chain| chain.id == "goquorum", "join --remove other"),
+    (3, Chain::has_addon, "apply --addon ./gateway{1-2} --accept-plugin gateway"),
     (2, QBFT, "run add-validator node4"),
     (1, QBFT, "run remove-validator node4"),
 ];
@@ -125,6 +127,14 @@ impl Generator {
         let value = match placeholder {
             "command" => self.choose(COMMANDS),
             "query" => self.choose(QUERIES),
+            "operation" => self.one_of(&[
+                "stop {node}",
+                "start --all",
+                "restart {node}",
+                "backup",
+                "repair {same-node}",
+                "apply --accept-plugin gateway",
+            ]),
             "takeover" => self.one_of(&["apply", "doctor --fix", "restart {node}", "stop {node}"]),
             // Most commands pass few points, and some pass many.
             "point" => self.one_of(&["{1-6}", "{2-10}", "{4-20}", "{8-50}"]),

@@ -111,6 +111,9 @@ impl Process {
             .stdin(Stdio::null())
             .stdout(output.try_clone().unwrap())
             .stderr(output);
+        if world.is_teammate || command.verb() == "run-schedule" {
+            program.env("HOME", folder.path());
+        }
         if variables.contains(&("CHAIN_HOLD_AT", "input")) {
             let pipe = folder.path().join("input");
             assert_cmd::Command::new("mkfifo")

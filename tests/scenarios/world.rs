@@ -20,6 +20,7 @@ use super::process::{Outcome, Process};
 use super::servers::Server;
 use super::snapshot::{BAD_IMAGE, Snapshot, is_ready, text};
 use super::{PLANE, RUNTIME, wait_until};
+use crate::support::guests;
 use crate::support::hints::suggested;
 use crate::support::operator::Operator;
 
@@ -35,6 +36,8 @@ const EXTERNAL_NODES: &str = "external_nodes:
 pub struct World {
     pub name: String,
     pub user: Operator,
+    /// Whether commands run with empty folders, as for a second user.
+    pub is_teammate: bool,
     pub bucket: Server,
     /// The chain after the last step.
     pub now: Snapshot,
@@ -79,6 +82,7 @@ impl World {
             )),
             name,
             user,
+            is_teammate: false,
             bucket: RUNTIME.block_on(Server::bucket()),
             now: Snapshot::default(),
             log: String::new(),
@@ -101,6 +105,22 @@ impl World {
             let gateway = concat!(env!("CARGO_MANIFEST_DIR"), "/sample-plugins/gateway");
             std::os::unix::fs::symlink(gateway, self.user.home.path().join("gateway")).unwrap();
             self.succeed("plugin install ./gateway --grant connect")?;
+            let mut files = BTreeMap::new();
+            guests::collect(gateway.as_ref(), "".as_ref(), &mut files);
+            for version in 1..=2 {
+                for (path, text) in &files {
+                    let text = text.replace("-alpine", &format!("-alpine{version}"));
+                    guests::put(
+                        &self
+                            .user
+                            .home
+                            .path()
+                            .join(format!("gateway{version}/{path}")),
+                        text.as_bytes(),
+                    );
+                }
+                self.succeed(&format!("plugin grant ./gateway{version} connect"))?;
+            }
         }
         if let Origin::Created(spec) = self.chain.origin {
             self.create_hosts();
@@ -135,6 +155,12 @@ impl World {
         let (point, line) = rest.split_once(' ').unwrap_or((rest, ""));
         let outcomes = match kind {
             "heal" => return self.heal(),
+            "teammate" => {
+                self.is_teammate = true;
+                let outcomes = self.step(rest);
+                self.is_teammate = false;
+                return outcomes;
+            }
             "kill" => vec![self.signal(point, line, Signal::KILL)],
             "hangup" => vec![self.signal(point, line, Signal::HUP)],
             "hold" => self.overlap(point, line)?,
