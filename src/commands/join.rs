@@ -31,9 +31,8 @@ use chain_runtime::{Catalog, is_file_name};
 /// its private keys. The parties exchange only the output of the `export`
 /// command, once in each direction.
 ///
-/// --remove removes a party's nodes from the peer lists of your nodes. It does
-/// not change on-chain state, such as votes. Remove those first with the
-/// operations of the chain's plugins.
+/// --remove removes a party's nodes from your peer lists. It does not change
+/// on-chain state, such as votes; remove that first with the `run` command.
 #[derive(Debug, Clone, Args)]
 #[command(after_help = "Examples:
   # Join as a second party with two nodes
