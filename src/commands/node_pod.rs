@@ -4,6 +4,7 @@ use anyhow::bail;
 
 use crate::commands::Context;
 use chain_cluster::logs::{NodePod, find_nodes};
+use chain_cluster::wait::ready_pod;
 use chain_cluster::{Connection, Records, home_of, list_other_namespaces, records};
 use chain_engine::node_arguments;
 use chain_engine::stored::home_connection::{note_home, sole_reference};
@@ -96,11 +97,15 @@ async fn find_from(
     let name = node.rsplit('/').next().unwrap_or(node).to_owned();
     let (client, namespace) = (&connection.client, &connection.namespace);
     let nodes = find_nodes(client, namespace, &away, chain, &[name]).await?;
-    let mut nodes = nodes.into_iter();
-    let (Some(pod), more) = (nodes.next(), nodes.next()) else {
+    let Some(pod) = nodes.first() else {
         bail!("`{node}` has no pod");
     };
-    if let Some(other) = more {
+    let is_replica = |other: &NodePod| {
+        other.workload == pod.workload
+            && other.namespace == pod.namespace
+            && other.cluster == pod.cluster
+    };
+    if let Some(other) = nodes.iter().find(|other| !is_replica(other)) {
         bail!(
             "`{node}` has several pods: {} and {}\nhint: specify one of them",
             pod.pod,
@@ -115,6 +120,15 @@ async fn find_from(
     let other = away.iter().find(has_pod);
     let other = other.and_then(|other| other.reach.as_ref().ok());
     let connection = other.unwrap_or(connection).in_namespace(&pod.namespace);
+    // Like `kubectl exec deployment/NAME`, prefer a ready replica.
+    let ready = match nodes.len() {
+        1 => None,
+        _ => ready_pod(&connection, &pod.namespace, &pod.workload).await?,
+    };
+    let ready = nodes
+        .iter()
+        .find(|replica| Some(&replica.pod) == ready.as_ref());
+    let pod = ready.unwrap_or(pod).clone();
     Ok(ReachedPod { connection, pod })
 }
 

@@ -110,6 +110,9 @@ async fn a_job_runs_again_when_an_option_changes_and_replicas_survive_a_stop() {
     }
     user.run("status demo")
         .assert_contains("1/1 nodes ready, 2/2 add-on pods ready");
+    // The pods of the control plane run no commands, but the error shows that a replica was selected.
+    user.fails("exec cache -c missing -- true")
+        .assert_contains("has no container");
     fail_job(&user, &second);
     user.output("doctor demo --no-probe")
         .1
