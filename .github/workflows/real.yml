@@ -27,6 +27,11 @@ jobs:
           name: kubectl-chain
           path: target/release/kubectl-chain
           if-no-files-found: error
+      - uses: actions/upload-artifact@v7
+        with:
+          name: qbft
+          path: target/builtins/qbft.wasm
+          if-no-files-found: error
 
   scenarios:
     name: ${{ matrix.network }}
@@ -47,6 +52,8 @@ jobs:
           - network: join-evm
             images: ''
           - network: join-quorum
+            images: ''
+          - network: third-party
             images: ''
           - network: fabric-2.5
             images: hyperledger/fabric-orderer:2.5.16 hyperledger/fabric-peer:2.5.16
@@ -81,6 +88,11 @@ jobs:
         with:
           name: kubectl-chain
           path: target
+      - uses: actions/download-artifact@v8
+        if: matrix.network == 'third-party'
+        with:
+          name: qbft
+          path: target/builtins
       - run: chmod +x "$CHAIN_TEST_BINARY"
       # The runner's image includes kind, kubectl, Docker and Node.js.
       - name: Create the cluster

@@ -90,6 +90,7 @@ func networks() []network {
 		},
 		joinBesu(),
 		joinGoQuorum(goquorum),
+		teamNetwork(goquorum),
 		fabric("2.5", "2.5.16"),
 		fabric("3.1", "3.1.5"),
 		fabricWithBFT(),
