@@ -49,6 +49,19 @@ func apply(b bench) []figure {
 	}
 }
 
+// addon measures the isolation checks of an add-on, and storing its build.
+func addon(b bench) []figure {
+	b = b.withPlane()
+	defer b.stopPlane()
+	b.restControllers()
+	check(os.Symlink(must(filepath.Abs("sample-plugins/gateway")), filepath.Join(b.work, "gateway")))
+	create := func(flags string) func() sample {
+		return func() sample { return b.run(createChain + "--stack evm --nodes 50" + flags + b.inNewNamespace()) }
+	}
+	with, without := inTurn(5, create(" --addon ./gateway --grant gateway=connect"), create(""))
+	return []figure{timed("`create` of 50 Besu nodes with an add-on", with, "no add-on", without)}
+}
+
 // create has the controllers at work, each time on a control plane that is empty.
 func create(b bench) []figure {
 	const work, line = "`create` of 100 GoQuorum nodes", createChain + "--stack quorum --nodes 100"

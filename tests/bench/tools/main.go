@@ -19,7 +19,7 @@ type group struct {
 
 var groups = []group{
 	{"start", start}, {"plugins", plugins}, {"growth", growth}, {"quorum", quorum}, {"fabric", fabric},
-	{"templates", templates}, {"folders", folders}, {"apply", apply}, {"create", create}, {"status", status}, {"scale", scale}, {"size", size},
+	{"templates", templates}, {"addon", addon}, {"folders", folders}, {"apply", apply}, {"create", create}, {"status", status}, {"scale", scale}, {"size", size},
 	onRealNodes("besu"), onRealNodes("goquorum-qbft"), onRealNodes("fabric-2.5", "node"), onRealNodes("fabric-bft", "node"),
 	onRealNodes("backup", "age", "age-keygen"),
 }
