@@ -58,10 +58,12 @@ impl Operator {
 
     /// The command `kubectl chain LINE`, ready to run.
     pub fn command(&self, line: &str) -> Command {
+        let (own, nested) = line.split_at(line.find(" -- ").unwrap_or(line.len()));
         let mut command = Command::cargo_bin("kubectl-chain").unwrap();
         command
-            .args(line.split_whitespace())
+            .args(own.split_whitespace())
             .args(["-n", &self.admin.namespace])
+            .args(nested.split_whitespace())
             .current_dir(self.home.path())
             .env("KUBECONFIG", &self.kubeconfig)
             .env("HOME", self.home.path())
