@@ -61,7 +61,7 @@ func TestMain(m *testing.M) {
 
 // TestReal runs the scenarios of each network in order. They share one chain, unless a scenario leaves it broken.
 func TestReal(t *testing.T) {
-	for _, network := range networks() {
+	for _, network := range allNetworks() {
 		t.Run(network.name, func(t *testing.T) {
 			var current *chain
 			defer func() { current.remove() }()
