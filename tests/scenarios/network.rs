@@ -164,7 +164,9 @@ impl Network {
         let (block_number, peer_count) = (self.ledger.height, self.running.len() as u64);
         Some(match method {
             "GetBlockNumber" => BlockNumber { block_number }.encode_to_vec(),
-            "GetNetworkStatus" => NetworkStatusResponse { peer_count }.encode_to_vec(),
+            "SendRawTransaction" => Hash::default().encode_to_vec(),
+"GetTransactionBlockNumber" if self.has_quorum() => BlockNumber { block_number }.encode_to_vec(),
+"GetNetworkStatus" => NetworkStatusResponse { peer_count }.encode_to_vec(),
             "GetBlockHash" => Hash {
                 hash: [b"block", request].concat(),
             }
