@@ -20,7 +20,7 @@ use crate::commands::{
     apply, backup, completion, connect, convert, cp, create, dashboard, delete, describe, diff,
     doctor, events, exec, explain, export, get, graph, history, images, join, logs, manual,
     metrics, options, plugin, port_forward, repair, report, restart, restore, rollback, run,
-    run_schedule, scale, schema, set, status, stop, take_over, version, wait,
+    run_schedule, scale, schema, set, status, stop, take_over, test, version, wait,
 };
 use crate::ui::{ColorChoice, program};
 use chain_runtime::flags::RESERVED;
@@ -85,6 +85,7 @@ pub enum Command {
     Dashboard(dashboard::Dashboard),
     Graph(graph::Graph),
     Metrics(metrics::Metrics),
+    Test(test::Test),
     Doctor(doctor::Doctor),
     Report(report::Report),
     Logs(logs::Logs),

@@ -137,6 +137,7 @@ async fn dispatch(command: Command, mut context: Context, failure: ExitCode) -> 
         Command::Get(command) => Box::pin(command.run(&context)).await,
         Command::Describe(command) => Box::pin(command.run(&context)).await,
         Command::Wait(command) => Box::pin(command.run(&mut context)).await,
+        Command::Test(command) => Box::pin(command.run(&mut context)).await,
         Command::Doctor(command) => Box::pin(command.run(&mut context)).await,
         Command::Report(command) => Box::pin(command.run(&mut context)).await,
         Command::Events(command) => command.run(&context).await,

@@ -27,7 +27,15 @@ const GROUPS: [(&str, &[&str]); 7] = [
     ),
     (
         "Troubleshooting commands",
-        &["doctor", "report", "logs", "exec", "port-forward", "cp"],
+        &[
+            "test",
+            "doctor",
+            "report",
+            "logs",
+            "exec",
+            "port-forward",
+            "cp",
+        ],
     ),
     ("Recovery commands", &["backup", "restore", "repair"]),
     (

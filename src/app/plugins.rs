@@ -97,6 +97,7 @@ fn needs_plugins(command: &Command) -> bool {
         | Command::Set(_)
         | Command::Scale(_)
         | Command::Doctor(_)
+        | Command::Test(_)
         | Command::Rollback(_)
         | Command::Restart(_)
         | Command::Repair(_)

@@ -4,7 +4,7 @@ use clap::{Arg, ArgAction, ArgMatches, Command};
 
 /// The ID that the flag has in all commands.
 const ID: &str = "accept_plugin";
-const COMMANDS: [&str; 19] = [
+const COMMANDS: [&str; 20] = [
     "backup",
     "connect",
     "dashboard",
@@ -23,6 +23,7 @@ const COMMANDS: [&str; 19] = [
     "status",
     "stop",
     "take-over",
+    "test",
     "wait",
 ];
 

@@ -48,7 +48,7 @@ pub struct Doctor {
     pub plugins: Vec<std::path::PathBuf>,
 }
 
-/// `-o` of `doctor`.
+/// `-o` of `doctor` and `test`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
 pub enum DoctorOutput {
     /// A single JSON document

@@ -47,6 +47,7 @@ pub mod shared;
 pub mod status;
 pub mod stop;
 pub mod take_over;
+pub mod test;
 pub mod version;
 pub mod wait;
 

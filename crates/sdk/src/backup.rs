@@ -1,5 +1,5 @@
 //! Result of the hook `backup`, which says how to get a consistent backup of a running network. The hook takes no steps, and
-//! returns an [`Answer`] as the table of its report.
+//! returns an [`Answer`] as the table of its report. The report's warnings say what a backup without `--consistent` can lose.
 
 use serde::{Deserialize, Serialize};
 

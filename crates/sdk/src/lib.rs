@@ -32,6 +32,7 @@ pub mod repair;
 pub mod schema;
 pub mod spec;
 pub mod status;
+pub mod test_transaction;
 pub mod transactions;
 
 #[cfg(feature = "guest")]

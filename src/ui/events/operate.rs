@@ -30,6 +30,17 @@ pub(super) fn show(event: OperationEvent<'_>, printer: &Printer) {
         OperationEvent::HealthWarning(warning) => {
             printer.message(&Message::new(Level::Warning, warning.message).hint(warning.hint));
         }
+        OperationEvent::Committed(commit) => {
+            let of = if commit.ledger.is_empty() { "" } else { " of " };
+            let (block, ledger, latency) = (
+                commit.block,
+                sanitize::one_line(&commit.ledger),
+                commit.latency_ms,
+            );
+            printer.note(&format!(
+                "test transaction committed in block {block}{of}{ledger} after {latency} ms"
+            ));
+        }
         OperationEvent::BudgetsOutdated(error) => printer.warning(&format!(
             "the voters changed, and the disruption budgets could not be updated: {}",
             with_causes(error)

@@ -6,11 +6,13 @@ pub mod hooks;
 pub mod network_hooks;
 pub mod observed_chain;
 mod run;
+pub mod test_transaction;
 
 use chain_plugin_sdk::descriptor::Operation;
 
 use self::hooks::HookCall;
 use chain_cluster::status::{Fault, repair_command};
+use chain_process::suggestion::suggest;
 use chain_render::ResolvedService;
 use chain_runtime::contract::{Diagnostic, Subject};
 
@@ -48,6 +50,8 @@ pub enum OperationEvent<'a> {
     NotHealthy(&'a Diagnostic),
     /// The network is healthy, and a plugin has a warning.
     HealthWarning(Diagnostic),
+    /// The network committed a test transaction.
+    Committed(&'a test_transaction::Commit),
     /// The operation changed the voters, and the disruption budgets could not be updated.
     BudgetsOutdated(&'a crate::Error),
 }
@@ -68,4 +72,9 @@ pub enum OperationError {
     },
     #[error("chain `{chain}` is not healthy: {}", health::describe(problems))]
     Unhealthy { chain: String, problems: Vec<Fault> },
+    #[error("no plugin of chain `{0}` has the hook `test`\nhint: to check the chain without a transaction, run: {doctor}",
+        doctor = suggest!("doctor", .0))]
+    NoTestHook(String),
+    #[error("chain `{0}` is not running\nhint: to see why, run: {status}", status = suggest!("status", .0))]
+    NotRunning(String),
 }

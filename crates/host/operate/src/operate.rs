@@ -67,8 +67,10 @@ pub const BACKUP: &str = "backup";
 pub const REPAIR: &str = "repair";
 /// The hook that describes how applications connect to a chain.
 pub const CONNECT: &str = "connect";
+/// The hook that commits a test transaction.
+pub const TEST: &str = "test";
 /// The hooks: when the host calls an operation by itself.
-pub const HOOKS: [&str; 16] = [
+pub const HOOKS: [&str; 17] = [
     "before-add",
     "after-ready",
     BACKUP,
@@ -85,6 +87,7 @@ pub const HOOKS: [&str; 16] = [
     READY,
     REPAIR,
     STATUS,
+    TEST,
 ];
 /// Longest time that one step may take.
 pub const LONGEST_STEP: Duration = Duration::from_hours(1);

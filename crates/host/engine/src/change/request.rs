@@ -58,6 +58,8 @@ pub struct Options {
     pub postpone_hooks: bool,
     /// Stop waiting when the nodes are ready, even if the network is not healthy.
     pub skip_health_check: bool,
+    /// With `wait`, also commit a test transaction once the network is healthy.
+    pub test_transaction: bool,
     /// The timeout of each wait. Defaults to 5 minutes.
     pub timeout: Duration,
     /// Adopt existing objects that belong to no chain.
@@ -94,6 +96,7 @@ impl Default for Options {
             wait: false,
             postpone_hooks: false,
             skip_health_check: false,
+            test_transaction: false,
             timeout: Duration::from_mins(5),
             adopt: false,
             force_conflicts: false,

@@ -14,6 +14,7 @@ use super::reporter::ApplyReporter;
 use super::{ChangeEvent, Plan, PrepareOptions};
 use crate::journal::edit_journal;
 use crate::operate::health;
+use crate::operate::test_transaction;
 use crate::stored::ChainContext;
 use crate::transaction;
 use crate::{Engine, Progress, Result};
@@ -288,6 +289,14 @@ impl<'a> Rollout<'a> {
                 self.progress,
             ))
             .await?;
+            if request.options.test_transaction {
+                Box::pin(test_transaction::wait(
+                    &current,
+                    request.options.timeout,
+                    self.progress,
+                ))
+                .await?;
+            }
             return Ok(Some(Box::new(current)));
         }
         Ok(None)

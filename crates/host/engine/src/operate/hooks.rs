@@ -18,9 +18,9 @@ use chain_cluster::Clusters;
 use chain_cluster::rights::Right;
 use chain_model::state::{Head, ObjectId, Store, StoreError};
 use chain_operate::operate::{
-    BACKUP, BEFORE_CHANGE, BEFORE_RESTART, CHOOSE_OPTIONS, GATE, HEALTH, HOOKS, METRICS, OBSERVE,
-    OperateError, OperationCall, OperationScope, QUORUM, READY, REPAIR, STATUS, about, hooks,
-    run_operation, serves,
+    BACKUP, BEFORE_CHANGE, BEFORE_RESTART, CHOOSE_OPTIONS, GATE, HEALTH, HOOKS,
+    METRICS, OBSERVE, OperateError, OperationCall, OperationScope, QUORUM, READY, REPAIR, STATUS,
+    TEST, about, hooks, run_operation, serves,
 };
 use chain_operate::secrets::{Consents, Secrets, SecretsUser};
 use chain_render::chain_update::Prepared;
@@ -374,6 +374,7 @@ pub fn pod_rights(services: &[ResolvedService]) -> BTreeSet<Right> {
         QUORUM,
         REPAIR,
         STATUS,
+        TEST,
     ];
     for hook in HOOKS.into_iter().filter(|hook| !optional.contains(hook)) {
         for (_, operation) in hooks(services, hook) {

@@ -107,6 +107,7 @@ impl Starter<'_> {
         let (mut file, mut options) = (self.plan.file.clone(), self.plan.request.options());
         file.spec.stopped = Some(stopped);
         options.wait = wait;
+        options.test_transaction = self.plan.request.wait;
         let request = Request::new(file, options);
         self.engine.change(request, self.progress).await.map(drop)
     }

@@ -106,6 +106,26 @@ pub fn health(summary: &str) -> Operation {
     }
 }
 
+/// An operation with the hook `test`, which commits one transaction on each ledger.
+pub fn test(summary: &str) -> Operation {
+    Operation {
+        name: "test".to_owned(),
+        summary: summary.to_owned(),
+        hook: "test".to_owned(),
+        args: json!({
+            "type": "object", "additionalProperties": false,
+            "properties": {
+                "ready": {
+                    "type": "array", "items": {"type": "string"},
+                    "description": "IDs of the nodes to use (default: all)",
+                },
+                "timeoutMs": {"type": "integer", "minimum": 0, "description": "Timeout in milliseconds (default: 60000)"},
+            },
+        }),
+        ..Operation::default()
+    }
+}
+
 /// An operation with the hook `backup`, which says how to get a consistent backup.
 pub fn backup(name: &str, summary: &str) -> Operation {
     Operation {

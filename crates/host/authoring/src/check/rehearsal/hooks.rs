@@ -11,7 +11,7 @@ use chain_render::chain_update::Prepared;
 use chain_render::expand::topology;
 use chain_render::operate::{
     BACKUP, BEFORE_CHANGE, CHOOSE_OPTIONS, CONNECT, GATE, HEALTH, METRICS, OBSERVE, OperateError,
-    OperationCall, OperationScope, QUORUM, REPAIR, about, run_operation, serves,
+    OperationCall, OperationScope, QUORUM, REPAIR, TEST, about, run_operation, serves,
 };
 use chain_render::secrets::{Consents, Secrets, SecretsUser};
 use chain_render::{Resolved, ResolvedService};
@@ -126,6 +126,10 @@ fn arguments(
             let ready: Vec<&str> = covered.map(|it| it.id.as_str()).collect();
             json!({"ready": ready, "peers": true, "cursors": {}})
         }
+        TEST => json!(chain_plugin_sdk::test_transaction::Arguments {
+            ready: Some(ready),
+            timeout_ms: 10_000
+        }),
         QUORUM => json!(quorum::Arguments { ready: Some(ready) }),
         REPAIR => json!(repair::Arguments {
             plan: true,

@@ -4,6 +4,7 @@ use chain_plugin_sdk::descriptor::Operation;
 use chain_plugin_sdk::{backup, change, metrics, quorum, repair, status, transactions};
 use chain_render::operate::{
     BACKUP, BEFORE_RESTART, CHOOSE_OPTIONS, METRICS, OBSERVE, QUORUM, REPAIR, STATUS,
+    TEST,
 };
 use chain_runtime::contract::Subject;
 use serde::de::DeserializeOwned;
@@ -11,6 +12,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
 use crate::check::first_duplicate;
+use chain_plugin_sdk::test_transaction::Commit;
 
 /// The result of the hook `before-restart`.
 #[derive(Serialize, Deserialize)]
@@ -29,6 +31,12 @@ pub fn check(operation: &Operation, table: &str, subjects: &[Subject]) -> Result
         METRICS => parse::<metrics::Answer>(table).map(drop),
         REPAIR => parse::<repair::Plan>(table).map(drop),
         STATUS => check_row(&operation.columns, table),
+        TEST => {
+            let rows: Vec<Value> =
+                serde_json::from_str(table).map_err(|_| "the table must be a JSON array")?;
+            rows.iter()
+                .try_for_each(|row| parse::<Commit>(&row.to_string()).map(drop))
+        }
         OBSERVE => {
             let nodes = parse::<transactions::Answer>(table)?.observe.nodes;
             let mut ids = nodes.keys();

@@ -1,0 +1,126 @@
+//! Proves that a network works, by committing a transaction through the hook `test`.
+
+use std::time::Duration;
+
+use chain_cluster::status::Fault;
+use chain_operate::operate::{TEST, about, hooks};
+use chain_plugin_sdk::test_transaction::Arguments;
+pub use chain_plugin_sdk::test_transaction::Commit;
+use chain_runtime::contract::{Diagnostic, Severity, Subject};
+use serde_json::json;
+use tokio::time::Instant;
+
+use super::health::fault;
+use super::network_hooks::NetworkHooks;
+use super::{OperationError, OperationEvent};
+use crate::change::ready_nodes;
+use crate::stored::ChainContext;
+use crate::{ErrorContext as _, Progress, Result};
+
+/// The time after which [`wait`] sends a new transaction.
+const ATTEMPT: Duration = Duration::from_mins(1);
+/// The pause between two attempts.
+const PAUSE: Duration = Duration::from_secs(1);
+/// How long a hook may take to report its own timeout.
+const GRACE: Duration = Duration::from_secs(15);
+
+/// The result of a test.
+#[derive(Debug, Default)]
+#[non_exhaustive]
+pub struct Outcome {
+    /// One entry for each ledger that committed its transaction.
+    pub commits: Vec<Commit>,
+    /// Why a ledger did not commit its transaction.
+    pub errors: Vec<Fault>,
+    /// Why a ledger was not tested.
+    pub warnings: Vec<Diagnostic>,
+}
+
+impl Outcome {
+    /// Whether a transaction was committed, and none failed.
+    pub fn passed(&self) -> bool {
+        self.errors.is_empty() && !self.commits.is_empty()
+    }
+}
+
+/// Commits one transaction on each ledger. After a failure, adds the errors of the hook `health`, which name the cause.
+///
+/// # Errors
+/// The chain is stopped, has no hook `test`, or the hook cannot run.
+pub async fn run(chain: &ChainContext, timeout: Duration) -> Result<Outcome> {
+    let (name, running) = (chain.head.chain.clone(), chain.running()?);
+    if hooks(&chain.services, TEST).next().is_none() {
+        return Err(OperationError::NoTestHook(name).into());
+    }
+    if running.is_empty() {
+        return Err(OperationError::NotRunning(name).into());
+    }
+    let mut outcome = call_hooks(chain, timeout).await?;
+    if !outcome.passed() {
+        let notes = NetworkHooks::new(chain)?.health(&running).await.into_iter();
+        let causes = notes.filter(|note| note.severity == Severity::Error);
+        outcome.errors.extend(causes.map(fault));
+    }
+    Ok(outcome)
+}
+
+/// Repeats the test until no transaction fails. A chain that cannot be tested passes, with the warnings of its plugins.
+pub(crate) async fn wait(
+    chain: &ChainContext,
+    timeout: Duration,
+    progress: &Progress,
+) -> Result<()> {
+    if hooks(&chain.services, TEST).next().is_none() || chain.running()?.is_empty() {
+        return Ok(());
+    }
+    let start = Instant::now();
+    loop {
+        let outcome = call_hooks(chain, timeout.min(ATTEMPT)).await?;
+        if outcome.errors.is_empty() {
+            for warning in outcome.warnings {
+                progress.emit(OperationEvent::HealthWarning(warning));
+            }
+            for commit in &outcome.commits {
+                progress.emit(OperationEvent::Committed(commit));
+            }
+            return Ok(());
+        }
+        if start.elapsed() >= timeout {
+            let (chain, problems) = (chain.head.chain.clone(), outcome.errors);
+            return Err(OperationError::Unhealthy { chain, problems }.into());
+        }
+        tokio::time::sleep(PAUSE).await;
+    }
+}
+
+async fn call_hooks(chain: &ChainContext, timeout: Duration) -> Result<Outcome> {
+    let nodes: Vec<Subject> = chain.nodes().cloned().collect();
+    let ready = ready_nodes(&chain.clusters, &chain.head.chain, &nodes).await?;
+    let args = json!(Arguments {
+        ready: Some(ready.into_iter().collect()),
+        timeout_ms: u64::try_from(timeout.as_millis()).unwrap_or(u64::MAX),
+    });
+    let network = NetworkHooks::new(chain)?;
+    let executor = network.quiet_executor();
+    let mut outcome = Outcome::default();
+    for hook in hooks(&chain.services, TEST) {
+        let label = format!("the hook `{TEST}` of plugin `{}`", hook.0.plugin.name());
+        for subject in chain.of_kind(about(hook.1)) {
+            let secrets = network.secrets(hook, &subject.id).await?;
+            let call = Box::pin(network.call(hook, &subject.id, args.clone(), secrets, &executor));
+            let report = tokio::time::timeout(timeout.saturating_add(GRACE), call).await;
+            let report = report.context(format!("{label} did not finish"))??;
+            let commits: Vec<Commit> = serde_json::from_str(&report.table)
+                .context(format!("{label} returned an invalid table"))?;
+            outcome.commits.extend(commits);
+            for note in report.notes {
+                match note.severity {
+                    Severity::Error => outcome.errors.push(fault(note)),
+                    Severity::Warning => outcome.warnings.push(note),
+                    Severity::Info => {}
+                }
+            }
+        }
+    }
+    Ok(outcome)
+}
