@@ -64,6 +64,9 @@ pub struct Backup {
     /// How to copy volumes
     #[arg(long, value_enum, value_name = "HOW", default_value = "auto")]
     pub volumes: Volumes,
+    /// Stop all nodes until all volumes are copied; nothing commits meanwhile
+    #[arg(long, conflicts_with = "volumes")]
+    pub consistent: bool,
     /// Image with sh and tar for copying volumes (default: each node's image)
     #[arg(long, value_name = "IMAGE")]
     pub image: Option<String>,
@@ -125,6 +128,7 @@ impl Backup {
             output: self.output.context("--output is required")?,
             armor: self.armor,
             volumes: match self.volumes {
+                _ if self.consistent => VolumeMethod::Consistent,
                 Volumes::Auto => VolumeMethod::Auto,
                 Volumes::Snapshot => VolumeMethod::Snapshot,
                 Volumes::Stop => VolumeMethod::Stop,

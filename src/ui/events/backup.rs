@@ -3,7 +3,7 @@
 use chain_engine::backup::BackupEvent;
 use chain_process::suggestion::suggest;
 
-use crate::ui::{Printer, cluster_suffix};
+use crate::ui::{Level, Message, Printer, cluster_suffix};
 
 pub(super) fn show(event: BackupEvent<'_>, printer: &Printer) {
     match event {
@@ -15,6 +15,9 @@ pub(super) fn show(event: BackupEvent<'_>, printer: &Printer) {
         BackupEvent::UnmanagedClaim { node, claim } => printer.warning(&format!(
             "PVC {claim} of {node} is not managed by the chain; back up its data separately"
         )),
+        BackupEvent::MayLoseData(risk) => printer.message(&Message::new(Level::Warning, risk).hint(Some(
+            "to stop all nodes during the backup instead, pass --consistent, or set `consistent: true` in the schedule",
+        ))),
         BackupEvent::Copied { node, claim, bytes } => {
             printer.note(&format!("{node}: {claim} {}", size(bytes)));
         }

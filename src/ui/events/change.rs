@@ -86,6 +86,7 @@ impl ChangeDisplay {
             ChangeEvent::LostVolume(problem) => warn(&problem.message, problem.hint.as_deref()),
             ChangeEvent::Upgrading(diff) => plan::print_upgrade(diff, printer),
             ChangeEvent::Planned(summary) => plan::print_summary(summary, printer),
+            ChangeEvent::InterruptsCommits(downtime) => plan::print_downtime(downtime, printer),
             ChangeEvent::UnresolvedHosts(hosts) => {
                 let (verb, them) = if hosts.len() == 1 { ("does", "it") } else { ("do", "them") };
                 let text = format!("`host` {} {verb} not resolve on this computer", list(hosts));

@@ -7,6 +7,7 @@ mod checks;
 mod chosen_options;
 mod diff;
 mod disruption;
+mod downtime;
 mod error;
 mod event;
 mod examine;
@@ -44,6 +45,8 @@ pub use chain_cluster::difference::ObjectChange;
 use chain_render::manifest::Finished;
 
 pub use self::diff::{Diff, RestartGroup};
+pub use self::downtime::Downtime;
+pub(crate) use self::downtime::report_pauses;
 pub use self::error::ChangeError;
 pub use self::event::ChangeEvent;
 pub use self::failure::FailedRevision;

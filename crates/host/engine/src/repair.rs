@@ -24,6 +24,7 @@ use crate::backup::{BackupError, volumes};
 use crate::change::ready_nodes;
 use crate::operate::cluster_executor::{Amend as _, Amendment};
 use crate::operate::network_hooks::NetworkHooks;
+use crate::operate::test_transaction;
 use crate::operate::{ServiceOperation, health};
 use crate::stored::{ChainContext, lost_volumes};
 use crate::transaction::edit_head;
@@ -186,7 +187,9 @@ async fn repair_each(
     }
     if !request.dry_run {
         let chain = chain.reload(engine).await?;
-        health::wait(&chain, request.timeout.min(SETTLE), progress).await?;
+        let timeout = request.timeout.min(SETTLE);
+        health::wait(&chain, timeout, progress).await?;
+        Box::pin(test_transaction::wait(&chain, timeout, progress)).await?;
     }
     Ok(damaged)
 }
@@ -335,6 +338,14 @@ impl NodeRepair<'_> {
         }
         if self.chain.stopped()?.contains(&self.node.id) {
             whole.actions.push("start the node".to_owned());
+        }
+        if !needed.is_empty() {
+            Box::pin(crate::change::report_pauses(
+                &self.chain,
+                [&self.node.id],
+                self.progress,
+            ))
+            .await?;
         }
         self.approve(whole)?;
         Ok(needed)

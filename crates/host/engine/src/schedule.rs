@@ -164,6 +164,7 @@ impl Run {
             armor: false,
             volumes: match (task.volumes, &task.snapshot_class) {
                 (false, _) => VolumeMethod::None,
+                _ if task.consistent => VolumeMethod::Consistent,
                 (true, Some(_)) => VolumeMethod::Auto,
                 (true, None) => VolumeMethod::Stop,
             },

@@ -1,6 +1,6 @@
 //! The `plan:` lines, and the output of `diff`.
 
-use chain_engine::change::{Diff, ObjectChange, Summary};
+use chain_engine::change::{Diff, Downtime, ObjectChange, Summary};
 use chain_model::reasons::{group_by_reason, list};
 use chain_render::manifest::yaml;
 use serde_json::Value;
@@ -52,6 +52,15 @@ pub(super) fn print_summary(summary: &Summary, printer: &Printer) {
     printer.note(&format!("plan: {}", steps.join("; ")));
     for (hook, call) in &summary.hooks {
         printer.note(&format!("plan: {hook}: run {call}"));
+    }
+}
+
+pub(super) fn print_downtime(downtime: &Downtime, printer: &Printer) {
+    let [nodes, affected] = [&downtime.nodes, &downtime.affected]
+        .map(|names| list(&names.iter().map(String::as_str).collect::<Vec<_>>()));
+    let line = format!("plan: the downtime of {nodes} interrupts commits (affected: {affected})");
+    if printer.is_first(&line) {
+        printer.note(&crate::ui::sanitize::one_line(&line));
     }
 }
 

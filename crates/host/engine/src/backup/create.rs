@@ -21,6 +21,7 @@ use super::age::encrypt;
 use super::contents::{FORMAT, HEIGHTS, SEQUENTIAL_FORMAT};
 use super::storage::Target;
 use super::{AgeError, ArchiveWriter, BackupError, Contents, Lock, Records};
+use crate::change::report_pauses;
 use crate::run_inputs::draw;
 use crate::stored::ChainContext;
 use crate::stored::other_copies::place_of;
@@ -48,6 +49,12 @@ pub struct Request {
     pub allow_quorum_loss: bool,
 }
 
+impl Request {
+    fn is_consistent(&self) -> bool {
+        self.volumes == VolumeMethod::Consistent
+    }
+}
+
 /// How the volumes of running nodes are copied.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum VolumeMethod {
@@ -59,6 +66,8 @@ pub enum VolumeMethod {
     Stop,
     /// The backup has no volumes.
     None,
+    /// While all nodes are stopped.
+    Consistent,
 }
 
 /// A complete backup.
@@ -121,7 +130,7 @@ async fn write(
     // An unwritable file must fail the backup before a node is stopped.
     let target = Target::create(&request.output)?;
     let nodes = nodes::find(chain, request, progress).await?;
-    let order = CopyOrder::new(chain, &nodes, request.timeout).await?;
+    let order = CopyOrder::new(chain, &nodes, request, progress).await?;
     let groups = order.groups(&nodes);
     tracing::info!(target: STEP, "reading the state and keys");
     let mut head = chain.head.clone();
@@ -129,7 +138,7 @@ async fn write(
     head.edit_journal(Journal::keep_only_repairs);
     let mut records = Records::read(&chain.store, head).await?;
     records.add_builds(&chain.resolved)?;
-    let contents = contents(chain, &nodes).await?;
+    let contents = contents(chain, &nodes, request).await?;
     let not_written = format!("{}: the backup was not written", request.output.display());
     let encryptor = match encrypt(target, &request.lock, request.armor) {
         Ok(encryptor) => encryptor,
@@ -160,20 +169,29 @@ async fn write(
         request,
         progress,
     };
-    if let Some(node) = nodes.iter().find(is_paused) {
+    if let Some(node) = nodes.iter().find(is_paused)
+        && !request.is_consistent()
+    {
         pauses.check_others_run(node)?;
+        let paused = nodes.iter().filter(is_paused).map(|node| &node.own.id);
+        Box::pin(report_pauses(chain, paused, progress)).await?;
     }
     for node in &nodes {
         copier.check(node).await?;
     }
     copier.copy_together(stopped(&nodes)).await?;
-    for group in groups {
-        let (stopping, others): (Vec<&Node>, Vec<&Node>) = group.into_iter().partition(is_paused);
-        for node in others {
-            copier.prepare(node).await?;
-            copier.copy(node).await?;
+    if request.is_consistent() {
+        Box::pin(pauses.copy_all(&groups.concat(), &mut copier)).await?;
+    } else {
+        for group in groups {
+            let (stopping, others): (Vec<&Node>, Vec<&Node>) =
+                group.into_iter().partition(is_paused);
+            for node in others {
+                copier.prepare(node).await?;
+                copier.copy(node).await?;
+            }
+            pauses.copy_each(&stopping, &mut copier).await?;
         }
-        pauses.copy_each(&stopping, &mut copier).await?;
     }
     interrupt.check()?;
     let heights = serde_json::to_vec(&copier.order.heights)?;
@@ -190,10 +208,10 @@ fn stopped(nodes: &[Node]) -> impl Iterator<Item = &Node> {
     nodes.iter().filter(|node| node.method == Method::Stopped)
 }
 
-async fn contents(chain: &ChainContext, nodes: &[Node]) -> Result<Contents> {
+async fn contents(chain: &ChainContext, nodes: &[Node], request: &Request) -> Result<Contents> {
     let entropy = draw()?;
     Ok(Contents {
-        format: if stopped(nodes).count() > 1 {
+        format: if stopped(nodes).count() > 1 || request.is_consistent() {
             FORMAT
         } else {
             SEQUENTIAL_FORMAT

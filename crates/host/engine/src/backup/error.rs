@@ -19,7 +19,8 @@ pub enum BackupError {
         with the same file: {restore}", restore = suggest!("restore", "FILE"))]
     BeingRestored(String),
     #[error(
-        "chain `{chain}` cannot be backed up while it runs: {reason}\nhint: to stop it for the backup, run: {stop}"
+        "chain `{chain}` cannot be backed up while it runs: {reason}\nhint: to stop it only during the backup, pass \
+        --consistent, or set `consistent: true` in the schedule; to keep it stopped, run: {stop}"
     )]
     RequiresStop {
         chain: String,

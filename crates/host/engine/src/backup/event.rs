@@ -17,6 +17,8 @@ pub enum BackupEvent<'a> {
     WaitingForTurn(&'a str),
     /// A node uses a PVC that the chain does not manage. Its data is not copied.
     UnmanagedClaim { node: &'a str, claim: &'a str },
+    /// A plugin describes what copies from different times can lose.
+    MayLoseData(&'a str),
     /// The data of a PVC was copied into or out of the backup.
     Copied {
         node: &'a str,

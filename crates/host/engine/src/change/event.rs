@@ -40,6 +40,8 @@ pub enum ChangeEvent<'a> {
     LostVolume(&'a Fault),
     /// The preflight checks passed for a change of an existing chain.
     Planned(&'a Summary),
+    /// The planned stops or restarts interrupt commits.
+    InterruptsCommits(&'a super::Downtime),
     /// This binary renders the stored spec differently. These changes do not come from the request.
     Upgrading(&'a super::Diff),
     /// These new host names do not resolve on this computer.

@@ -84,6 +84,12 @@ impl Plan {
         self.report_notes(progress);
         if let Some(summary) = self.summary() {
             progress.emit(ChangeEvent::Planned(&summary));
+            let updates = summary.updates.as_ref();
+            Box::pin(self.report_downtime(
+                |id| updates.is_none_or(|known| known.restarted.contains(id)),
+                progress,
+            ))
+            .await?;
         }
         hosts::report_unresolved(&self.prepared.added_hosts, progress).await;
         Ok(None)

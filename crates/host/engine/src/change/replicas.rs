@@ -121,6 +121,7 @@ impl Engine {
             progress.emit(ChangeEvent::Planned(&plan.scaling_summary(changed)));
         }
         Box::pin(plan.check_safety(progress)).await?;
+        Box::pin(plan.report_downtime(|_| false, progress)).await?;
         Ok(plan)
     }
 
@@ -156,20 +157,22 @@ impl Engine {
         Ok(plan)
     }
 
-    /// Stops a node and the nodes below it, and leaves the spec as it is. With `repair`, no cleanup starts them.
+    /// Stops nodes and the nodes below them, and leaves the spec as it is. With `repair`, no cleanup starts them.
     pub(crate) async fn pause(
         &self,
         chain: &ChainContext,
-        node: &str,
+        selected: &[String],
         repair: Option<&str>,
         options: Options,
         progress: &Progress,
     ) -> Result<()> {
         let current = chain.resolved.spec.stopped.clone().unwrap_or_default();
-        let wanted =
-            crate::stop::changed(&[node.to_owned()], true, &current, &chain.topology.subjects)?;
+        let wanted = crate::stop::changed(selected, true, &current, &chain.topology.subjects)?;
         let (nodes, options) = (
-            with_descendants(chain, node)?,
+            stopped(
+                &Stopped::Some(selected.iter().cloned().collect()),
+                &chain.topology.subjects,
+            )?,
             Options {
                 only_stops: true,
                 ..options
@@ -179,13 +182,7 @@ impl Engine {
             Box::pin(self.plan_replicas(chain, &nodes, Some(wanted), options, progress)).await?;
         Box::pin(plan.check_hosts(&nodes)).await?;
         if let Some(digest) = repair {
-            let stopping = plan
-                .prepared
-                .changes
-                .stopping
-                .iter()
-                .map(String::as_str)
-                .chain([node]);
+            let stopping = plan.prepared.changes.stopping.iter().chain(selected);
             let entries = stopping.map(|id| (id.to_owned(), digest.to_owned()));
             edit_journal(&chain.store, |journal| {
                 journal.repairing.extend(entries.clone());
@@ -320,7 +317,7 @@ impl Plan {
         }
     }
 
-    fn live_workload(&self, node: &chain_runtime::contract::Subject) -> Option<&Value> {
+    pub(super) fn live_workload(&self, node: &chain_runtime::contract::Subject) -> Option<&Value> {
         let id = workload(node)?;
         self.parts
             .iter()

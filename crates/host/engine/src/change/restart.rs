@@ -34,6 +34,11 @@ impl Rollout<'_> {
             return Err(ChangeError::NothingToRestart.into());
         }
         Box::pin(self.plan.check_hosts(wanted)).await?;
+        Box::pin(
+            self.plan
+                .report_downtime(|id| workloads.contains(id), self.progress),
+        )
+        .await?;
         Box::pin(self.restart_workloads(&workloads)).await
     }
 

@@ -2,11 +2,13 @@
 //! checks listed, so it sends no request.
 
 use serde_json::{Value, json};
+use std::collections::BTreeSet;
 
 use super::part::Part;
 use chain_cluster::apply::DisruptionGroup;
 use chain_cluster::compare::is_unchanged;
 use chain_cluster::object_api::identify;
+use chain_model::state::ObjectId;
 use chain_render::chain_update::Prepared;
 use chain_render::disruption::AllowedDown;
 
@@ -17,6 +19,8 @@ pub struct Updates {
     pub objects: usize,
     /// The number of nodes whose running pods are replaced.
     pub restarts: usize,
+    /// The workloads of these nodes.
+    pub restarted: BTreeSet<ObjectId>,
     /// The number of running pods of add-ons that are replaced.
     pub addon_restarts: usize,
     /// Whether at most one of these workloads is down at a time.
@@ -71,6 +75,7 @@ impl Updates {
         Some(Self {
             objects,
             restarts: restarted.len(),
+            restarted: restarted.into_iter().collect(),
             addon_restarts,
             is_sequential: is_one_group && !has_spare_voters,
         })

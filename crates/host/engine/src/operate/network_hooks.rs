@@ -165,22 +165,8 @@ impl<'a> NetworkHooks<'a> {
 
     /// Like [`Self::quorums`], with the other requirements of a transaction.
     pub(crate) async fn needs(&self, ready: &[String]) -> Result<Needs, OperateError> {
-        let (chain, scope, args) = (self.chain, self.scope(), json!({"ready": ready}));
-        let executor = self.quiet_executor();
-        let answers = chain_operate::chain_hook::call::<Needs, _>(
-            chain_operate::operate::QUORUM,
-            &args,
-            &chain.services,
-            &scope,
-            &chain.runtime,
-            &executor,
-        );
-        let mut needs = Needs::default();
-        for answer in answers.await? {
-            needs.quorums.extend(answer.table.quorums);
-            needs.requirements.extend(answer.table.requirements);
-        }
-        Ok(needs)
+        let (chain, scope, executor) = (self.chain, self.scope(), self.quiet_executor());
+        Needs::ask(&chain.services, &scope, ready, &chain.runtime, &executor).await
     }
 
     /// The heights of those of `nodes` that answer, by id.
@@ -220,6 +206,13 @@ impl<'a> NetworkHooks<'a> {
     /// # Errors
     /// A plugin fails.
     pub async fn backup_rules(&self) -> Result<backup::Answer, OperateError> {
+        Ok(self.backup_rules_and_risks().await?.0)
+    }
+
+    /// Like [`Self::backup_rules`], with the plugins' warnings about copies from different times.
+    pub(crate) async fn backup_rules_and_risks(
+        &self,
+    ) -> Result<(backup::Answer, Vec<String>), OperateError> {
         let (chain, scope, args) = (self.chain, self.scope(), json!({}));
         let executor = self.quiet_executor();
         let answers = chain_operate::chain_hook::call::<backup::Answer, _>(
@@ -230,14 +223,19 @@ impl<'a> NetworkHooks<'a> {
             &chain.runtime,
             &executor,
         );
-        let mut rules = backup::Answer::default();
+        let (mut rules, mut risks) = (backup::Answer::default(), Vec::new());
         for answer in answers.await? {
+            let warnings = answer
+                .notes
+                .into_iter()
+                .filter(|note| note.severity != Severity::Info);
+            risks.extend(warnings.map(|note| note.message));
             rules.order.extend(answer.table.order);
             if rules.requires_stop.is_empty() {
                 rules.requires_stop = answer.table.requires_stop;
             }
         }
-        Ok(rules)
+        Ok((rules, risks))
     }
 }
 

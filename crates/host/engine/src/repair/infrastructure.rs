@@ -188,7 +188,14 @@ impl NodeRepair<'_> {
             ..Options::default()
         };
         let (connection, workload) = volumes::workload(chain, self.node).await?;
-        Box::pin(self.engine.pause(chain, id, None, options, self.progress)).await?;
+        Box::pin(self.engine.pause(
+            chain,
+            std::slice::from_ref(id),
+            None,
+            options,
+            self.progress,
+        ))
+        .await?;
         let expanding = async {
             wait_stopped(&connection, &workload, timeout).await?;
             let kind = connection.kind_of("v1", CLAIM).await?;

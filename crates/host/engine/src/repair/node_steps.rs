@@ -199,7 +199,7 @@ impl NodeSteps<'_> {
 
         Box::pin(self.engine.pause(
             self.chain,
-            &self.node.id,
+            std::slice::from_ref(&self.node.id),
             Some(&digest),
             self.options(),
             self.progress,

@@ -105,6 +105,9 @@ pub struct BackupTask {
     /// Stops nodes even if the chain loses quorum.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub allow_quorum_loss: bool,
+    /// Stops all nodes until all volumes are copied.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub consistent: bool,
 }
 
 impl Default for BackupTask {
@@ -119,6 +122,7 @@ impl Default for BackupTask {
             snapshot_class: None,
             copy_image: None,
             allow_quorum_loss: false,
+            consistent: false,
         }
     }
 }

@@ -1,6 +1,10 @@
 //! Decides whether a chain commits transactions while some of its nodes are down.
 
+use crate::chain_hook::call;
+use crate::operate::{OperateError, OperationScope, QUORUM, StepExecutor};
+use crate::resolve::ResolvedService;
 use chain_plugin_sdk::quorum::{Condition, Group, Requirement};
+use chain_runtime::Runtime;
 use serde::{Deserialize, Serialize};
 
 /// The whole result of the hook `quorum`.
@@ -69,6 +73,25 @@ fn running_weights(quorum: &Group, is_down: &dyn Fn(&str) -> bool) -> impl Itera
 }
 
 impl Needs {
+    /// Calls all `quorum` hooks, and merges their results. Without `ready` nodes, the hooks answer from the stored state.
+    ///
+    /// # Errors
+    /// A plugin fails.
+    pub async fn ask<A: StepExecutor>(
+        services: &[ResolvedService],
+        scope: &OperationScope<'_>,
+        ready: &[String],
+        runtime: &Runtime,
+        executor: &A,
+    ) -> Result<Self, OperateError> {
+        let (mut needs, args) = (Self::default(), serde_json::json!({"ready": ready}));
+        for answer in call::<Self, A>(QUORUM, &args, services, scope, runtime, executor).await? {
+            needs.quorums.extend(answer.table.quorums);
+            needs.requirements.extend(answer.table.requirements);
+        }
+        Ok(needs)
+    }
+
     /// Returns all conditions.
     pub fn all(&self) -> impl Iterator<Item = Need<'_>> {
         self.quorums

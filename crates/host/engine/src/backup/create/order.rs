@@ -9,9 +9,12 @@ use std::time::Duration;
 use chain_process::suggestion::suggest;
 use tokio::time::Instant;
 
+use super::Request;
 use super::nodes::{Method, Node};
+use crate::Progress;
 use crate::Result;
 use crate::backup::BackupError;
+use crate::backup::BackupEvent;
 use crate::operate::network_hooks::{Heights, NetworkHooks, lag, raise};
 use crate::stored::ChainContext;
 
@@ -38,17 +41,19 @@ impl<'a> CopyOrder<'a> {
     /// Asks the plugins for their rules, and the running nodes for their votes and heights.
     ///
     /// # Errors
-    /// The plugins require a stopped chain, and one of `nodes` runs.
+    /// The plugins require a stopped chain, and `request` would copy the nodes at different times.
     pub(super) async fn new(
         chain: &'a ChainContext,
         nodes: &[Node],
-        timeout: Duration,
+        request: &Request,
+        progress: &Progress,
     ) -> Result<Self> {
         let hooks = NetworkHooks::new(chain)?;
-        let rules = hooks.backup_rules().await?;
+        let (rules, risks) = hooks.backup_rules_and_risks().await?;
         let running = nodes.iter().filter(|node| node.method != Method::Stopped);
         let running: Vec<String> = running.map(|node| node.own.id.clone()).collect();
-        if !running.is_empty() && !rules.requires_stop.is_empty() {
+        let is_live = !running.is_empty() && !request.is_consistent();
+        if is_live && !rules.requires_stop.is_empty() {
             let (name, home) = (&chain.head.chain, &chain.resolved.namespace);
             return Err(BackupError::RequiresStop {
                 chain: name.clone(),
@@ -56,6 +61,9 @@ impl<'a> CopyOrder<'a> {
                 stop: suggest!("stop", name, "--all").in_namespace(home),
             }
             .into());
+        }
+        for risk in risks.iter().filter(|_| is_live) {
+            progress.emit(BackupEvent::MayLoseData(risk));
         }
         let quorums = hooks.quorums(&running).await?.into_iter();
         let mut floor = Heights::new();
@@ -65,7 +73,7 @@ impl<'a> CopyOrder<'a> {
         Ok(Self {
             chain,
             hooks,
-            timeout,
+            timeout: request.timeout,
             kinds: rules.order,
             voters: quorums.flat_map(|quorum| quorum.voters).collect(),
             floor,

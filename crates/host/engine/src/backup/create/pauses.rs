@@ -1,5 +1,5 @@
 //! Pauses nodes one at a time while their data is copied. The chain keeps its quorum, and a node stops only when the previous
-//! node is back.
+//! node is back. Only a consistent backup pauses all nodes together.
 
 use std::collections::BTreeSet;
 
@@ -10,6 +10,7 @@ use crate::backup::{BackupError, volumes};
 use crate::change::{Options, with_descendants};
 use crate::stored::ChainContext;
 use crate::{Engine, Progress, Result, transaction};
+use chain_cluster::volume_pod;
 
 /// Pauses and resumes nodes of one chain.
 pub(super) struct Pauses<'a> {
@@ -40,11 +41,27 @@ impl Pauses<'_> {
                 return Err(BackupError::NodeRemoved { node, chain }.into());
             };
             copier.prepare(node).await?;
-            copier.interrupt.check()?;
-            if self.copy_paused(node, copier).await? {
+            if self.copy_paused(&[&[node]], copier).await? {
                 plan.wait_until_working(self.progress).await?;
             }
             waiting.remove(&node.own.id);
+        }
+        Ok(())
+    }
+
+    /// Copies nodes while all of them are paused. A restore relies on the last copy to have every block, so the last node
+    /// stops after the others.
+    pub(super) async fn copy_all(&self, nodes: &[&Node], copier: &mut Copier<'_>) -> Result<()> {
+        let Some((last, others)) = nodes.split_last() else {
+            return Ok(());
+        };
+        let plan = self
+            .engine
+            .plan_nodes(self.chain, self.options(), self.progress)
+            .await?;
+        copier.prepare(last).await?;
+        if self.copy_paused(&[others, &[last]], copier).await? {
+            plan.wait_until_working(self.progress).await?;
         }
         Ok(())
     }
@@ -66,15 +83,29 @@ impl Pauses<'_> {
         Ok(())
     }
 
-    /// Returns whether the node was ready before its pause.
-    async fn copy_paused(&self, node: &Node, copier: &Copier<'_>) -> Result<bool> {
-        let (engine, chain, id) = (self.engine, self.chain, &node.own.id);
+    /// Pauses the batches in order, copies them, and resumes them. Returns whether all nodes were ready before the pause.
+    async fn copy_paused(&self, batches: &[&[&Node]], copier: &Copier<'_>) -> Result<bool> {
+        let (engine, chain, copied) = (self.engine, self.chain, batches.concat());
         let copying = async {
-            engine
-                .pause(chain, id, None, self.options(), self.progress)
-                .await?;
-            copier.copy(node).await?;
-            self.check_still_paused(node).await
+            for batch in batches.iter().filter(|batch| !batch.is_empty()) {
+                copier.interrupt.check()?;
+                let ids: Vec<String> = batch.iter().map(|node| node.own.id.clone()).collect();
+                engine
+                    .pause(chain, &ids, None, self.options(), self.progress)
+                    .await?;
+                for Node { own, .. } in *batch {
+                    copier.interrupt.check()?;
+                    volume_pod::wait_stopped(&own.connection, &own.workload, self.request.timeout)
+                        .await?;
+                }
+            }
+            for batch in batches {
+                copier.copy_together(batch.iter().copied()).await?;
+            }
+            for node in &copied {
+                self.check_still_paused(node).await?;
+            }
+            Result::<()>::Ok(())
         };
         let result = Box::pin(copying).await;
         let paused = transaction::current()?
@@ -83,7 +114,10 @@ impl Pauses<'_> {
             .head
             .journal()
             .paused;
-        let mut nodes = with_descendants(chain, id)?;
+        let mut nodes = BTreeSet::new();
+        for node in &copied {
+            nodes.extend(with_descendants(chain, &node.own.id)?);
+        }
         nodes.retain(|id| paused.contains_key(id));
         // If the quorum check has refused, nothing is paused.
         let mut resumed = Ok(());
@@ -91,7 +125,11 @@ impl Pauses<'_> {
             resumed =
                 Box::pin(engine.resume(chain, &nodes, self.request.timeout, self.progress)).await;
         }
-        result.and(resumed).map(|()| paused.get(id) == Some(&true))
+        result.and(resumed).map(|()| {
+            copied
+                .iter()
+                .all(|node| paused.get(&node.own.id) == Some(&true))
+        })
     }
 
     /// Fails if another tool, which ignores the lock, has started the node during the copy.
@@ -112,7 +150,7 @@ impl Pauses<'_> {
     fn options(&self) -> Options {
         Options {
             timeout: self.request.timeout,
-            allow_quorum_loss: self.request.allow_quorum_loss,
+            allow_quorum_loss: self.request.allow_quorum_loss || self.request.is_consistent(),
             ..Options::default()
         }
     }

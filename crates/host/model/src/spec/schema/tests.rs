@@ -124,6 +124,7 @@ fn full() -> ChainFile {
             snapshot_class: word(),
             copy_image: word(),
             allow_quorum_loss: true,
+            consistent: true,
         }),
         renew: Some(crate::spec::schedule::RenewTask { days_before: 1 }),
     };

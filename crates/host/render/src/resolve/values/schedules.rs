@@ -126,6 +126,11 @@ fn check_backup(
             "expected at least one public key",
         ),
         ("/keep", backup.keep > 0, "expected at least 1"),
+        (
+            "/consistent",
+            !backup.consistent || (backup.volumes && backup.snapshot_class.is_none()),
+            "this key cannot be combined with `snapshotClass` or `volumes: false`",
+        ),
     ] {
         require(explicit, &format!("{pointer}{key}"), is_met, message)?;
     }

@@ -1,0 +1,182 @@
+//! Predicts whether a stop or a restart interrupts commits, so that the plan can say so.
+
+use std::collections::BTreeSet;
+
+use chain_cluster::readiness::readiness;
+use chain_model::object::text;
+use chain_model::state::ObjectId;
+use chain_model::state::head::name_of_id;
+use chain_render::expand::topology;
+use chain_render::quorum::Needs;
+use chain_runtime::contract::Subject;
+
+use super::disruption::workload;
+use super::{ChangeEvent, Plan, ready_nodes, with_descendants};
+use crate::operate::network_hooks::NetworkHooks;
+use crate::stored::ChainContext;
+use crate::{Progress, Result};
+
+/// Subject IDs.
+type Nodes = BTreeSet<String>;
+
+/// An interruption of commits.
+#[derive(Debug, Default)]
+#[non_exhaustive]
+pub struct Downtime {
+    /// The names of the nodes whose absence causes the interruption.
+    pub nodes: BTreeSet<String>,
+    /// What fails without these nodes, such as `endorsement on channel trade`.
+    pub affected: BTreeSet<String>,
+}
+
+impl Downtime {
+    /// Adds the conditions that hold while `down` is down, but fail if one of `batches` is down too.
+    fn add(&mut self, needs: &Needs, down: &Nodes, batches: &[Nodes]) {
+        for need in needs
+            .all()
+            .filter(|need| need.holds(&|id| down.contains(id)))
+        {
+            for batch in batches {
+                if !need.holds(&|id| down.contains(id) || batch.contains(id)) {
+                    let causes = batch.iter().filter(|id| need.involves(id));
+                    self.nodes
+                        .extend(causes.map(|id| name_of_id(id).to_owned()));
+                    self.affected.insert(need.name());
+                }
+            }
+        }
+    }
+
+    fn report(&self, progress: &Progress) {
+        if !self.affected.is_empty() {
+            progress.emit(ChangeEvent::InterruptsCommits(self));
+        }
+    }
+}
+
+/// Reports the downtime of pausing these nodes, one at a time.
+pub(crate) async fn report_pauses(
+    chain: &ChainContext,
+    paused: impl IntoIterator<Item = &String>,
+    progress: &Progress,
+) -> Result<()> {
+    let batches = paused.into_iter().map(|id| with_descendants(chain, id));
+    let batches = batches.collect::<Result<Vec<_>>>()?;
+    let nodes: Vec<Subject> = chain.nodes().cloned().collect();
+    let ready = ready_nodes(&chain.clusters, &chain.head.chain, &nodes).await?;
+    let down = nodes
+        .into_iter()
+        .map(|node| node.id)
+        .filter(|id| !ready.contains(id));
+    let mut downtime = Downtime::default();
+    downtime.add(
+        &NetworkHooks::new(chain)?.needs(&[]).await?,
+        &down.collect(),
+        &batches,
+    );
+    downtime.report(progress);
+    Ok(())
+}
+
+impl Plan {
+    /// Reports the downtime of stopping the plan's nodes, and of restarting the selected workloads one at a time.
+    pub(super) async fn report_downtime(
+        &self,
+        restarts: impl Fn(&ObjectId) -> bool,
+        progress: &Progress,
+    ) -> Result<()> {
+        let (changes, outcome) = (&self.prepared.changes, &self.prepared.outcome);
+        let restarted = self
+            .own_subjects()
+            .filter(|node| workload(node).is_some_and(|id| restarts(&id) && !self.surges(&id)));
+        let mut batches: Vec<Nodes> = restarted.map(|node| [node.id.clone()].into()).collect();
+        if batches.is_empty() && changes.stopping.is_empty() {
+            return Ok(());
+        }
+        let topology = topology(&self.request.resolved, outcome.subjects.clone());
+        let (scope, executor) = (
+            self.operation_scope(&topology, &outcome.public),
+            self.executor(progress),
+        );
+        let needs = Needs::ask(
+            &outcome.services,
+            &scope,
+            &[],
+            &self.request.runtime,
+            &executor,
+        )
+        .await?;
+        let (mut downtime, down) = (Downtime::default(), self.unready_nodes().await?);
+        downtime.add(&needs, &down, std::slice::from_ref(&changes.stopping));
+        let down = &down | &changes.stopping;
+        downtime.add(&needs, &down, &batches);
+        if !changes.added.is_empty() {
+            // A condition may hold only with the new nodes, as after an organization has joined.
+            batches.retain(|batch| batch.is_disjoint(&changes.added));
+            downtime.add(&needs, &(&down - &changes.added), &batches);
+        }
+        downtime.report(progress);
+        Ok(())
+    }
+
+    /// Whether a workload starts its new pod before it stops the old pod.
+    fn surges(&self, id: &ObjectId) -> bool {
+        let mut objects = self.parts.iter().flat_map(|part| &part.objects);
+        id.kind == "Deployment"
+            && !objects.any(|object| {
+                text(object, &["spec", "strategy", "type"]) == "Recreate"
+                    && text(object, &["metadata", "name"]) == id.name
+            })
+    }
+
+    /// Sends no request if the plan has listed the workloads.
+    async fn unready_nodes(&self) -> Result<Nodes> {
+        let mut nodes: Vec<Subject> = self
+            .own_subjects()
+            .filter(|node| node.workload.is_some())
+            .cloned()
+            .collect();
+        if self.parts.iter().all(|part| part.listed.is_some()) {
+            nodes.retain(|node| {
+                self.live_workload(node)
+                    .is_none_or(|live| readiness(live).available == 0)
+            });
+        } else {
+            let ready = self.ready_nodes(&nodes).await?;
+            nodes.retain(|node| !ready.contains(&node.id));
+        }
+        Ok(nodes.into_iter().map(|node| node.id).collect())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    #[test]
+    fn only_nodes_without_a_working_substitute_cause_downtime() {
+        let needs = json!({
+            "quorums": [{"voters": ["v0", "v1", "v2"]}],
+            "requirements": [{"name": "signing", "needs": {"atLeast": 2, "of": [{"atLeast": 1, "of": ["a0", "a1"]}, "b0"]}}],
+        });
+        let needs = serde_json::from_value(needs).unwrap();
+        let set = |ids: &str| -> Nodes { ids.split_whitespace().map(str::to_owned).collect() };
+        for (down, batches, causes) in [
+            ("", "v0, v1, v2, a0, a1", ""),
+            ("", "a0, a1, b0", "b0"),
+            ("", "a0 a1 v0", "a0 a1"),
+            ("a1 v2", "a0, a1, v0", "a0 v0"),
+            ("b0", "a0, b0", ""),
+        ] {
+            let mut downtime = Downtime::default();
+            downtime.add(
+                &needs,
+                &set(down),
+                &batches.split(',').map(set).collect::<Vec<_>>(),
+            );
+            assert_eq!(downtime.nodes, set(causes), "{down}; {batches}");
+        }
+    }
+}
