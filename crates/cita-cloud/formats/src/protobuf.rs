@@ -62,6 +62,9 @@ pub struct SystemConfig {
     /// The version of transactions.
     #[prost(uint64, tag = "1")]
     pub version: u64,
+    /// The chain ID that transactions must contain.
+    #[prost(bytes = "vec", tag = "2")]
+    pub chain_id: Vec<u8>,
     /// The address of the super admin.
     #[prost(bytes = "vec", tag = "3")]
     pub admin: Vec<u8>,
@@ -83,6 +86,9 @@ pub struct SystemConfig {
     /// The hash of the last transaction that changed the emergency brake.
     #[prost(bytes = "vec", tag = "12")]
     pub emergency_brake_pre_hash: Vec<u8>,
+    /// The longest lifetime of a transaction, in blocks. Early releases always allow 100.
+    #[prost(uint64, optional, tag = "15")]
+    pub block_limit: Option<u64>,
 }
 
 /// The settings in releases before the emergency brake was added. They have a hash at tag 6, so they are not a valid
@@ -91,6 +97,8 @@ pub struct SystemConfig {
 struct LegacySystemConfig {
     #[prost(uint64, tag = "1")]
     version: u64,
+    #[prost(bytes = "vec", tag = "2")]
+    chain_id: Vec<u8>,
     #[prost(bytes = "vec", tag = "3")]
     admin: Vec<u8>,
     #[prost(uint64, tag = "4")]
@@ -108,6 +116,7 @@ impl SystemConfig {
             let legacy = LegacySystemConfig::decode(message).ok()?;
             Some(Self {
                 version: legacy.version,
+                chain_id: legacy.chain_id,
                 admin: legacy.admin,
                 block_interval: legacy.block_interval,
                 validators: legacy.validators,
@@ -159,10 +168,53 @@ pub struct UnverifiedUtxoTransaction {
     pub witnesses: Vec<Witness>,
 }
 
-/// The argument of `SendRawTransaction`.
+/// An application's transaction, without data. The sender signs the hash of its encoding.
+#[derive(Clone, PartialEq, Eq, Message)]
+pub struct Transaction {
+    /// The version of transactions.
+    #[prost(uint64, tag = "1")]
+    pub version: u64,
+    /// The address of the recipient.
+    #[prost(bytes = "vec", tag = "2")]
+    pub to: Vec<u8>,
+    /// Up to 128 characters that make the transaction unique.
+    #[prost(string, tag = "3")]
+    pub nonce: String,
+    /// The gas limit.
+    #[prost(uint64, tag = "4")]
+    pub quota: u64,
+    /// The block at which the transaction expires.
+    #[prost(uint64, tag = "5")]
+    pub valid_until_block: u64,
+    /// The amount to transfer, in 32 bytes.
+    #[prost(bytes = "vec", tag = "7")]
+    pub value: Vec<u8>,
+    /// The chain ID.
+    #[prost(bytes = "vec", tag = "8")]
+    pub chain_id: Vec<u8>,
+}
+
+/// A signed transaction of an application.
+#[derive(Clone, PartialEq, Eq, Message)]
+pub struct UnverifiedTransaction {
+    /// The transaction.
+    #[prost(message, optional, tag = "1")]
+    pub transaction: Option<Transaction>,
+    /// The hash of the encoded transaction.
+    #[prost(bytes = "vec", tag = "2")]
+    pub transaction_hash: Vec<u8>,
+    /// The signature of that hash.
+    #[prost(message, optional, tag = "3")]
+    pub witness: Option<Witness>,
+}
+
+/// The argument of `SendRawTransaction`. Exactly one field is set.
 #[derive(Clone, PartialEq, Eq, Message)]
 pub struct RawTransaction {
-    /// The signed change. The other kind of transaction has tag 1.
+    /// The transaction of an application.
+    #[prost(message, optional, tag = "1")]
+    pub normal_tx: Option<UnverifiedTransaction>,
+    /// The change of a setting.
     #[prost(message, optional, tag = "2")]
     pub utxo_tx: Option<UnverifiedUtxoTransaction>,
 }

@@ -80,6 +80,7 @@ impl Change {
         };
         Some(
             RawTransaction {
+                normal_tx: None,
                 utxo_tx: Some(signed),
             }
             .encode_to_vec(),

@@ -210,7 +210,7 @@ impl Update {
 
 /// A run of one of them.
 #[derive(Debug)]
-pub struct AdminOperation(AsyncOperation);
+pub struct AdminOperation(pub(crate) AsyncOperation);
 
 impl AdminOperation {
     /// One that has nothing to wait for.

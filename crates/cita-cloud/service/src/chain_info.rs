@@ -140,6 +140,11 @@ pub fn namespace_flag(nodes: &Nodes) -> String {
 /// Whether the chain's consensus plugin is `consensus_raft`.
 #[must_use]
 pub fn is_raft(topology: &Topology) -> bool {
+    uses(topology, "consensus_raft")
+}
+
+/// Whether the chain has a service with this plugin.
+pub(crate) fn uses(topology: &Topology, name: &str) -> bool {
     #[derive(Default, Deserialize)]
     #[serde(default)]
     struct Extra {
@@ -147,7 +152,7 @@ pub fn is_raft(topology: &Topology) -> bool {
     }
     let extra: Extra = serde_json::from_str(&topology.extra).unwrap_or_default();
     let mut plugins = extra.services.iter().map(|service| &service.plugin);
-    plugins.any(|plugin| plugin == "consensus_raft")
+    plugins.any(|plugin| plugin == name)
 }
 
 /// The address that a node votes with, in lowercase hex without `0x`.

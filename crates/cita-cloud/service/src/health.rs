@@ -14,6 +14,9 @@ use crate::chain_info::hex;
 use crate::query::{self, Heights};
 use crate::{ChainInfo, RELEASE, forks, progress};
 
+/// A node that lags by more blocks is not ready, even if it advances: clients derive a transaction's expiry from its height.
+const FAR_BEHIND: u64 = 20;
+
 /// Starts the hook.
 ///
 /// # Errors
@@ -110,6 +113,12 @@ impl Check<'_> {
         .await;
         let isolated = self.isolated_nodes().await;
         notes.extend(isolated.iter().map(|node| self.isolated(node)));
+        heights.retain(|node, height| newest - *height > FAR_BEHIND && !stuck.contains_key(node));
+        notes.extend(
+            heights
+                .iter()
+                .map(|(node, height)| self.behind(node, *height, newest)),
+        );
         let stuck = stuck.iter().filter(|(node, _)| !isolated.contains(node));
         notes.extend(stuck.map(|(node, height)| self.stuck(node, *height, newest)));
         if !is_advancing {
@@ -242,6 +251,14 @@ impl Check<'_> {
             state
         };
         error("stuck", "", message).hint(self.chain.command(&format!("restart {name}")))
+    }
+
+    fn behind(&self, node: &str, height: u64, newest: u64) -> Diagnostic {
+        let message = format!(
+            "{} is catching up (block {height} of {newest})",
+            self.chain.name(node)
+        );
+        error("behind", "", message).hint(self.chain.command("wait"))
     }
 
     fn halted(&self, newest: u64) -> Diagnostic {

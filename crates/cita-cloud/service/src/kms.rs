@@ -21,6 +21,7 @@ use serde_json::json;
 use crate::admin::{self, AdminOperation, Signer};
 use crate::container::{self, ServiceContainer};
 use crate::release::Images;
+use crate::test_transaction;
 use crate::{CHAIN, KmsFacts, Release, Run, app_account, facts, new_account};
 
 const SERVICE: Service = Service::Kms;
@@ -96,7 +97,11 @@ pub fn descriptor(kind: &Kind) -> Descriptor {
         ],
         operations: admin::operations(ADMIN_KEY)
             .into_iter()
-            .chain([new_account::operation(), app_account::operation()])
+            .chain([
+                new_account::operation(),
+                app_account::operation(),
+                test_transaction::operation(),
+            ])
             .collect(),
         ports: vec![port()],
         resources: container::requests("10m", "16Mi"),
@@ -195,7 +200,7 @@ impl Kms {
     }
 }
 
-/// Begins an operation of the super admin, whose account the plugin keeps, makes an account, or answers the hook `connect`.
+/// Begins an operation of the super admin, whose account the plugin keeps, makes an account, or runs a hook.
 pub fn operation(
     all: Topology,
     what: &Request,
@@ -207,6 +212,9 @@ pub fn operation(
     }
     if what.operation == app_account::OPERATION {
         return app_account::describe(what, host, family).map(AdminOperation::made);
+    }
+    if what.operation == test_transaction::NAME {
+        return test_transaction::start(all, what, host, family).map(AdminOperation);
     }
     let signer = || Signer::of(what, host, family, ADMIN_KEY);
     AdminOperation::start(all, what, host, signer)

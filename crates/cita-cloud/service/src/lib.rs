@@ -31,6 +31,7 @@ pub mod run;
 #[cfg(test)]
 mod simulator;
 mod stack_options;
+mod test_transaction;
 pub mod v6;
 
 pub use authorities::Authorities;

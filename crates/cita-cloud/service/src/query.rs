@@ -28,7 +28,7 @@ pub struct Header {
     pub transactions: Vec<Vec<u8>>,
 }
 
-async fn send(runner: &StepRunner, node: &str, method: &str, message: &[u8]) -> Outcome {
+pub(crate) async fn send(runner: &StepRunner, node: &str, method: &str, message: &[u8]) -> Outcome {
     let act = rpc::call(method, message);
     runner.act(step(node, "", REQUEST_TIMEOUT_MS, act)).await
 }

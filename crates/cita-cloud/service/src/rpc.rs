@@ -28,6 +28,9 @@ pub const GET_SYSTEM_CONFIG: &str = "/controller.RPCService/GetSystemConfig";
 /// Takes a transaction: a `RawTransaction`, then its hash.
 pub const SEND_RAW_TRANSACTION: &str = "/controller.RPCService/SendRawTransaction";
 
+/// The block of a transaction: takes a `Hash`, returns a `BlockNumber`. Fails while the transaction is in the pool.
+pub const GET_TRANSACTION_BLOCK: &str = "/controller.RPCService/GetTransactionBlockNumber";
+
 /// A call of `method` with a message in protobuf, on the controller of the step's subject.
 #[must_use]
 pub fn call(method: &str, message: &[u8]) -> Act {

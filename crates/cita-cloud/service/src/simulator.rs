@@ -15,7 +15,8 @@ use chain_plugin_sdk::{
     Turn,
 };
 use cita_cloud_formats::protobuf::{
-    BlockHeader, BlockNumber, CompactBlock, Hash, Message as _, NetworkStatusResponse, SystemConfig,
+    BlockHeader, BlockNumber, CompactBlock, Hash, Message as _, NetworkStatusResponse,
+    RawTransaction, SystemConfig,
 };
 use serde_json::{Value, json};
 
@@ -55,6 +56,9 @@ pub struct Node {
 pub struct Network {
     pub release: &'static str,
     pub consensus: &'static str,
+    pub executor: &'static str,
+    /// The hash of the last transaction, and the block that will contain it.
+    pub transaction: Option<(Vec<u8>, u64)>,
     /// The stack's options.
     pub options: Value,
     pub nodes: Vec<Node>,
@@ -88,6 +92,8 @@ impl Network {
         Self {
             release: v6::RELEASE,
             consensus: "consensus_raft",
+            executor: "executor_evm",
+            transaction: None,
             options: json!({}),
             nodes: vec![node; nodes],
             validators: (0..nodes).collect(),
@@ -177,7 +183,7 @@ impl Network {
         subjects.extend(ids.iter().map(|id| ("node", id.as_str())));
         let mut topology = TestHost::topology(&subjects);
         self.release.clone_into(&mut topology.release);
-        let services = json!([{"role": "consensus", "plugin": self.consensus}]);
+        let services = json!([{"role": "consensus", "plugin": self.consensus}, {"role": "executor", "plugin": self.executor}]);
         topology.extra = json!({"services": services, "options": self.options}).to_string();
         let mut host = TestHost::new();
         for (index, id) in ids.iter().enumerate() {
@@ -271,9 +277,11 @@ impl Network {
         Some(())
     }
 
-    fn answer(&self, index: usize, method: &str, request: &[u8]) -> Option<Vec<u8>> {
+    fn answer(&mut self, index: usize, method: &str, request: &[u8]) -> Option<Vec<u8>> {
         let node = &self.nodes[index];
-        let height = BlockNumber::decode(request).unwrap().block_number;
+        let height = BlockNumber::decode(request)
+            .unwrap_or_default()
+            .block_number;
         if matches!(node.fault, Some(Fault::Stopped | Fault::Unreachable)) || height > node.height {
             return None;
         }
@@ -282,6 +290,22 @@ impl Network {
                 block_number: node.height,
             }
             .encode_to_vec(),
+            rpc::SEND_RAW_TRANSACTION => {
+                let hash = RawTransaction::decode(request)
+                    .ok()?
+                    .normal_tx?
+                    .transaction_hash;
+                self.transaction = Some((hash.clone(), node.height + 1));
+                Hash { hash }.encode_to_vec()
+            }
+            rpc::GET_TRANSACTION_BLOCK => {
+                let (hash, block_number) = self.transaction.clone()?;
+                let is_committed =
+                    Hash { hash }.encode_to_vec() == request && block_number <= node.height;
+                is_committed
+                    .then_some(BlockNumber { block_number })?
+                    .encode_to_vec()
+            }
             rpc::GET_BLOCK_HASH => {
                 let is_forked = matches!(node.fault, Some(Fault::Forked(from)) if height >= from);
                 let hash = format!("{height} {is_forked}").into_bytes();

@@ -48,8 +48,15 @@ fn closed_ports_cause_one_warning_and_no_wait() {
 fn an_election_a_stopped_minority_and_a_node_that_catches_up_are_healthy() {
     let mut network = Network::new(5).with(1, Fault::Stopped, 100);
     network.paused_until_ms = network.now_ms + ELECTION_MS;
-    network.nodes[2].height = 0;
+    network.nodes[2].height = 80;
     assert_eq!(check(&mut network), HEALTHY);
+}
+
+#[test]
+fn a_node_that_advances_far_behind_is_not_healthy() {
+    let mut network = Network::new(3);
+    network.nodes[2].height = 10;
+    assert_eq!(check(&mut network), ["error behind: wait"]);
 }
 
 #[test]
@@ -88,7 +95,10 @@ fn a_forked_node_is_found_whether_it_is_behind_or_ahead() {
         let mut network = Network::new(5).with(3, Fault::Forked(50), height);
         // An empty node agrees with both branches and must not hide the fork.
         network.nodes[4].height = 0;
-        assert_eq!(check(&mut network), ["error permanent: repair node3"]);
+        assert_eq!(
+            check(&mut network),
+            ["error permanent: repair node3", "error behind: wait"]
+        );
     }
 }
 

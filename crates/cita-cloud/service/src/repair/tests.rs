@@ -23,6 +23,8 @@ fn repair(network: &mut Network, lost_volumes: &[&str]) -> Result<Plan, Diagnost
 fn problems(network: &mut Network) -> Vec<Diagnostic> {
     let args = json!({"running": network.running()});
     let mut notes = network.run(health::start, "chain", &args).unwrap().notes;
+    // The host waits for a node that is catching up.
+    notes.retain(|note| note.code != "behind");
     notes.extend(network.run(raft::check_logs, "chain", &args).unwrap().notes);
     notes
 }

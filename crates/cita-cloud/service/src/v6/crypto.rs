@@ -12,6 +12,7 @@ use super::facts::CryptoFacts;
 use super::{RELEASE, REPOSITORY, TAG, file, own_key};
 use crate::admin;
 use crate::kms::ADMIN_KEY;
+use crate::test_transaction;
 use crate::{CHAIN, STACK, SUPER_ADMIN, app_account, facts, new_account};
 
 /// The role.
@@ -63,7 +64,11 @@ pub fn descriptor(name: &str, summary: &str) -> Descriptor {
         )],
         operations: admin::operations(ADMIN_KEY)
             .into_iter()
-            .chain([new_account::operation(), app_account::operation()])
+            .chain([
+                new_account::operation(),
+                app_account::operation(),
+                test_transaction::operation(),
+            ])
             .collect(),
         ..Descriptor::default()
     }
