@@ -4,8 +4,8 @@ import (
 	"context"
 	"fmt"
 	"log"
-	"net"
-	"strings"
+
+	"chain.dev/real/client"
 )
 
 // kubernetesNodes returns the names of the workers, and ends the scenario unless they are in three zones.
@@ -30,17 +30,20 @@ func (r *run) kubernetesNodes() (names []string) {
 	return names
 }
 
-// useFailoverAddress sends the traffic to the first Service that `connect` gives to applications, until the scenario ends.
-func (r *run) useFailoverAddress() {
+// failoverEndpoint returns the first Service that `connect` gives to applications.
+func (r *run) failoverEndpoint() client.Endpoint {
 	var settings struct{ Endpoints []struct{ Service string } }
 	r.decode(&settings, binary, "connect", chainName)
-	host, port, err := net.SplitHostPort(settings.Endpoints[0].Service)
+	endpoint, err := r.cluster.Service(settings.Endpoints[0].Service)
 	r.check(err)
-	name, _, _ := strings.Cut(host, ".")
-	var service struct{ Spec struct{ ClusterIP string } }
-	r.decode(&service, "kubectl", "get", "service", name)
-	log.Printf("sending transactions to %s", host)
-	r.t.Cleanup(r.traffic.UseService(host, net.JoinHostPort(service.Spec.ClusterIP, port)))
+	return endpoint
+}
+
+// useFailoverAddress sends the traffic to the failover endpoint until the scenario ends.
+func (r *run) useFailoverAddress() {
+	endpoint := r.failoverEndpoint()
+	log.Printf("sending transactions to %s", endpoint.Host)
+	r.t.Cleanup(r.traffic.UseService(endpoint.Host, endpoint.Address))
 	r.awaitCommit()
 }
 

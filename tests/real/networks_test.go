@@ -27,6 +27,8 @@ type network struct {
 	roundChange time.Duration
 	// secondRound is the length of a second round change, if the node software sometimes needs one. See docs/contributing/testing.md.
 	secondRound time.Duration
+	// defaultResources keeps the CPU requests of the product.
+	defaultResources bool
 	// remedy is the operation that `status` may name after an outage, because the consensus is slow to resume by itself.
 	remedy    string
 	scenarios []scenario

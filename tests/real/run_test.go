@@ -170,7 +170,7 @@ func (r *run) file(s settings) string {
 	}
 	// Small CPU requests let every network fit on a small cluster.
 	for _, service := range spec["services"].(object) {
-		if service := service.(object); service["image"] != nil {
+		if service := service.(object); service["image"] != nil && !r.defaultResources {
 			service["resources"] = object{"requests": object{"cpu": "10m"}}
 		}
 	}

@@ -14,6 +14,10 @@ import (
 type measurement struct {
 	Work, Unit, Peer        string
 	Value, PeerValue, Limit float64
+	// Least is the lowest acceptable ratio of a row in which more is better.
+	Least float64
+	// Unchecked rows are only printed.
+	Unchecked bool
 }
 
 func (r *run) report(m measurement) {
@@ -27,7 +31,7 @@ func (r *run) report(m measurement) {
 func TestSpeed(t *testing.T) {
 	measure := func(name, networkName string, s scenario) {
 		t.Run(name, func(t *testing.T) {
-			all := networks()
+			all := allNetworks()
 			c := newChain(all[slices.IndexFunc(all, func(n network) bool { return n.name == networkName })])
 			defer c.remove()
 			(&run{chain: c, t: t}).execute(s)
@@ -38,6 +42,10 @@ func TestSpeed(t *testing.T) {
 	}
 	measure("fabric-bft", "fabric-bft", scenario{name: "speed", create: timeCreate("Fabric BFT"), steps: func(*run) {}})
 	measure("backup", "goquorum-raft", scenario{name: "speed", steps: timeBackup})
+	for _, n := range loadNetworks() {
+		measure(n.name, n.name, scenario{name: "speed", steps: n.compare})
+		measure("over"+n.name, n.name, scenario{name: "speed", steps: n.overload})
+	}
 }
 
 func timeCreate(title string) func(*run) {

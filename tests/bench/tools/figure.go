@@ -15,7 +15,7 @@ const tableHead = "| Benchmark | Result | Baseline | Ratio |\n| --- | --- | --- 
 // A figure may be this much worse than on the page.
 const tolerance = 1.15
 
-// A figure is one row of the table. Less is better.
+// A figure is one row of the table. Less is better, unless least is set.
 type figure struct {
 	work  string
 	value float64
@@ -26,6 +26,10 @@ type figure struct {
 	peerValue float64
 	// Of a figure that varies too much for the tolerance: the most that is allowed.
 	limit float64
+	// least is the lowest allowed score of a figure for which more is better.
+	least float64
+	// An unchecked figure depends on the computer, so it never fails the run.
+	unchecked bool
 	// What the row needs and this computer lacks. Such a row is not measured, and does not fail the run.
 	missing string
 }
@@ -53,6 +57,13 @@ func (f figure) score() float64 {
 		return f.value / f.peerValue
 	}
 	return f.value
+}
+
+func (f figure) isBetterThan(other figure) bool {
+	if f.least > 0 {
+		return f.score() > other.score()
+	}
+	return !f.unchecked && f.score() < other.score()
 }
 
 func (f figure) row() string {
@@ -106,8 +117,11 @@ func (kept scores) most(f figure) (float64, bool) {
 }
 
 func (kept scores) isWorse(f figure) bool {
+	if f.least > 0 {
+		return f.score() < f.least
+	}
 	most, known := kept.most(f)
-	return known && f.score() > most
+	return known && !f.unchecked && f.score() > most
 }
 
 // complaint says why a figure fails the run; "" if it does not.
@@ -118,6 +132,8 @@ func (kept scores) complaint(f figure) string {
 		return ""
 	case !known:
 		return fmt.Sprintf("%s: %s has no such row", f.work, page)
+	case kept.isWorse(f) && f.least > 0:
+		return fmt.Sprintf("%s: %s, where at least %s is required", f.work, rounded(f.score()), rounded(f.least))
 	case kept.isWorse(f):
 		return fmt.Sprintf("%s: %s, where %s is allowed", f.work, rounded(f.score()), rounded(most))
 	}

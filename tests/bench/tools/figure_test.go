@@ -37,3 +37,18 @@ func TestARowWithoutItsPeerIsSkipped(t *testing.T) {
 		}
 	}
 }
+
+func TestThroughputMustReachItsMinimum(t *testing.T) {
+	rows := measurements(`measurement: {"Work": "rate", "Value": 80, "Peer": "direct", "PeerValue": 100, "Least": 0.9}
+measurement: {"Work": "rate", "Value": 200, "Peer": "direct", "PeerValue": 100, "Least": 0.9}
+measurement: {"Work": "rate", "Value": 200, "Unchecked": true}`)
+	kept := scores{"rate": 1}
+	for index, want := range []string{"rate: 0.8, where at least 0.9 is required", "", ""} {
+		if got := kept.complaint(rows[index]); got != want {
+			t.Errorf("%s: %q, not %q", rows[index].row(), got, want)
+		}
+	}
+	if !rows[1].isBetterThan(rows[0]) || rows[0].isBetterThan(rows[1]) {
+		t.Error("another attempt must keep the higher throughput")
+	}
+}

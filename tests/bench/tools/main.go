@@ -22,6 +22,8 @@ var groups = []group{
 	{"templates", templates}, {"addon", addon}, {"folders", folders}, {"apply", apply}, {"create", create}, {"status", status}, {"scale", scale}, {"size", size},
 	onRealNodes("besu"), onRealNodes("goquorum-qbft"), onRealNodes("fabric-2.5", "node"), onRealNodes("fabric-bft", "node"),
 	onRealNodes("backup", "age", "age-keygen"),
+	onRealNodes("load-evm"), onRealNodes("load-quorum"), onRealNodes("load-fabric", "node"),
+	onRealNodes("overload-evm"), onRealNodes("overload-quorum"), onRealNodes("overload-fabric", "node"),
 }
 
 // A group that looks worse than the page is measured up to so many times: a
@@ -47,7 +49,7 @@ func main() {
 		figures := group.run()
 		for attempt := 1; attempt < attempts && slices.ContainsFunc(figures, kept.isWorse); attempt++ {
 			for at, again := range group.run() {
-				if again.score() < figures[at].score() {
+				if again.isBetterThan(figures[at]) {
 					figures[at] = again
 				}
 			}

@@ -7,6 +7,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"io"
+	"net"
 	"os"
 	"os/exec"
 	"regexp"
@@ -29,6 +30,8 @@ type Pod struct {
 	Started bool
 	// Ready means that a Service would route to the pod: it is ready and not terminating.
 	Ready bool
+	// Disruptions counts the container restarts and the losses of readiness that the watch has seen.
+	Disruptions int
 }
 
 // Cluster watches the pods of one chain and reaches them through `kubectl port-forward`.
@@ -100,6 +103,20 @@ func (c *Cluster) Pod(node string) (Pod, error) {
 	return Pod{}, fmt.Errorf("%s has no pod", node)
 }
 
+// Service returns the endpoint of a Service in the chain's namespace, from `HOST:PORT`. Its address is the ClusterIP.
+func (c *Cluster) Service(address string) (Endpoint, error) {
+	host, port, err := net.SplitHostPort(address)
+	if err != nil {
+		return Endpoint{}, err
+	}
+	name, _, _ := strings.Cut(host, ".")
+	ip, err := c.Command(c.ctx, "kubectl", "get", "service", name, "-o", "jsonpath={.spec.clusterIP}").Output()
+	if err != nil {
+		return Endpoint{}, fmt.Errorf("cannot read Service %s: %w", name, err)
+	}
+	return Endpoint{host, net.JoinHostPort(string(ip), port)}, nil
+}
+
 type podEvent struct {
 	Type   string
 	Object struct {
@@ -114,9 +131,9 @@ type podEvent struct {
 			Volumes    []struct{ PersistentVolumeClaim *struct{ ClaimName string } }
 		}
 		Status struct {
-			Phase             string
-			Conditions        []struct{ Type, Status string }
-			ContainerStatuses []struct{ RestartCount int }
+			Phase                                    string
+			Conditions                               []struct{ Type, Status string }
+			ContainerStatuses, InitContainerStatuses []struct{ RestartCount int }
 		}
 	}
 }
@@ -163,11 +180,16 @@ func (c *Cluster) record(event podEvent) {
 			pod.Ready = condition.Status == "True" && metadata.DeletionTimestamp == ""
 		}
 	}
-	for _, container := range status.ContainerStatuses {
+	for _, container := range slices.Concat(status.ContainerStatuses, status.InitContainerStatuses) {
 		pod.restarts += container.RestartCount
 	}
 	c.mutex.Lock()
 	defer c.mutex.Unlock()
+	if old, known := c.pods[pod.UID]; known {
+		if pod.Disruptions = old.Disruptions; old.Ready && !pod.Ready || old.restarts != pod.restarts {
+			pod.Disruptions++
+		}
+	}
 	deleted := event.Type == "DELETED"
 	// After a container restart, kubectl may keep running and reset every connection.
 	if f := c.forwards[pod.UID]; f != nil && (deleted || pod.restarts != c.pods[pod.UID].restarts) {

@@ -31,6 +31,8 @@ const FabricElection = 8 * time.Second
 type Fabric struct {
 	cluster *Cluster
 	sdk     string
+	// settings has the identity and the TLS roots that LoadIdentity read.
+	settings map[string]string
 	// Expiry is when the user's certificate expires.
 	Expiry time.Time
 }
@@ -94,7 +96,7 @@ func (f *Fabric) LoadIdentity(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	f.Expiry = certificate.NotAfter
+	f.settings, f.Expiry = settings, certificate.NotAfter
 	_, err = call[bool](ctx, f.sdk, "configure", settings)
 	return err
 }

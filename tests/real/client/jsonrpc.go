@@ -10,7 +10,8 @@ import (
 )
 
 // httpClient keeps its connections, because each new connection through a port-forward is expensive.
-var httpClient = &http.Client{Transport: &http.Transport{MaxIdleConnsPerHost: 16}}
+// A burst needs one connection for each sender.
+var httpClient = &http.Client{Transport: &http.Transport{MaxIdleConnsPerHost: 256}}
 
 type request struct {
 	Version string `json:"jsonrpc"`

@@ -1,6 +1,7 @@
 // Command traffic runs the suite's client against an existing chain, to reproduce a problem by hand.
 //
 // It prints a line every five seconds. When the duration ends, or on SIGINT or SIGTERM, it verifies the nodes and exits.
+// With -burst, it sends as fast as a Service accepts, and prints the throughput and the latency.
 package main
 
 import (
@@ -22,6 +23,9 @@ func main() {
 	namespace := flag.String("n", "", "namespace of the chain")
 	chain := flag.String("chain", "", "name of the chain")
 	duration := flag.Duration("duration", 10*time.Minute, "how long to send transactions")
+	service := flag.String("burst", "", "send a burst to this `SERVICE:PORT`; requires a route to ClusterIPs")
+	senders := flag.Int("senders", 50, "number of senders in a burst")
+	pending := flag.Int("pending", 1000, "maximum number of uncommitted transactions in a burst")
 	flag.Parse()
 	kubeconfig := os.Getenv("CHAIN_TEST_KUBECONFIG")
 	if kubeconfig == "" || *protocol == "" || *namespace == "" || *chain == "" {
@@ -29,20 +33,34 @@ func main() {
 	}
 	ctx, cancel := context.WithCancel(context.Background())
 	cluster := client.Watch(ctx, kubeconfig, *namespace, *chain)
-	err := run(cluster, *protocol, *duration)
+	ledger, err := client.Open(cluster, *protocol)
+	if err == nil && *service != "" {
+		err = runBurst(cluster, ledger, *service, client.Burst{Senders: *senders, Pending: *pending, Duration: *duration})
+	} else if err == nil {
+		err = run(cluster, ledger, *duration)
+	}
 	cancel()
 	cluster.Wait()
 	if err != nil {
 		log.Fatal(err)
 	}
-	log.Print("every node has every acknowledged transaction, and all block hashes agree")
 }
 
-func run(cluster *client.Cluster, protocol string, duration time.Duration) error {
-	ledger, err := client.Open(cluster, protocol)
+func runBurst(cluster *client.Cluster, ledger client.Ledger, service string, burst client.Burst) error {
+	endpoint, err := cluster.Service(service)
 	if err != nil {
 		return err
 	}
+	running, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
+	defer stop()
+	result, err := burst.Run(running, ledger, endpoint)
+	if err == nil {
+		log.Print(result)
+	}
+	return err
+}
+
+func run(cluster *client.Cluster, ledger client.Ledger, duration time.Duration) error {
 	traffic, start := client.Send(cluster, ledger), time.Now()
 	running, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	for time.Since(start) < duration && client.Sleep(running, 5*time.Second) == nil {
@@ -61,7 +79,11 @@ func run(cluster *client.Cluster, protocol string, duration time.Duration) error
 	if len(nodes) == 0 {
 		return errors.New("the chain has no pods")
 	}
-	return traffic.Verify(nodes, 30*time.Second)
+	if err := traffic.Verify(nodes, 30*time.Second); err != nil {
+		return err
+	}
+	log.Print("every node has every acknowledged transaction, and all block hashes agree")
+	return nil
 }
 
 func describe(s client.Summary) string {
