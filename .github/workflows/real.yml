@@ -67,6 +67,20 @@ jobs:
             images: ''
           - network: fabric-external-ca
             images: ''
+          - network: fabric-ledger
+            images: ''
+          - network: fabric-private
+            images: ''
+          - network: besu-pool
+            images: ''
+          - network: goquorum-pool
+            images: ''
+          - network: load-evm
+            images: ''
+          - network: load-quorum
+            images: ''
+          - network: load-fabric
+            images: ''
           - network: cita-6.7
             images: registry.devops.rivtower.com/cita-cloud/controller_hsm:v6.7.3
     env:
@@ -124,7 +138,7 @@ jobs:
           make image PROGRAM="$CHAIN_TEST_BINARY" IMAGE=localhost/kubectl-chain:test
           kind load image-archive dist/kubectl-chain.oci.tar
       - name: Build the chaincode images
-        if: startsWith(matrix.network, 'fabric')
+        if: contains(matrix.network, 'fabric')
         run: |
           for version in 1.0 2.0; do
             docker build --build-arg "VERSION=$version" -t "chain-test/chaincode:$version" -f tests/real/chaincode/Dockerfile tests/real
@@ -135,7 +149,7 @@ jobs:
         run: |
           git clone --depth 1 --branch v2.5.16 https://github.com/hyperledger/fabric "$RUNNER_TEMP/fabric"
           GOTOOLCHAIN=auto go -C "$RUNNER_TEMP/fabric" install ./cmd/cryptogen ./cmd/configtxgen
-      - run: make test-real-cluster RUN="$NETWORK"
+      - run: make test-real-cluster RUN="^$NETWORK\z"
         env:
           # The volumes of kind have no size limit.
           GOFLAGS: -skip=TestReal/./full-volume

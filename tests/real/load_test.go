@@ -77,7 +77,7 @@ func (n loadNetwork) overload(r *run) {
 	var usages map[string]client.Usage
 	var err error
 	sampling.Go(func() { usages, err = r.cluster.MeasureUsage(overloadDuration) })
-	result := target.send(client.Burst{Senders: overloadSenders, Pending: 5 * n.pending, Duration: overloadDuration})
+	target.send(client.Burst{Senders: overloadSenders, Pending: 5 * n.pending, Duration: overloadDuration})
 	sampling.Wait()
 	r.check(err)
 	for _, old := range before {
@@ -89,7 +89,6 @@ func (n loadNetwork) overload(r *run) {
 		}
 	}
 	work := n.title + ", overload"
-	r.report(measurement{Work: work, Unit: "tx/s", Value: result.PerSecond(), Unchecked: true})
 	for _, name := range slices.Sorted(maps.Keys(usages)) {
 		r.report(measurement{Work: work + ": CPU of `" + name + "`", Unit: "millicores", Value: usages[name].Millicores, Unchecked: true})
 		r.report(measurement{Work: work + ": memory of `" + name + "`", Unit: "MiB", Value: usages[name].MiB, Unchecked: true})

@@ -285,6 +285,7 @@ func (r *run) verify() {
 	r.t.Helper()
 	r.check(r.traffic.Verify(r.nodes(), timeout))
 	r.awaitHealthy()
+	r.must("test", chainName, timeoutFlag())
 }
 
 func (r *run) expectShortPause(summary client.Summary) {

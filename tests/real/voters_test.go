@@ -52,6 +52,7 @@ func loseQuorum(r *run) {
 		r.sleep(4 * r.roundChange)
 	}
 	r.expectUnhealthy("the chain has lost its quorum", "")
+	r.expectFailure(r.try("test", chainName, "--timeout=5s"), "the chain has lost its quorum", "")
 	if count := r.traffic.Summarize(halted, time.Now()).Acknowledged; count > 0 {
 		r.errorf("%d transactions were acknowledged without a quorum", count)
 	}
