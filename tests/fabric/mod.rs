@@ -15,6 +15,7 @@ mod parties;
 mod refused;
 mod renewed;
 mod repaired;
+mod rolled_back;
 mod stopped;
 mod upgraded;
 mod watched;

@@ -17,6 +17,7 @@
 //! [`observe`], [`quorum`], [`repair`], [`spec`] and [`status`]. It also contains the [`duration`] parser.
 
 pub mod backup;
+pub mod before_apply;
 pub mod change;
 pub mod companion_files;
 pub mod connect;

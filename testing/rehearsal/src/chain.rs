@@ -25,6 +25,8 @@ use serde_json::{Map, Value, json};
 
 use crate::driver::Log;
 use crate::{Diagnostic, Subject};
+use chain_render::operate::{BEFORE_APPLY, hooks};
+use chain_render::subject_changes;
 use chain_transaction::{Transaction, WhenBusy, amend::amended_spec};
 
 const NAME: &str = "demo";
@@ -116,6 +118,20 @@ impl Chain {
             json!(spec.expect("a store in memory never waits")?),
             Renewal::new(),
         )
+    }
+
+    /// Returns the arguments that the hook `before-apply` gets before [`Self::amend`].
+    pub fn planned_changes(&self, patch: &Value) -> Result<Value, Error> {
+        let mut planned = self.clone();
+        planned.amend(patch)?;
+        let stored = &self.applied.prepared.outcome;
+        let (_, hook) = hooks(&stored.services, BEFORE_APPLY)
+            .next()
+            .ok_or("no plugin has the hook")?;
+        Ok(json!(
+            subject_changes::find(hook, &stored.subjects, &planned.topology.subjects)
+                .unwrap_or_default()
+        ))
     }
 
     /// Renews items, each named as `SUBJECT:ITEM`, as the step `renew` does.

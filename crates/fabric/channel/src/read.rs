@@ -409,3 +409,25 @@ fn orderer(
         policies: policies(path, &found, &defaults)?,
     })
 }
+
+/// Returns the `host:port` addresses from which a peer with this configuration fetches blocks. Peers ignore the global addresses
+/// if an organization has endpoints.
+pub fn orderer_endpoints(channel: &str, root: &ConfigGroup) -> std::collections::BTreeSet<String> {
+    let Ok(model) = channel_model(channel, root) else {
+        return [].into();
+    };
+    let mut endpoints: Vec<String> = model
+        .organizations
+        .into_iter()
+        .flat_map(|org| org.endpoints)
+        .collect();
+    if endpoints.is_empty() {
+        endpoints.extend(
+            model
+                .orderer
+                .into_iter()
+                .flat_map(|orderer| orderer.addresses),
+        );
+    }
+    endpoints.into_iter().collect()
+}

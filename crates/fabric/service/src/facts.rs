@@ -3,7 +3,7 @@
 //! Facts use Fabric's own terms: an MSP, a certificate, a consensus type. Each plugin turns them into the configuration of its
 //! program.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use chain_plugin_sdk::{CallContext, Diagnostics, Provisioned};
 use serde::{Deserialize, Serialize, de::DeserializeOwned};
@@ -333,6 +333,15 @@ fn package() -> Value {
         },
         "packageId": string("<label>:<hex SHA-256 of the package>"),
     })
+}
+
+/// The stack's facts about the past configurations of a channel.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase", default)]
+pub struct EndpointHistory {
+    /// Sets of `host:port`. To catch up, a peer must reach one address of each set, and one address of block 0.
+    #[serde(skip_serializing_if = "BTreeSet::is_empty")]
+    pub orderer_endpoints: BTreeSet<BTreeSet<String>>,
 }
 
 #[cfg(test)]

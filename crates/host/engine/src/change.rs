@@ -3,6 +3,7 @@
 //! [`Engine::plan`] turns a [`Request`] into a [`Plan`] and writes nothing to a cluster. You can read the plan, or pass it to
 //! [`Engine::apply`]. See `examples/create_chain.rs`.
 
+mod before_apply;
 mod checks;
 mod chosen_options;
 mod diff;

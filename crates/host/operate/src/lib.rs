@@ -11,4 +11,5 @@ pub mod restore_state;
 pub mod run_state;
 pub mod secrets;
 pub mod service;
+pub mod subject_changes;
 pub mod view;

@@ -43,6 +43,8 @@ pub use error::OperateError;
 pub const MOST_TURNS: usize = 100_000;
 /// The hook that is called between two restarts in a disruption group; the next one waits until it succeeds.
 pub const GATE: &str = "gate";
+/// The hook that updates the ledger before subjects change, or refuses the change.
+pub const BEFORE_APPLY: &str = "before-apply";
 /// The hook that tells whether changed options can hold for a chain that runs.
 pub const BEFORE_CHANGE: &str = "before-change";
 /// The hook that sets options whose values depend on the running chain.
@@ -70,10 +72,11 @@ pub const CONNECT: &str = "connect";
 /// The hook that commits a test transaction.
 pub const TEST: &str = "test";
 /// The hooks: when the host calls an operation by itself.
-pub const HOOKS: [&str; 17] = [
+pub const HOOKS: [&str; 18] = [
     "before-add",
     "after-ready",
     BACKUP,
+    BEFORE_APPLY,
     BEFORE_CHANGE,
     "before-remove",
     BEFORE_RESTART,

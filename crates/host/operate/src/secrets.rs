@@ -113,7 +113,11 @@ impl Secrets {
         if operation.secrets.is_empty() {
             return Ok(secrets);
         }
-        let ids = if operation.secrets_of == WHOLE_CHAIN {
+        let ids = if operation.secrets_of == WHOLE_CHAIN
+            && operation.args.get("x-chain-removed") == Some(&true.into())
+        {
+            head.subjects.keys().map(String::as_str).collect()
+        } else if operation.secrets_of == WHOLE_CHAIN {
             subjects.iter().map(|it| it.id.as_str()).collect()
         } else {
             related_subjects(subjects, subject)
@@ -138,8 +142,11 @@ impl Secrets {
                 .iter()
                 .filter(|it| vaults.contains(it.name.as_str()))
             {
-                let vault = store.read_vault(record.location(), id, listed).await?;
-                secrets.add_some(&vault, wanted);
+                match store.read_vault(record.location(), id, listed).await {
+                    // The user may have deleted the namespace of a removed subject.
+                    Err(_) if record.retired => {}
+                    vault => secrets.add_some(&vault?, wanted),
+                }
             }
         }
         Ok(secrets)

@@ -115,6 +115,8 @@ pub struct Prepared {
     pub changed_options: BTreeMap<String, Value>,
     /// Like `changed_options`, but compared with the last revision whose rollout finished.
     pub applied_options: BTreeMap<String, Value>,
+    /// Whether the stack's entries or options, or the other parties, differ from the last revision.
+    pub changes_entries: bool,
     /// The hosts in the spec that the last revision does not have.
     pub added_hosts: BTreeSet<String>,
     /// The voters of each consensus, as the records have them.
@@ -352,6 +354,19 @@ pub async fn prepare_from<S: Store>(
         .unwrap_or_default();
     let applied_options = applied_options(store, &head, resolved).await?;
     let previous = unpruned_objects(store, &head, last.as_ref()).await?;
+    let changes_entries = last.as_ref().is_some_and(|last| {
+        let keys = resolved
+            .stack
+            .plugin
+            .descriptor
+            .kinds
+            .iter()
+            .map(|kind| kind.key.as_str());
+        settings.party.is_some()
+            || keys
+                .chain(["nodes", "options", "expose"])
+                .any(|key| last.spec.get(key) != revision.spec.get(key))
+    });
     Ok(Prepared {
         stored,
         head,
@@ -365,6 +380,7 @@ pub async fn prepare_from<S: Store>(
         changes,
         applied_options: applied_options.unwrap_or_else(|| changed_options.clone()),
         changed_options,
+        changes_entries,
         added_hosts,
         quorums: identity.quorums,
         builds,

@@ -45,7 +45,9 @@ mod user_text;
 use chain_operate::refusing;
 
 // These modules were part of this crate, and keep their paths.
-pub use chain_operate::{chain_hook, metrics, observe, operate, run_state, secrets};
+pub use chain_operate::{
+    chain_hook, metrics, observe, operate, run_state, secrets, subject_changes,
+};
 pub use chain_transaction::holder;
 
 pub use resolve::outside::resolve_pinned;

@@ -5,11 +5,13 @@ pub mod bft_batches;
 pub mod brokers;
 pub mod change;
 pub mod consenters;
+pub mod current;
 pub mod describe;
 #[cfg(test)]
 pub mod fixture;
 pub mod from_legacy;
 pub mod genesis_check;
+pub mod history;
 pub mod membership;
 pub mod org_definition;
 pub mod policy_check;

@@ -23,6 +23,7 @@ use fabric_service::{CHAIN, extra, port, role};
 use self::new_subjects::NewSubjects;
 use crate::input::{self, key};
 use crate::options::Options;
+use crate::removed::Removed;
 
 /// Maximum number of chaincode servers. The plugin has no memory for more.
 const MAX_SERVERS: usize = 100_000;
@@ -50,6 +51,10 @@ pub fn expand(
     subjects.extend(shared::brokers(&mut new_subjects)?);
     check::names(&subjects)?;
     check::addresses(&subjects, existing)?;
+    let removed = Removed::extra(existing, &subjects);
+    if let Some(chain) = subjects.first_mut() {
+        chain.extra = removed.to_string();
+    }
     Ok(subjects)
 }
 

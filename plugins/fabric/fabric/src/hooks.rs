@@ -2,6 +2,7 @@
 //! nodes, show their status, tell heights and leaders to whoever looks, and which orderers must run.
 
 pub mod backup;
+pub mod before_apply;
 pub mod connect;
 pub mod gate;
 pub mod health;
@@ -11,6 +12,7 @@ pub mod observe;
 pub mod quorum;
 pub mod repair;
 pub mod status;
+pub mod test_transaction;
 
 use chain_plugin_sdk::async_operation::AsyncOperation;
 use chain_plugin_sdk::descriptor::Operation;
@@ -125,6 +127,7 @@ pub fn descriptions() -> impl Iterator<Item = Operation> {
         plugin_pods::descriptor::health(
             "check that each channel can commit, and that the nodes agree on its blocks",
         ),
+        plugin_pods::descriptor::test("commit a read-only transaction on each channel"),
         orderer_repair(),
         plugin_pods::descriptor::repair(
             repair::OF_PEERS,
@@ -145,6 +148,7 @@ pub fn descriptions() -> impl Iterator<Item = Operation> {
         observe,
         metrics,
         backup,
+        before_apply::description(),
         connect::description(),
     ]
     .into_iter()
@@ -176,10 +180,14 @@ pub fn start(
     } else if name == connect::NAME {
         let report = connect::connect(all.clone(), what, host)?;
         AsyncOperation::new(now, |_| async { Ok(report) })
+    } else if name == before_apply::NAME {
+        before_apply::start(all.clone(), what, host)?
     } else if name == health::NAME {
         health::start(all.clone(), what, host)?
     } else if [repair::OF_ORDERERS, repair::OF_PEERS].contains(&name) {
         repair::start(all.clone(), what, host)?
+    } else if name == test_transaction::NAME {
+        test_transaction::start(all.clone(), what, host)?
     } else if name == backup::NAME {
         let report = backup::rules(all);
         AsyncOperation::new(now, |_| async { Ok(report) })

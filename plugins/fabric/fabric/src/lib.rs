@@ -24,6 +24,7 @@ mod objects;
 mod operations;
 mod options;
 mod remarks;
+mod removed;
 mod report;
 
 use std::collections::BTreeMap;
@@ -38,6 +39,7 @@ use chain_plugin_sdk::{
 use fabric_service::{Network, item, kind};
 use serde_json::json;
 
+use crate::config::history::History;
 use crate::config::revoked::{RevokedIdentities, remembered};
 pub use crate::convert::Converter;
 use crate::exposure::Exposure;
@@ -70,6 +72,9 @@ impl Plugin for Fabric {
         if subject.kind == kind::CHANNEL {
             given.keep.extend(imported_channel::provision(at, subject)?);
             given.notes = remarks::of_channel(&self.network, subject)?;
+            let mut history: History = remembered(at.host, fabric_service::CHAIN);
+            given.facts =
+                json!(history.channels.remove(&subject.id).unwrap_or_default()).to_string();
         } else {
             given.notes = remarks::of_orgs(&self.network)?;
             let exposure = Exposure::of(&self.network.session.expose, &self.options)?;

@@ -11,6 +11,7 @@ pub mod chaincode;
 pub mod channel;
 pub mod consenter_remove;
 pub mod current_peers;
+pub mod disable;
 pub mod endorse;
 pub mod fetch;
 pub mod imported;
@@ -25,6 +26,7 @@ pub mod orderer_join;
 pub mod orderers;
 pub mod profile;
 pub mod register;
+pub mod removed_orgs;
 pub mod renew;
 pub mod revoke;
 pub mod signing;
@@ -176,13 +178,9 @@ const OPERATIONS: &[Operation] = &[
         summary: "remove an organization from a channel",
         changes: Some(Changes::Spec),
         kind: kind::CHANNEL,
-        args: members::args,
+        args: removed_orgs::args,
         secrets: ADMIN_KEYS,
-        start: |it| {
-            it.run(
-                |it| async move { members::remove(&it.context, &it.what.subject, &it.args).await },
-            )
-        },
+        start: removed_orgs::start,
     },
     Operation {
         name: "channel-sign",
@@ -297,6 +295,17 @@ const OPERATIONS: &[Operation] = &[
         args: steps::upgrade_args,
         secrets: ADMIN_KEYS,
         start: |it| it.run(Run::upgrade),
+    },
+    Operation {
+        name: disable::NAME,
+        summary: "stop endorsing a chaincode that is not in the spec",
+        changes: Some(Changes::Network),
+        kind: kind::CHANNEL,
+        args: disable::args,
+        secrets: ADMIN_KEYS,
+        start: |it| {
+            it.run(|it| async move { disable::run(&it.context, &it.what.subject, &it.args).await })
+        },
     },
     Operation {
         name: "chaincode-invoke",

@@ -87,6 +87,7 @@ impl Plugin for Peer {
                 after(role::MSP, kind::ORG, false),
                 after(role::MSP, kind::PEER, true),
                 after(role::MSP, kind::ORDERER, true),
+                after(role::STACK, kind::CHANNEL, true),
                 after(role::STATE_DB, kind::PEER, true),
                 after(role::CHAINCODE, CHAIN, true),
             ],
@@ -99,7 +100,7 @@ impl Plugin for Peer {
                 scratch(CONFIG, "16Mi", kind::PEER),
                 scratch(TMP, "1Gi", kind::PEER),
             ],
-            resources: requests("50m", "64Mi"),
+            resources: requests("150m", "256Mi"),
             ..plugin(
                 "fabric_peer",
                 role::PEER,
@@ -163,7 +164,10 @@ impl Plugin for Peer {
         let command = databases::command(start_command(), without_docker, upgrade);
         if network.release > Release::V1_4 {
             let start = command.as_deref().unwrap_or(databases::START);
-            container::linger_after_stop(&mut own, start);
+            container::linger_after_stop(
+                &mut own,
+                &start.replace(databases::START, &lifecycle::run_peer()),
+            );
         } else if let (Some(command), Some(own)) = (command, own.as_object_mut()) {
             own.insert("command".to_owned(), json!(["sh", "-c", command]));
         }

@@ -1,7 +1,7 @@
-//! Orderers that have moved since a channel was made. A peer joins with block 0 and dials the addresses in it; of the present
-//! ones it learns from a later block, which it could never fetch. Fabric's `addressOverrides` lead it from the old to the new.
+//! Redirects a peer from former orderers to current ones, with Fabric's `addressOverrides`.
 //!
-//! A peer that reaches all orderers at the addresses of block 0 gets none, and its pod stays as it is.
+//! A peer joins with block 0, and dials only the orderers of the last config block that it has committed. Overrides restart the
+//! peers, so a removed orderer gets one only if a past configuration has no other orderer left.
 
 use std::cell::RefCell;
 use std::collections::btree_map::Entry;
@@ -12,9 +12,9 @@ use chain_plugin_sdk::{
 };
 use fabric_channel::block::decode_config_block;
 use fabric_channel::model::Consensus;
-use fabric_channel::read::channel_model;
+use fabric_channel::read::{channel_model, orderer_endpoints};
 use fabric_identity::certificate::Certificate;
-use fabric_service::facts::{self, NodeIdentity, OrgIdentity};
+use fabric_service::facts::{self, EndpointHistory, NodeIdentity, OrgIdentity};
 use fabric_service::{Network, extra, item, kind, port, role};
 use serde_json::{Value, json};
 
@@ -28,7 +28,7 @@ const ROOTS_PATH: &str = "/etc/hyperledger/orderers/roots.pem";
 /// The overrides of one peer.
 #[derive(Debug, Default)]
 pub struct AddressOverrides {
-    /// The present `host:port` by that of block 0.
+    /// The present `host:port` by the former address.
     addresses: BTreeMap<String, String>,
     roots: BTreeSet<String>,
 }
@@ -79,16 +79,71 @@ impl AddressOverrides {
         let marker = reference(role::STACK, &channel.id, item::IMPORTED);
         if let (Some(block), Some(_)) = (&block, at.host.kept(&marker)) {
             all.add_imported(at, network, &channel.name, block)?;
-            return Ok(all);
+        } else {
+            let founders = block
+                .as_ref()
+                .and_then(|block| consenters(&channel.name, block));
+            for (address, certificate) in founders.unwrap_or_default() {
+                if !is_current(network, &address) {
+                    all.add(at, network, &address, &certificate)?;
+                }
+            }
         }
-        let founders = block.and_then(|it| consenters(&channel.name, &it));
-        for (address, certificate) in founders.unwrap_or_default() {
-            let mut orderers = network.of_kind(kind::ORDERER);
-            if !orderers.any(|it| is_reached_at(network, it, &address)) {
-                all.add(at, network, &address, &certificate)?;
+        let first = block.and_then(|block| decode_config_block(&block).ok());
+        let mut history =
+            Vec::from_iter(first.map(|block| orderer_endpoints(&channel.name, &block.group)));
+        // A party that joins later gets the history from the bundles of the other parties.
+        for copy in network
+            .of_kind(kind::CHANNEL)
+            .filter(|copy| copy.id.rsplit('/').next() == Some(&channel.name))
+        {
+            let facts: Option<EndpointHistory> = facts::optional(at, &copy.id, role::STACK)?;
+            history.extend(facts.unwrap_or_default().orderer_endpoints);
+        }
+        for endpoints in history {
+            let is_reachable = |address: &String| {
+                let parsed = address
+                    .rsplit_once(':')
+                    .and_then(|(host, port)| Some((host.to_owned(), port.parse().ok()?)));
+                all.addresses.contains_key(address)
+                    || parsed.is_some_and(|address| is_current(network, &address))
+            };
+            if !endpoints.iter().any(is_reachable) {
+                all.add_replaced(at, network, channel, endpoints)?;
             }
         }
         Ok(all)
+    }
+
+    /// Spreads the endpoints of removed orderers over the channel's oldest orderers, so that a new orderer rarely changes them.
+    fn add_replaced(
+        &mut self,
+        at: &CallContext<'_>,
+        network: &Network,
+        channel: &Subject,
+        endpoints: BTreeSet<String>,
+    ) -> Result<(), Diagnostics> {
+        let mut targets = Vec::new();
+        for org in extra::of::<extra::Channel>(channel)?.ordering {
+            for orderer in network.children(&org, kind::ORDERER) {
+                let identity: Option<NodeIdentity> = facts::optional(at, &orderer.id, role::MSP)?;
+                let certificate = identity
+                    .and_then(|identity| Certificate::parse_pem(&identity.tls_certificate).ok());
+                if let (Some(certificate), Ok((host, port))) =
+                    (certificate, network.address(orderer, port::ORDERER))
+                    && certificate.covers(&host)
+                {
+                    targets.push((orderer.ordinal, format!("{host}:{port}"), org.clone()));
+                }
+            }
+        }
+        targets.sort();
+        for (from, (_, to, org)) in endpoints.into_iter().zip(targets.iter().cycle()) {
+            self.roots
+                .insert(at.fact::<OrgIdentity>(org, role::MSP)?.tls_ca_certificate);
+            self.addresses.insert(from, to.clone());
+        }
+        Ok(())
     }
 
     /// Spreads the orderer endpoints in the block of an imported channel over the chain's orderers, which have replaced them.
@@ -189,11 +244,13 @@ impl AddressOverrides {
 type Address = (String, u16);
 
 /// Whether an address still leads to an orderer. Another party of the same cluster tells the long name of a Service.
-fn is_reached_at(network: &Network, orderer: &Subject, (host, number): &Address) -> bool {
-    let near = network.address(orderer, port::ORDERER).ok();
-    let mut all = near
-        .into_iter()
-        .chain(Network::outside(orderer, port::ORDERER));
+fn is_current(network: &Network, (host, number): &Address) -> bool {
+    let mut all = network.of_kind(kind::ORDERER).flat_map(|orderer| {
+        network
+            .address(orderer, port::ORDERER)
+            .into_iter()
+            .chain(Network::outside(orderer, port::ORDERER))
+    });
     all.any(|it| it.1 == *number && (it.0 == *host || it.0.starts_with(&format!("{host}.svc"))))
 }
 

@@ -1,9 +1,10 @@
 //! Networks of several parties: each resolves the names of Services in its own cluster, and those that are known everywhere. A
 //! peer that can dial none of a channel's orderers joins it, but gets no blocks until such an orderer starts.
 
+use fabric_channel::block::open_config_block;
 use std::collections::BTreeMap;
 
-use fabric_channel::read::channel_model;
+use fabric_channel::read::{channel_model, orderer_endpoints};
 
 use super::Ledger;
 use super::chain::Chain;
@@ -20,6 +21,8 @@ pub(super) struct Names {
     nodes: BTreeMap<String, String>,
     /// Each peer that has reached no orderer of a channel yet, with the name of the channel.
     dialing: Vec<(String, String)>,
+    /// The `addressOverrides` of each peer.
+    pub(super) overrides: BTreeMap<String, Vec<serde_json::Value>>,
 }
 
 /// The namespace in the name of a Service: `service.namespace`, also with `.svc` and what follows.
@@ -57,7 +60,7 @@ impl Ledger {
 
     /// Adds the channel that a peer joins, and returns its key.
     pub(super) fn add_chain_of(&mut self, peer: &str, chain: Chain) -> String {
-        if self.reaches_orderers(peer, &chain) {
+        if self.reaches_orderers(peer, &chain) && self.can_replay(peer, &chain) {
             return self.add_chain(chain);
         }
         let key = own_copy(&chain.name, peer);
@@ -78,6 +81,38 @@ impl Ledger {
                 }
             }
         }
+    }
+
+    /// Whether each past configuration of a channel leads a peer to an orderer that was not removed.
+    fn can_replay(&self, peer: &str, joined: &Chain) -> bool {
+        let Some(chain) = self.chain(&joined.name) else {
+            return true;
+        };
+        let is_removed = |address: &String| {
+            let mut overrides = self.names.overrides.get(peer).into_iter().flatten();
+            let target = overrides
+                .find(|entry| entry["from"] == *address)
+                .and_then(|entry| entry["to"].as_str());
+            let (host, _) = target
+                .unwrap_or(address)
+                .rsplit_once(':')
+                .unwrap_or_default();
+            let mut orderers = self
+                .orderers
+                .values()
+                .filter(|orderer| orderer.tls.covers(host))
+                .peekable();
+            orderers.peek().is_some() && orderers.all(|orderer| !chain.ordering.has(&orderer.tls))
+        };
+        let mut configs = chain
+            .blocks
+            .iter()
+            .filter_map(|block| open_config_block(block.clone()).ok());
+        !configs.any(|config| {
+            orderer_endpoints(&chain.name, &config.group)
+                .iter()
+                .all(is_removed)
+        })
     }
 
     /// Whether a peer can dial an orderer of a channel: it resolves the name, and the orderer's certificate has it.

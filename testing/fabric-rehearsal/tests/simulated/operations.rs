@@ -13,6 +13,8 @@ mod members;
 mod profile;
 mod renewal;
 mod repair;
+mod spec_changes;
+mod test_transaction;
 mod upgrades;
 mod votes;
 

@@ -163,6 +163,8 @@ impl Plan {
             Err(_) => {}
         }
         self.prepared.head.require_this_host();
+        self.is_upgrade = true;
+        self.stored_chain = Box::pin(self.read_stored_chain(engine)).await?;
         Ok(())
     }
 }

@@ -20,6 +20,7 @@ use super::preflight::Preflight;
 use super::{ChangeEvent, ResolvedRequest};
 use crate::operate::cluster_executor::ClusterExecutor;
 use crate::operate::hooks::HookRun;
+use crate::stored::ChainContext;
 use crate::{Engine, Progress, Result};
 
 /// What a request would change, and what the clusters contain now.
@@ -32,6 +33,10 @@ pub struct Plan {
     pub(super) groups: Vec<DisruptionGroup>,
     pub(super) preflight: Preflight,
     pub(super) status: Status,
+    /// Whether this binary renders the stored spec differently than the binary that applied it.
+    pub(super) is_upgrade: bool,
+    /// The chain before the change, if the hook `before-apply` may need it.
+    pub(super) stored_chain: Option<Box<ChainContext>>,
     apply_options: ApplyOptions,
 }
 
@@ -101,7 +106,7 @@ impl Plan {
             stop_order: StopOrder::new(stack.rollout.iter().map(|group| group.kinds.as_slice())),
             ..ApplyOptions::default()
         };
-        let plan = Self {
+        let mut plan = Self {
             parts: parts(&prepared, &chain.clusters, request.is_scheduled)?,
             groups: disruption_groups(&request.resolved, &prepared),
             request,
@@ -109,8 +114,11 @@ impl Plan {
             prepared,
             preflight: Preflight::default(),
             status: Status::Unchecked,
+            is_upgrade: false,
+            stored_chain: None,
             apply_options,
         };
+        plan.stored_chain = Box::pin(plan.read_stored_chain(engine)).await?;
         Ok((plan, namespace))
     }
 

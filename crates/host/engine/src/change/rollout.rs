@@ -18,6 +18,7 @@ use crate::operate::test_transaction;
 use crate::stored::ChainContext;
 use crate::transaction;
 use crate::{Engine, Progress, Result};
+use chain_model::state::Phase;
 use chain_transaction::{Commit, CommitError, Transaction};
 
 /// One attempt to apply a plan.
@@ -53,10 +54,11 @@ impl<'a> Rollout<'a> {
         self.plan.prepared.check_not_from_git()?;
         self.create_namespaces().await?;
         Box::pin(self.exchange_addresses()).await?;
+        let has_new_state = Box::pin(self.plan.update_ledger(self.progress)).await?;
         let applied = self.plan.prepared.head.applied;
         tracing::info!(target: STEP, "storing the state and keys");
         self.write_state().await?;
-        let result = Box::pin(self.apply_revision(engine)).await;
+        let result = Box::pin(self.apply_revision(engine, has_new_state)).await;
 
         let (current, result) = match result {
             Ok(current) => (current, Ok(())),
@@ -125,9 +127,13 @@ impl<'a> Rollout<'a> {
     }
 
     /// Runs the steps that follow the stored revision.
-    async fn apply_revision(&mut self, engine: &Engine) -> Result<Option<Box<ChainContext>>> {
+    async fn apply_revision(
+        &mut self,
+        engine: &Engine,
+        has_new_state: bool,
+    ) -> Result<Option<Box<ChainContext>>> {
         let is_new = self.plan.prepared.changed;
-        Box::pin(self.call_hooks_before_apply()).await?;
+        Box::pin(self.call_hooks_before_apply(has_new_state)).await?;
         tracing::info!(target: STEP, "applying {} objects", self.plan.prepared.objects.len());
         self.apply_and_prune(false).await?;
         if !self
@@ -153,9 +159,10 @@ impl<'a> Rollout<'a> {
     }
 
     /// Calls the hooks that precede the objects. The objects include what the hooks store, so they are rendered again.
-    async fn call_hooks_before_apply(&mut self) -> Result<()> {
+    async fn call_hooks_before_apply(&mut self, has_new_state: bool) -> Result<()> {
         let hooks = self.plan.hooks(self.progress);
-        if hooks.run("before-remove").await? + hooks.run("before-add").await? == 0 {
+        if hooks.run("before-remove").await? + hooks.run("before-add").await? == 0 && !has_new_state
+        {
             return Ok(());
         }
         self.render_again().await
@@ -225,7 +232,9 @@ impl<'a> Rollout<'a> {
     /// Waits until all workloads are ready, if the request asks for that or if hooks are due afterward.
     async fn wait_until_ready(&self) -> Result<()> {
         let (plan, hooks) = (&*self.plan, self.plan.hooks(self.progress));
-        let has_due_hooks = !hooks.due("after-ready").is_empty();
+        // On a stopped chain, the hooks stay due until `start` calls them.
+        let has_due_hooks =
+            plan.prepared.phase != Phase::Stopped && !hooks.due("after-ready").is_empty();
         if !plan.request.options.wait && (!has_due_hooks || plan.request.options.postpone_hooks) {
             return Ok(());
         }

@@ -20,14 +20,16 @@ impl Plan {
         tracing::info!(target: STEP, "checking quorum and changed options");
         self.check_predecessors().await?;
         Box::pin(self.check_quorum(progress)).await?;
+        Box::pin(self.check_ledger(progress)).await?;
         Box::pin(self.check_changed_options(progress)).await
     }
 
-    /// Returns the errors that GitOps, quorum and changed options would cause if the plan were applied.
+    /// Returns the errors that GitOps, quorum, the ledger and changed options would cause if the plan were applied.
     pub async fn refusals(&self, progress: &Progress) -> Vec<Error> {
         let results = [
             self.prepared.check_not_from_git().map_err(Error::from),
             Box::pin(self.check_quorum(progress)).await,
+            Box::pin(self.check_ledger(progress)).await,
             Box::pin(self.check_changed_options(progress)).await,
         ];
         results.into_iter().filter_map(Result::err).collect()

@@ -18,7 +18,7 @@ use chain_cluster::Clusters;
 use chain_cluster::rights::Right;
 use chain_model::state::{Head, ObjectId, Store, StoreError};
 use chain_operate::operate::{
-    BACKUP, BEFORE_CHANGE, BEFORE_RESTART, CHOOSE_OPTIONS, GATE, HEALTH, HOOKS,
+    BACKUP, BEFORE_APPLY, BEFORE_CHANGE, BEFORE_RESTART, CHOOSE_OPTIONS, GATE, HEALTH, HOOKS,
     METRICS, OBSERVE, OperateError, OperationCall, OperationScope, QUORUM, READY, REPAIR, STATUS,
     TEST, about, hooks, run_operation, serves,
 };
@@ -366,6 +366,7 @@ pub fn pod_rights(services: &[ResolvedService]) -> BTreeSet<Right> {
     // These are optional: without them the stored records say who votes, and only changed options may need an answer.
     let optional = [
         BACKUP,
+        BEFORE_APPLY,
         BEFORE_CHANGE,
         CHOOSE_OPTIONS,
         HEALTH,

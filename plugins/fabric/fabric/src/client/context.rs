@@ -18,6 +18,7 @@ use serde::de::DeserializeOwned;
 use sha2::{Digest as _, Sha256};
 
 use crate::client::journal::Journal;
+use crate::config::history::History;
 use crate::config::revoked::remembered;
 use crate::config::votes::Votes;
 use crate::first_block::CREATION;
@@ -130,6 +131,10 @@ pub struct OperationContext {
     pub brokers: Vec<String>,
     /// The recorded votes of each channel, by its id.
     pub votes: RefCell<BTreeMap<String, Votes>>,
+    /// When the operation should end, in milliseconds since 1970. It shortens the timeouts of steps.
+    pub deadline_ms: u64,
+    /// The recorded orderer endpoints of past configurations.
+    pub history: History,
     runner: Option<StepRunner>,
     journals: BTreeMap<String, Journal>,
     seed: Vec<u8>,
@@ -257,6 +262,8 @@ impl OperationContext {
             orgs,
             channels,
             chaincodes,
+            deadline_ms: u64::MAX,
+            history: remembered(host, CHAIN),
             runner: None,
             journals,
             seed: what.seed.clone(),

@@ -134,6 +134,23 @@ where
     ))
 }
 
+/// Returns whether this party's signatures are enough for a change. Fails if the result would not work. Sends nothing.
+pub fn can_sign(
+    context: &OperationContext,
+    channel: &Channel,
+    block: &ConfigBlock,
+    wanted: &ConfigGroup,
+) -> Result<bool, Diagnostics> {
+    check_result(context, channel, &block.group, wanted)?;
+    let update =
+        compute_update(&channel.name, &block.group, wanted).map_err(fault_at("channel", ""))?;
+    Ok(
+        sign(context, &block.config, &update, &mut unsigned(&update))?
+            .missing
+            .is_some_and(|missing| missing.is_empty()),
+    )
+}
+
 /// Refuses a result that nodes would reject, or accept and never work with. Faults that the channel had before are not
 /// blamed on the change.
 fn check_result(

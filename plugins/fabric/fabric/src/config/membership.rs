@@ -11,6 +11,7 @@ use fabric_proto::Message as _;
 use fabric_proto::configuration::ConfigGroup;
 use fabric_proto::msp::{FabricMspConfig, MspConfig, SerializedIdentity};
 
+use crate::client::context::OperationContext;
 use crate::config::revocation;
 
 /// CA certificates of an organisation.
@@ -68,6 +69,33 @@ impl Membership {
         }
         for below in group.groups.values() {
             self.gather(below);
+        }
+    }
+
+    /// Returns the MSP IDs of the organizations that have issued a PEM certificate and have not revoked it.
+    pub fn accepting(&self, certificate: &str) -> Vec<&String> {
+        let Ok(certificate) = Certificate::parse_pem(certificate) else {
+            return Vec::new();
+        };
+        let accepts = |org: &Authorities| {
+            check::chain(&certificate, &org.roots, &org.intermediates).is_ok()
+                && !org.revoked.iter().any(|list| list.revokes(&certificate))
+        };
+        self.all
+            .iter()
+            .filter(|(_, org)| accepts(org))
+            .map(|(msp_id, _)| msp_id)
+            .collect()
+    }
+
+    /// Finds the MSP ID of a removed organization by its administrator's certificate. Returns `None` if several organizations share
+    /// the CA, or if a known party now operates the organization.
+    pub fn removed_org(&self, context: &OperationContext, certificate: &str) -> Option<String> {
+        match self.accepting(certificate)[..] {
+            [msp_id] if context.orgs.iter().all(|org| org.msp_id != *msp_id) => {
+                Some(msp_id.clone())
+            }
+            _ => None,
         }
     }
 

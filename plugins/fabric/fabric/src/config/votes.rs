@@ -17,6 +17,9 @@ use crate::config::revoked::remember;
 pub struct Votes {
     /// Ids of the orderers that were removed from the consenters, or whose addition waits for signatures.
     pub non_voters: BTreeSet<String>,
+    /// IDs of the organizations that `bring-up` has yet to add. Their peers receive no blocks, so a restart must not wait for any.
+    #[serde(skip_serializing_if = "BTreeSet::is_empty")]
+    pub joining: BTreeSet<String>,
 }
 
 /// Whether an orderer is recorded as not being a consenter of a channel.
@@ -33,15 +36,28 @@ pub async fn record(
     orderer: &str,
     is_consenter: bool,
 ) -> Result<(), Diagnostics> {
+    update(context, channel, |votes| {
+        if is_consenter {
+            votes.non_voters.remove(orderer);
+        } else {
+            votes.non_voters.insert(orderer.to_owned());
+        }
+    })
+    .await
+}
+
+/// Edits the stored state of a channel. Writes only if that changes the state.
+pub async fn update(
+    context: &OperationContext,
+    channel: &Channel,
+    edit: impl FnOnce(&mut Votes),
+) -> Result<(), Diagnostics> {
     let changed = {
         let mut by_channel = context.votes.borrow_mut();
         let votes = by_channel.entry(channel.id.clone()).or_default();
-        let has_changed = if is_consenter {
-            votes.non_voters.remove(orderer)
-        } else {
-            votes.non_voters.insert(orderer.to_owned())
-        };
-        has_changed.then(|| votes.clone())
+        let before = votes.clone();
+        edit(votes);
+        (*votes != before).then(|| votes.clone())
     };
     match changed {
         Some(votes) => remember(context.runner()?, &channel.id, &votes).await,

@@ -23,6 +23,9 @@ use crate::client::context::fact;
 use crate::client::hint;
 use crate::client::metrics::{fetch_metrics, height, led_channel};
 use crate::config::consenters::is_consenter_in_block;
+use crate::config::revoked::remembered;
+use crate::config::votes::Votes;
+use crate::hooks::health::lag::MAX_LAG_MS;
 use crate::hooks::status::expires_at;
 use crate::report::report;
 
@@ -134,7 +137,8 @@ impl Gate {
             } else {
                 &about.orgs
             };
-            if !members.contains(&org.id) {
+            let state: Votes = remembered(host, &channel.id);
+            if !members.contains(&org.id) || (!is_orderer && state.joining.contains(&org.id)) {
                 continue;
             }
             // Where orderers make block 0 themselves, none of them stands in it.
@@ -194,11 +198,20 @@ impl Gate {
             .backoff(|ms| (ms * 2).min(PAUSES_MS.1))
             .report_every(REPORT_AFTER_MS);
         let mut silent = Some(String::new());
-        let mut targets = TargetHeights::default();
+        let (mut targets, mut targets_ms) = (TargetHeights::default(), runner.now_ms());
         let (mut gossip_until, mut has_asked_again) = (None, false);
         let (mut expired, mut next_expiry_check) = (BTreeSet::new(), runner.now_ms());
         loop {
             let mut snapshot = self.take_snapshot(&runner, &mut silent).await;
+            // A peer that needed long for the old heights may be far behind the current heights.
+            if self.subject.kind == kind::PEER
+                && runner.now_ms().saturating_sub(targets_ms) > MAX_LAG_MS
+                && snapshot
+                    .as_ref()
+                    .is_some_and(|now| self.missing(now, &targets).is_none())
+            {
+                (targets, targets_ms) = (TargetHeights::default(), runner.now_ms());
+            }
             targets.record(snapshot.as_ref());
             let missing = match &mut snapshot {
                 Some(snapshot) => {
@@ -300,7 +313,8 @@ impl Gate {
         )
         .await;
         Some(Snapshot {
-            mine: mine.ok()?,
+            // The node may have restarted, so the next snapshot checks its listener again.
+            mine: mine.map_err(|error| *silent = Some(error)).ok()?,
             others: others.into_iter().flatten().collect(),
             expired: BTreeSet::new(),
         })

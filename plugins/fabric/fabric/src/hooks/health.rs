@@ -1,10 +1,13 @@
 //! The hook `health`: whether each channel can commit transactions, and whether this party's nodes agree on its blocks.
 
 pub mod consensus;
+mod drift;
+pub mod endorsement;
 mod forks;
 mod gossip;
-mod lag;
+pub mod lag;
 mod notes;
+mod private_data;
 pub mod survey;
 
 use std::collections::BTreeSet;
@@ -46,12 +49,13 @@ pub fn start(
             Ok(report)
         }));
     }
+    let drift = drift::Drift::gather(&network, host);
     let context = OperationContext::gather(network, request, host, true)?;
     Ok(AsyncOperation::new(
         request.now_ms,
         move |runner| async move {
             let context = context.with_runner(runner);
-            if context.channels.is_empty() {
+            if context.channels.is_empty() && !drift.has_removed_channels() {
                 return Ok(summary(Vec::new()));
             }
             let is_asked = |id: &str| arguments.is_running(id) && !revoked.contains(id);
@@ -60,7 +64,9 @@ pub fn start(
                 let message = "no orderer or peer responds, so the channels were not checked";
                 return Ok(summary(vec![warning(NAME, "", message)]));
             }
-            Ok(summary(notes::of_survey(&context, &survey)))
+            let mut notes = drift.check(&context, &survey).await;
+            notes.extend(notes::of_survey(&context, &survey).await);
+            Ok(summary(notes))
         },
     ))
 }
@@ -79,7 +85,7 @@ fn summary(notes: Diagnostics) -> Report {
 }
 
 /// Ids of the peers and users that were revoked. A revoked peer receives no blocks, which is intended.
-fn revoked_identities(network: &Network, host: &dyn Host) -> BTreeSet<String> {
+pub fn revoked_identities(network: &Network, host: &dyn Host) -> BTreeSet<String> {
     let mut ids = BTreeSet::new();
     for org in network.of_kind(kind::ORG).filter(|org| !org.foreign) {
         let revoked: RevokedIdentities = remembered(host, &org.id);
@@ -93,7 +99,7 @@ fn revoked_identities(network: &Network, host: &dyn Host) -> BTreeSet<String> {
 }
 
 /// The error about administrators and running nodes whose certificates have expired.
-fn expired_certificates(
+pub fn expired_certificates(
     network: &Network,
     host: &dyn Host,
     now_ms: u64,

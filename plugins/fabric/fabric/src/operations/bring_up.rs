@@ -7,6 +7,7 @@ use serde_json::json;
 use crate::client::context::{Channel, OperationContext};
 use crate::config::brokers;
 use crate::config::roster::Roster;
+use crate::config::votes;
 use crate::docker;
 use crate::operations::addresses::preflight;
 use crate::operations::chaincode::{self, Deployed};
@@ -110,7 +111,11 @@ async fn join_and_deploy(
     let context = &*context;
     let channels = context.channels.iter().zip(&inside);
     for (channel, late) in channels.filter(|(channel, _)| !incomplete.contains(&channel.id)) {
-        members::wait_for_membership(context, channel, &late.inside).await?;
+        members::wait_for_membership(context, channel, late).await?;
+        votes::update(context, channel, |state| {
+            state.joining.retain(|org| late.outside.contains(org))
+        })
+        .await?;
         let outcome = orderers::add_missing_consenters(context, roster, channel).await?;
         let fresh = outcome.added.iter();
         lines

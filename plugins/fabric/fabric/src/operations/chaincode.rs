@@ -37,7 +37,11 @@ use crate::{data, docker};
 
 /// The definition of a chaincode that the spec asks for.
 pub fn spec_definition(chaincode: &Chaincode) -> Result<Definition, Diagnostics> {
-    let about = &chaincode.about;
+    definition_of(&chaincode.about)
+}
+
+/// Like [`spec_definition`], for a chaincode that may not be stored yet.
+pub fn definition_of(about: &fabric_service::extra::Chaincode) -> Result<Definition, Diagnostics> {
     let mut definition = Definition::new(&about.name, &about.version);
     definition.init_required = about.init_required;
     definition.collections = data::collections(about, "")?;

@@ -5,6 +5,9 @@
 
 mod code;
 mod code_state;
+mod mismatch;
+
+pub use mismatch::version_mismatch;
 #[cfg(test)]
 mod tests;
 

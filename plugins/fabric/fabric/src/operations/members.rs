@@ -11,13 +11,13 @@ use fabric_proto::configuration::ConfigGroup;
 use fabric_service::fault::{at as fault_at, refuse, refuse_with};
 use fabric_service::{kind, port};
 use fabric_transaction::failure::Verdict;
-use fabric_transaction::proposal::system;
 use serde_json::{Value, json};
 
+use crate::client::blocks;
 use crate::client::context::{Channel, OperationContext, Org};
 use crate::client::error::NodeError;
-use crate::client::retry::NodeRetry;
 use crate::config::change::{self, ChangeOutcome, change_report};
+use crate::config::current::Source;
 use crate::config::org_definition::read as read_definition;
 use crate::config::roster::Roster;
 use crate::first_block;
@@ -198,10 +198,11 @@ pub struct LateOrganizations {
     pub inside: Vec<String>,
     /// Ids of those that are no members yet, since others must sign the change.
     pub outside: Vec<String>,
+    /// The number of the config block with the last addition of this run.
+    added_in: u64,
 }
 
-/// Adds the organisations that are members by the spec and not by block 0. If block 0 has all of them, the channel is
-/// not queried.
+/// Adds the organizations that the spec lists and the channel lacks. This needs no leader if all of them have always been members.
 pub async fn add_late_organizations(
     context: &OperationContext,
     roster: &Roster,
@@ -211,13 +212,27 @@ pub async fn add_late_organizations(
     let first = decode_config_block(&channel.first).ok();
     // In 1.4 there is a transaction instead.
     let is_old = context.network.release.system_channel();
-    if channel.is_external() || (first.is_none() && (is_old || !is_inherited(channel))) {
+    if channel.is_external() {
         return Ok(late);
+    }
+    let current = match Source::find(context, channel).await {
+        Some(source) if source.height > 1 => source.config().await,
+        _ => None,
+    };
+    let known: Vec<&ConfigBlock> = first.iter().chain(&current).collect();
+    if known.is_empty() && (is_old || !is_inherited(channel)) {
+        return Ok(late);
+    }
+    if let Some(current) = current.as_ref().filter(|_| !is_old) {
+        add_ordering_organizations(context, roster, channel, &current.group).await?;
     }
     let release = first_block::channel_release(context.network.release);
     for (org, _) in context.members(channel) {
-        let is_member = |it: &ConfigBlock| has_org(&it.group, APPLICATION, &org.msp_id);
-        if first.as_ref().is_some_and(is_member) {
+        if !known.is_empty()
+            && known
+                .iter()
+                .all(|block| has_org(&block.group, APPLICATION, &org.msp_id))
+        {
             continue;
         }
         let definition = roster.member(&org.id)?;
@@ -229,6 +244,10 @@ pub async fn add_late_organizations(
                 .map_err(fault_at("org", "/org"))
         })
         .await?;
+        if matches!(changed, ChangeOutcome::Applied(_)) {
+            late.added_in =
+                blocks::number_of(&blocks::configuration(context, channel).await?.block);
+        }
         match changed {
             ChangeOutcome::Pending(_) => late.outside.push(org.id.clone()),
             ChangeOutcome::Unchanged | ChangeOutcome::Applied(_) => {
@@ -239,27 +258,68 @@ pub async fn add_late_organizations(
     Ok(late)
 }
 
+/// Adds this party's new ordering organizations, if another of its ordering organizations can submit the update.
+async fn add_ordering_organizations(
+    context: &OperationContext,
+    roster: &Roster,
+    channel: &Channel,
+    current: &ConfigGroup,
+) -> Result<(), Diagnostics> {
+    let own = context
+        .orgs
+        .iter()
+        .filter(|org| !org.orderers.is_empty() && channel.about.ordering.contains(&org.id));
+    let (members, new): (Vec<_>, Vec<_>) =
+        own.partition(|org| has_org(current, ORDERER, &org.msp_id));
+    for org in new.iter().filter(|_| !members.is_empty()) {
+        let (mut channel, mut definition) = (channel.clone(), roster.ordering(&org.id)?.clone());
+        // Each orderer gets its endpoint when it is a consenter.
+        definition.endpoints.clear();
+        channel.about.ordering = members.iter().map(|org| org.id.clone()).collect();
+        let edit = |group: &mut ConfigGroup| {
+            if has_org(group, ORDERER, &org.msp_id) {
+                return Ok(());
+            }
+            edit::add_orderer_organization(group, &definition).map_err(fault_at("org", "/org"))
+        };
+        change::apply(context, &channel, edit).await?;
+    }
+    Ok(())
+}
+
 /// Waits until the peers of new members have the block that makes them members: before that they refuse their own
 /// administrators.
 pub async fn wait_for_membership(
     context: &OperationContext,
     channel: &Channel,
-    orgs: &[String],
+    late: &LateOrganizations,
 ) -> Result<(), Diagnostics> {
     let members = context
         .members(channel)
-        .filter(|(it, _)| orgs.contains(&it.id));
+        .filter(|(org, _)| late.inside.contains(&org.id));
     for (org, admin) in members {
         for peer in &org.peers {
-            let mut retry = NodeRetry::new(context);
-            let call = system::chain_info(&channel.name);
-            while let Err(err) = context.call_peer(peer, &call, admin, "").await {
-                let err = NodeError {
+            let check = async || match context.height(channel, peer, admin).await {
+                // The peer of a returning member also responds before it has the block of its removal.
+                Ok(height) if height > late.added_in => Ok(()),
+                Err(error) if !error.message.contains("access denied") => Err(NodeError {
                     verdict: Verdict::TryAgain,
-                    ..err
-                };
-                retry.wait_or_fail(&peer.id, err).await?;
-            }
+                    ..error
+                }),
+                _ => {
+                    let message = format!(
+                        "waiting for the block that adds {} to channel {}",
+                        org.name(),
+                        channel.name
+                    );
+                    Err(
+                        NodeError::new(&peer.name, message, Verdict::TryAgain).with_hint(Some(
+                            "run the same command again when the peer has caught up",
+                        )),
+                    )
+                }
+            };
+            context.retry(&peer.id, check).await?;
         }
     }
     Ok(())

@@ -24,6 +24,7 @@ use crate::config::revoked::{
 };
 use crate::names::comma_separated;
 use crate::operations::Start;
+use crate::removed::{Removed, user_item};
 use crate::report::report;
 
 /// The name of the operation.
@@ -78,8 +79,11 @@ impl Revocation {
     fn gather(network: &Network, what: &Request, host: &dyn Host) -> Result<Self, Diagnostics> {
         let args: Value = serde_json::from_str(&what.args).unwrap_or_default();
         let name = args.get("name").and_then(Value::as_str).unwrap_or_default();
+        let removed = Removed::user(network, name);
         let (org, subject) = if what.files.is_empty() {
-            let subject = identity(network, name)?;
+            let subject = removed
+                .as_ref()
+                .map_or_else(|| identity(network, name), Ok)?;
             (network.org(subject)?, Some(subject))
         } else {
             (organization(network, name)?, None)
@@ -100,7 +104,7 @@ impl Revocation {
         let authority = Certificate::parse_pem(facts.issuing_ca()).map_err(fault_at("ca", ""))?;
         let mut notes = Vec::new();
         let targets = if let Some(subject) = subject {
-            notes.push(still_listed(subject));
+            notes.extend(removed.is_none().then(|| still_listed(subject)));
             own_certificates(host, subject)?
         } else {
             notes.extend(can_enrol_again(network, org));
@@ -245,9 +249,11 @@ fn organization<'a>(network: &'a Network, name: &str) -> Result<&'a Subject, Dia
 
 /// The certificate of a user or node, and those that were replaced by a renewal and have not expired.
 fn own_certificates(host: &dyn Host, subject: &Subject) -> Result<Vec<Target>, Diagnostics> {
-    let facts: NodeIdentity = required_fact(host, &subject.id, role::MSP)?;
-    let current =
-        Certificate::parse_pem(&facts.certificate).map_err(fault_at("certificate", ""))?;
+    let certificate = match fact::<NodeIdentity>(host, &subject.id, role::MSP)? {
+        Some(facts) => facts.certificate,
+        None => user_item(host, &subject.name, item::CERT).unwrap_or_default(),
+    };
+    let current = Certificate::parse_pem(&certificate).map_err(fault_at("certificate", ""))?;
     let replaced: IdentityState = remembered(host, &subject.id);
     let older = replaced.replaced.iter().filter_map(|it| serial_bytes(it));
     let target = |serial: Vec<u8>| Target {

@@ -150,7 +150,7 @@ fn is_bft(group: &ConfigGroup) -> bool {
 }
 
 /// Sets a policy, and keeps its version and its `mod_policy`.
-fn set_policy(root: &mut ConfigGroup, name: &str, text: &str) -> Result<(), Diagnostics> {
+pub fn set_policy(root: &mut ConfigGroup, name: &str, text: &str) -> Result<(), Diagnostics> {
     let mut parts: Vec<&str> = match name.strip_prefix('/') {
         Some(path) => path.split('/').collect(),
         None if name.contains('/') => std::iter::once(CHANNEL).chain(name.split('/')).collect(),
@@ -189,6 +189,20 @@ fn set_policy(root: &mut ConfigGroup, name: &str, text: &str) -> Result<(), Diag
         }
     }
     Ok(())
+}
+
+/// Returns whether [`set_policy`] would change nothing.
+pub fn has_policy(root: &ConfigGroup, name: &str, text: &str) -> bool {
+    let mut changed = root.clone();
+    set_policy(&mut changed, name, text).is_ok() && changed == *root
+}
+
+/// Returns the arguments of `kubectl chain` that set policies, quoted for a shell.
+pub fn policies_command(channel: &str, policies: &BTreeMap<String, String>) -> String {
+    let policies = serde_json::json!(policies)
+        .to_string()
+        .replace('\'', r"'\''");
+    format!("run channel-update {channel} 'policies={policies}'")
 }
 
 #[cfg(test)]

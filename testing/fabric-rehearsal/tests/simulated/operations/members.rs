@@ -4,7 +4,7 @@ use super::*;
 use chain_rehearsal::TextAssertions as _;
 
 /// Gives everything of some organisations to another party; what they publish stays known.
-fn give_away(network: &mut Network, orgs: &[&str]) {
+pub fn give_away(network: &mut Network, orgs: &[&str]) {
     let away: Vec<String> = network
         .topology
         .subjects

@@ -7,13 +7,14 @@ use fabric_proto::Message as _;
 use fabric_service::{port, role};
 use serde_json::json;
 
-use super::node::{Paths, catch_up, restart_without, start};
+use super::node::{Paths, catch_up, restart_without, start, wait_until_serving};
 use super::{LEDGER_VOLUME, Target};
 use crate::client::blocks::{self, BlockSelector};
 use crate::client::context::{Node, OperationContext};
 use crate::client::hint;
 use crate::client::probe::Availability;
 use crate::config::genesis_check;
+use crate::config::history;
 use crate::hooks::health::survey::{ChannelState, Member, Problem, Survey};
 use crate::operations::chaincode::install_before_joining;
 use crate::operations::channel::join_peers;
@@ -135,6 +136,9 @@ impl PeerRepair {
                 format!("join channel {} and fetch its blocks", state.channel.name)
             }));
         }
+        if actions.is_empty() && has_problem(|problem| matches!(problem, Problem::FarBehind(_))) {
+            actions.push("wait until the peer has caught up".to_owned());
+        }
         let channels = channels.iter().map(|(state, peer)| {
             // Without a leader, or before its organization is a member, the peer receives no blocks.
             let receives_blocks = peer.receives_blocks && state.outage.is_none();
@@ -191,6 +195,7 @@ impl PeerRepair {
         for channel in &mut context.channels {
             channel.about.snapshot_peers.clear();
         }
+        let history = history::collect(&context).await.0;
         // The other peers may be broken or stopped.
         for org in &mut context.orgs {
             org.peers.retain(|other| other.id == peer.id);
@@ -220,9 +225,14 @@ impl PeerRepair {
         for ((id, _), block) in self.channels.iter().zip(&first_blocks) {
             join_peers(&context, context.channel(id)?, block).await?;
         }
+        history
+            .redirect_peers(&context, self.reset == Reset::Restart)
+            .await?;
         for (id, target) in &self.channels {
             catch_up(&context, peer, &context.channel(id)?.name, *target).await?;
         }
+        // A peer that skipped private data restarts when it has caught up.
+        wait_until_serving(&context, peer).await?;
         let text = format!("{} is in its channels", peer.name);
         Ok(Report {
             notes,
@@ -253,7 +263,9 @@ impl Reset {
     fn description(self) -> Option<&'static str> {
         Some(match self {
             Self::None => return None,
-            Self::Restart => "restart the peer, so that it reconnects to the orderers",
+            Self::Restart => {
+                "restart the peer, so that it reconnects to the orderers and skips private data that no peer has"
+            }
             Self::Databases => "rebuild the state database from the peer's blocks",
             Self::LeftoverState => "discard the state in CouchDB, for which the peer has no blocks",
             Self::Ledgers => "discard the peer's ledgers and state database",

@@ -3,7 +3,7 @@
 use chain_plugin_sdk::descriptor::Operation;
 use chain_plugin_sdk::{backup, change, metrics, quorum, repair, status, transactions};
 use chain_render::operate::{
-    BACKUP, BEFORE_RESTART, CHOOSE_OPTIONS, METRICS, OBSERVE, QUORUM, REPAIR, STATUS,
+    BACKUP, BEFORE_APPLY, BEFORE_RESTART, CHOOSE_OPTIONS, METRICS, OBSERVE, QUORUM, REPAIR, STATUS,
     TEST,
 };
 use chain_runtime::contract::Subject;
@@ -24,7 +24,8 @@ struct BeforeRestart {
 pub fn check(operation: &Operation, table: &str, subjects: &[Subject]) -> Result<(), String> {
     let is_absent = ["", "null"].contains(&table.trim());
     match operation.hook.as_str() {
-        BEFORE_RESTART | STATUS if is_absent => Ok(()),
+        BEFORE_APPLY | BEFORE_RESTART | STATUS if is_absent => Ok(()),
+        BEFORE_APPLY => parse::<chain_plugin_sdk::before_apply::Answer>(table).map(drop),
         BACKUP => parse::<backup::Answer>(table).map(drop),
         BEFORE_RESTART => parse::<BeforeRestart>(table).map(drop),
         CHOOSE_OPTIONS => parse::<change::Chosen>(table).map(drop),

@@ -1,0 +1,114 @@
+//! Calls the hook `before-apply`, with which plugins keep the ledger consistent with the spec.
+
+use chain_model::state::Phase;
+use chain_operate::operate::{BEFORE_APPLY, hooks};
+use chain_operate::subject_changes;
+use chain_plugin_sdk::before_apply::{Answer, Arguments};
+use chain_runtime::contract::operate::Report;
+use serde_json::json;
+
+use super::{ChangeEvent, Plan};
+use crate::operate::hooks::due;
+use crate::operate::network_hooks::NetworkHooks;
+use crate::stored::ChainContext;
+use crate::{Engine, Error, Event, Progress, Result, transaction};
+
+impl Plan {
+    /// Reads the stored chain, if the hook may need it.
+    pub(super) async fn read_stored_chain(
+        &self,
+        engine: &Engine,
+    ) -> Result<Option<Box<ChainContext>>> {
+        let prepared = &self.prepared;
+        let is_needed = (prepared.changes_entries || self.is_upgrade)
+            && hooks(&prepared.outcome.services, BEFORE_APPLY)
+                .next()
+                .is_some();
+        let Some(stored) = prepared.stored.as_ref().filter(|_| is_needed) else {
+            return Ok(None);
+        };
+        match ChainContext::quietly(engine, &self.chain.primary, stored.head.clone()).await {
+            Err(error @ (Error::Cluster(_) | Error::Store(_))) => Err(error),
+            // The request may be what makes the stored spec valid again.
+            chain => Ok(chain.ok().map(Box::new)),
+        }
+    }
+
+    /// Reports what the plugins would change on the ledger. Fails if a plugin refuses the change.
+    pub(super) async fn check_ledger(&self, progress: &Progress) -> Result<()> {
+        for report in self.call_before_apply(true, progress).await? {
+            progress.emit(ChangeEvent::OptionsChanging(&report.text));
+        }
+        Ok(())
+    }
+
+    /// Lets the plugins change the ledger. Returns whether they stored state, which the rendered objects then lack.
+    pub(super) async fn update_ledger(&mut self, progress: &Progress) -> Result<bool> {
+        let reports = self.call_before_apply(false, progress).await?;
+        let Some(before) = self.stored_chain.as_ref().filter(|_| !reports.is_empty()) else {
+            return Ok(false);
+        };
+        for report in reports {
+            let answer: Answer = serde_json::from_str(&report.table).unwrap_or_default();
+            for id in answer.after_ready {
+                if let Some(record) = self
+                    .prepared
+                    .head
+                    .subjects
+                    .get_mut(&id)
+                    .filter(|record| !record.retired)
+                {
+                    record.due.insert("after-ready".to_owned());
+                }
+            }
+        }
+        Ok(transaction::current()?
+            .read(&self.chain.store)
+            .await?
+            .head
+            .subjects
+            != before.head.subjects)
+    }
+
+    async fn call_before_apply(&self, plan: bool, progress: &Progress) -> Result<Vec<Report>> {
+        let mut reports = Vec::new();
+        let Some(chain) = &self.stored_chain else {
+            return Ok(reports);
+        };
+        let (head, network) = (&chain.head, NetworkHooks::new(chain)?);
+        let recovering = head.has_failed(head.revision)
+            || head.applied < head.revision
+            || head.phase == Phase::Tombstone
+            || !due(head, "after-ready").is_empty();
+        for hook @ (service, operation) in hooks(&chain.services, BEFORE_APPLY) {
+            let changes = subject_changes::find(
+                operation,
+                &chain.topology.subjects,
+                &self.prepared.outcome.subjects,
+            );
+            let Some(changes) = changes.or_else(|| self.is_upgrade.then(Arguments::default)) else {
+                continue;
+            };
+            let arguments = Arguments {
+                plan,
+                recovering,
+                upgrading: self.is_upgrade,
+                allow_quorum_loss: self.request.options.allow_quorum_loss,
+                ..changes
+            };
+            // Many changes need no key, so the plugin decides whether a missing key is an error.
+            let secrets = network.secrets(hook, "chain").await.unwrap_or_default();
+            let executor = network.executor(progress, None);
+            let report =
+                Box::pin(network.call(hook, "chain", json!(arguments), secrets, &executor)).await?;
+            for note in &report.notes {
+                progress.emit(Event::PluginNote {
+                    plugin: service.plugin.name(),
+                    note,
+                });
+            }
+            reports.push(report);
+        }
+        Ok(reports)
+    }
+}

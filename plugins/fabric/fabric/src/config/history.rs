@@ -1,0 +1,145 @@
+//! Records the orderer endpoints of all past configurations of each channel.
+//!
+//! A peer that catches up dials only the endpoints of the last config block that it has committed. The peer plugin turns this
+//! record into `addressOverrides`.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use chain_plugin_sdk::{Diagnostics, warning};
+use fabric_channel::block::decode_config_block;
+use fabric_channel::read::orderer_endpoints;
+use fabric_service::facts::EndpointHistory;
+use fabric_service::{CHAIN, kind, port};
+use serde::{Deserialize, Serialize};
+
+use super::current::Source;
+use super::revoked::remember;
+use crate::client::blocks::number_of;
+use crate::client::context::{Channel, OperationContext};
+use crate::client::hint;
+use crate::operations::amend::amend;
+
+/// The stored state of the chain.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct History {
+    /// By channel ID.
+    pub channels: BTreeMap<String, EndpointHistory>,
+}
+
+/// Returns the endpoints of each configuration, except those that include all endpoints of the stored block or of an older
+/// configuration. Returns `None` if a block cannot be read.
+async fn read(source: &Source<'_>, channel: &Channel) -> Option<Vec<BTreeSet<String>>> {
+    let (mut newest_first, mut number) = (Vec::new(), source.height);
+    while number > 0 {
+        let config = source.config_before(number).await?;
+        number = number_of(&config.block);
+        newest_first.push(orderer_endpoints(&channel.name, &config.group));
+    }
+    let stored = decode_config_block(&channel.first)
+        .ok()
+        .map(|block| orderer_endpoints(&channel.name, &block.group));
+    let mut needed: Vec<BTreeSet<String>> = Vec::new();
+    for endpoints in newest_first.into_iter().rev() {
+        if !needed
+            .iter()
+            .chain(&stored)
+            .any(|older| older.is_subset(&endpoints))
+        {
+            needed.push(endpoints);
+        }
+    }
+    Some(needed)
+}
+
+/// Adds what the ledgers have to the stored history. Also returns a warning for each ledger that was not read to its end.
+pub async fn collect(context: &OperationContext) -> (History, Diagnostics) {
+    let (mut history, mut notes) = (context.history.clone(), Vec::new());
+    // The peers of 1.4 and of imported channels get no overrides.
+    for channel in context
+        .channels
+        .iter()
+        .filter(|channel| !channel.is_external() && !context.network.release.system_channel())
+    {
+        let Some(source) = Source::find(context, channel)
+            .await
+            .filter(|source| source.height > 1)
+        else {
+            continue;
+        };
+        let Some(found) = read(&source, channel).await else {
+            let message = format!(
+                "cannot read the former orderer addresses of channel {} from {}",
+                channel.name, source.node.name
+            );
+            notes.push(warning("channel", "", message).hint(format!(
+                "if a new peer does not catch up, run: {}",
+                hint::command(&context.network, "doctor")
+            )));
+            continue;
+        };
+        if !found.is_empty() {
+            history
+                .channels
+                .entry(channel.id.clone())
+                .or_default()
+                .orderer_endpoints
+                .extend(found);
+        }
+    }
+    (history, notes)
+}
+
+/// Updates the stored history, and returns warnings.
+pub async fn record(context: &OperationContext) -> Result<Diagnostics, Diagnostics> {
+    let (history, notes) = collect(context).await;
+    if history != context.history {
+        remember(context.runner()?, CHAIN, &history).await?;
+    }
+    Ok(notes)
+}
+
+impl History {
+    /// Stores the history and updates the peers, if a repaired peer cannot catch up without that. If the peer `is_stuck`, an interrupted
+    /// repair may have only stored the history.
+    pub async fn redirect_peers(
+        &self,
+        context: &OperationContext,
+        is_stuck: bool,
+    ) -> Result<(), Diagnostics> {
+        let network = &context.network;
+        let addresses = network.of_kind(kind::ORDERER).flat_map(|node| {
+            [
+                network.address(node, port::ORDERER),
+                network.published(node, port::ORDERER),
+            ]
+        });
+        let current: BTreeSet<String> = addresses
+            .flatten()
+            .map(|(host, port)| format!("{host}:{port}"))
+            .collect();
+        let unreachable = |history: &History| {
+            history
+                .channels
+                .values()
+                .flat_map(|channel| &channel.orderer_endpoints)
+                .filter(|endpoints| endpoints.is_disjoint(&current))
+                .count()
+        };
+        let redirected = if is_stuck {
+            0
+        } else {
+            unreachable(&context.history)
+        };
+        if unreachable(self) > redirected {
+            remember(context.runner()?, CHAIN, self).await?;
+            amend(
+                context,
+                "redirecting the peers from former orderers to the current ones",
+                &serde_json::json!({}),
+            )
+            .await?;
+        }
+        Ok(())
+    }
+}
