@@ -63,6 +63,8 @@ impl Request {
             timeout: self.timeout,
             accept_plugins: self.accept_plugins.clone(),
             command: Some("restore".to_owned()),
+            // This binary may add subjects to the chain of an older backup. Their hooks need all nodes to run.
+            postpone_hooks: true,
             ..Options::default()
         }
     }

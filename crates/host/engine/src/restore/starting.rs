@@ -16,7 +16,7 @@ use tokio::time::Instant;
 
 use super::{Plan, RestoreError};
 use crate::backup::BackupEvent;
-use crate::change::{Request, ready_nodes};
+use crate::change::{Options, Request, ready_nodes};
 use crate::operate::network_hooks::{Heights, NetworkHooks, lag, raise};
 use crate::stored::ChainContext;
 use crate::transaction::edit_head;
@@ -90,24 +90,31 @@ impl Starter<'_> {
             self.progress
                 .emit(BackupEvent::StaysStopped(&chain.resolved));
         } else {
-            self.apply(named.clone(), false).await?;
+            let options = Options {
+                postpone_hooks: false,
+                ..plan.request.options()
+            };
+            self.apply(named.clone(), options).await?;
         }
         edit_head(&chain.store, |head| head.mark_starting(None)).await?;
         let is_unordered = !live.is_empty() && plan.saved.heights.is_none();
         let is_suspect = is_unordered && self.warn_of_ignored_rules().await?;
         if is_suspect || (plan.request.wait && !is_stopped) {
-            let checked = self.apply(named, true).await;
+            let options = Options {
+                wait: true,
+                test_transaction: plan.request.wait,
+                ..plan.request.options()
+            };
+            let checked = self.apply(named, options).await;
             checked.inspect_err(|_| self.progress.emit(BackupEvent::Unhealthy(&chain.resolved)))?;
         }
         Ok(())
     }
 
     /// Applies the chain with these nodes stopped.
-    async fn apply(&self, stopped: Stopped, wait: bool) -> Result<()> {
-        let (mut file, mut options) = (self.plan.file.clone(), self.plan.request.options());
+    async fn apply(&self, stopped: Stopped, options: Options) -> Result<()> {
+        let mut file = self.plan.file.clone();
         file.spec.stopped = Some(stopped);
-        options.wait = wait;
-        options.test_transaction = self.plan.request.wait;
         let request = Request::new(file, options);
         self.engine.change(request, self.progress).await.map(drop)
     }
@@ -169,7 +176,8 @@ impl Starter<'_> {
             left_stopped.contains(&node.id) || (is_later && stopped.contains(&node.id))
         });
         let waiting = waiting.map(|node| node.id.clone()).collect();
-        self.apply(Stopped::Some(waiting), false).await
+        self.apply(Stopped::Some(waiting), self.plan.request.options())
+            .await
     }
 
     fn subjects<'b>(&'b self, ids: &'b BTreeSet<String>) -> impl Iterator<Item = &'b Subject> {
