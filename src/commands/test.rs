@@ -98,7 +98,10 @@ fn print(chain: &str, outcome: &Outcome, printer: &Printer) -> std::io::Result<(
 
 /// The findings have the same keys as the findings of `doctor`.
 fn document(chain: &str, namespace: &str, outcome: &Outcome) -> Value {
-    let errors = outcome.errors.iter().map(|error| ("error", error.clone()));
+    let errors = outcome
+        .errors
+        .iter()
+        .map(|error| ("error", fault(error.clone())));
     let warnings = outcome
         .warnings
         .iter()

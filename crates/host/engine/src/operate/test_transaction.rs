@@ -2,7 +2,6 @@
 
 use std::time::Duration;
 
-use chain_cluster::status::Fault;
 use chain_operate::operate::{TEST, about, hooks};
 use chain_plugin_sdk::test_transaction::Arguments;
 pub use chain_plugin_sdk::test_transaction::Commit;
@@ -20,7 +19,7 @@ use crate::{ErrorContext as _, Progress, Result};
 /// The time after which [`wait`] sends a new transaction.
 const ATTEMPT: Duration = Duration::from_mins(1);
 /// The pause between two attempts.
-const PAUSE: Duration = Duration::from_secs(1);
+const PAUSE: Duration = Duration::from_secs(3);
 /// How long a hook may take to report its own timeout.
 const GRACE: Duration = Duration::from_secs(15);
 
@@ -31,7 +30,7 @@ pub struct Outcome {
     /// One entry for each ledger that committed its transaction.
     pub commits: Vec<Commit>,
     /// Why a ledger did not commit its transaction.
-    pub errors: Vec<Fault>,
+    pub errors: Vec<Diagnostic>,
     /// Why a ledger was not tested.
     pub warnings: Vec<Diagnostic>,
 }
@@ -59,7 +58,7 @@ pub async fn run(chain: &ChainContext, timeout: Duration) -> Result<Outcome> {
     if !outcome.passed() {
         let notes = NetworkHooks::new(chain)?.health(&running).await.into_iter();
         let causes = notes.filter(|note| note.severity == Severity::Error);
-        outcome.errors.extend(causes.map(fault));
+        outcome.errors.extend(causes);
     }
     Ok(outcome)
 }
@@ -86,8 +85,14 @@ pub(crate) async fn wait(
             return Ok(());
         }
         if start.elapsed() >= timeout {
-            let (chain, problems) = (chain.head.chain.clone(), outcome.errors);
+            let (chain, problems) = (
+                chain.head.chain.clone(),
+                outcome.errors.into_iter().map(fault).collect(),
+            );
             return Err(OperationError::Unhealthy { chain, problems }.into());
+        }
+        for error in &outcome.errors {
+            progress.emit(OperationEvent::NotHealthy(error));
         }
         tokio::time::sleep(PAUSE).await;
     }
@@ -115,7 +120,7 @@ async fn call_hooks(chain: &ChainContext, timeout: Duration) -> Result<Outcome> 
             outcome.commits.extend(commits);
             for note in report.notes {
                 match note.severity {
-                    Severity::Error => outcome.errors.push(fault(note)),
+                    Severity::Error => outcome.errors.push(note),
                     Severity::Warning => outcome.warnings.push(note),
                     Severity::Info => {}
                 }
