@@ -322,7 +322,7 @@ fn patch() -> Value {
         &["kind"],
         map(json!({
             "kind": key("kind of the objects to patch", json!("StatefulSet"), text()),
-            "name": key("name of the object to patch, where `{chain}` expands to the chain name; if omitted, all objects of the kind are patched", json!("demo-0"), text()),
+            "name": key("name of the object to patch, where `{chain}` expands to the chain name and a final `*` matches any suffix; if omitted, all objects of the kind are patched", json!("demo-0"), text()),
         })),
     );
     needs(

@@ -160,7 +160,7 @@ pub struct SubjectSettings {
 pub struct Patch {
     /// Kind of the objects that it changes.
     pub kind: String,
-    /// Name of the object; `*` for all of the kind.
+    /// Name of the object. A final `*` matches any suffix.
     pub name: String,
     /// Merged by the API's list-map keys; null deletes a field, and `$patch: delete` the entry of a list.
     pub patch: Value,

@@ -32,6 +32,7 @@ mod patch;
 mod pod;
 mod pod_templates;
 mod problem;
+mod requests;
 mod routes;
 pub mod schema;
 pub mod seed;

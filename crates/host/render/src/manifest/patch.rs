@@ -51,13 +51,16 @@ impl<'a> Patches<'a> {
             if let Err(why) = merge(&patch.kind, object, &changes, &mut Vec::new()) {
                 problems.push(problem(*index, patch, why));
             }
+            super::requests::cap_patched(object, &changes);
             one_limit(object, &patch.patch);
         }
     }
 }
 
 fn fits(patch: &Patch, id: &ObjectId) -> bool {
-    id.kind == patch.kind && (patch.name == "*" || id.name == patch.name)
+    let prefix = patch.name.strip_suffix('*');
+    id.kind == patch.kind
+        && prefix.map_or(id.name == patch.name, |prefix| id.name.starts_with(prefix))
 }
 
 fn problem(index: usize, patch: &Patch, why: String) -> Problem {
@@ -196,6 +199,48 @@ mod tests {
     use super::*;
     use crate::manifest::Object;
     use serde_json::json;
+
+    #[test]
+    fn a_patched_limit_lowers_only_a_default_request_that_exceeds_it() {
+        let workload = |resources| json!({"spec": {"template": {"spec": {"containers": [{"name": "a", "resources": resources}]}}}});
+        let (defaults, limits) = (
+            json!({"cpu": "200m", "memory": "1Gi"}),
+            json!({"cpu": 1, "memory": "512Mi"}),
+        );
+        let (value, _) = patched(
+            "StatefulSet",
+            workload(json!({"requests": defaults})),
+            workload(json!({"limits": limits})),
+        );
+        assert_eq!(
+            value,
+            workload(json!({"requests": {"cpu": "200m", "memory": "512Mi"}, "limits": limits}))
+        );
+    }
+
+    #[test]
+    fn a_final_star_matches_any_suffix() {
+        let value = json!({"kind": "Service", "metadata": {"name": "kv--b"}});
+        let id = Object {
+            cluster: String::new(),
+            value,
+        }
+        .id();
+        for (name, matches) in [
+            ("*", true),
+            ("kv*", true),
+            ("kv--b*", true),
+            ("kv", false),
+            ("v*", false),
+        ] {
+            let patch = Patch {
+                kind: id.kind.clone(),
+                name: name.to_owned(),
+                patch: json!({}),
+            };
+            assert_eq!(fits(&patch, &id), matches, "{name}");
+        }
+    }
 
     fn patched(kind: &str, value: Value, patch: Value) -> (Value, Vec<String>) {
         let mut value = value;

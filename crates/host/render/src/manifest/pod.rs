@@ -203,7 +203,10 @@ pub fn harden_containers(template: &mut Value) {
     }
 }
 
-fn containers<'a>(spec: Option<&'a mut Value>, field: &str) -> impl Iterator<Item = &'a mut Value> {
+pub(super) fn containers<'a>(
+    spec: Option<&'a mut Value>,
+    field: &str,
+) -> impl Iterator<Item = &'a mut Value> {
     spec.and_then(|s| s.get_mut(field))
         .and_then(Value::as_array_mut)
         .into_iter()
@@ -253,6 +256,7 @@ fn apply_role_settings(spec: &mut Value, settings: &SubjectSettings, services: &
         };
         if !role.resources.is_null() {
             override_with(container, &json!({"resources": role.resources}));
+            super::requests::cap(container, &role.resources);
         }
         if !role.security.is_null() {
             override_with(container, &json!({"securityContext": role.security}));

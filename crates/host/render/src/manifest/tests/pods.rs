@@ -110,7 +110,7 @@ fn host_keys_win_over_plugins_and_patches_over_all() {
             roles: [(
                 ("net".to_owned(), "net".to_owned()),
                 RoleSettings {
-                    resources: json!({"requests": {"cpu": "2"}}),
+                    resources: json!({"requests": {"cpu": "2"}, "limits": {"memory": "200Mi"}}),
                     security: Value::Null,
                 },
             )]
@@ -136,7 +136,7 @@ fn host_keys_win_over_plugins_and_patches_over_all() {
     assert_eq!(spec["imagePullSecrets"], json!([{"name": "regcred"}]));
     assert_eq!(
         container(set, "net")["resources"],
-        json!({"requests": {"cpu": "2", "memory": "1Gi"}})
+        json!({"requests": {"cpu": "2", "memory": "200Mi"}, "limits": {"memory": "200Mi"}})
     );
     assert_eq!(
         container(set, "vote")["resources"],
