@@ -127,3 +127,37 @@ async fn every_combination_is_taken_strictly_by_the_server() {
         }
     }
 }
+
+#[test]
+fn a_chain_with_paid_gas_funds_a_test_account() {
+    let home = tempfile::tempdir().unwrap();
+    for (price, accounts) in [(0, 1), (5, 2)] {
+        let all = objects(
+            home.path(),
+            &format!("--stack evm --client-min-gas-price {price}"),
+        );
+        let genesis: Value = serde_json::from_str(&file(&all, "berlinBlock")).unwrap();
+        assert_eq!(genesis["alloc"].as_object().unwrap().len(), accounts);
+    }
+}
+
+#[test]
+fn both_clients_get_the_flags_that_keep_transactions_flowing() {
+    let home = tempfile::tempdir().unwrap();
+    for (line, flags) in [
+        (
+            "--stack evm",
+            [
+                "--tx-pool-limit-by-account-percentage=0.25",
+                "--rpc-http-max-active-connections=2560",
+            ],
+        ),
+        (
+            "--stack quorum",
+            ["--miner.gastarget=100000000", "--miner.gaslimit=100000000"],
+        ),
+    ] {
+        let manifests = String::from_utf8(create(home.path(), line).stdout).unwrap();
+        assert!(flags.iter().all(|flag| manifests.contains(flag)), "{line}");
+    }
+}

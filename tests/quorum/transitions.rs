@@ -67,8 +67,7 @@ async fn a_transition_ahead_restarts_the_nodes_and_one_in_the_past_is_refused() 
     let (code, out, told) = one.output("apply -f chain.yaml");
     assert_eq!(code, Some(0), "{out}\n{told}");
     told.assert_contains(plan);
-    let all =
-        json!([{"block": 0, "contractsizelimit": 32}, {"block": 5000, "blockperiodseconds": 2}]);
+    let all = json!([{"block": 0, "contractsizelimit": 32, "miner.gaslimit": 100_000_000}, {"block": 5000, "blockperiodseconds": 2}]);
     assert_eq!(read(&one).await, (all, block));
     let after = one.of_chain("apps", "StatefulSet").await;
     for (name, set) in &after {
@@ -89,7 +88,10 @@ async fn a_transition_ahead_restarts_the_nodes_and_one_in_the_past_is_refused() 
     tell();
     one.run("apply -f chain.yaml");
     let (left, _) = read(&one).await;
-    assert_eq!(left, json!([{"block": 0, "contractsizelimit": 32}]));
+    assert_eq!(
+        left,
+        json!([{"block": 0, "contractsizelimit": 32, "miner.gaslimit": 100_000_000}])
+    );
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -153,6 +153,9 @@ impl Network {
         if let Some(answer) = self.raft.answer(&self.identities[node], method, params) {
             return answer;
         }
+        if let Some(answer) = self.ledger.pool.answer(method, params) {
+            return answer;
+        }
         let peers = self.identities.len() - self.raft.inactive.len() - 1;
         let answer = self.voters.answer(node, method, params);
         let answer = answer.or_else(|| self.ledger.answer(node, peers, method, params));
@@ -165,8 +168,10 @@ impl Network {
         Some(match method {
             "GetBlockNumber" => BlockNumber { block_number }.encode_to_vec(),
             "SendRawTransaction" => Hash::default().encode_to_vec(),
-"GetTransactionBlockNumber" if self.has_quorum() => BlockNumber { block_number }.encode_to_vec(),
-"GetNetworkStatus" => NetworkStatusResponse { peer_count }.encode_to_vec(),
+            "GetTransactionBlockNumber" if self.has_quorum() => {
+                BlockNumber { block_number }.encode_to_vec()
+            }
+            "GetNetworkStatus" => NetworkStatusResponse { peer_count }.encode_to_vec(),
             "GetBlockHash" => Hash {
                 hash: [b"block", request].concat(),
             }

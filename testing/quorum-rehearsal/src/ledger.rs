@@ -5,6 +5,8 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde_json::{Value, json};
 
+use crate::pool::{Pool, quantity};
+
 /// After this many failed attempts at one block, the running validators are in rounds that others take long to reach.
 const ATTEMPTS_UNTIL_BACKOFF: u32 = 30;
 
@@ -21,8 +23,16 @@ pub struct Ledger {
     pub proposers: BTreeMap<u64, String>,
     /// Whether only transactions trigger a block.
     pub on_demand: bool,
-    /// Whether transactions are waiting in the pools.
+    /// Whether transactions other than those of `pool` are waiting.
     pub pending: bool,
+    /// The signed transactions.
+    pub pool: Pool,
+    /// The gas limit of the genesis block.
+    pub gas_limit: u64,
+    /// How much the gas limit falls with each block.
+    pub gas_limit_step: u64,
+    /// Nodes that import blocks, with the number of blocks by which they lag.
+    pub lagging: BTreeMap<String, u64>,
     /// Nodes that import no blocks, with their heights.
     pub stuck: BTreeMap<String, u64>,
     /// Nodes that have other blocks, with the first such height.
@@ -39,7 +49,7 @@ pub struct Ledger {
 impl Ledger {
     /// Tries to produce a block. `running` has the ids and addresses of the running voters, of which a block needs `needed`.
     pub fn try_block(&mut self, now_ms: u64, running: &[(String, String)], needed: usize) -> bool {
-        if self.on_demand && !self.pending {
+        if self.on_demand && !self.pending && self.pool.select().is_empty() {
             return false;
         }
         let signs = |id: &String| {
@@ -56,6 +66,7 @@ impl Ledger {
         }
         (self.height, self.time_ms) = (self.height + 1, now_ms);
         (self.pending, self.failed_attempts) = (false, 0);
+        self.pool.commit(self.height);
         let turn = usize::try_from(self.height).unwrap_or_default();
         if let Some((_, address)) = signers.get(turn % signers.len().max(1)) {
             self.proposers.insert(self.height, address.clone());
@@ -65,8 +76,8 @@ impl Ledger {
 
     /// The answer of the node `on`, which has `peers` running peers. `None` if the method is not about blocks or peers.
     pub fn answer(&self, on: &str, peers: usize, method: &str, params: &Value) -> Option<Value> {
-        let quantity = |number: u64| json!(format!("{number:#x}"));
-        let head = self.stuck.get(on).copied().unwrap_or(self.height);
+        let newest = self.height - self.lagging.get(on).unwrap_or(&0);
+        let head = self.stuck.get(on).copied().unwrap_or(newest);
         let digits = params
             .get(0)
             .and_then(|tag| tag.as_str()?.strip_prefix("0x"));
@@ -77,7 +88,9 @@ impl Ledger {
             "net_peerCount" => quantity(peers as u64),
             "eth_blockNumber" => quantity(head),
             "eth_syncing" => json!(false),
-            "txpool_status" => json!({"pending": quantity(self.pending.into())}),
+            "txpool_status" => {
+                json!({"pending": quantity(u64::from(self.pending) + self.pool.waiting().count() as u64)})
+            }
             "eth_getBlockByNumber" if number > head => Value::Null,
             "eth_getBlockByNumber" => {
                 let hash = match self.forked.get(on) {
@@ -85,7 +98,17 @@ impl Ledger {
                     Some(first) if number >= *first => format!("{number}-of-{on}"),
                     _ => format!("{number}-of-all"),
                 };
-                json!({"number": quantity(number), "hash": hash, "miner": self.proposers.get(&number), "timestamp": quantity(self.time_ms / 1000)})
+                let included = self
+                    .pool
+                    .transactions
+                    .iter()
+                    .filter(|tx| tx.block == Some(number));
+                let hashes: Vec<&String> = included.map(|tx| &tx.hash).collect();
+                json!({
+                    "number": quantity(number), "hash": hash, "miner": self.proposers.get(&number),
+                    "timestamp": quantity(self.time_ms / 1000), "transactions": hashes,
+                    "gasLimit": quantity(self.gas_limit - number * self.gas_limit_step),
+                })
             }
             "istanbul_getSignersFromBlock" => json!({"author": self.proposers.get(&number)}),
             _ => return None,

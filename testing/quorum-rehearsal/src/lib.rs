@@ -8,5 +8,6 @@ pub mod cluster;
 pub mod driver;
 pub mod ledger;
 pub mod network;
+pub mod pool;
 pub mod store;
 pub mod voters;

@@ -13,6 +13,7 @@ use chain_rehearsal::driver::Responder;
 use chain_rehearsal::{Chain, Definition, Endpoint, Exec, Failure, Http, Response, done, failure};
 use quorum_formats::extra_data::bft::{Bft, Dialect};
 use quorum_formats::genesis::ISTANBUL_MIX_HASH;
+use quorum_formats::transaction::Signed;
 use quorum_service::facts::ClientFacts;
 use quorum_service::member::genesis_fields;
 use quorum_service::{CHAIN, CLIENT, PRIVACY, STACK, fixture};
@@ -52,6 +53,10 @@ pub struct Network {
     pub ledger: Ledger,
     /// The nodes whose processes were terminated, in order.
     pub restarts: Vec<String>,
+    /// The transaction that the start script of each node removes from the saved pool.
+    drop_files: BTreeMap<String, String>,
+    /// The nodes that have restarted without that transaction. Any other running node sends it to them again.
+    dropped: BTreeSet<String>,
     /// Raft members without their logs, with the Raft IDs under which they crash.
     lost_logs: BTreeMap<String, u16>,
     /// How many voters a block needs.
@@ -79,6 +84,18 @@ impl Network {
             seed: 1,
         };
         Self::of(definition, nodes, founders)
+    }
+
+    /// A Besu chain of `nodes` QBFT validators.
+    pub fn besu(nodes: u32) -> Self {
+        let services = json!({"consensus": {"plugin": "qbft", "options": {"blockPeriod": 1}}});
+        let definition = Definition {
+            namespace: "ns",
+            spec: json!({"stack": "evm", "nodes": node_entries(0..nodes), "services": services}),
+            now_ms: fixture::BORN,
+            seed: 1,
+        };
+        Self::of(definition, nodes, nodes).with_voters("qbft", nodes)
     }
 
     /// A QBFT chain of `nodes` observers that joins a network with these validators.
@@ -118,6 +135,7 @@ impl Network {
         let client = |id: &str| serde_json::from_value(chain.facts(id, CLIENT)?.clone()).ok();
         let mut ledger = Ledger::default();
         (ledger.height, ledger.time_ms) = (5, fixture::BORN);
+        ledger.gas_limit = quorum_service::gas_limit::DEFAULT;
         ledger.genesis_hash = text(CHAIN, CLIENT, "genesisHash").unwrap_or_default();
         Self {
             clients: ids()
@@ -135,6 +153,8 @@ impl Network {
             silent: BTreeSet::new(),
             ledger,
             restarts: Vec::new(),
+            drop_files: BTreeMap::new(),
+            dropped: BTreeSet::new(),
             lost_logs: BTreeMap::new(),
             needed: Needed::Majority,
             external: BTreeSet::new(),
@@ -229,6 +249,7 @@ impl Network {
 
     /// Lets time pass: at most once per second, a block is made if enough voters take part, and proposals take effect.
     pub fn sleep(&mut self, ms: u32) {
+        self.dropped.clear();
         let second = self.now_ms / 1000;
         self.now_ms += u64::from(ms);
         if ms > 0 && self.now_ms / 1000 == second {
@@ -250,6 +271,27 @@ impl Network {
         self.store.block();
     }
 
+    /// Restarts the client of a node.
+    fn restart(&mut self, on: &str) {
+        self.restarts.push(on.to_owned());
+        self.ledger.backed_off.remove(on);
+        let Some(entry) = self.drop_files.remove(on) else {
+            return;
+        };
+        self.dropped.insert(on.to_owned());
+        if self
+            .clients
+            .keys()
+            .all(|id| self.dropped.contains(id) || !self.is_up(id))
+        {
+            let matches = |raw: Signed| [raw.dump_entry(), raw.journal_entry()].contains(&entry);
+            self.ledger
+                .pool
+                .transactions
+                .retain(|tx| !Signed::from_hex(&tx.hash).is_some_and(matches));
+        }
+    }
+
     fn answer(&mut self, on: &str, method: &str, params: &Value) -> Result<Value, String> {
         if let Some(answer) = self.voters.answer(on, method, params) {
             return Ok(answer);
@@ -266,7 +308,12 @@ impl Network {
             keys: &self.keys,
             all: &all,
         };
-        if let Some(answer) = self.store.answer(asked, method, params) {
+        if !self.ledger.pool.knows(params)
+            && let Some(answer) = self.store.answer(asked, method, params)
+        {
+            return answer;
+        }
+        if let Some(answer) = self.ledger.pool.answer(method, params) {
             return answer;
         }
         let peers = self
@@ -295,7 +342,10 @@ impl Responder for Network {
         if !self.is_up(on) {
             return Err(failure("refused", "connection refused"));
         }
-        if (http.port.as_str(), http.path.as_str(), http.method.as_str()) != ("rpc", "/", "POST") {
+        if !matches!(
+            (http.port.as_str(), http.path.as_str(), http.method.as_str()),
+            ("rpc" | "rpc-proxy", "/", "POST")
+        ) {
             return Ok(response(404, ""));
         }
         let body: Value = serde_json::from_slice(&http.body).unwrap_or_default();
@@ -326,8 +376,12 @@ impl Responder for Network {
         let words: Vec<&str> = exec.command.iter().map(String::as_str).collect();
         match words.as_slice() {
             ["sh", "-c", "kill 1"] => {
-                self.restarts.push(on.to_owned());
-                self.ledger.backed_off.remove(on);
+                self.restart(on);
+                Ok(response(0, ""))
+            }
+            ["sh", "-c", _, "drop-transaction", _] => {
+                let entry = String::from_utf8_lossy(&exec.stdin).trim().to_owned();
+                self.drop_files.insert(on.to_owned(), entry);
                 Ok(response(0, ""))
             }
             ["sh", "/geth-helpers/geth-attach.sh"] if exec.tty => Ok(response(0, "")),

@@ -35,6 +35,7 @@ pub mod qubernetes;
 pub mod scripts;
 pub mod tessera_config;
 pub mod tessera_key;
+pub mod transaction;
 pub mod validators_toml;
 pub mod version;
 

@@ -7,6 +7,7 @@ use chain_plugin_sdk::schema::{JsonSchema, schemars};
 use chain_plugin_sdk::{CallContext, Diagnostics, Item, Provisioned};
 use quorum_formats::address::Address;
 use quorum_formats::node_key::NodeKey;
+use quorum_formats::transaction::test_key;
 use serde::Deserialize;
 
 use crate::container::{item, kept as node_item};
@@ -18,6 +19,10 @@ pub const KEY: &str = "funded-key";
 
 /// The public item with the checksummed address.
 pub const ADDRESS: &str = "funded-address";
+
+/// The public item with the address of the account that pays for `kubectl chain test`. It exists if the chain was created with a
+/// minimum gas price. The account's key is derived from [`KEY`].
+const TEST_ADDRESS: &str = "test-address";
 
 /// A public item of each node whose keys were generated since chains have a funded account. See [`has_earlier_keys`].
 const KEYS_VERSION: &str = "keys-version";
@@ -37,10 +42,12 @@ pub struct Options {
     funded_account: Option<bool>,
     #[schemars(skip)]
     genesis: Option<String>,
+    #[schemars(skip)]
+    min_gas_price: u64,
 }
 
 /// The entries for the descriptor of a client.
-pub fn kept() -> [KeptSpec; 3] {
+pub fn kept() -> [KeptSpec; 4] {
     let of_chain = |spec| KeptSpec {
         kinds: vec![CHAIN.to_owned()],
         ..spec
@@ -52,6 +59,7 @@ pub fn kept() -> [KeptSpec; 3] {
     [
         of_chain(key),
         of_chain(node_item(ADDRESS, false)),
+        of_chain(node_item(TEST_ADDRESS, false)),
         node_item(KEYS_VERSION, false),
     ]
 }
@@ -63,16 +71,27 @@ pub fn is_requested(at: &CallContext<'_>) -> Result<bool, Diagnostics> {
 
 /// The item that a client keeps together with the new keys of a node.
 pub fn keys_version() -> Item {
-    item(KEYS_VERSION, "2", false)
+    item(KEYS_VERSION, "3", false)
 }
 
 /// Whether a node has keys from a release without funded accounts. If the state of such a chain is lost, its genesis file is
 /// generated again from the keys, and must be the same as before.
 pub fn has_earlier_keys(nodes: &Nodes, at: &CallContext<'_>) -> bool {
-    let has = |node: &str, name| at.host.kept(&at.own_of(node, name)).is_some();
+    has_keys_before(2, nodes, at)
+}
+
+/// Whether a node has keys with a lower version. The version rises with each change to the default genesis block.
+pub(crate) fn has_keys_before(version: u8, nodes: &Nodes, at: &CallContext<'_>) -> bool {
+    let kept = |node: &str, name| at.host.kept(&at.own_of(node, name));
+    let version_of = |node: &str| {
+        String::from_utf8(kept(node, KEYS_VERSION)?)
+            .ok()?
+            .parse()
+            .ok()
+    };
     nodes
         .own()
-        .any(|node| has(&node.id, NODE_ID) && !has(&node.id, KEYS_VERSION))
+        .any(|node| kept(&node.id, NODE_ID).is_some() && version_of(&node.id) < Some(version))
 }
 
 /// Provisions the chain: generates the key, unless the genesis block exists already.
@@ -86,6 +105,10 @@ pub fn provision(nodes: &Nodes, at: &CallContext<'_>) -> Result<Provisioned, Dia
             .map_err(fault_at("entropy", ""))?;
         keep.push(item(KEY, &format!("0x{}", *key.key_file()), true));
         keep.push(item(ADDRESS, &key.address().to_string(), false));
+        if options.min_gas_price > 0 {
+            let payer = test_key(key.pair().private()).map_err(fault_at("entropy", ""))?;
+            keep.push(item(TEST_ADDRESS, &payer.address().to_string(), false));
+        }
     }
     Ok(Provisioned {
         keep,
@@ -96,8 +119,17 @@ pub fn provision(nodes: &Nodes, at: &CallContext<'_>) -> Result<Provisioned, Dia
 
 /// The address of the account, if the chain has one. The subject of the call must be the chain.
 pub fn address(at: &CallContext<'_>) -> Result<Option<Address>, Diagnostics> {
-    let address = at.kept_text(ADDRESS).map(|text| Address::checked(&text));
-    address.transpose().map_err(fault_at(ADDRESS, ""))
+    kept_address(at, ADDRESS)
+}
+
+/// The address of the test account, if the genesis block must fund it. The subject of the call must be the chain.
+pub fn test_address(at: &CallContext<'_>) -> Result<Option<Address>, Diagnostics> {
+    kept_address(at, TEST_ADDRESS)
+}
+
+fn kept_address(at: &CallContext<'_>, name: &'static str) -> Result<Option<Address>, Diagnostics> {
+    let address = at.kept_text(name).map(|text| Address::checked(&text));
+    address.transpose().map_err(fault_at(name, ""))
 }
 
 #[cfg(test)]

@@ -8,12 +8,13 @@ use quorum_formats::genesis::consensus::EPOCH;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
+use crate::bft::QBFT_BLOCK_PERIOD;
 use crate::facts::{ConsensusFacts, ProposerPolicy, known};
 use crate::member::MILLIS_PER_SECOND;
 use crate::transitions::block_of;
 use crate::{CLIENT, Nodes};
 
-/// The default of the option `blockPeriod`, and of GoQuorum, in seconds.
+/// The default block period of GoQuorum, and of each consensus other than QBFT, in seconds.
 const BLOCK_PERIOD: u64 = 5;
 
 /// The default of the option `requestTimeout`, and of GoQuorum, in seconds.
@@ -167,7 +168,8 @@ impl Settings {
         if let Some(period) = self.block_period {
             replace(
                 "blockPeriod",
-                Some(seconds(facts.block_period_ms)),
+                Some(seconds(facts.block_period_ms))
+                    .filter(|given| facts.kind != "qbft" || *given != QBFT_BLOCK_PERIOD),
                 Some(BLOCK_PERIOD),
                 Some(period),
             );

@@ -43,6 +43,12 @@ pub struct NodeState {
     pub height: u64,
     /// The timestamp of that block, in milliseconds since 1970. Meaningless for Raft, which counts nanoseconds.
     pub time_ms: u64,
+    /// Whether that block has transactions.
+    pub has_transactions: bool,
+    /// The gas limit of that block.
+    pub gas_limit: u64,
+    /// The base fee of that block, in wei.
+    pub base_fee: u64,
     /// The number of its peers, if it reports one.
     pub peers: Option<u64>,
     /// Whether its pool has transactions that can go into the next block.
@@ -168,6 +174,22 @@ impl ChainProbe {
         self.node_of(identity).is_some_and(|node| node.id == id)
     }
 
+    /// Whether `state` lists the node `id` as a validator. Always false for Raft.
+    pub fn is_validator(&self, state: &NodeState, id: &str) -> bool {
+        let mut validators = state.validators.iter();
+        validators.any(|address| self.is_identity_of(address, id))
+    }
+
+    /// Whether this party has joined a chain and has no blocks, because the other parties have not added its nodes yet.
+    pub fn awaits_admission(&self, top: &NodeState) -> bool {
+        top.height == 0 && !self.is_raft() && self.nodes.all().any(|node| node.foreign)
+    }
+
+    /// A client for the port that serves all APIs.
+    pub fn client(&self, runner: &StepRunner) -> rpc::Client {
+        rpc::Client::new(runner.clone(), self.port.clone(), REQUEST_TIMEOUT_MS)
+    }
+
     /// Calls one JSON-RPC method of a node.
     pub async fn call(
         &self,
@@ -176,9 +198,7 @@ impl ChainProbe {
         method: &str,
         params: &Value,
     ) -> Result<Value, RpcError> {
-        let request = rpc::request(&self.port, method, params);
-        let outcome = runner.act(step(id, "", REQUEST_TIMEOUT_MS, request)).await;
-        rpc::result(Some(&outcome))
+        self.client(runner).call(id, "", method, params).await
     }
 
     /// The state of a node, from one request. `None` if the node does not answer.
@@ -204,6 +224,12 @@ impl ChainProbe {
             id: id.to_owned(),
             height: number("eth_getBlockByNumber", "/number")?,
             time_ms: seconds.saturating_mul(1000),
+            has_transactions: results
+                .get("eth_getBlockByNumber")?
+                .pointer("/transactions/0")
+                .is_some(),
+            gas_limit: number("eth_getBlockByNumber", "/gasLimit").unwrap_or_default(),
+            base_fee: number("eth_getBlockByNumber", "/baseFeePerGas").unwrap_or_default(),
             peers: number("net_peerCount", ""),
             has_pending: number("txpool_status", "/pending").is_some_and(|count| count > 0),
             validators: addresses

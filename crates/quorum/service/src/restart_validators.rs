@@ -85,12 +85,8 @@ async fn restart(
         let text = "the chain is producing blocks; no validator was restarted";
         return Ok(report(text, &json!({"restarted": []}), Vec::new()));
     }
-    let is_validator = |id: &&str| {
-        let mut validators = top.validators.iter();
-        validators.any(|address| probe.is_identity_of(address, id))
-    };
     let answering = states.iter().map(|state| state.id.as_str());
-    let mut validators: Vec<&str> = answering.filter(is_validator).collect();
+    let mut validators: Vec<&str> = answering.filter(|id| probe.is_validator(top, id)).collect();
     validators.sort_unstable();
     if validators.is_empty() {
         let message = "no running node of this party is a validator";
@@ -139,7 +135,7 @@ async fn restart(
 }
 
 /// Sends SIGTERM to the client, which then saves its pending transactions and exits. Returns the error if that fails.
-async fn terminate(runner: &StepRunner, id: &str, container: &str) -> Diagnostics {
+pub(crate) async fn terminate(runner: &StepRunner, id: &str, container: &str) -> Diagnostics {
     let exec = Act::Exec(Exec {
         container: container.to_owned(),
         command: ["sh", "-c", "kill 1"].map(str::to_owned).into(),

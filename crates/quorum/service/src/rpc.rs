@@ -203,6 +203,14 @@ pub fn quantity(value: &Value) -> Option<u64> {
     u64::from_str_radix(digits, 16).ok()
 }
 
+/// An amount in wei. Amounts above 2^128 saturate.
+pub fn wei(value: &Value) -> Option<u128> {
+    match u128::from_str_radix(value.as_str()?.strip_prefix("0x")?, 16) {
+        Ok(amount) => Some(amount),
+        Err(error) => (*error.kind() == std::num::IntErrorKind::PosOverflow).then_some(u128::MAX),
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -41,7 +41,10 @@ pub fn image() -> Image {
 
 /// The entry for the `ports` of a client. Its reach is `pod`, because the stack opens it only if the proxy is enabled.
 pub fn port() -> Port {
-    container::port(NAME, 8555, "pod", NAME)
+    Port {
+        operators: vec![crate::STACK_ROLE.to_owned()],
+        ..container::port(NAME, 8555, "pod", NAME)
+    }
 }
 
 /// Whether the stack option `rpcProxy` is set.
@@ -100,7 +103,7 @@ pub fn add_containers(
             {"name": "MIN_PEERS", "value": peers.to_string()},
         ],
         "resources": {
-            "requests": {"cpu": "10m", "memory": "32Mi"},
+            "requests": {"cpu": "50m", "memory": "64Mi"},
             "limits": {"cpu": "500m", "memory": "256Mi"},
         },
         "readinessProbe": {

@@ -114,6 +114,17 @@ fn endpoint(
     })
 }
 
+/// An item that the client keeps for the chain.
+pub fn client_item(host: &dyn Host, name: &str) -> Option<String> {
+    let bytes = host.kept(&Ref {
+        role: CLIENT.to_owned(),
+        instance: CLIENT.to_owned(),
+        subject: CHAIN.to_owned(),
+        name: name.to_owned(),
+    });
+    String::from_utf8(bytes?).ok()
+}
+
 /// Adds the funded account, or returns a note if the chain has none.
 fn add_account(
     answer: &mut Answer,
@@ -121,16 +132,7 @@ fn add_account(
     args: &Arguments,
     host: &dyn Host,
 ) -> Result<Diagnostics, Diagnostics> {
-    let item = |name: &str| {
-        let bytes = host.kept(&Ref {
-            role: CLIENT.to_owned(),
-            instance: CLIENT.to_owned(),
-            subject: CHAIN.to_owned(),
-            name: name.to_owned(),
-        });
-        String::from_utf8(bytes?).ok()
-    };
-    let address = item(funded_account::ADDRESS);
+    let address = client_item(host, funded_account::ADDRESS);
     if let Some(user) = &args.user
         && (user != USER || address.is_none())
     {
@@ -151,7 +153,7 @@ fn add_account(
     answer.users.push(USER.to_owned());
     answer.variables.push(Variable::new("ETH_FROM", address));
     if args.credentials {
-        let key = item(funded_account::KEY)
+        let key = client_item(host, funded_account::KEY)
             .ok_or_else(|| refuse("account", "", "cannot read the key of the funded account"))?;
         answer.variables.push(Variable::private("PRIVATE_KEY", key));
     }

@@ -11,7 +11,7 @@ use quorum_service::{
 };
 use serde_json::{Value, json};
 
-use crate::{connect, gate, health, options, status};
+use crate::{connect, gate, health, options, status, test_transaction};
 
 /// What distinguishes the stacks that are made of this crate.
 #[derive(Debug, Clone, Copy)]
@@ -109,6 +109,7 @@ fn descriptor(profile: &StackProfile) -> Descriptor {
             gate::operation(),
             health::operation(),
             connect::operation(),
+            test_transaction::operation(),
         ],
         releases: [(
             profile.release.to_owned(),

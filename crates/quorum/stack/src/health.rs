@@ -3,6 +3,7 @@
 //! On a healthy network it sends one request to each node, compares block hashes, and waits for one block if a block is due.
 
 mod joined;
+mod pool;
 mod raft;
 mod validators;
 mod votes;
@@ -28,6 +29,9 @@ pub const NAME: &str = "health";
 /// How many blocks a node may lag. A node that missed a block announcement fetches the block with the next one. This does not
 /// apply to Raft, where the leader sends every block.
 const TOLERATED_LAG: u64 = 2;
+
+/// A node that imports blocks is not ready while it lags by more than this many blocks.
+const FAR_BEHIND: u64 = 10;
 
 /// The time that a lagging node has to import a block. GoQuorum starts a sync every 10 s.
 const SYNC_TIMEOUT_MS: u64 = 20_000;
@@ -67,8 +71,7 @@ async fn check(runner: &StepRunner, probe: &ChainProbe, args: &Arguments) -> Dia
         let message = "no node responds, so the health of the network is unknown";
         return vec![warning(NAME, "", message)];
     };
-    // A party that joins a chain has no blocks until the other parties have added its nodes.
-    if top.height == 0 && !probe.is_raft() && nodes.all().any(|node| node.foreign) {
+    if probe.awaits_admission(top) {
         let message =
             "no node has a block yet; the other parties may still have to add these nodes";
         return vec![warning(NAME, "", message)];
@@ -97,6 +100,11 @@ async fn check(runner: &StepRunner, probe: &ChainProbe, args: &Arguments) -> Dia
         findings.push(note);
         return findings;
     }
+    let gas_warning = if needs_network {
+        None
+    } else {
+        pool::high_gas_limit(runner, probe, top).await
+    };
     let is_alone = states.len() == 1 && attendance.voters <= 1;
     for state in states.extract_if(.., |state| state.peers == Some(0) && !is_alone) {
         let name = nodes.name(&state.id);
@@ -113,18 +121,67 @@ async fn check(runner: &StepRunner, probe: &ChainProbe, args: &Arguments) -> Dia
     if probe.has_rounds() && longer_gap.is_some_and(|gap| gap <= MAX_WATCH_MS) {
         absent += 1;
     }
-    let (progress, lagging) = join(
-        probe.progress(runner, &states, absent),
+    let (halted, lagging) = join(
+        commits(runner, probe, states.clone(), absent, needs_network),
         lagging_nodes(runner, probe, &states),
     )
     .await;
-    findings.extend(if needs_network {
-        joined::progress_note(runner, probe, &states, progress)
+    // The remedy for the gas limit requires a working chain.
+    findings.extend(if halted.is_empty() {
+        Vec::from_iter(gas_warning)
     } else {
-        stall(probe, &states, progress)
+        halted
     });
     findings.extend(lagging);
     findings
+}
+
+/// Checks that the blocks that are due arrive, and that they contain the waiting transactions.
+async fn commits(
+    runner: &StepRunner,
+    probe: &ChainProbe,
+    mut states: Vec<NodeState>,
+    absent: usize,
+    needs_network: bool,
+) -> Diagnostics {
+    let started_ms = runner.now_ms();
+    let mut progress = probe.progress(runner, &states, absent).await;
+    let mut notes = Diagnostics::new();
+    if progress == Progress::Advancing {
+        notes.extend(pool::empty_blocks(runner, probe, &states).await);
+    } else if let Progress::Stalled(_) = progress
+        && let Some(node) = states.iter().find(|state| state.has_pending)
+        && let Some(waiting) = pool::executable(runner, probe, node).await
+    {
+        if let Some(cause) = pool::endless_loop(runner, probe, &node.id, &waiting).await {
+            return vec![cause];
+        }
+        // A transaction that cannot be executed does not trigger a block.
+        if waiting.is_empty() && !probe.timing.is_regular() {
+            for state in &mut states {
+                state.has_pending = false;
+            }
+            progress = probe.progress(runner, &states, absent).await;
+        }
+    }
+    notes.extend(if needs_network {
+        joined::progress_note(started_ms, probe, &states, progress)
+    } else {
+        stall(probe, &states, progress)
+    });
+    notes
+}
+
+/// The note for nodes that import old blocks. Applications cannot use nodes that are far behind.
+fn catching_up(probe: &ChainProbe, message: String, is_far: bool) -> Diagnostic {
+    if !is_far {
+        return warning("behind", "", message);
+    }
+    let hint = format!(
+        "wait, and check again: {} --probe",
+        probe.nodes.chain_command("status")
+    );
+    error("behind", "", message).hint(hint)
 }
 
 fn fork_errors(probe: &ChainProbe, fork: &Fork) -> Diagnostics {
@@ -192,7 +249,7 @@ fn stall_remedy(probe: &ChainProbe) -> String {
     }
 }
 
-/// An error for each node that is behind and imports no blocks, and a warning for each node that is still catching up.
+/// An error for each node that is behind and imports no blocks, and a note for each node that is still catching up.
 async fn lagging_nodes(
     runner: &StepRunner,
     probe: &ChainProbe,
@@ -218,7 +275,7 @@ async fn lagging_nodes(
             if stuck.len() < count && is_behind(&now) {
                 let (name, position) = describe(&now);
                 let message = format!("{name} is catching up ({position})");
-                notes.push(warning("behind", "", message));
+                notes.push(catching_up(probe, message, top - now.height > FAR_BEHIND));
             }
         }
     }

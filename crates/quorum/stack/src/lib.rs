@@ -2,7 +2,7 @@
 //!
 //! One pod per node: the client and, if the chain has one, a privacy manager beside it. The stack decides which subjects the
 //! chain has ([`Network::expand`]) and renders what belongs to no single role: Services, Ingresses, the `NetworkPolicy`, and the
-//! labels that they select pods by. It has the operations `status`, `health`, `observe`, `catch-up`, `connect` and `endpoints`. What differs between
+//! labels that they select pods by. It has the operations `status`, `health`, `test`, `observe`, `catch-up`, `connect` and `endpoints`. What differs between
 //! clients it knows by their facts and ports.
 
 mod connect;
@@ -22,6 +22,7 @@ mod policy;
 mod rpc_service;
 mod status;
 mod support;
+mod test_transaction;
 
 use std::collections::BTreeMap;
 
@@ -127,6 +128,7 @@ impl Operate for RunningOperation {
             "observe" => observe::start(topology, &request, host)?,
             gate::NAME => gate::start(topology, request, host)?,
             health::NAME => health::start(topology, &request, host)?,
+            test_transaction::NAME => test_transaction::start(topology, &request, host)?,
             _ => status::start(topology, request, host),
         }))
     }

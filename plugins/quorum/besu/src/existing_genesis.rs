@@ -13,7 +13,7 @@ use quorum_service::facts::ConsensusFacts;
 use quorum_service::fault::{at as fault_at, refuse, refuse_with};
 use quorum_service::genesis_settings::{Settings, ignored};
 use quorum_service::member::MILLIS_PER_SECOND;
-use quorum_service::{Nodes, funded_account};
+use quorum_service::{Nodes, funded_account, gas_limit};
 use serde_json::Value;
 
 use crate::fork::Fork;
@@ -165,7 +165,10 @@ fn ignored_options(
 ) -> Result<Diagnostics, Diagnostics> {
     let defaults = Options::default();
     let mut warnings = Vec::new();
-    if ![defaults.gas_limit, block.gas_limit].contains(&options.gas_limit) {
+    if options
+        .gas_limit
+        .is_some_and(|gas| ![gas_limit::PREVIOUS, block.gas_limit].contains(&gas))
+    {
         warnings.push(ignored(
             "gasLimit",
             &format!("the genesis file sets {}", block.gas_limit),

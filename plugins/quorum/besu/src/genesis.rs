@@ -11,7 +11,7 @@ use quorum_service::facts::{
     self, ClientChain, ClientVotes, ConsensusFacts, ProposerPolicy, VoteMethods,
 };
 use quorum_service::fault::{at as fault_at, refuse, refuse_with};
-use quorum_service::{CHAIN, CONSENSUS, Nodes, alloc, funded_account};
+use quorum_service::{CHAIN, CONSENSUS, Nodes, alloc, funded_account, gas_limit};
 use serde::Serialize;
 use serde_json::{Map, Value, json};
 
@@ -199,6 +199,7 @@ fn generate(
     );
     let balance = options.balance()?;
     let mut funded = Vec::from_iter(funded_account::address(at)?);
+    funded.extend(funded_account::test_address(at)?);
     for account in &options.accounts {
         funded.push(Address::checked(account).map_err(fault_at("account", "/accounts"))?);
     }
@@ -208,12 +209,18 @@ fn generate(
             .or_insert_with(|| Allocation::of(balance));
     }
     let allocations = Vec::from_iter(allocations);
+    let default = if gas_limit::has_previous_default(nodes, at) {
+        gas_limit::PREVIOUS
+    } else {
+        gas_limit::DEFAULT
+    };
+    let gas_limit = options.gas_limit.unwrap_or(default);
     let fields = &consensus.genesis;
     let mut genesis = json!({
         "config": config,
         "nonce": "0x0",
         "timestamp": format!("{TIMESTAMP:#x}"),
-        "gasLimit": format!("{:#x}", options.gas_limit),
+        "gasLimit": format!("{gas_limit:#x}"),
         "difficulty": fields.difficulty,
         "mixHash": fields.mix_hash,
         "coinbase": format!("0x{}", "0".repeat(40)),

@@ -10,6 +10,7 @@ use quorum_formats::genesis::block::Block;
 use quorum_formats::genesis::summary::{Kind, MemberSource, Summary};
 use quorum_service::facts::ConsensusFacts;
 use quorum_service::fault::{at as fault_at, refuse_with};
+use quorum_service::gas_limit;
 use quorum_service::member::MILLIS_PER_SECOND;
 use quorum_service::transitions::{block_of, take, take_list, with_config};
 use serde_json::{Map, Value, json};
@@ -32,9 +33,6 @@ const SAME: [&str; 10] = [
     "berlinBlock",
 ];
 
-/// GoQuorum jumps to this gas limit from any below it; Besu allows a change of 1/1024 in a block.
-const LEAST_GAS_LIMIT: u64 = 700_000_000;
-
 /// The file for Besu. `consensus` says what GoQuorum was told by flags.
 pub fn translate(text: &str, consensus: &ConsensusFacts) -> Result<String, Diagnostics> {
     let summary = Summary::parse(text).map_err(fault_at("genesis", PATH))?;
@@ -43,9 +41,11 @@ pub fn translate(text: &str, consensus: &ConsensusFacts) -> Result<String, Diagn
         return Err(impossible("lists its initial validators in `config`"));
     }
     let block = Block::parse(text).map_err(fault_at("genesis", PATH))?;
-    if block.gas_limit < LEAST_GAS_LIMIT {
+    // Besu allows a change of only 1/1024 per block.
+    let minimum = gas_limit::lowered_minimum(text).unwrap_or(gas_limit::GOQUORUM_MINIMUM);
+    if block.gas_limit < minimum {
         return Err(impossible(&format!(
-            "has a gas limit of {}, which GoQuorum raised to {LEAST_GAS_LIMIT} in one block",
+            "has a gas limit of {}, which GoQuorum raised to {minimum} in one block",
             block.gas_limit
         )));
     }

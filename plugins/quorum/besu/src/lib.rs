@@ -15,6 +15,7 @@ mod keys;
 mod node;
 mod operations;
 mod options;
+mod pool;
 mod schedule;
 mod transitions;
 mod upgrade;

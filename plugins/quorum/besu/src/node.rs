@@ -19,7 +19,7 @@ use serde_json::{Value, json};
 
 use crate::discovery::Discovery;
 use crate::options::{CHAIN_ID_CLAIM, CONTAINER, Options};
-use crate::{genesis, keys, schedule};
+use crate::{genesis, keys, pool, schedule};
 
 /// The folder of the chain.
 const DATA: &str = "/var/lib/besu";
@@ -53,9 +53,6 @@ const START_PROBES: u32 = 600;
 /// The same for a node that imports and executes all blocks: one week.
 const IMPORT_PROBES: u32 = 604_800;
 
-/// The first release that can save its transaction pool at shutdown.
-const FIRST_WITH_SAVED_POOL: Version = Version::new(23, 4, 0);
-
 /// The port of GraphQL, which is open where the user wants it.
 const GRAPHQL_PORT: u16 = 8547;
 
@@ -83,7 +80,7 @@ pub fn ports() -> Vec<Port> {
 /// What the container asks for: the start script gives half of the memory to the heap.
 pub fn resources() -> Value {
     json!({
-        "requests": {"cpu": "100m", "memory": "1536Mi"},
+        "requests": {"cpu": "200m", "memory": "1536Mi"},
         "limits": {"memory": "1536Mi"},
     })
 }
@@ -166,11 +163,12 @@ pub fn render_node(nodes: &Nodes, at: &CallContext<'_>) -> Result<Rendered, Diag
     }));
     let discovery = Discovery::of(&options);
     let peering = discovery.arguments(bootnodes::advertised_host(nodes, node));
+    let pool = pool::arguments(&options, consensus.block_period_ms, version.as_ref());
     let mut client = json!({
         "name": CONTAINER,
         "image": at.image(CONTAINER),
         "command": ["sh", format!("{FILES}/{script}")],
-        "args": arguments(&options, &chain, &consensus.kind, nodes, version.as_ref(), &peering),
+        "args": arguments(&options, &chain, &consensus.kind, nodes, &pool, &peering),
         "env": [
             {"name": "CHAIN_DATA", "value": DATA},
             {"name": "CHAIN_NODES", "value": format!("{FILES}/nodes/{LIST}")},
@@ -244,7 +242,7 @@ fn arguments(
     chain: &ClientChain,
     kind: &str,
     nodes: &Nodes,
-    version: Option<&Version>,
+    pool: &[(&str, String)],
     peering: &[(&str, String)],
 ) -> Vec<String> {
     let api = genesis::namespace(kind).to_ascii_uppercase();
@@ -272,15 +270,16 @@ fn arguments(
         &options.storage_format.to_ascii_uppercase(),
     );
     set("min-gas-price", &options.min_gas_price.to_string());
-    // Without this, a restart drops accepted transactions, and the gap blocks all later nonces of their senders.
-    if version.is_none_or(|version| *version >= FIRST_WITH_SAVED_POOL) {
-        set("tx-pool-enable-save-restore", "true");
+    for (name, value) in pool {
+        set(name, value);
     }
     set("logging", &options.logging.to_ascii_uppercase());
     set("host-allowlist", "*");
     set("rpc-http-enabled", "true");
     set("rpc-http-host", "0.0.0.0");
     set("rpc-http-api", &apis);
+    // More than the proxy can open. At the limit, Besu also refuses the kubelet's probes.
+    set("rpc-http-max-active-connections", "2560");
     if options.ws {
         set("rpc-ws-enabled", "true");
         set("rpc-ws-host", "0.0.0.0");

@@ -3,10 +3,12 @@
 use chain_plugin_sdk::async_operation::AsyncOperation;
 use chain_plugin_sdk::descriptor::Operation;
 use chain_plugin_sdk::{Diagnostics, Host, Operate, Outcome, Request, Topology, Turn};
+use quorum_formats::transaction::Signed;
 use quorum_service::fault::refuse;
 use quorum_service::metrics;
 use quorum_service::{
-    accept, restart_validators, resync, transition_check, validators, vote, voting,
+    accept, drop_transaction, restart_validators, resync, transition_check, validators, vote,
+    voting,
 };
 
 use crate::options::CONTAINER;
@@ -19,6 +21,12 @@ const CHAIN_DATA: &[&str] = &[
     "besu/DATABASE_METADATA.json",
     "besu/VERSION_METADATA.json",
 ];
+
+const SAVED_POOL: drop_transaction::Client = drop_transaction::Client {
+    container: CONTAINER,
+    start_script: "/etc/besu/start.sh",
+    encode: Signed::dump_entry,
+};
 
 /// A running operation.
 #[derive(Debug)]
@@ -38,6 +46,9 @@ impl Operate for RunningOperation {
             upgrade::SCHEDULE => upgrade::schedule(topology, &request, host)?,
             upgrade::CHECK => upgrade::check(topology, request, host)?,
             resync::NAME => resync::start(topology, request, host, CHAIN_DATA)?,
+            drop_transaction::NAME => {
+                drop_transaction::start(topology, &request, host, SAVED_POOL)?
+            }
             restart_validators::NAME => {
                 restart_validators::start(topology, &request, host, CONTAINER)?
             }
@@ -61,6 +72,7 @@ pub fn operations() -> Vec<Operation> {
     all.push(metrics::operation());
     all.push(resync::operation());
     all.push(restart_validators::operation(CONTAINER));
+    all.push(drop_transaction::operation(CONTAINER));
     all.push(accept::operation(
         "run acceptance tests: check that nodes have peers and agree on the genesis block and the chain head",
     ));

@@ -5,7 +5,7 @@ use chain_plugin_sdk::{CallContext, Diagnostics};
 use quorum_formats::quantity::Quantity;
 use quorum_service::fault::at as fault_at;
 use quorum_service::genesis_settings::{Imported, Settings};
-use quorum_service::{alloc, funded_account};
+use quorum_service::{alloc, funded_account, gas_limit};
 use serde::Deserialize;
 use serde_json::{Value, json};
 
@@ -25,9 +25,6 @@ const BALANCE: &str = "1000000000000000000000000000";
 /// The pattern of an account address.
 const ADDRESS: &str = "^0x[0-9a-fA-F]{40}$";
 
-/// Gas limit of the genesis block.
-const GAS_LIMIT: u64 = 0xE000_0000;
-
 /// The options.
 #[derive(Debug, Clone, SmartDefault, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", default)]
@@ -46,10 +43,12 @@ pub struct Options {
     #[default(BALANCE.to_owned())]
     #[schemars(pattern("^(0x[0-9a-fA-F]+|[0-9]+)$"), extend("x-chain-fixed" = true))]
     pub balance: String,
-    /// gas limit of the genesis block
-    #[default(GAS_LIMIT)]
-    #[schemars(range(min = 5000, max = MAX_SAFE_INTEGER), extend("x-chain-fixed" = true))]
-    pub gas_limit: u64,
+    /// gas limit of the genesis block (default: 100000000; higher with Raft, or GoQuorum before 22.7)
+    #[schemars(range(min = 5000, max = MAX_SAFE_INTEGER), extend("x-chain-fixed" = true, "x-chain-previous-default" = gas_limit::PREVIOUS))]
+    pub gas_limit: Option<u64>,
+    /// block gas limit that the validators approach, by 1/1024 per block (default: keep the current limit)
+    #[schemars(range(min = 1_000_000, max = MAX_SAFE_INTEGER))]
+    pub target_gas_limit: Option<u64>,
     /// maximum size of a deployed contract, in bytes (default: 24576)
     #[schemars(range(min = 1, max = i32::MAX), extend("x-chain-fixed" = true))]
     pub contract_size_limit: Option<u64>,

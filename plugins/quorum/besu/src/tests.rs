@@ -368,7 +368,7 @@ fn defaults_of_the_schema_are_those_of_the_options() {
 }
 
 #[test]
-fn the_script_waits_for_names_and_gives_besu_addresses() {
+fn the_script_resolves_names_and_removes_a_dropped_transaction() {
     use std::os::unix::fs::PermissionsExt as _;
     let folder = tempfile::tempdir().unwrap();
     let home = folder.path();
@@ -391,6 +391,8 @@ fn the_script_waits_for_names_and_gives_besu_addresses() {
     )
     .unwrap();
     std::fs::write(home.join("start.sh"), include_str!("start.sh")).unwrap();
+    std::fs::write(home.join("txpool.dump"), "127lwQE=\n127rggLA\n").unwrap();
+    std::fs::write(home.join("drop-transaction"), "ggLA\n").unwrap();
     let path = std::env::var("PATH").unwrap_or_default();
     let output = std::process::Command::new("sh")
         .arg(home.join("start.sh"))
@@ -407,6 +409,10 @@ fn the_script_waits_for_names_and_gives_besu_addresses() {
     assert!(said.contains("left out: gone"), "{said}");
     let started = String::from_utf8_lossy(&output.stdout);
     assert_eq!(started, "-Xmx768m --host-allowlist=*\n");
+    assert_eq!(
+        std::fs::read(home.join("txpool.dump")).unwrap(),
+        b"127lwQE=\n"
+    );
     let given = std::fs::read_to_string(home.join("static-nodes.json")).unwrap();
     let given: Value = from_str(&given).unwrap();
     assert_eq!(

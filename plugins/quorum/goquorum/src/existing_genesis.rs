@@ -15,7 +15,7 @@ use quorum_service::bootnodes::joins_network;
 use quorum_service::facts::ConsensusFacts;
 use quorum_service::fault::{at as fault_at, refuse, refuse_with};
 use quorum_service::genesis_settings::ignored;
-use quorum_service::{Nodes, funded_account};
+use quorum_service::{Nodes, funded_account, gas_limit};
 
 use crate::options::Options;
 
@@ -128,7 +128,10 @@ fn ignored_options(
 ) -> Result<Diagnostics, Diagnostics> {
     let defaults = Options::default();
     let mut notes = Vec::new();
-    if ![defaults.gas_limit, file.gas_limit].contains(&options.gas_limit) {
+    if options
+        .gas_limit
+        .is_some_and(|gas| ![gas_limit::PREVIOUS, file.gas_limit].contains(&gas))
+    {
         notes.push(ignored(
             "gasLimit",
             &format!("the genesis file sets {}", file.gas_limit),

@@ -10,7 +10,7 @@ use quorum_service::facts::{
     self, ClientChain, ClientFacts, ConsensusFacts, ConsensusNode, PrivacyChain,
 };
 use quorum_service::fault::{at as fault_at, refuse, refuse_with};
-use quorum_service::{CHAIN, CLIENT, CONSENSUS, Nodes, PRIVACY, funded_account};
+use quorum_service::{CHAIN, CLIENT, CONSENSUS, Nodes, PRIVACY, funded_account, gas_limit};
 use serde::Deserialize;
 
 use crate::chain_facts::ChainFacts;
@@ -23,6 +23,9 @@ pub const FILE: &str = "genesis.json";
 
 /// The first version of the privacy manager with privacy enhancements.
 const FIRST_WITH_ENHANCEMENTS: Version = Version::new(1, 0, 0);
+
+/// The first version in which a transition sets the minimum gas limit.
+const FIRST_WITH_MINIMUM_GAS: Version = Version::new(22, 7, 0);
 
 /// The first version with the EVM of Istanbul.
 const FIRST_WITH_ISTANBUL: Version = Version::new(2, 6, 0);
@@ -53,6 +56,7 @@ pub fn configured(nodes: &Nodes, at: &CallContext<'_>) -> Result<Configured, Dia
         enhanced,
         notes,
     } = genesis_info;
+    let gas_limit = gas_limit::lowered_minimum(&text);
     let mut files = vec![Blob {
         name: FILE.to_owned(),
         bytes: text.into_bytes(),
@@ -80,6 +84,7 @@ pub fn configured(nodes: &Nodes, at: &CallContext<'_>) -> Result<Configured, Dia
         members_method: consensus_config::members_method(&consensus.kind).map(str::to_owned),
     };
     let own = ChainFacts {
+        gas_limit,
         request_timeout_ms: consensus_config::timeout_of_flag(&consensus)
             .filter(|_| timeout_by_flag),
         signers_unlocked: (consensus.kind == "clique").then_some(true),
@@ -147,6 +152,22 @@ fn generate(
     if config.multiple_private_states {
         check_private_states(at)?;
     }
+    // Raft ignores a lower minimum, and has no time limit for a block.
+    let can_lower = consensus.kind != "raft"
+        && *version >= FIRST_WITH_MINIMUM_GAS
+        && !gas_limit::has_previous_default(nodes, at);
+    let default = if can_lower {
+        gas_limit::DEFAULT
+    } else {
+        gas_limit::PREVIOUS
+    };
+    let gas_limit = options.gas_limit.unwrap_or(default);
+    if let Some(first) = config.transitions.first_mut()
+        && can_lower
+        && gas_limit < gas_limit::GOQUORUM_MINIMUM
+    {
+        first.miner_gas_limit = Some(gas_limit);
+    }
     let fields = &consensus.genesis;
     let genesis = Genesis {
         difficulty: fields
@@ -160,7 +181,7 @@ fn generate(
             .map_err(fault_at("mix-hash", ""))?,
         extra_data: hex::decode(fields.extra_data.trim_start_matches("0x"))
             .map_err(fault_at("extra-data", ""))?,
-        gas_limit: options.gas_limit,
+        gas_limit,
         ..Genesis::new(config, &[], alloc(nodes, at, options)?)
     };
     genesis.check(version).map_err(fault_at("genesis", ""))?;

@@ -140,7 +140,7 @@ pub fn render_node(nodes: &Nodes, at: &CallContext<'_>) -> Result<Rendered, Diag
     let mut arguments = flags.arguments(&version);
     let later_rules = transitions::of_node(at, &consensus, &version)?;
     let rules = later_rules.as_deref().unwrap_or_default();
-    arguments.extend(transitions::arguments(rules));
+    arguments.extend(transitions::arguments(rules, own.gas_limit));
     let timing = BlockTiming::of(&consensus, ClientPace::of(at)?);
     arguments.extend(recommit::argument(&options, &consensus, rules, timing));
     arguments.extend(further);
@@ -153,10 +153,8 @@ pub fn render_node(nodes: &Nodes, at: &CallContext<'_>) -> Result<Rendered, Diag
         json!({"name": "GENESIS_HASH", "value": chain.genesis_hash}),
         json!({"name": "PRIVATE_CONFIG", "value": private_config(socket.as_deref())}),
     ];
-    if consensus.kind == "raft" {
-        let own: ClientFacts = at.fact(&node.id, CLIENT)?;
-        environment.push(json!({"name": "THIS_ENODE", "value": own.node_id}));
-    }
+    let identity: ClientFacts = at.fact(&node.id, CLIENT)?;
+    environment.push(json!({"name": "THIS_ENODE", "value": identity.node_id}));
     if let Some(number) = member.member_number {
         environment.push(json!({"name": "CHAIN_MEMBER", "value": number.to_string()}));
     }

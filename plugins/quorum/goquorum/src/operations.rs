@@ -5,12 +5,13 @@ pub mod script;
 use chain_plugin_sdk::async_operation::AsyncOperation;
 use chain_plugin_sdk::descriptor::{Need, Operation, Phase};
 use chain_plugin_sdk::{Diagnostics, Host, Operate, Outcome, Request, Topology, Turn};
+use quorum_formats::transaction::Signed;
 use quorum_service::container::need;
 use quorum_service::fault::refuse;
 use quorum_service::metrics;
 use quorum_service::{
-    CHAIN, CONSENSUS, PRIVACY, accept, contract, restart_validators, resync, timeout,
-    transition_check, validators, vote, voting,
+    CHAIN, CONSENSUS, PRIVACY, accept, contract, drop_transaction, restart_validators, resync,
+    timeout, transition_check, validators, vote, voting,
 };
 use serde_json::json;
 
@@ -18,6 +19,12 @@ use crate::options::CONTAINER;
 
 /// The client's folder on the data volume. The privacy manager's folder is next to it.
 const CHAIN_DATA: &[&str] = &["dd"];
+
+const SAVED_POOL: drop_transaction::Client = drop_transaction::Client {
+    container: CONTAINER,
+    start_script: "/opt/quorum/start.sh",
+    encode: Signed::journal_entry,
+};
 
 /// A running operation.
 #[derive(Debug)]
@@ -38,6 +45,9 @@ impl Operate for RunningOperation {
             "accept" => accept::start(topology, &request, host)?,
             transition_check::NAME => transition_check::start(topology, &request, host)?,
             resync::NAME => resync::start(topology, request, host, CHAIN_DATA)?,
+            drop_transaction::NAME => {
+                drop_transaction::start(topology, &request, host, SAVED_POOL)?
+            }
             restart_validators::NAME => {
                 restart_validators::start(topology, &request, host, CONTAINER)?
             }
@@ -79,7 +89,7 @@ pub fn operations() -> Vec<Operation> {
         transition_check::operation(),
         metrics::operation(),
         resync::operation(),
-        restart_validators::operation(CONTAINER),
+        restart_validators::operation(CONTAINER), drop_transaction::operation(CONTAINER),
         of_node(
             "exec-js",
             "evaluate a JavaScript expression in the console of a node",

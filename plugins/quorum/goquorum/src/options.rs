@@ -3,11 +3,12 @@
 use chain_plugin_sdk::schema::{self, JsonSchema, MAX_SAFE_INTEGER, SmartDefault, schemars};
 use chain_plugin_sdk::{CallContext, Diagnostics};
 use quorum_formats::account::Password;
-use quorum_formats::genesis::{BALANCE, GAS_LIMIT};
+use quorum_formats::genesis::BALANCE;
 use quorum_formats::keystore::Derivation;
 use quorum_formats::quantity::Quantity;
 use quorum_formats::version::Version;
 use quorum_service::fault::{at as fault_at, refuse_with};
+use quorum_service::gas_limit;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
@@ -51,10 +52,9 @@ pub struct Options {
     #[default(BALANCE.to_owned())]
     #[schemars(pattern("^(0x[0-9a-fA-F]+|[0-9]+)$"), extend("x-chain-fixed" = true))]
     pub balance: String,
-    /// gas limit of the genesis block
-    #[default(GAS_LIMIT)]
-    #[schemars(range(min = 5000, max = MAX_SAFE_INTEGER), extend("x-chain-fixed" = true))]
-    pub gas_limit: u64,
+    /// gas limit of the genesis block (default: 100000000; higher with Raft, or GoQuorum before 22.7)
+    #[schemars(range(min = 5000, max = MAX_SAFE_INTEGER), extend("x-chain-fixed" = true, "x-chain-previous-default" = gas_limit::PREVIOUS))]
+    pub gas_limit: Option<u64>,
     /// scrypt parameters for new keystore files; light is sufficient, because the passwords are random
     pub keystore: ScryptStrength,
     /// client version, if the image tag does not contain one

@@ -11,6 +11,7 @@ use quorum_formats::genesis::transition::{Algorithm, Transition as Entry};
 use quorum_formats::version::Version;
 use quorum_service::facts::ConsensusFacts;
 use quorum_service::fault::{at as fault_at, refuse, refuse_with};
+use quorum_service::gas_limit::GOQUORUM_MINIMUM;
 pub use quorum_service::transitions::FILE;
 use quorum_service::transitions::{self, PATH, Transition, block_of, take_list};
 use quorum_service::{CHAIN, CONSENSUS};
@@ -33,10 +34,7 @@ const SINCE: [(&str, Version); 6] = [
     ("gasLimit", Version::new(22, 7, 0)),
 ];
 
-/// The gas limit below which the client goes only when it is told to.
-const LEAST_GAS_LIMIT: u64 = 700_000_000;
-
-/// The gas limit above which it goes only when it is told to.
+/// The gas limit above which the client goes only when it is told to.
 const MOST_GAS_LIMIT: u64 = 800_000_000;
 
 /// A block that no chain reaches.
@@ -73,11 +71,14 @@ pub fn of_node(
     Ok(all)
 }
 
-/// The bounds of the client between which a gas limit has an effect, where its own are too narrow.
-pub fn arguments(all: &[Transition]) -> Vec<String> {
-    let limits = || all.iter().filter_map(|it| it.gas_limit);
-    let least = limits().min().filter(|it| *it < LEAST_GAS_LIMIT);
-    let most = limits().max().filter(|it| *it > MOST_GAS_LIMIT);
+/// The bounds of the client between which a gas limit has an effect, where its own are too narrow. With `initial`, the
+/// lowered limit of the genesis file, full blocks do not raise the limit.
+pub fn arguments(all: &[Transition], initial: Option<u64>) -> Vec<String> {
+    let limits = || all.iter().filter_map(|it| it.gas_limit).chain(initial);
+    let least = limits().min().filter(|it| *it < GOQUORUM_MINIMUM);
+    let most = limits()
+        .max()
+        .filter(|it| initial.is_some() || *it > MOST_GAS_LIMIT);
     let least = least.map(|it| format!("--miner.gastarget={it}"));
     let most = most.map(|it| format!("--miner.gaslimit={it}"));
     least.into_iter().chain(most).collect()

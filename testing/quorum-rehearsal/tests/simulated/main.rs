@@ -9,4 +9,5 @@
 mod contracts;
 mod looking;
 mod membership;
+mod transactions;
 mod votes;

@@ -1,7 +1,7 @@
 //! Health checks for a chain that joins a running network, and depends on that network's validators for its blocks.
 
 use chain_plugin_sdk::async_operation::{StepRunner, join_all};
-use chain_plugin_sdk::{Diagnostic, error, warning};
+use chain_plugin_sdk::{Diagnostic, error};
 use quorum_service::probe::{CLOCK_SKEW_MS, ChainProbe, NodeState, Progress};
 use quorum_service::quorum::needed;
 
@@ -39,7 +39,7 @@ pub async fn disconnected(
 
 /// The note for nodes that are still downloading old blocks, or that receive no blocks.
 pub fn progress_note(
-    runner: &StepRunner,
+    now_ms: u64,
     probe: &ChainProbe,
     states: &[NodeState],
     progress: Progress,
@@ -56,9 +56,9 @@ pub fn progress_note(
         return Some(error("stalled", "", message).hint(hint));
     }
     let gap = probe.timing.max_gap_ms(false, 1)?;
-    let age = runner.now_ms().saturating_sub(top.time_ms);
+    let age = now_ms.saturating_sub(top.time_ms);
     (age > gap.saturating_add(CLOCK_SKEW_MS)).then(|| {
         let message = format!("the nodes are catching up with the network (block {height})");
-        warning("behind", "", message)
+        super::catching_up(probe, message, progress == Progress::Advancing)
     })
 }

@@ -65,7 +65,7 @@ fn vector_every_fork_has_the_hash_that_besu_computes() {
     ] {
         let address = [item(funded_account::ADDRESS, FUNDED, false)];
         let host = host(&consensus(kind), 4).kept(CHAIN, CLIENT, &address);
-        let options = json!({"fork": fork, "alloc": {format!("0x{:040}", 1000): contract}});
+        let options = json!({"fork": fork, "gasLimit": 0xE000_0000_u64, "alloc": {format!("0x{:040}", 1000): contract}});
         let (genesis, facts, _) = created(&host, &options, "26.8.0");
         assert_eq!(facts["genesisHash"], hash, "{kind} {fork}: {genesis}");
     }
@@ -136,4 +136,17 @@ fn a_contract_size_limit_that_prevents_deployments_gets_a_warning() {
             .message
             .contains("creation code to 49152 bytes")
     );
+}
+
+#[test]
+fn the_default_gas_limit_depends_on_the_release_that_generated_the_keys() {
+    for (version, limit) in [("2", 0xE000_0000_u64), ("3", 100_000_000)] {
+        let keys = [
+            item(keys::NODE_ID, "", false),
+            item("keys-version", version, false),
+        ];
+        let host = host(&consensus("qbft"), 4).kept("node/node0", CLIENT, &keys);
+        let (genesis, ..) = created(&host, &json!({}), "26.8.0");
+        assert_eq!(genesis["gasLimit"], format!("{limit:#x}"));
+    }
 }

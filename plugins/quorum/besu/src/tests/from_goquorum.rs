@@ -9,7 +9,8 @@ use super::*;
 fn validators_need_not_be_those_of_block_0() {
     let (mut file, _) = configured(&consensus("qbft"), &json!({})).unwrap();
     file["extraData"] = json!(IBFT2_EXTRA_DATA);
-    file["config"]["transitions"] = json!([{"block": 0, "contractsizelimit": 32}]);
+    file["config"]["transitions"] =
+        json!([{"block": 0, "contractsizelimit": 32, "miner.gaslimit": 100_000_000}]);
     let options = json!({"genesis": file.to_string(), "fromGoquorum": true});
     let (made, _) = configured(&consensus("qbft"), &options).unwrap();
     assert_eq!(made["config"]["contractSizeLimit"], 32768);

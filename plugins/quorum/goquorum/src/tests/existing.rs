@@ -358,7 +358,7 @@ fn a_later_change_to_qbft_is_written_as_the_version_reads_it() {
     let new = config("q:24.4.1").unwrap();
     assert_eq!(
         new["transitions"],
-        json!([{"block": 0, "contractsizelimit": 32}, {"block": 100, "algorithm": "qbft"}])
+        json!([{"block": 0, "contractsizelimit": 32, "miner.gaslimit": 100_000_000}, {"block": 100, "algorithm": "qbft"}])
     );
     assert_eq!(
         config("q:21.10.0").unwrap()["istanbul"]["testQBFTBlock"],

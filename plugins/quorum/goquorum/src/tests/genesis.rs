@@ -121,7 +121,6 @@ fn common(genesis: &Value, facts: &ClientChain, nodes: u32) {
         assert_eq!(account["balance"], "1000000000000000000000000000");
     }
     assert_eq!(genesis["coinbase"], format!("0x{}", "0".repeat(40)));
-    assert_eq!(genesis["gasLimit"], "0xe0000000");
     assert_eq!(genesis["nonce"], "0x0");
     assert_eq!(genesis["timestamp"], "0x0");
     assert_eq!(genesis["parentHash"], format!("0x{VANITY}"));
@@ -139,10 +138,7 @@ fn common(genesis: &Value, facts: &ClientChain, nodes: u32) {
         assert_eq!(config[fork], 0, "{fork}");
     }
     assert_eq!(config["isQuorum"], true);
-    assert_eq!(
-        config["transitions"],
-        json!([{"block": 0, "contractsizelimit": 32}])
-    );
+    assert_eq!(config["transitions"][0]["contractsizelimit"], 32);
     assert_eq!(config["chainId"], facts.chain_id);
     assert_eq!(facts.network_id, facts.chain_id);
 }
@@ -361,4 +357,27 @@ fn half_a_second_between_blocks_is_no_number_of_seconds() {
             .message
             .contains("must be a whole number of seconds, found 500 ms")
     );
+}
+
+#[test]
+fn the_gas_limit_is_lowered_if_the_client_can_hold_it() {
+    let previous = ("0xe0000000", None);
+    for (kind, tag, keys_version, expected) in [
+        ("qbft", "24.4.1", "3", ("0x5f5e100", Some(100_000_000))),
+        ("qbft", "24.4.1", "2", previous),
+        ("qbft", "22.4.4", "3", previous),
+        ("raft", "24.4.1", "3", previous),
+    ] {
+        let keys = [("node-id", ""), ("keys-version", keys_version)];
+        let keys =
+            keys.map(|(name, text)| quorum_service::descriptor::text_item(name, text, false));
+        let host = host(&consensus(kind, 4), 4).kept("node/node0", CLIENT, &keys);
+        let (genesis, ..) = configured(&host, 4, &json!({}), &format!("quorum:{tag}")).unwrap();
+        let minimum = genesis["config"]["transitions"][0]["miner.gaslimit"].as_u64();
+        assert_eq!(
+            (genesis["gasLimit"].as_str().unwrap(), minimum),
+            expected,
+            "{kind} {tag}"
+        );
+    }
 }

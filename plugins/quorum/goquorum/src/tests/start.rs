@@ -184,3 +184,53 @@ fn the_client_waits_for_the_privacy_manager() {
         "the chain is made before the socket is there"
     );
 }
+
+#[test]
+fn a_dropped_transaction_is_removed_from_the_journal() {
+    let node = Node::new();
+    let (journal, request) = (
+        node.at("dd/geth/transactions.rlp"),
+        node.at("dd/drop-transaction"),
+    );
+    fs::create_dir(node.at("dd/geth")).unwrap();
+    fs::write(&journal, b"\xc2\0\n\xc1\x01\xc2\0\n\xc1\x02").unwrap();
+    fs::write(&request, "c2000a\n").unwrap();
+    assert!(node.start(&[]).status.success());
+    assert_eq!(fs::read(journal).unwrap(), b"\xc1\x01\xc1\x02");
+    assert!(!request.exists());
+}
+
+#[test]
+fn a_node_waits_a_limited_time_for_the_earlier_nodes_of_its_namespace() {
+    let node = Node::new();
+    let list = [
+        "aa@demo-a",
+        "bb@other.example",
+        "cc@demo-c",
+        "dd@demo-d",
+        "ee@demo-e",
+    ];
+    let list = list.map(|entry| format!("\"enode://{entry}:30303?discport=0\",\n"));
+    fs::write(node.at("nodes.json"), list.concat()).unwrap();
+    // Only demo-a answers, and each request takes 7 s on this clock.
+    for (name, script) in [
+        (
+            "wget",
+            r#"echo "$4" >>told; [ "$4" = http://demo-a:8545/ ]"#,
+        ),
+        ("date", "echo $((7 * $(wc -l <told)))"),
+    ] {
+        let path = node.at("bin").join(name);
+        fs::write(
+            &path,
+            format!("#!/bin/sh\ncd {}\n{script}\n", node.at("").display()),
+        )
+        .unwrap();
+        fs::set_permissions(path, fs::Permissions::from_mode(0o755)).unwrap();
+    }
+    let (first, silent) = ("http://demo-a:8545/", "http://demo-c:8545/");
+    assert!(node.start(&[("THIS_ENODE", "dd")]).status.success());
+    assert_eq!(node.told()[1..], [first, silent, silent, "--datadir dd"]);
+    assert!(node.start(&[("THIS_ENODE", "cc")]).status.success());
+    assert_eq!(node.told()[5..], [first, "--datadir dd"]);
+}

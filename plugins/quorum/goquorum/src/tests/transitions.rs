@@ -72,7 +72,7 @@ fn transitions_follow_those_of_the_genesis_file_in_the_order_of_their_blocks() {
     assert_eq!(
         config("qbft", &all, NEWEST).unwrap()["transitions"],
         json!([
-            {"block": 0, "contractsizelimit": 32},
+            {"block": 0, "contractsizelimit": 32, "miner.gaslimit": 100_000_000},
             {"block": 500, "blockperiodseconds": 2, "emptyblockperiodseconds": 60},
             {
                 "block": 900, "contractsizelimit": 64, "miner.gaslimit": 900_000_000,

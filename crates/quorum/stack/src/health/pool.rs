@@ -1,0 +1,226 @@
+//! Finds transactions that the validators could execute, but do not commit.
+
+use std::cmp::Reverse;
+
+use chain_plugin_sdk::async_operation::{Retry, StepRunner};
+use chain_plugin_sdk::{Diagnostic, error, warning};
+use quorum_service::probe::{ChainProbe, MAX_WATCH_MS, NodeState, POLL_INTERVAL_MS};
+use quorum_service::rpc::{self, RpcError};
+use quorum_service::{CLIENT, drop_transaction, gas_limit};
+use serde_json::{Value, json};
+
+/// The code of the errors.
+const CODE: &str = "stuck-transactions";
+
+/// How many blocks a transaction may miss. GoQuorum builds each block one period in advance.
+const MISSED_BLOCKS: u64 = 2;
+
+/// How many senders are examined. Besu accepts 1024 calls in a batch.
+const MAX_SENDERS: usize = 500;
+
+/// How many transactions are simulated to find an endless loop.
+const MAX_SIMULATED: usize = 32;
+
+/// A transaction with less gas is too short to delay a block.
+const HEAVY_GAS: u128 = 30_000_000;
+
+/// A transaction in the result of `txpool_content`.
+pub struct Pending(Value);
+
+impl Pending {
+    fn text(&self, key: &str) -> &str {
+        self.0.get(key).and_then(Value::as_str).unwrap_or_default()
+    }
+
+    fn number(&self, key: &str) -> u128 {
+        self.0.get(key).and_then(rpc::wei).unwrap_or_default()
+    }
+
+    /// The price per gas that the transaction would pay.
+    fn price(&self, base_fee: u128) -> u128 {
+        match self.number("maxFeePerGas") {
+            0 => self.number("gasPrice"),
+            cap => cap.min(base_fee.saturating_add(self.number("maxPriorityFeePerGas"))),
+        }
+    }
+
+    /// The balance that the sender needs.
+    fn cost(&self) -> u128 {
+        let fee = self.price(u128::MAX).saturating_mul(self.number("gas"));
+        fee.saturating_add(self.number("value"))
+    }
+}
+
+/// The transactions in a node's pool that have the right nonce, price and funds for the next block, with the most gas first.
+/// `None` if the node does not report its pool.
+pub async fn executable(
+    runner: &StepRunner,
+    probe: &ChainProbe,
+    node: &NodeState,
+) -> Option<Vec<Pending>> {
+    let (client, id, none) = (probe.client(runner), &node.id, json!([]));
+    let mut content = client.call(id, "", "txpool_content", &none).await.ok()?;
+    let mut senders = Vec::new();
+    for (sender, by_nonce) in content.get_mut("pending")?.as_object_mut()? {
+        let queue = by_nonce.as_object_mut()?.values_mut();
+        let mut queue: Vec<Pending> = queue.map(Value::take).map(Pending).collect();
+        queue.sort_by_cached_key(|pending| pending.number("nonce"));
+        senders.push((json!([sender, "latest"]), queue));
+    }
+    senders.sort_by_cached_key(|(_, queue)| {
+        Reverse(queue.iter().map(|pending| pending.number("gas")).max())
+    });
+    let (accounts, queues): (Vec<_>, Vec<_>) = senders.into_iter().take(MAX_SENDERS).unzip();
+    let nonces = client
+        .call_each(id, "eth_getTransactionCount", accounts.clone())
+        .await
+        .ok()?;
+    let balances = client
+        .call_each(id, "eth_getBalance", accounts)
+        .await
+        .ok()?;
+    let suggested = rpc::wei(&client.call(id, "", "eth_gasPrice", &none).await.ok()?)?;
+    let base_fee = u128::from(node.base_fee);
+    // The suggested price follows recent blocks, even if gas is free. A pool accepts the price 0 only in that case.
+    let is_free = base_fee == 0
+        && queues
+            .iter()
+            .flatten()
+            .any(|pending| pending.price(u128::MAX) == 0);
+    let mut found = Vec::new();
+    for ((queue, nonce), balance) in queues.into_iter().zip(nonces).zip(balances) {
+        let (nonce, balance) = (rpc::wei(&nonce)?, rpc::wei(&balance)?);
+        found.extend((0..).zip(queue).take_while(|(position, pending)| {
+            pending.number("nonce") == nonce.saturating_add(*position)
+                && (is_free || pending.price(base_fee) >= suggested)
+                && pending.cost() <= balance
+                && pending.number("gas") <= node.gas_limit.into()
+        }));
+    }
+    found.sort_by_cached_key(|(position, pending)| (Reverse(pending.number("gas")), *position));
+    Some(found.into_iter().map(|(_, pending)| pending).collect())
+}
+
+/// The error for the first of `waiting` that does not finish within the gas and the time that a node allows for `eth_call`.
+pub async fn endless_loop(
+    runner: &StepRunner,
+    probe: &ChainProbe,
+    id: &str,
+    waiting: &[Pending],
+) -> Option<Diagnostic> {
+    let client = rpc::Client {
+        timeout_ms: rpc::REQUEST_TIMEOUT_MS,
+        ..probe.client(runner)
+    };
+    let heavy = waiting
+        .iter()
+        .filter(|pending| pending.number("gas") > HEAVY_GAS);
+    for pending in heavy.take(MAX_SIMULATED) {
+        let field = |key| pending.0.get(key);
+        let params = json!([{
+            "from": field("from"), "to": field("to"), "value": field("value"), "data": field("input"),
+            "gas": format!("{HEAVY_GAS:#x}"),
+        }, "latest"]);
+        let reason = match client.call(id, "", "eth_call", &params).await {
+            Ok(_) => continue,
+            Err(RpcError::Refused(reason)) => reason.to_lowercase(),
+            Err(RpcError::Unreachable(_)) => return None,
+        };
+        if reason.contains("out of gas") || reason.contains("timeout") {
+            let (hash, sender) = (pending.text("hash"), pending.text("from"));
+            let message = format!(
+                "no transactions are committed: transaction {hash} from {sender} runs too long for a block, and may have an \
+                 endless loop"
+            );
+            return Some(error(CODE, "", message).hint(drop_command(probe, pending)));
+        }
+    }
+    None
+}
+
+fn drop_command(probe: &ChainProbe, pending: &Pending) -> String {
+    probe.nodes.command(&format!(
+        "run {} hash={}",
+        drop_transaction::NAME,
+        pending.text("hash")
+    ))
+}
+
+/// An error if blocks stay empty while a validator has executable transactions. Other nodes are not asked, because they may accept
+/// transactions that the validators refuse.
+pub async fn empty_blocks(
+    runner: &StepRunner,
+    probe: &ChainProbe,
+    states: &[NodeState],
+) -> Option<Diagnostic> {
+    let is_affected = |state: &NodeState| state.has_pending && !state.has_transactions;
+    let mut validators = states
+        .iter()
+        .filter(|state| probe.is_validator(state, &state.id));
+    let id = &validators.find(|state| state.has_pending)?.id;
+    let start = probe.state(runner, id).await.filter(is_affected)?;
+    let waiting = executable(runner, probe, &start).await?;
+    let largest = waiting.first()?;
+    let mut retry = Retry::new(runner, POLL_INTERVAL_MS, MAX_WATCH_MS);
+    let mut stays_pending = async |blocks: u64| {
+        while probe.state(runner, id).await.filter(is_affected)?.height
+            < start.height.saturating_add(blocks)
+        {
+            retry.wait(id, "").await.then_some(())?;
+        }
+        let found = probe
+            .call(
+                runner,
+                id,
+                "eth_getTransactionByHash",
+                &json!([largest.text("hash")]),
+            )
+            .await
+            .ok()?;
+        (found.is_object() && found.get("blockNumber").is_none_or(Value::is_null)).then_some(())
+    };
+    stays_pending(MISSED_BLOCKS).await?;
+    if let Some(note) = endless_loop(runner, probe, id, &waiting).await {
+        return Some(note);
+    }
+    // A transaction that only this validator has must wait for the validator's turn.
+    let blocks = MISSED_BLOCKS + start.validators.len() as u64;
+    stays_pending(blocks).await?;
+    let (name, gas) = (probe.nodes.name(id), largest.number("gas"));
+    let message = format!(
+        "the last {blocks} blocks are empty, but {name} has executable transactions; the largest is {} with {gas} gas",
+        largest.text("hash")
+    );
+    // A loop in a nested call ends in a revert, which the simulation cannot tell from other reverts.
+    let hint = if gas > HEAVY_GAS {
+        drop_command(probe, largest)
+    } else {
+        probe.nodes.command(&format!("logs {name} --tail 20"))
+    };
+    Some(error(CODE, "", message).hint(hint))
+}
+
+/// A warning if the gas limit of a Besu chain is too high, and is not falling. GoQuorum lowers its limit by itself.
+pub async fn high_gas_limit(
+    runner: &StepRunner,
+    probe: &ChainProbe,
+    top: &NodeState,
+) -> Option<Diagnostic> {
+    if probe.nodes.extra.service(CLIENT)?.plugin != "besu" || top.gas_limit <= gas_limit::DEFAULT {
+        return None;
+    }
+    let earlier = top.height.saturating_sub(top.validators.len() as u64);
+    let params = json!([format!("{earlier:#x}"), false]);
+    let block = probe
+        .call(runner, &top.id, "eth_getBlockByNumber", &params)
+        .await
+        .ok()?;
+    (rpc::quantity(block.get("gasLimit")?)? <= top.gas_limit).then(|| {
+        let message = format!(
+            "the block gas limit is {}, so one transaction with an endless loop can block all senders",
+            top.gas_limit
+        );
+        let hint = format!("{} --client-target-gas-limit {}", probe.nodes.chain_command("apply"), gas_limit::DEFAULT);
+        warning("gas-limit", "", message).hint(hint)
+    })
+}

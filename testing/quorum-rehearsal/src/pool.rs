@@ -1,0 +1,184 @@
+//! A model of the transaction pool, which all nodes share: signed transactions, the rules that admit them, and endless loops.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use quorum_formats::transaction::{Signed, TRANSFER_GAS};
+use quorum_service::gas_limit;
+use serde_json::{Value, json};
+
+/// Creation code that never ends: `JUMPDEST PUSH1 0 JUMP`.
+pub const ENDLESS_LOOP: &str = "0x5b600056";
+
+/// A signed transaction.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct Transaction {
+    /// Its hash.
+    pub hash: String,
+    /// The sender, in lower case.
+    pub from: String,
+    /// Its nonce.
+    pub nonce: u64,
+    /// Its gas limit.
+    pub gas: u64,
+    /// Its gas price.
+    pub price: u64,
+    /// Its data.
+    pub input: &'static str,
+    /// The block that contains it.
+    pub block: Option<u64>,
+}
+
+impl Transaction {
+    /// Decodes a legacy transfer from an account to itself.
+    fn decode(raw: &str) -> Option<Self> {
+        let item = quorum_formats::rlp::Item::decode(&hex::decode(raw.get(2..)?).ok()?).ok()?;
+        let field = |index: usize| {
+            Some(hex::encode(
+                item.as_list().ok()?.get(index)?.as_bytes().ok()?,
+            ))
+        };
+        let number = |index| u64::from_str_radix(&format!("0{}", field(index)?), 16).ok();
+        Some(Self {
+            hash: Signed::from_hex(raw)?.hash(),
+            from: format!("0x{}", field(3)?),
+            nonce: number(0)?,
+            price: number(1)?,
+            gas: number(2).filter(|gas| *gas >= TRANSFER_GAS)?,
+            ..Self::default()
+        })
+    }
+
+    /// The hash stands in for the raw transaction.
+    fn to_json(&self) -> Value {
+        json!({
+            "hash": self.hash, "raw": self.hash, "from": self.from, "input": self.input, "nonce": quantity(self.nonce),
+            "gas": quantity(self.gas), "gasPrice": quantity(self.price), "blockNumber": self.block.map(quantity),
+        })
+    }
+}
+
+pub(crate) fn quantity(number: u64) -> Value {
+    json!(format!("{number:#x}"))
+}
+
+/// The pool and the committed transactions.
+#[derive(Debug, Clone, Default)]
+pub struct Pool {
+    /// All transactions, in the order of their arrival.
+    pub transactions: Vec<Transaction>,
+    /// The price that validators require. If it is positive, the pool accepts any positive price.
+    pub min_price: u64,
+    /// The balances in wei.
+    pub balances: BTreeMap<String, u64>,
+    /// The accounts that may send. If there are none, all accounts may send.
+    pub allowed: BTreeSet<String>,
+    /// Whether the validators commit nothing, for a reason that no node reports.
+    pub ignored: bool,
+}
+
+impl Pool {
+    /// The transactions that are in no block.
+    pub fn waiting(&self) -> impl Iterator<Item = &Transaction> {
+        self.transactions.iter().filter(|tx| tx.block.is_none())
+    }
+
+    fn nonce(&self, account: &str) -> u64 {
+        let sent = self.transactions.iter().filter(|tx| tx.from == account);
+        sent.filter(|tx| tx.block.is_some()).count() as u64
+    }
+
+    fn balance(&self, account: &str) -> u64 {
+        self.balances.get(account).copied().unwrap_or_default()
+    }
+
+    /// The hashes of the transactions for the next block. A loop that outlasts the block period leaves the block empty.
+    pub fn select(&self) -> Vec<String> {
+        let is_executable = |tx: &&Transaction| {
+            tx.nonce == self.nonce(&tx.from)
+                && tx.price >= self.min_price
+                && tx.gas * tx.price <= self.balance(&tx.from)
+        };
+        let executable = || self.waiting().filter(is_executable);
+        if self.ignored
+            || executable().any(|tx| tx.input == ENDLESS_LOOP && tx.gas > gas_limit::DEFAULT)
+        {
+            return Vec::new();
+        }
+        executable().map(|tx| tx.hash.clone()).collect()
+    }
+
+    /// Puts the selected transactions into a block.
+    pub fn commit(&mut self, block: u64) {
+        let selected = self.select();
+        for tx in &mut self.transactions {
+            if selected.contains(&tx.hash) {
+                tx.block = Some(block);
+            }
+        }
+    }
+
+    /// Whether a call is about a sender or a transaction of the pool.
+    pub fn knows(&self, params: &Value) -> bool {
+        let key = params
+            .pointer("/0/from")
+            .or(params.get(0))
+            .and_then(Value::as_str);
+        let key = key.unwrap_or_default().to_lowercase();
+        self.transactions
+            .iter()
+            .any(|tx| tx.from == key || tx.hash == key)
+    }
+
+    /// The answer of a node. `None` if the method is not about signed transactions.
+    pub fn answer(&mut self, method: &str, params: &Value) -> Option<Result<Value, String>> {
+        let key = params
+            .get(0)
+            .and_then(Value::as_str)
+            .unwrap_or_default()
+            .to_lowercase();
+        let found = self.transactions.iter().find(|tx| tx.hash == key);
+        Some(Ok(match method {
+            "eth_gasPrice" => quantity(self.min_price),
+            "eth_getBalance" => quantity(self.balance(&key)),
+            "eth_getTransactionCount" => quantity(self.nonce(&key)),
+            "eth_getTransactionByHash" => json!(found.map(Transaction::to_json)),
+            "eth_getTransactionReceipt" => json!(
+                found
+                    .filter(|tx| tx.block.is_some())
+                    .map(Transaction::to_json)
+            ),
+            "eth_sendRawTransaction" => return Some(self.send(&key).map_err(str::to_owned)),
+            "eth_call" if params.pointer("/0/data")? == ENDLESS_LOOP => {
+                return Some(Err("out of gas".to_owned()));
+            }
+            "eth_call" => json!("0x"),
+            "txpool_content" if self.waiting().next().is_some() => {
+                let mut pending: BTreeMap<&str, BTreeMap<u64, Value>> = BTreeMap::new();
+                for tx in self.waiting() {
+                    pending
+                        .entry(&tx.from)
+                        .or_default()
+                        .insert(tx.nonce, tx.to_json());
+                }
+                json!({"pending": pending})
+            }
+            _ => return None,
+        }))
+    }
+
+    fn send(&mut self, raw: &str) -> Result<Value, &'static str> {
+        let tx = Transaction::decode(raw).ok_or("invalid transaction")?;
+        if tx.price == 0 && self.min_price > 0 {
+            return Err("Gas price below configured minimum gas price");
+        }
+        if !self.allowed.is_empty() && !self.allowed.contains(&tx.from) {
+            return Err("Sender account not authorized to send transactions");
+        }
+        if self.transactions.iter().any(|known| known.hash == tx.hash) {
+            return Err("Known transaction");
+        }
+        let hash = json!(tx.hash);
+        self.transactions.push(tx);
+        Ok(hash)
+    }
+}
