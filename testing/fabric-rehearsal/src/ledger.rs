@@ -15,10 +15,12 @@ pub mod update;
 
 mod boot;
 mod call;
+mod gateway;
 mod known;
 mod legacy;
 mod lifecycle;
 mod names;
+mod private_data;
 mod recovery;
 mod seal;
 mod servers;
@@ -412,6 +414,11 @@ impl Responder for Ledger {
             .collect();
         self.sleep(longest);
         answers
+    }
+
+    fn exec(&mut self, node: &str, exec: &chain_rehearsal::Exec) -> Result<Response, Failure> {
+        self.read_skipped(node, exec)
+            .ok_or_else(|| failure("unsupported", "these pods run no programs"))
     }
 
     fn log(&mut self, node: &str) -> Option<String> {

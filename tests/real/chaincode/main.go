@@ -32,7 +32,7 @@ func invoke(call *call, args []string) ([]byte, error) {
 	switch name, args := args[0], args[1:]; {
 	case name == "init":
 		return nil, nil
-	case name == "version":
+	case name == "version", name == "org.hyperledger.fabric:GetMetadata":
 		return []byte(version), nil
 	case name == "where":
 		return []byte(os.Getenv("WHERE")), nil

@@ -85,7 +85,8 @@ const methods = {
   // Returns the transaction ID once the peer has committed the transaction as valid.
   async submit(target, args) {
     const options = { deadline: target.deadline };
-    const transaction = await contractAt(target).newProposal(args[0], { arguments: args.slice(1) }).endorse(options);
+    const transientData = args[0] === 'putPrivate' ? { value: args.pop() } : undefined;
+    const transaction = await contractAt(target).newProposal(args[0], { arguments: args.slice(1), transientData }).endorse(options);
     const status = await (await transaction.submit(options)).getStatus(options);
     if (!status.successful) throw new Error(`transaction is invalid: code ${status.code}`);
     return status.transactionId;

@@ -32,7 +32,7 @@ pub fn descriptor(name: &str, summary: &str, series: &[Release], options: Value)
         images: image::images(CONTAINER, REPOSITORY, &Release::ALL),
         ports: listeners(series),
         volumes: vec![disk(LEDGER, "10Gi", kind::ORDERER)],
-        resources: requests("50m", "64Mi"),
+        resources: requests("50m", "128Mi"),
         ..plugin(name, role::ORDERER, summary, series)
     }
 }

@@ -15,10 +15,12 @@ pub use prost::Message;
 
 pub mod common;
 pub mod configuration;
+pub mod discovery;
 pub mod msp;
 pub mod peer;
 pub mod policies;
 pub mod proposed;
+pub mod rwset;
 
 mod message_map;
 mod signer;

@@ -31,14 +31,16 @@ pub use delivery::{
     OrdererDeliverResponse, OrdererDeliverResponseKind, SeekBehavior, SeekErrorResponse, SeekInfo,
     SeekPosition, SeekPositionKind, SeekSpecified,
 };
-pub use gateway::SubmitRequest;
+pub use gateway::{
+    AnyErrorDetail, EndorseRequest, EndorseResponse, ErrorDetail, GatewayStatus, SubmitRequest,
+};
 pub use legacy::{ChaincodeData, ChaincodeDeploymentSpec, ChaincodeInfo, ChaincodeQueryResponse};
 pub use lifecycle::{
     ApproveChaincodeDefinitionForMyOrgArgs, ChaincodeSource, ChaincodeSourceKind,
     CheckCommitReadinessArgs, CheckCommitReadinessResult, CommitChaincodeDefinitionArgs,
-    GetInstalledChaincodePackageArgs, GetInstalledChaincodePackageResult, InstallChaincodeArgs,
-    InstallChaincodeResult, InstalledChaincode, InstalledReference, InstalledReferences,
-    LocalPackage, Mismatches, QueryApprovedChaincodeDefinitionArgs,
+    DefinedChaincode, GetInstalledChaincodePackageArgs, GetInstalledChaincodePackageResult,
+    InstallChaincodeArgs, InstallChaincodeResult, InstalledChaincode, InstalledReference,
+    InstalledReferences, LocalPackage, Mismatches, QueryApprovedChaincodeDefinitionArgs,
     QueryApprovedChaincodeDefinitionResult, QueryChaincodeDefinitionArgs,
     QueryChaincodeDefinitionResult, QueryChaincodeDefinitionsResult, QueryInstalledChaincodeArgs,
     QueryInstalledChaincodesArgs, QueryInstalledChaincodesResult,

@@ -38,7 +38,7 @@ fn lingering_script(start: &str, seconds: u32) -> String {
 }
 
 /// Sets the command and the readiness probe of an orderer or a peer so that its address outlives it. `start` is a shell
-/// command that ends with `exec`.
+/// command that ends with `exec`, or forwards `SIGTERM` to the node.
 ///
 /// A Service without a ready pod keeps routing to its terminating pod until the readiness probe fails, so a `preStop` delay
 /// does not help. If the pod's address disappears before the route, new connections hang for 20 seconds. That blocks a Raft

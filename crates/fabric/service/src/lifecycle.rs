@@ -7,16 +7,44 @@ use serde_json::{Value, json};
 
 const CAUGHT_UP: &str = include_str!("lifecycle/caught-up.sh");
 const KEEPS_QUORUM: &str = include_str!("lifecycle/keeps-quorum.sh");
+const METRICS: &str = include_str!("lifecycle/metrics.sh");
+const RUN_PEER: &str = include_str!("lifecycle/run-peer.sh");
 const POLL: &str = include_str!("lifecycle/poll.sh");
 
 const STARTUP_SECONDS: u32 = 60;
 /// The longest duration of [`wait_for_consenters`], which counts against the pod's grace period.
 pub const STOP_SECONDS: u32 = 30;
 
+/// A peer's file with a line `CHANNEL BLOCK` for each block from which the peer caught up without waiting for private data.
+pub const SKIPPED_PRIVATE_DATA: &str = "/var/hyperledger/production/skipped-private-data";
+
+/// Joins scripts, without their comments and indentation.
+fn script(parts: &[&str]) -> String {
+    let lines = parts.iter().flat_map(|part| part.lines()).map(str::trim);
+    let lines: Vec<&str> = lines.filter(|line| !line.starts_with('#')).collect();
+    lines.join("\n")
+}
+
+/// A shell command that runs a peer, and gets it past blocks whose private data no peer has.
+///
+/// A peer waits a minute at each such block, and reads that timeout only when it starts. A permanent timeout of zero would
+/// disable fetching private data at commit time. So the script restarts a stalled peer with zero, and again with the usual
+/// timeout when the peer has caught up. Fabric's reconciler then fetches the skipped data that other peers have.
+pub fn run_peer() -> String {
+    format!(
+        "{{ {}\nrun_peer {SKIPPED_PRIVATE_DATA}; }}",
+        script(&[METRICS, RUN_PEER])
+    )
+}
+
 fn command(check: &str, seconds: u32, arguments: &[&str]) -> Vec<String> {
-    let lines = check.lines().chain(POLL.lines()).map(str::trim);
-    let script: Vec<&str> = lines.filter(|line| !line.starts_with('#')).collect();
-    let shell = ["sh", "-c", &script.join("\n"), "sh", &seconds.to_string()];
+    let shell = [
+        "sh",
+        "-c",
+        &script(&[check, METRICS, POLL]),
+        "sh",
+        &seconds.to_string(),
+    ];
     shell
         .iter()
         .chain(arguments)
@@ -109,6 +137,54 @@ mod tests {
         assert!(starts(&peer("1e+06", "3"), &sibling));
         assert!(starts(&peer("5", "0"), down));
         assert!(passes(CAUGHT_UP, &[&peer("5", "0"), channels]));
+    }
+
+    /// Runs the start script with a fake peer. `busy` is a shell expression for the seconds that the peer has spent in commits
+    /// at reading `$n`. The peer exits with 7 after 20 readings. Returns the timeout of each start, and the record of skips.
+    fn starts(busy: &str) -> (String, String) {
+        let fakes = r#"
+sleep() { until [ -e running ]; do [ -e starts ] && command sleep 0.01 || exit; done; [ ! -e done ]; }
+peer() {
+  trap 'exit 0' TERM
+  echo "${CORE_PEER_GOSSIP_PVTDATA_PULLRETRYTHRESHOLD:-60s}" >>starts
+  touch running
+  until [ -e done ]; do command sleep 0.01; done
+  exit 7
+}
+kill() { rm running; command kill "$@"; }
+metrics() {
+  echo >>readings; n=$(wc -l <readings)
+  [ $n -lt 20 ] || touch done
+  grep -qx 0s starts && set -- 1.00002e+06 0 20 || set -- 1e+06 19 19
+  printf '%s{channel="main"} %s\n' ledger_blockchain_height $1 gossip_payload_buffer_size $2 \
+    gossip_privdata_list_missing_duration_count 20 gossip_privdata_commit_block_duration_count $3 \
+    gossip_privdata_commit_block_duration_sum BUSY
+}
+touch starts skipped; run_peer skipped"#;
+        let folder = tempfile::tempdir().unwrap();
+        let mut shell = Command::new("sh");
+        shell.args(["-c", &script(&[RUN_PEER, &fakes.replace("BUSY", busy)])]);
+        let status = shell
+            .current_dir(&folder)
+            .env("TMPDIR", ".")
+            .status()
+            .unwrap();
+        assert_eq!(status.code(), Some(7));
+        let read = |name| std::fs::read_to_string(folder.path().join(name)).unwrap();
+        (read("starts"), read("skipped"))
+    }
+
+    #[test]
+    fn a_peer_skips_private_data_only_until_it_has_caught_up() {
+        assert_eq!(
+            starts("0.3"),
+            ("60s\n0s\n60s\n".into(), "main 1000000\n".into())
+        );
+    }
+
+    #[test]
+    fn a_peer_with_slow_commits_does_not_restart() {
+        assert_eq!(starts("$((n / 5))"), ("60s\n".into(), String::new()));
     }
 
     #[test]

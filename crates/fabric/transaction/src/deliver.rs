@@ -32,6 +32,8 @@ pub enum Seek {
     FromNewest,
     /// From this number on, without end: what waits again after a stream broke.
     From(u64),
+    /// The blocks from the first number to the second number, inclusive.
+    Range(u64, u64),
 }
 
 fn position(kind: SeekPositionKind) -> SeekPosition {
@@ -52,6 +54,7 @@ impl Seek {
             Self::Newest => (newest(), newest()),
             Self::Oldest => (oldest(), oldest()),
             Self::Number(at) => (number(at), number(at)),
+            Self::Range(first, last) => (number(first), number(last)),
             Self::FromNewest => (newest(), number(u64::MAX)),
             Self::From(at) => (number(at), number(u64::MAX)),
         };

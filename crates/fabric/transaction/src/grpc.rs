@@ -40,6 +40,12 @@ pub enum Method {
     DeliverFiltered,
     /// A [`SubmitRequest`](fabric_proto::peer::SubmitRequest) to a peer, which forwards it to the orderers.
     GatewaySubmit,
+    /// An [`EndorseRequest`](fabric_proto::peer::EndorseRequest) to a peer, which collects the endorsements.
+    GatewayEndorse,
+    /// A signed [`Request`](fabric_proto::discovery::Request) to a peer. It needs a TLS client certificate.
+    Discover,
+    /// A seek envelope to a peer, for several [`PrivateDeliverResponse`](fabric_proto::rwset::PrivateDeliverResponse).
+    DeliverWithPrivateData,
 }
 
 impl Method {
@@ -52,11 +58,17 @@ impl Method {
             Self::PeerDeliver => "/protos.Deliver/Deliver",
             Self::DeliverFiltered => "/protos.Deliver/DeliverFiltered",
             Self::GatewaySubmit => "/gateway.Gateway/Submit",
+            Self::GatewayEndorse => "/gateway.Gateway/Endorse",
+            Self::Discover => "/discovery.Discovery/Discover",
+            Self::DeliverWithPrivateData => "/protos.Deliver/DeliverWithPrivateData",
         }
     }
 
     /// Whether an answer can have more than one message, and may go on until the client ends it.
     pub fn streams(self) -> bool {
-        !matches!(self, Self::ProcessProposal | Self::GatewaySubmit)
+        !matches!(
+            self,
+            Self::ProcessProposal | Self::GatewaySubmit | Self::GatewayEndorse | Self::Discover
+        )
     }
 }

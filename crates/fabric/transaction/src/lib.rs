@@ -23,6 +23,7 @@ pub mod package;
 pub mod participation;
 pub mod proposal;
 pub mod transaction;
+pub mod writes;
 
 #[cfg(test)]
 mod field_tests;

@@ -6,6 +6,7 @@ pub mod ca_server;
 pub mod committed_call;
 pub mod context;
 pub mod dial;
+pub mod discovery;
 pub mod error;
 pub mod external;
 pub mod hint;

@@ -99,7 +99,8 @@ fn the_environment_of_2_5_and_3_1_is_complete() {
         let container = fixture::container(&rendered, CONTAINER);
         assert_eq!(container["image"], image);
         let script = container["command"][2].as_str().unwrap();
-        assert!(script.starts_with("trap ") && script.contains(&start_command()));
+        assert!(script.starts_with("trap ") && script.contains(REMOVE_DOCKER_ENDPOINT));
+        assert!(script.contains(&lifecycle::run_peer()));
         assert!(
             fixture::pod_spec(&rendered).get("initContainers").is_none(),
             "each costs the start of a container"

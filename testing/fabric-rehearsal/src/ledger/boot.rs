@@ -173,13 +173,17 @@ impl Ledger {
     /// # Errors
     /// What makes the program itself exit: see [`NodeConfig::read`].
     pub fn boot(&mut self, id: &str, container: &Container) -> Result<(), Diagnostics> {
-        let overrides =
-            variable(container, "CORE_PEER_DELIVERYCLIENT_ADDRESSOVERRIDES").unwrap_or("[]");
-        self.names.overrides.insert(
-            id.to_owned(),
-            serde_json::from_str(overrides).map_err(refuse)?,
-        );
-        self.redial_orderers();
+        self.names.overrides.remove(id);
+        if let Some(overrides) = container
+            .env
+            .get("CORE_PEER_DELIVERYCLIENT_ADDRESSOVERRIDES")
+        {
+            self.names.overrides.insert(
+                id.to_owned(),
+                serde_json::from_str(overrides).map_err(refuse)?,
+            );
+            self.redial_orderers();
+        }
         self.start_node(id, NodeConfig::read(container)?)
     }
 }

@@ -1,6 +1,7 @@
 //! The chaincode of the model, whatever its name is: a key-value store, with a counter that shows whether a call ran twice.
 //!
-//! `put KEY VALUE`, `get KEY`, `add KEY NUMBER` (answers the sum); anything with `is_init` initialises.
+//! `put KEY VALUE`, `get KEY`, `add KEY NUMBER` (answers the sum); anything with `is_init` initialises. The key `api` selects how it treats the
+//! metadata function of the contract API: `none` rejects the call, and `writes` changes the state.
 
 use fabric_proto::Message as _;
 use fabric_proto::peer::{ChaincodeData, ChaincodeInput};
@@ -109,6 +110,14 @@ pub fn invoke(
                 _ => fault(format!("{key} or {number} is no number")),
             }
         }
+        ["org.hyperledger.fabric:GetMetadata"] => match simulation.get(name, "api").as_deref() {
+            Some(b"writes") => {
+                simulation.put(name, "called", Vec::new());
+                Ok(Vec::new())
+            }
+            Some(_) => fault("unknown function"),
+            None => Ok(b"{}".to_vec()),
+        },
         _ if input.is_init => Ok(Vec::new()),
         _ => fault(format!("unknown call {words:?}")),
     }

@@ -10,7 +10,7 @@ use fabric_channel::tree::APPLICATION;
 use fabric_proto::Message;
 use fabric_proto::peer::{
     ApproveChaincodeDefinitionForMyOrgArgs as Approval, ChaincodeInput, ChaincodeSourceKind,
-    CheckCommitReadinessResult, CommitChaincodeDefinitionArgs as Definition,
+    CheckCommitReadinessResult, CommitChaincodeDefinitionArgs as Definition, DefinedChaincode,
     GetInstalledChaincodePackageArgs, GetInstalledChaincodePackageResult, InstallChaincodeArgs,
     InstallChaincodeResult, InstalledChaincode, QueryApprovedChaincodeDefinitionArgs,
     QueryApprovedChaincodeDefinitionResult, QueryChaincodeDefinitionArgs,
@@ -272,7 +272,17 @@ pub fn invoke_on_channel(
             let mut all = Vec::new();
             for (place, (bytes, _)) in &chain.state {
                 if place.0 == LIFECYCLE && place.1.starts_with("definition/") {
-                    all.push(decode(bytes)?);
+                    let Definition {
+                        name,
+                        sequence,
+                        collections,
+                        ..
+                    } = decode(bytes)?;
+                    all.push(DefinedChaincode {
+                        name,
+                        sequence,
+                        collections,
+                    });
                 }
             }
             Ok(QueryChaincodeDefinitionsResult {

@@ -227,7 +227,7 @@ impl Ledger {
         chain.is_some_and(|it| self.running_consenters(key).count() >= it.ordering.quorum)
     }
 
-    fn broadcast(&mut self, id: &str, envelope: &Envelope) -> Result<(), (i32, String)> {
+    pub(super) fn broadcast(&mut self, id: &str, envelope: &Envelope) -> Result<(), (i32, String)> {
         let decoded = decode_envelope(envelope).map_err(|it| (400, it))?;
         let name = decoded.channel.channel_id.clone();
         let now = self.now_ms();

@@ -60,7 +60,13 @@ impl Ledger {
         method: Method,
         message: &[u8],
     ) -> Result<Response, Failure> {
+        let has_gateway = self.release > Release::V1_4;
+        let answer =
+            |result: Result<Response, String>| Ok(result.unwrap_or_else(|why| refused(2, &why)));
         match method {
+            Method::Discover => answer(self.discover(id, message)),
+            Method::GatewayEndorse if has_gateway => answer(self.gateway_endorse(id, message)),
+            Method::GatewaySubmit if has_gateway => answer(self.gateway_submit(message)),
             Method::ProcessProposal => Ok(match self.proposal(id, message) {
                 Ok(answer) => messages(&[answer]),
                 Err(why) => {
@@ -68,7 +74,7 @@ impl Ledger {
                     refused(2, &why)
                 }
             }),
-            Method::PeerDeliver | Method::DeliverFiltered => {
+            Method::PeerDeliver | Method::DeliverFiltered | Method::DeliverWithPrivateData => {
                 let Ok(envelope) = Envelope::decode(message) else {
                     return Ok(refused(13, "not an envelope"));
                 };
@@ -78,7 +84,11 @@ impl Ledger {
         }
     }
 
-    fn proposal(&mut self, id: &str, message: &[u8]) -> Result<ProposalResponse, String> {
+    pub(super) fn proposal(
+        &mut self,
+        id: &str,
+        message: &[u8],
+    ) -> Result<ProposalResponse, String> {
         let signed = SignedProposal::decode(message).map_err(|it| it.to_string())?;
         let proposed = decode_proposal(&signed)?;
         let now = self.now_ms();
@@ -142,7 +152,7 @@ impl Ledger {
             });
         }
         let action = ChaincodeAction {
-            results: serde_json::to_vec(&read_write_set).map_err(|it| it.to_string())?,
+            results: read_write_set.encode(),
             events: Vec::new(),
             response: Some(said.clone()),
             chaincode_id: Some(ChaincodeId {
@@ -317,6 +327,11 @@ impl Ledger {
                 "access denied: policy /Channel/Application/Writers not satisfied by {}",
                 who.msp_id
             )),
+            "qscc" => query_ledger(
+                chain,
+                &String::from_utf8_lossy(proposed.input.args.first().map_or(&[], Vec::as_slice)),
+                &[],
+            ),
             chaincode => call::invoke(peer, chain, &mut simulation, chaincode, &proposed.input),
         };
         let simulated = simulation.read_write_set();
@@ -364,6 +379,12 @@ impl Ledger {
             return status(403);
         }
         match blocks(&decoded.data, decoded.channel.r#type, height) {
+            Ok(numbers) if method == Method::DeliverWithPrivateData => {
+                let all: Vec<_> = numbers
+                    .filter_map(|number| self.with_private_data(id, name, number))
+                    .collect();
+                Ok(messages(&all))
+            }
             Ok(numbers) => {
                 let mut all: Vec<DeliverResponse> = numbers
                     .filter_map(|number| {

@@ -27,6 +27,10 @@ pub(super) struct Damage {
     lost_approvals: BTreeSet<StateKey>,
     /// Orderers that crash on the leader's heartbeat.
     crashing: BTreeSet<String>,
+    /// Slow peers, each with a height, the time at which the peer had it, and the milliseconds per block.
+    pub slow: BTreeMap<String, (u64, u64, u64)>,
+    /// The channel and the blocks whose private data a peer lacks.
+    pub skipped: BTreeMap<String, (String, std::ops::Range<u64>)>,
     /// The ledgers that a peer cannot open, by peer: the key of each channel by its name.
     pub unloaded: BTreeMap<String, BTreeMap<String, String>>,
 }

@@ -96,7 +96,10 @@ impl Ledger {
             } else {
                 0
             };
-            let height = chain.height().saturating_sub(missing_blocks);
+            let height = chain
+                .height()
+                .saturating_sub(missing_blocks)
+                .min(self.height_limit(node));
             let mut line = |name_of: &str, value: u64| {
                 let _ = writeln!(body, "{name_of}{{channel=\"{name}\"}} {value}");
             };

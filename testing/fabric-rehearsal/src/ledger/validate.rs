@@ -1,5 +1,7 @@
 //! Validates the transactions of a block: creator, endorsements and read versions.
 
+use fabric_channel::read::capability_names;
+use fabric_channel::tree::APPLICATION;
 use fabric_proto::Message as _;
 use fabric_proto::common::Envelope;
 use fabric_proto::peer::{
@@ -60,8 +62,8 @@ impl Chain {
         }
         let outcome = ChaincodeAction::decode(response.extension.as_slice())
             .map_err(|it| (Code::BadResponsePayload, it.to_string()))?;
-        let read_write_set: ReadWriteSet = serde_json::from_slice(&outcome.results)
-            .map_err(|it| (Code::BadRwset, it.to_string()))?;
+        let read_write_set = ReadWriteSet::decode(&outcome.results)
+            .ok_or((Code::BadRwset, "invalid read-write set".to_owned()))?;
         let policy = |it: String| (Code::EndorsementPolicyFailure, it);
         let mut endorsers = Vec::new();
         for one in &endorsed.endorsements {
@@ -105,7 +107,7 @@ impl Chain {
     }
 
     /// Checks that the endorsers satisfy the policy for writing this key.
-    fn endorsed(
+    pub(super) fn endorsed(
         &self,
         state_key: &StateKey,
         creator: &VerifiedIdentity,
@@ -130,6 +132,14 @@ impl Chain {
             } else {
                 Err(format!("LifecycleEndorsement not satisfied by {}", who()))
             };
+        }
+        let capabilities = root
+            .groups
+            .get(APPLICATION)
+            .map(capability_names)
+            .unwrap_or_default();
+        if namespace == "qscc" && capabilities.iter().all(|name| name.starts_with("V1_")) {
+            return Ok(());
         }
         if namespace == LSCC {
             // The default instantiation policy: an administrator of any member.

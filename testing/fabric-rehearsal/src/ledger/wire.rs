@@ -1,7 +1,10 @@
 //! Responses of HTTP and gRPC, as the host gives them to plugins.
 
+use base64::Engine as _;
+use base64::engine::general_purpose::STANDARD_NO_PAD;
 use chain_rehearsal::{Http, Response};
 use fabric_proto::Message;
+use fabric_proto::peer::{AnyErrorDetail, ErrorDetail, GatewayStatus};
 use fabric_transaction::grpc::{self, Method};
 use serde_json::{Value, json};
 
@@ -66,6 +69,26 @@ pub fn refused(code: u8, message: &str) -> Response {
     )
 }
 
+/// The response of a failed call of the Gateway, with the address and the error of each node.
+pub fn aborted(message: &str, errors: Vec<(String, String)>) -> Response {
+    let details = errors.into_iter().map(|(address, message)| AnyErrorDetail {
+        value: Some(ErrorDetail { address, message }),
+    });
+    let details = STANDARD_NO_PAD.encode(
+        GatewayStatus {
+            details: details.collect(),
+        }
+        .encode_to_vec(),
+    );
+    let headers = json!([
+        ["content-type", "application/grpc"],
+        ["grpc-status", "10"],
+        ["grpc-message", message],
+        ["grpc-status-details-bin", details]
+    ]);
+    answer(200, &headers, &json!([]), Vec::new())
+}
+
 /// The gRPC method of a request, and its only message.
 pub fn call(http: &Http) -> Result<(Method, Vec<u8>), Response> {
     let all = [
@@ -74,6 +97,10 @@ pub fn call(http: &Http) -> Result<(Method, Vec<u8>), Response> {
         Method::OrdererDeliver,
         Method::PeerDeliver,
         Method::DeliverFiltered,
+        Method::DeliverWithPrivateData,
+        Method::Discover,
+        Method::GatewayEndorse,
+        Method::GatewaySubmit,
     ];
     let Some(method) = all.into_iter().find(|it| it.path() == http.path) else {
         return Err(refused(12, &format!("unknown service {}", http.path)));

@@ -283,10 +283,24 @@ pub struct QueryChaincodeDefinitionResult {
     pub approvals: BTreeMap<String, bool>,
 }
 
-/// Result of `QueryChaincodeDefinitions`. Its entries have the fields of a definition's arguments.
+/// Result of `QueryChaincodeDefinitions`.
 #[derive(Clone, PartialEq, Eq, ::prost::Message)]
 pub struct QueryChaincodeDefinitionsResult {
     /// All definitions of the channel.
     #[prost(message, repeated, tag = "1")]
-    pub chaincode_definitions: Vec<CommitChaincodeDefinitionArgs>,
+    pub chaincode_definitions: Vec<DefinedChaincode>,
+}
+
+/// An entry of [`QueryChaincodeDefinitionsResult`].
+#[derive(Clone, PartialEq, Eq, ::prost::Message)]
+pub struct DefinedChaincode {
+    /// The name of the chaincode.
+    #[prost(string, tag = "1")]
+    pub name: String,
+    /// The sequence of the committed definition.
+    #[prost(int64, tag = "2")]
+    pub sequence: i64,
+    /// The private data collections.
+    #[prost(message, optional, tag = "7")]
+    pub collections: Option<CollectionConfigPackage>,
 }

@@ -1,12 +1,4 @@
 # shellcheck shell=sh
-# Prints the metrics at a host and port. Ubuntu images have only bash, and Alpine images have only wget.
-metrics() {
-  if command -v bash >/dev/null; then
-    timeout 3 bash -c 'exec 3<>"/dev/tcp/$0/$1" && printf "GET /metrics HTTP/1.0\r\n\r\n" >&3 && cat <&3' "$1" "$2"
-  else
-    http_proxy='' timeout 3 wget -qO- "http://$1:$2/metrics"
-  fi 2>/dev/null
-}
 # Repeats `check` until it succeeds or the time is over. The arguments are the seconds and the arguments of `check`.
 end=$(($(date +%s) + $1))
 shift

@@ -89,3 +89,9 @@ pub fn approved(channel: &str, name: &str, sequence: i64) -> Call {
     };
     call(channel, "QueryApprovedChaincodeDefinition", &argument)
 }
+
+/// Lists the committed definitions in random order: a
+/// [`QueryChaincodeDefinitionsResult`](fabric_proto::peer::QueryChaincodeDefinitionsResult).
+pub fn definitions(channel: &str) -> Call {
+    call(channel, "QueryChaincodeDefinitions", &())
+}

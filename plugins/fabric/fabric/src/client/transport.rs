@@ -1,11 +1,15 @@
 //! One call of one node: gRPC with TLS to peers and orderers, HTTP to an orderer's channel participation API.
 
-use chain_plugin_sdk::{Act, Http, Outcome, Response, Step, Tls};
+use base64::Engine as _;
+use base64::engine::general_purpose::STANDARD_NO_PAD;
+use chain_plugin_sdk::{Act, Http, Outcome, Ref, Response, Step, Tls, reference};
 use fabric_identity::identity::Identity;
-use fabric_proto::Message as _;
+use fabric_proto::Message;
 use fabric_proto::common::{Block, Envelope};
-use fabric_proto::peer::{ChaincodeInvocationSpec, FilteredBlock, ProposalResponse, SeekInfo};
-use fabric_service::port;
+use fabric_proto::peer::{
+    ChaincodeInvocationSpec, FilteredBlock, GatewayStatus, ProposalResponse, SeekInfo,
+};
+use fabric_service::{extra, item, port, role};
 use fabric_transaction::broadcast;
 use fabric_transaction::definition::is_system;
 use fabric_transaction::deliver::{self, Delivered, Seek};
@@ -27,6 +31,8 @@ const ANSWER_TIMEOUT_MS: u32 = 30_000;
 const BLOCK_TIMEOUT_MS: u32 = 20_000;
 /// Timeout while a package is installed or built, in milliseconds.
 const INSTALL_TIMEOUT_MS: u32 = 300_000;
+/// Timeout of a step at the operation's deadline, in milliseconds. Steps run in batches, so a call that hangs delays all others.
+const LATE_TIMEOUT_MS: u32 = 3_000;
 
 fn header_pairs(more: &str, name: &str) -> Vec<(String, String)> {
     let more: Value = serde_json::from_str(more).unwrap_or_default();
@@ -36,6 +42,21 @@ fn header_pairs(more: &str, name: &str) -> Vec<(String, String)> {
     };
     let list = more.get(name).and_then(Value::as_array);
     list.into_iter().flatten().filter_map(pair).collect()
+}
+
+/// The errors of the nodes that a Gateway called, each after a semicolon.
+fn gateway_details<'a>(mut headers: impl Iterator<Item = &'a (String, String)>) -> Option<String> {
+    let (_, encoded) = headers.find(|(name, _)| name == "grpc-status-details-bin")?;
+    let bytes = STANDARD_NO_PAD.decode(encoded.trim_end_matches('=')).ok()?;
+    let details = GatewayStatus::decode(bytes.as_slice())
+        .ok()?
+        .details
+        .into_iter()
+        .filter_map(|any| any.value);
+    let details: Vec<String> = details
+        .map(|detail| format!("; {}: {}", detail.address, detail.message))
+        .collect();
+    Some(details.concat())
 }
 
 fn read_outcome(by: &str, outcome: Outcome) -> Result<Response, NodeError> {
@@ -70,11 +91,13 @@ impl OperationContext {
         let runner = self.runner().map_err(|_| {
             NodeError::new(&node.name, "the operation has not started", Verdict::GiveUp)
         })?;
+        let remaining_ms =
+            u32::try_from(self.deadline_ms.saturating_sub(runner.now_ms())).unwrap_or(u32::MAX);
         let step = Step {
             on: node.id.clone(),
             says: says.to_owned(),
-            sensitive: false,
-            timeout_ms,
+            sensitive: matches!(&act, Act::Http(http) if http.path == Method::DeliverWithPrivateData.path()),
+            timeout_ms: timeout_ms.min(remaining_ms.max(LATE_TIMEOUT_MS)),
             act,
         };
         read_outcome(&node.name, runner.act(step).await)
@@ -99,7 +122,9 @@ impl OperationContext {
             tls: Some(Tls {
                 server_name: node.host.clone(),
                 roots: node.tls_ca.clone(),
-                identity: None,
+                identity: (method == Method::Discover)
+                    .then(|| self.client_certificate(node))
+                    .flatten(),
             }),
             method: grpc::HTTP_METHOD.to_owned(),
             path: method.path().to_owned(),
@@ -115,9 +140,61 @@ impl OperationContext {
             header_pairs(&response.more, "trailers"),
         );
         grpc::check(status, &headers, &trailers).map_err(|fault| {
-            NodeError::new(&node.name, &fault, fault.verdict()).with_hint(fault.explanation())
+            let details = gateway_details(headers.iter().chain(&trailers)).unwrap_or_default();
+            NodeError::new(&node.name, format!("{fault}{details}"), fault.verdict())
+                .with_hint(fault.explanation())
         })?;
         Ok(response.body)
+    }
+
+    /// The certificate and key of a peer's administrator. The discovery service requires a TLS client certificate, but
+    /// accepts any issuer.
+    fn client_certificate(&self, peer: &Node) -> Option<(Ref, Ref)> {
+        let org = self.network.subject(&peer.id).ok()?.parent.as_ref()?;
+        let admin = *extra::administrators(&self.network, org).ok()?.first()?;
+        Some((
+            reference(role::MSP, admin, item::CERT),
+            reference(role::MSP, admin, item::KEY),
+        ))
+    }
+
+    /// Makes a gRPC call with one request and one response.
+    pub async fn unary<T: Message + Default>(
+        &self,
+        node: &Node,
+        method: Method,
+        request: &impl Message,
+    ) -> Result<T, NodeError> {
+        let body = self
+            .grpc(
+                node,
+                method,
+                "",
+                ANSWER_TIMEOUT_MS,
+                grpc::frame(&request.encode_to_vec()),
+            )
+            .await?;
+        let message = grpc::single_message(&body, grpc::MAX_MESSAGE)
+            .map_err(|error| NodeError::new(&node.name, error, Verdict::TryAgain))?;
+        T::decode(message).map_err(|error| NodeError::new(&node.name, error, Verdict::GiveUp))
+    }
+
+    /// Fetches blocks with their private data from a peer, as gRPC frames.
+    pub async fn fetch_private_data(
+        &self,
+        channel: &str,
+        seek: Seek,
+        (peer, signer): (&Node, &Identity),
+    ) -> Result<Vec<u8>, NodeError> {
+        let body = self.seek(channel, &seek.info(false), signer);
+        self.grpc(
+            peer,
+            Method::DeliverWithPrivateData,
+            "",
+            ANSWER_TIMEOUT_MS,
+            body,
+        )
+        .await
     }
 
     /// Sends a signed proposal to a peer.
@@ -173,7 +250,7 @@ impl OperationContext {
     }
 
     /// The same, decoded. None if what the call asks for does not exist.
-    pub async fn find<T: fabric_proto::Message + Default>(
+    pub async fn find<T: Message + Default>(
         &self,
         peer: &Node,
         call: &Call,

@@ -1,8 +1,8 @@
 //! The hook `backup`: how to copy the nodes of a running network so that the copies can be restored together.
 
 use chain_plugin_sdk::backup::Answer;
-use chain_plugin_sdk::{Report, Topology};
-use fabric_service::kind;
+use chain_plugin_sdk::{Report, Topology, warning};
+use fabric_service::{extra, kind};
 use serde_json::json;
 
 use crate::report::report;
@@ -11,7 +11,7 @@ use crate::report::report;
 pub const NAME: &str = "backup-order";
 
 /// Peers are copied before orderers: a restored peer fetches the blocks that it lacks, but it cannot drop blocks that the
-/// orderers lack.
+/// orderers lack. Orderers have no private data, so no order of copies keeps the private data of those blocks.
 pub fn rules(topology: &Topology) -> Report {
     let order = [kind::PEER, kind::ORDERER, kind::KAFKA, kind::ZOOKEEPER];
     let mut answer = Answer {
@@ -24,5 +24,19 @@ pub fn rules(topology: &Topology) -> Report {
             .clone_into(&mut answer.requires_stop);
         return report("stop the chain before a backup", &json!(answer));
     }
-    report("peers are copied before orderers", &json!(answer))
+    let chaincodes = topology
+        .subjects
+        .iter()
+        .filter(|subject| subject.kind == kind::CHAINCODE && !subject.foreign);
+    let private = chaincodes.filter(|subject| {
+        extra::of::<extra::Chaincode>(subject).is_ok_and(|about| !about.collections.is_empty())
+    });
+    let notes = private.map(|chaincode| {
+let message = format!("private data that chaincode {} writes during the backup can be missing after a restore, although its transactions are restored", chaincode.name);
+warning("backup", "", message)
+});
+    Report {
+        notes: notes.collect(),
+        ..report("peers are copied before orderers", &json!(answer))
+    }
 }

@@ -71,7 +71,7 @@ fn a_healthy_network_has_no_notes_and_causes_no_wait() {
         assert_eq!(network.log.slept_ms, 0);
         let nodes = running(&ledger, &[]).len();
         assert!(
-            network.log.requests.len() <= 4 * nodes + 2,
+            network.log.requests.len() <= 5 * nodes + 4,
             "{:#?}",
             network.log
         );

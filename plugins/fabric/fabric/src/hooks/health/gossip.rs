@@ -4,7 +4,6 @@
 //! during which clients get `no combination of peers can be derived`.
 
 use chain_plugin_sdk::{Diagnostic, error, warning};
-use fabric_channel::read::channel_model;
 
 use super::NAME;
 use super::survey::{ChannelState, Member};
@@ -39,9 +38,10 @@ pub fn check(context: &OperationContext, state: &ChannelState<'_>) -> Option<Dia
 /// Whether discovery depends only on these peers: one of them is an anchor peer, and none has an external address. Otherwise
 /// the peers may never find each other, which clients that name their endorsers do not need.
 fn can_discover(state: &ChannelState<'_>, peers: &[&Member<'_>]) -> bool {
-    let config = state.config_or_first();
-    let model = config.and_then(|config| channel_model(&state.channel.name, &config).ok());
-    let organizations = model.into_iter().flat_map(|model| model.organizations);
+    let organizations = state
+        .model()
+        .into_iter()
+        .flat_map(|model| model.organizations);
     let mut anchors = organizations.flat_map(|organization| organization.anchor_peers);
     peers
         .iter()

@@ -16,6 +16,8 @@ use crate::client::metrics::height;
 
 /// How long a node may take to reach the height of the others, in milliseconds. A peer retries its orderers every 5 seconds.
 const GRACE_PERIOD_MS: u64 = 10_000;
+/// A peer that needs longer than this for the blocks that it lacks is not ready, in milliseconds.
+pub const MAX_LAG_MS: u64 = 30_000;
 /// The first pause between two readings and the longest, in milliseconds.
 const PAUSES_MS: (u32, u32) = (100, 1_000);
 
@@ -129,7 +131,13 @@ fn judge(
         } else if now >= target {
             None
         } else if now > member.height() {
-            Some(Problem::CatchingUp(target))
+            let needed_ms = (target - member.height()).saturating_mul(GRACE_PERIOD_MS)
+                / (now - member.height());
+            Some(if member.node.is_peer() && needed_ms > MAX_LAG_MS {
+                Problem::FarBehind(target)
+            } else {
+                Problem::CatchingUp(target)
+            })
         } else {
             Some(Problem::Stuck(target))
         }

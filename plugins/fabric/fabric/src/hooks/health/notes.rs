@@ -1,25 +1,36 @@
 //! Turns a survey into errors and warnings, each with the command that fixes it.
 
 use chain_plugin_sdk::health::PERMANENT;
-use chain_plugin_sdk::{Diagnostic, Diagnostics, error, warning};
+use chain_plugin_sdk::{Diagnostic, Diagnostics, Severity, error, warning};
 use fabric_channel::policy;
 
 use super::consensus::{Outage, active};
 use super::survey::{ChannelState, Member, Problem, Survey, greatest_height};
-use super::{NAME, gossip};
+use super::{NAME, endorsement, gossip, private_data};
 use crate::client::context::{Node, OperationContext};
 use crate::client::hint;
 use crate::client::probe::{Availability, Probe};
 use crate::files::missing_endorsements::Rule;
 use crate::operations::chaincode::spec_definition;
+use chain_plugin_sdk::async_operation::join_all;
+
+/// How many peers send blocks at the same time. This bounds the plugin's memory.
+const PARALLEL_SCANS: usize = 4;
 
 /// The notes about all nodes and channels.
-pub fn of_survey(context: &OperationContext, survey: &Survey<'_>) -> Diagnostics {
+pub async fn of_survey(context: &OperationContext, survey: &Survey<'_>) -> Diagnostics {
     let nodes = survey.nodes.values();
     let mut findings: Diagnostics = nodes
         .filter_map(|(node, probe)| of_node(context, node, probe))
         .collect();
-    for state in &survey.channels {
+    let chaincodes = join_all(
+        survey
+            .channels
+            .iter()
+            .map(|state| endorsement::discover(context, state)),
+    )
+    .await;
+    for (state, chaincodes) in survey.channels.iter().zip(&chaincodes) {
         findings.extend(of_outage(context, survey, state));
         if matches!(state.outage, Some(Outage::NotCreated | Outage::LedgerLost)) {
             continue;
@@ -27,8 +38,17 @@ pub fn of_survey(context: &OperationContext, survey: &Survey<'_>) -> Diagnostics
         let members = state.members();
         findings.extend(members.filter_map(|member| of_member(context, survey, state, member)));
         findings.extend(of_consenters(context, state));
-        findings.extend(of_endorsers(context, survey, state));
-        findings.extend(gossip::check(context, state));
+        let undiscovered = gossip::check(context, state);
+        match chaincodes {
+            Some(chaincodes) if undiscovered.is_none() => findings.extend(
+                chaincodes
+                    .blocked
+                    .iter()
+                    .filter_map(|name| of_blocked(context, survey, state, name)),
+            ),
+            _ => findings.extend(of_endorsers(context, survey, state)),
+        }
+        findings.extend(undiscovered);
         if state.is_in_maintenance() {
             let name = &state.channel.name;
             let message =
@@ -36,6 +56,20 @@ pub fn of_survey(context: &OperationContext, survey: &Survey<'_>) -> Diagnostics
             let command = format!("run channel-update {name} maintenance=false");
             findings
                 .push(warning(NAME, "", message).hint(hint::command(&context.network, &command)));
+        }
+    }
+    // This check reads many blocks, so `--wait` must not repeat it.
+    if findings.iter().all(|note| note.severity != Severity::Error) {
+        for (state, chaincodes) in survey.channels.iter().zip(chaincodes) {
+            let deployed = chaincodes
+                .map(|chaincodes| chaincodes.deployed)
+                .unwrap_or_default();
+            for peers in state.peers.chunks(PARALLEL_SCANS) {
+                let checks = peers
+                    .iter()
+                    .map(|peer| private_data::check(context, &state.channel.name, peer, &deployed));
+                findings.extend(join_all(checks).await.into_iter().flatten());
+            }
         }
     }
     let mut orgs = context.orgs.iter();
@@ -153,6 +187,11 @@ fn of_member(
                 format!("{node} is catching up in channel {channel} (block {height} of {target})");
             return Some(warning(NAME, "", message));
         }
+        Problem::FarBehind(target) => {
+            let message =
+                format!("{node} is far behind in channel {channel} (block {height} of {target})");
+            return Some(error(NAME, "", message).hint(logs(context, member.node)));
+        }
         Problem::NotConsenter if state.foreign > 0 => {
             let message = format!("{node} is not a consenter of channel {channel} yet");
             let hint = hint::command(&context.network, "run orderer-add");
@@ -212,7 +251,41 @@ fn of_consenters(context: &OperationContext, state: &ChannelState<'_>) -> Diagno
     notes.collect()
 }
 
-/// Errors about chaincodes whose endorsement policy needs an organization of this party that has no working peer.
+/// The note about a chaincode without an endorsement plan. `None` if the error about a damaged peer gives the cause.
+fn of_blocked(
+    context: &OperationContext,
+    survey: &Survey<'_>,
+    state: &ChannelState<'_>,
+    chaincode: &str,
+) -> Option<Diagnostic> {
+    let message = endorsement::describe(state, chaincode);
+    if let Some(down) = state.peers.iter().find(|peer| !peer.is_serving) {
+        return Some(error(NAME, "", message).hint(recovery(context, survey, down)));
+    }
+    if state
+        .peers
+        .iter()
+        .any(|peer| peer.problem.is_some() && !peer.is_working())
+    {
+        return None;
+    }
+    if !state.has_anchor_peers() {
+        let message = format!(
+            "channel {} has no anchor peers, so clients of chaincode {chaincode} cannot discover its endorsers",
+            state.channel.name
+        );
+        return Some(warning(NAME, "", message));
+    }
+    let hint = if state.members_without_peers().is_empty() {
+        hint::command(&context.network, "run bring-up")
+    } else {
+        "the other members must run peers that this party can reach, and must install and approve the chaincode".to_owned()
+    };
+    Some(error(NAME, "", message).hint(hint))
+}
+
+/// Errors about chaincodes whose policy in the spec needs an organization of this party that has no working peer. This is the
+/// fallback if the discovery service cannot be used.
 fn of_endorsers(
     context: &OperationContext,
     survey: &Survey<'_>,

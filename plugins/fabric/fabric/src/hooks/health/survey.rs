@@ -1,5 +1,8 @@
 //! Reads the state of all channels on this party's nodes, and compares the nodes. The hooks `health` and `repair` share it.
 
+use fabric_channel::read::{capability_names, channel_model};
+use fabric_channel::tree::APPLICATION;
+use fabric_identity::identity::Identity;
 use std::collections::BTreeMap;
 
 use chain_plugin_sdk::async_operation::join_all;
@@ -34,6 +37,8 @@ pub enum Problem {
     Stuck(u64),
     /// The node has fewer blocks than this and is receiving them.
     CatchingUp(u64),
+    /// The peer is receiving blocks, but is so far below this height that its clients time out.
+    FarBehind(u64),
     /// The node stopped answering during the survey.
     Unavailable(String),
 }
@@ -59,6 +64,13 @@ impl Member<'_> {
     /// The number of blocks on the node; 0 if it does not serve the channel.
     pub fn height(&self) -> u64 {
         self.ledger.as_ref().and_then(height).unwrap_or(0)
+    }
+
+    /// Whether the node serves the channel with a nearly current ledger.
+    pub fn is_working(&self) -> bool {
+        self.ledger.is_some()
+            && self.receives_blocks
+            && matches!(self.problem, None | Some(Problem::CatchingUp(_)))
     }
 
     /// Whether the node is an orderer that runs the channel's consensus. Orderers of 1.4 report no relation.
@@ -108,6 +120,53 @@ impl<'a> ChannelState<'a> {
     pub fn config_or_first(&self) -> Option<ConfigGroup> {
         let first = || Some(decode_config_block(&self.channel.first).ok()?.group);
         self.config.clone().or_else(first)
+    }
+
+    /// The working peers that can be called, each with its administrator.
+    pub fn working_peers(&self) -> impl Iterator<Item = (&'a Node, &'a Identity)> {
+        let peers = self.peers.iter().filter(|peer| peer.is_working());
+        peers.filter_map(|peer| Some((peer.node, peer.org.admin.as_ref()?)))
+    }
+
+    /// The decoded [configuration](Self::config_or_first).
+    pub fn model(&self) -> Option<fabric_channel::model::Channel> {
+        channel_model(&self.channel.name, &self.config_or_first()?).ok()
+    }
+
+    /// Whether peers of different organizations can discover each other.
+    pub fn has_anchor_peers(&self) -> bool {
+        let has_none = |model: fabric_channel::model::Channel| {
+            model
+                .organizations
+                .iter()
+                .all(|org| org.anchor_peers.is_empty())
+        };
+        !self.model().is_some_and(has_none)
+    }
+
+    fn application(&self) -> ConfigGroup {
+        self.config_or_first()
+            .and_then(|mut config| config.groups.remove(APPLICATION))
+            .unwrap_or_default()
+    }
+
+    /// Whether the channel uses the chaincode lifecycle of Fabric 2.
+    pub fn has_lifecycle(&self) -> bool {
+        capability_names(&self.application())
+            .iter()
+            .any(|name| !name.starts_with("V1_"))
+    }
+
+    /// The MSP IDs of the channel's application organizations for which this party runs no peer.
+    pub fn members_without_peers(&self) -> Vec<String> {
+        let members = self
+            .application()
+            .groups
+            .into_values()
+            .filter_map(|org| Some(fabric_channel::read::msp_of(&org)?.name));
+        members
+            .filter(|msp_id| self.peers.iter().all(|peer| peer.org.msp_id != *msp_id))
+            .collect()
     }
 
     /// Whether the channel is in maintenance mode, in which the orderers accept no transactions and serve no peers.

@@ -48,6 +48,14 @@ pub async fn restart_without(
 pub async fn start(context: &OperationContext, node: &Node) -> Result<(), Diagnostics> {
     let start = context.act(node, "starting", STEP_TIMEOUT_MS, start_node());
     start.await?;
+    wait_until_serving(context, node).await
+}
+
+/// Waits until the node accepts requests or crashes for a known reason.
+pub async fn wait_until_serving(
+    context: &OperationContext,
+    node: &Node,
+) -> Result<(), Diagnostics> {
     let mut orgs = context.orgs.iter();
     let parent = context.network.subject(&node.id)?.parent.as_deref();
     let Some(org) = orgs.find(|org| Some(org.id.as_str()) == parent) else {

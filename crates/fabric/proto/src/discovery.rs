@@ -1,0 +1,165 @@
+//! Queries for endorsement plans, from `discovery/protocol.proto` and `gossip/message.proto`.
+
+use std::collections::BTreeMap;
+
+/// A `SignedRequest`, or the `Envelope` of a gossip message.
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct Signed {
+    /// The encoded [`Request`] or [`GossipMessage`].
+    #[prost(bytes = "vec", tag = "1")]
+    pub payload: Vec<u8>,
+    /// The signature of the payload.
+    #[prost(bytes = "vec", tag = "2")]
+    pub signature: Vec<u8>,
+}
+
+/// Queries of one client.
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct Request {
+    /// The client.
+    #[prost(message, optional, tag = "1")]
+    pub authentication: Option<AuthInfo>,
+    /// The queries.
+    #[prost(message, repeated, tag = "2")]
+    pub queries: Vec<Query>,
+}
+
+/// The identity of a client.
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct AuthInfo {
+    /// The encoded `SerializedIdentity`.
+    #[prost(bytes = "vec", tag = "1")]
+    pub client_identity: Vec<u8>,
+    /// SHA-256 of the client's TLS certificate.
+    #[prost(bytes = "vec", tag = "2")]
+    pub client_tls_cert_hash: Vec<u8>,
+}
+
+/// A query about a channel.
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct Query {
+    /// The name of the channel.
+    #[prost(string, tag = "1")]
+    pub channel: String,
+    /// The request for endorsement plans.
+    #[prost(message, optional, tag = "4")]
+    pub cc_query: Option<ChaincodeQuery>,
+}
+
+/// A request for endorsement plans.
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct ChaincodeQuery {
+    /// One entry for each plan.
+    #[prost(message, repeated, tag = "1")]
+    pub interests: Vec<ChaincodeInterest>,
+}
+
+/// What a transaction calls.
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct ChaincodeInterest {
+    /// The chaincodes.
+    #[prost(message, repeated, tag = "1")]
+    pub chaincodes: Vec<ChaincodeCall>,
+}
+
+/// A chaincode that a transaction calls.
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct ChaincodeCall {
+    /// The name of the chaincode.
+    #[prost(string, tag = "1")]
+    pub name: String,
+}
+
+/// The response to a [`Request`].
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct Response {
+    /// The results, in the order of the queries.
+    #[prost(message, repeated, tag = "1")]
+    pub results: Vec<QueryResult>,
+}
+
+/// An error or the plans.
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct QueryResult {
+    /// Set if the query failed.
+    #[prost(message, optional, tag = "1")]
+    pub error: Option<QueryError>,
+    /// Set if the query succeeded.
+    #[prost(message, optional, tag = "3")]
+    pub cc_query_res: Option<ChaincodeQueryResult>,
+}
+
+/// Why a query failed.
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct QueryError {
+    /// The error text.
+    #[prost(string, tag = "1")]
+    pub content: String,
+}
+
+/// The result of a [`ChaincodeQuery`].
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct ChaincodeQueryResult {
+    /// One plan for each interest.
+    #[prost(message, repeated, tag = "1")]
+    pub content: Vec<EndorsementDescriptor>,
+}
+
+/// An endorsement plan.
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct EndorsementDescriptor {
+    /// The peers that satisfy each principal of the policy.
+    #[prost(btree_map = "string, message", tag = "2")]
+    pub endorsers_by_groups: BTreeMap<String, Peers>,
+    /// The alternative ways to satisfy the policy.
+    #[prost(message, repeated, tag = "3")]
+    pub layouts: Vec<Layout>,
+}
+
+/// One way to satisfy a policy.
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct Layout {
+    /// The number of endorsements from each group.
+    #[prost(btree_map = "string, uint32", tag = "1")]
+    pub quantities_by_group: BTreeMap<String, u32>,
+}
+
+/// A group of endorsers.
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct Peers {
+    /// The endorsers.
+    #[prost(message, repeated, tag = "1")]
+    pub peers: Vec<Peer>,
+}
+
+/// An endorser.
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct Peer {
+    /// The peer's last announcement.
+    #[prost(message, optional, tag = "2")]
+    pub membership_info: Option<Signed>,
+}
+
+/// A message between peers.
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct GossipMessage {
+    /// Set in an announcement.
+    #[prost(message, optional, tag = "5")]
+    pub alive_msg: Option<AliveMessage>,
+}
+
+/// The announcement of a running peer.
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct AliveMessage {
+    /// The peer.
+    #[prost(message, optional, tag = "1")]
+    pub membership: Option<Member>,
+}
+
+/// A peer in the gossip network.
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct Member {
+    /// The external endpoint, as `host:port`.
+    #[prost(string, tag = "1")]
+    pub endpoint: String,
+}

@@ -1,0 +1,96 @@
+//! Where a transaction writes, from `ledger/rwset` and `peer/events.proto`. Keys and values are not decoded.
+
+use std::collections::BTreeMap;
+
+use crate::common::Block;
+use crate::peer::Empty;
+
+/// The public result of a simulation.
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct TxReadWriteSet {
+    /// One entry for each chaincode.
+    #[prost(message, repeated, tag = "2")]
+    pub ns_rwset: Vec<NsReadWriteSet>,
+}
+
+/// The public result in one chaincode.
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct NsReadWriteSet {
+    /// The name of the chaincode.
+    #[prost(string, tag = "1")]
+    pub namespace: String,
+    /// The access to the public state.
+    #[prost(message, optional, tag = "2")]
+    pub rwset: Option<KvRwSet>,
+    /// The access to collections.
+    #[prost(message, repeated, tag = "3")]
+    pub collection_hashed_rwset: Vec<CollectionHashedReadWriteSet>,
+}
+
+/// The access to the public state.
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct KvRwSet {
+    /// One entry for each written value.
+    #[prost(message, repeated, tag = "3")]
+    pub writes: Vec<Empty>,
+    /// One entry for each changed key-level policy.
+    #[prost(message, repeated, tag = "4")]
+    pub metadata_writes: Vec<Empty>,
+}
+
+/// The access to one collection.
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct CollectionHashedReadWriteSet {
+    /// The name of the collection.
+    #[prost(string, tag = "1")]
+    pub collection_name: String,
+    /// The hash of the private writes. Empty if the transaction only reads.
+    #[prost(bytes = "vec", tag = "3")]
+    pub pvt_rwset_hash: Vec<u8>,
+}
+
+/// The private data of a transaction.
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct TxPvtReadWriteSet {
+    /// One entry for each chaincode.
+    #[prost(message, repeated, tag = "2")]
+    pub ns_pvt_rwset: Vec<NsPvtReadWriteSet>,
+}
+
+/// The private data in one chaincode.
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct NsPvtReadWriteSet {
+    /// The name of the chaincode.
+    #[prost(string, tag = "1")]
+    pub namespace: String,
+    /// One entry for each collection.
+    #[prost(message, repeated, tag = "2")]
+    pub collection_pvt_rwset: Vec<CollectionPvtReadWriteSet>,
+}
+
+/// The private data in one collection.
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct CollectionPvtReadWriteSet {
+    /// The name of the collection.
+    #[prost(string, tag = "1")]
+    pub collection_name: String,
+}
+
+/// A response of `Deliver/DeliverWithPrivateData`.
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct PrivateDeliverResponse {
+    /// Absent in the status message that ends the stream.
+    #[prost(message, optional, tag = "4")]
+    pub block_and_private_data: Option<BlockAndPrivateData>,
+}
+
+/// A block, and the private data that the peer has and the client may read.
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct BlockAndPrivateData {
+    /// The block.
+    #[prost(message, optional, tag = "1")]
+    pub block: Option<Block>,
+    /// The private data by the transaction's index in the block.
+    #[prost(btree_map = "uint64, message", tag = "2")]
+    pub private_data_map: BTreeMap<u64, TxPvtReadWriteSet>,
+}

@@ -1,0 +1,146 @@
+//! Asks a peer which chaincodes a channel has, and which peers can endorse them.
+
+use fabric_identity::identity::Identity;
+use fabric_proto::Message as _;
+use fabric_proto::discovery::{
+    AuthInfo, ChaincodeCall, ChaincodeInterest, ChaincodeQuery, EndorsementDescriptor,
+    GossipMessage, Peer, Query, QueryResult, Request, Response, Signed,
+};
+use fabric_proto::peer::{
+    ChaincodeQueryResponse, DefinedChaincode, QueryChaincodeDefinitionsResult,
+};
+use fabric_service::{Network, Release, port};
+use fabric_transaction::failure::Verdict;
+use fabric_transaction::grpc::Method;
+use fabric_transaction::proposal::{legacy, lifecycle};
+use sha2::{Digest as _, Sha256};
+
+use crate::client::context::{Channel, Node, OperationContext};
+use crate::client::error::NodeError;
+
+/// The combinations of running peers that have a chaincode and satisfy its committed endorsement policy.
+#[derive(Debug)]
+pub struct EndorsementPlan(Vec<EndorsementDescriptor>);
+
+impl EndorsementPlan {
+    /// Whether a combination exists without the `unavailable` peers. Discovery also lists peers that are behind, and peers that
+    /// stopped up to half a minute ago.
+    pub fn is_met_without(&self, network: &Network, unavailable: &[&Node]) -> bool {
+        let subjects = unavailable
+            .iter()
+            .flat_map(|node| network.subject(&node.id));
+        let addresses = subjects.flat_map(|peer| {
+            [
+                network.address(peer, port::PEER),
+                network.published(peer, port::PEER),
+            ]
+        });
+        let excluded: Vec<String> = addresses
+            .flatten()
+            .map(|(host, port)| format!("{host}:{port}"))
+            .collect();
+        let is_available =
+            |peer: &&Peer| endpoint(peer).is_none_or(|endpoint| !excluded.contains(&endpoint));
+        self.0.iter().any(|plan| {
+            let has_enough = |(group, needed): (&String, &u32)| {
+                let peers = plan
+                    .endorsers_by_groups
+                    .get(group)
+                    .into_iter()
+                    .flat_map(|group| &group.peers);
+                peers.filter(is_available).count() >= *needed as usize
+            };
+            plan.layouts
+                .iter()
+                .any(|layout| layout.quantities_by_group.iter().all(has_enough))
+        })
+    }
+}
+
+fn endpoint(peer: &Peer) -> Option<String> {
+    let message = GossipMessage::decode(peer.membership_info.as_ref()?.payload.as_slice()).ok()?;
+    Some(message.alive_msg?.membership?.endpoint)
+}
+
+impl OperationContext {
+    /// The committed definitions of the spec's chaincodes. Other definitions are ignored, because a ledger also keeps those of
+    /// retired chaincodes. A chaincode of the 1.4 lifecycle has only a name.
+    pub async fn deployed_chaincodes(
+        &self,
+        channel: &Channel,
+        (peer, admin): (&Node, &Identity),
+        has_lifecycle: bool,
+    ) -> Result<Vec<DefinedChaincode>, NodeError> {
+        let in_spec = self
+            .chaincodes
+            .iter()
+            .filter(|chaincode| chaincode.about.channel == channel.id);
+        let mut names: Vec<&String> = in_spec.map(|chaincode| &chaincode.about.name).collect();
+        let mut deployed = Vec::new();
+        if has_lifecycle && !names.is_empty() {
+            let found: Option<QueryChaincodeDefinitionsResult> = self
+                .find(peer, &lifecycle::definitions(&channel.name), admin)
+                .await?;
+            deployed = found.unwrap_or_default().chaincode_definitions;
+            deployed.retain(|chaincode| names.contains(&&chaincode.name));
+            names.retain(|name| deployed.iter().all(|chaincode| chaincode.name != **name));
+        }
+        if self.network.release < Release::V3_1 && !names.is_empty() {
+            let found: Option<ChaincodeQueryResponse> = self
+                .find(peer, &legacy::instantiated(&channel.name), admin)
+                .await?;
+            let instantiated = found
+                .unwrap_or_default()
+                .chaincodes
+                .into_iter()
+                .map(|chaincode| chaincode.name);
+            let instantiated = instantiated.filter(|name| names.contains(&name));
+            deployed.extend(instantiated.map(|name| DefinedChaincode {
+                name,
+                ..DefinedChaincode::default()
+            }));
+        }
+        Ok(deployed)
+    }
+
+    /// Asks the discovery service of a peer for a chaincode's plan. `admin` is the administrator of the peer's organization.
+    pub async fn endorsement_plan(
+        &self,
+        channel: &Channel,
+        chaincode: &str,
+        (peer, admin): (&Node, &Identity),
+    ) -> Result<EndorsementPlan, NodeError> {
+        let chaincodes = vec![ChaincodeCall {
+            name: chaincode.to_owned(),
+        }];
+        let request = Request {
+            authentication: Some(AuthInfo {
+                client_identity: admin.creator().to_vec(),
+                client_tls_cert_hash: Sha256::digest(admin.certificate().der()).to_vec(),
+            }),
+            queries: vec![Query {
+                channel: channel.name.clone(),
+                cc_query: Some(ChaincodeQuery {
+                    interests: vec![ChaincodeInterest { chaincodes }],
+                }),
+            }],
+        };
+        let payload = request.encode_to_vec();
+        let signed = Signed {
+            signature: admin.sign(&payload),
+            payload,
+        };
+        let mut response: Response = self.unary(peer, Method::Discover, &signed).await?;
+        let QueryResult {
+            error,
+            cc_query_res,
+        } = response.results.pop().unwrap_or_default();
+        match error {
+            // This text means that no combination exists.
+            Some(error) if !error.content.contains("failed constructing descriptor") => {
+                Err(NodeError::new(&peer.name, error.content, Verdict::GiveUp))
+            }
+            _ => Ok(EndorsementPlan(cc_query_res.unwrap_or_default().content)),
+        }
+    }
+}

@@ -1,0 +1,246 @@
+//! The discovery and Gateway services of a peer.
+
+use std::collections::BTreeMap;
+
+use chain_rehearsal::Response;
+use fabric_proto::Message as _;
+use fabric_proto::common::{Envelope, Payload};
+use fabric_proto::discovery::{
+    self, AliveMessage, ChaincodeQueryResult, EndorsementDescriptor, GossipMessage, Layout, Member,
+    Peers, QueryError, QueryResult, Request, Signed,
+};
+use fabric_proto::peer::{
+    ChaincodeActionPayload, ChaincodeEndorsedAction, ChaincodeInput, EndorseRequest,
+    EndorseResponse, SubmitRequest, Transaction, TransactionAction,
+};
+use fabric_transaction::proposal::PreparedProposal;
+
+use super::chain::{Chain, LIFECYCLE, Simulation};
+use super::member::VerifiedIdentity;
+use super::message::decode_proposal;
+use super::policy::is_satisfied;
+use super::restart::GOSSIPS_AFTER_MS;
+use super::wire::{aborted, messages};
+use super::{Ledger, call};
+
+impl Ledger {
+    pub(super) fn chain_on(&self, peer: &str, channel: &str) -> Result<&Chain, String> {
+        let chain = self
+            .peers
+            .get(peer)
+            .and_then(|peer| self.chains.get(peer.channels.get(channel)?));
+        chain.ok_or_else(|| format!("channel '{channel}' not found"))
+    }
+
+    /// The peers that `viewer` knows through gossip and that have a chaincode, even if its server is down.
+    fn endorsers(
+        &self,
+        viewer: &str,
+        chain: &Chain,
+        chaincode: &str,
+    ) -> Vec<(String, VerifiedIdentity)> {
+        let known = self.peers.iter().filter(|(id, peer)| {
+            let gossips =
+                *id == viewer || self.uptime_ms(id).min(self.uptime_ms(viewer)) >= GOSSIPS_AFTER_MS;
+            let outcome = call::invoke(
+                peer,
+                chain,
+                &mut Simulation::new(chain),
+                chaincode,
+                &ChaincodeInput::default(),
+            );
+            let lacks_code = outcome.is_err_and(|(_, text)| {
+                text.contains("not installed") || text.contains("cannot retrieve package")
+            });
+            gossips && !lacks_code && !self.is_down(id) && peer.channels.contains_key(&chain.name)
+        });
+        known
+            .filter_map(|(id, peer)| {
+                Some((
+                    id.clone(),
+                    chain
+                        .verify_identity(peer.identity.creator(), self.clock_ms)
+                        .ok()?,
+                ))
+            })
+            .collect()
+    }
+
+    /// Groups the endorsers by organization, and lists the layouts with at most one peer of each, and with all peers.
+    fn plan(&self, viewer: &str, chain: &Chain, chaincode: &str) -> EndorsementDescriptor {
+        let mut plan = EndorsementDescriptor::default();
+        let (mut combinations, mut all) = (vec![Vec::new()], Vec::new());
+        for (id, identity) in self.endorsers(viewer, chain, chaincode) {
+            let group: &mut Peers = plan
+                .endorsers_by_groups
+                .entry(identity.msp_id.clone())
+                .or_default();
+            if group.peers.is_empty() {
+                for mut combination in combinations.clone() {
+                    combination.push(identity.clone());
+                    combinations.push(combination);
+                }
+            }
+            let host = self
+                .peers
+                .get(&id)
+                .and_then(|peer| peer.tls.dns_names().first());
+            let membership = host.map(|host| Member {
+                endpoint: format!("{host}:7051"),
+            });
+            let payload = GossipMessage {
+                alive_msg: Some(AliveMessage { membership }),
+            }
+            .encode_to_vec();
+            group.peers.push(discovery::Peer {
+                membership_info: Some(Signed {
+                    payload,
+                    signature: Vec::new(),
+                }),
+            });
+            all.push(identity);
+        }
+        for combination in combinations
+            .iter()
+            .chain([&all])
+            .filter(|peers| satisfy(chain, chaincode, peers))
+        {
+            let mut quantities_by_group = BTreeMap::new();
+            for peer in combination {
+                *quantities_by_group.entry(peer.msp_id.clone()).or_default() += 1;
+            }
+            plan.layouts.push(Layout {
+                quantities_by_group,
+            });
+        }
+        plan
+    }
+
+    pub(super) fn discover(&mut self, id: &str, message: &[u8]) -> Result<Response, String> {
+        let signed = Signed::decode(message).map_err(|error| error.to_string())?;
+        let request =
+            Request::decode(signed.payload.as_slice()).map_err(|error| error.to_string())?;
+        let client = request.authentication.unwrap_or_default().client_identity;
+        let mut results = Vec::new();
+        for query in request.queries {
+            let client = self
+                .chain_on(id, &query.channel)?
+                .verify_identity(&client, self.clock_ms);
+            let client = client.and_then(|client| {
+                self.audit
+                    .verify_signature(&client, &signed.payload, &signed.signature)
+                    .map(|()| client)
+            });
+            let chain = self.chain_on(id, &query.channel)?;
+            let calls = query
+                .cc_query
+                .unwrap_or_default()
+                .interests
+                .into_iter()
+                .flat_map(|interest| interest.chaincodes);
+            let content: Vec<_> = calls.map(|call| self.plan(id, chain, &call.name)).collect();
+            let error = if client.is_ok_and(|client| {
+                is_satisfied(chain.root(), "/Channel/Application/Writers", &[client])
+            }) {
+                content
+                    .iter()
+                    .any(|plan| plan.layouts.is_empty())
+                    .then_some("failed constructing descriptor for chaincodes")
+            } else {
+                Some("access denied")
+            };
+            results.push(QueryResult {
+                cc_query_res: error.is_none().then_some(ChaincodeQueryResult { content }),
+                error: error.map(|text| QueryError {
+                    content: text.to_owned(),
+                }),
+            });
+        }
+        Ok(messages(&[discovery::Response { results }]))
+    }
+
+    pub(super) fn gateway_endorse(&mut self, id: &str, message: &[u8]) -> Result<Response, String> {
+        let request = EndorseRequest::decode(message).map_err(|error| error.to_string())?;
+        let signed = request.proposed_transaction.unwrap_or_default();
+        let prepared = PreparedProposal::open(&signed).map_err(|error| error.to_string())?;
+        let chaincode = decode_proposal(&signed)?.chaincode;
+        let chain = self.chain_on(id, &prepared.channel)?.clone();
+        // Each peer lists several definitions in its own random order.
+        let definitions = chain
+            .state
+            .keys()
+            .filter(|(namespace, key)| namespace == LIFECYCLE && key.starts_with("definition/"));
+        let differs =
+            chaincode == LIFECYCLE && definitions.count() > 1 && prepared.tx_id.as_str() > "2";
+        let (mut action, mut endorsers, mut errors) =
+            (ChaincodeEndorsedAction::default(), Vec::new(), Vec::new());
+        for (peer, identity) in self.endorsers(id, &chain, &chaincode) {
+            let response = self.proposal(&peer, &signed.encode_to_vec())?;
+            if response.endorsement.is_none() {
+                errors.push((peer, response.response.unwrap_or_default().message));
+            } else if !endorsers.is_empty()
+                && (differs || response.payload != action.proposal_response_payload)
+            {
+                errors.push((peer, "ProposalResponsePayloads do not match".to_owned()));
+            } else {
+                action.proposal_response_payload = response.payload;
+                action.endorsements.extend(response.endorsement);
+                endorsers.push(identity);
+            }
+        }
+        if !satisfy(&chain, &chaincode, &endorsers) {
+            return Ok(aborted(
+                "failed to collect enough transaction endorsements",
+                errors,
+            ));
+        }
+        let payload = ChaincodeActionPayload {
+            chaincode_proposal_payload: prepared.public_payload(),
+            action: Some(action),
+        };
+        let actions = vec![TransactionAction {
+            header: prepared.header.signature_header.clone(),
+            payload: payload.encode_to_vec(),
+        }];
+        let payload = Payload {
+            header: Some(prepared.header),
+            data: Transaction { actions }.encode_to_vec(),
+        };
+        let envelope = Envelope {
+            payload: payload.encode_to_vec(),
+            signature: Vec::new(),
+        };
+        Ok(messages(&[EndorseResponse {
+            prepared_transaction: Some(envelope),
+        }]))
+    }
+
+    pub(super) fn gateway_submit(&mut self, message: &[u8]) -> Result<Response, String> {
+        let request = SubmitRequest::decode(message).map_err(|error| error.to_string())?;
+        let envelope = request.prepared_transaction.unwrap_or_default();
+        let running: Vec<String> = self
+            .orderers
+            .keys()
+            .filter(|id| !self.is_down(id))
+            .cloned()
+            .collect();
+        let mut errors = Vec::new();
+        for orderer in running {
+            match self.broadcast(&orderer, &envelope) {
+                Ok(()) => return Ok(messages(&[()])),
+                Err((_, text)) => errors.push((orderer, text)),
+            }
+        }
+        Ok(aborted(
+            "no orderers could successfully process transaction",
+            errors,
+        ))
+    }
+}
+
+fn satisfy(chain: &Chain, chaincode: &str, endorsers: &[VerifiedIdentity]) -> bool {
+    let key = (chaincode.to_owned(), String::new());
+    endorsers
+        .first()
+        .is_some_and(|first| chain.endorsed(&key, first, endorsers).is_ok())
+}
