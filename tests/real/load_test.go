@@ -14,8 +14,7 @@ import (
 )
 
 const (
-	manySenders = 50
-	// burstDuration ends shortly before a block of the default period, so that the last block is not almost empty.
+	manySenders   = 50
 	burstDuration = 14 * time.Second
 
 	overloadSenders  = 400
@@ -106,7 +105,11 @@ func (n loadNetwork) compare(r *run) {
 	targets := []burstTarget{r.serviceTarget(), reference.directTarget()}
 	proxied := n.protocol != "fabric"
 	if proxied {
-		targets = append(targets, r.directTarget())
+		// Both paths must lead to the same node, because the nodes may have different amounts of CPU.
+		method := map[string]string{"besu": "net_enode", "goquorum-qbft": "eth_coinbase"}[n.protocol]
+		direct, err := r.cluster.BehindProxy(interrupted, targets[0].endpoint, method)
+		r.check(err)
+		targets = append(targets, burstTarget{r, direct})
 	}
 	burst := client.Burst{Senders: manySenders, Pending: n.pending, Duration: burstDuration}
 	// Warm up caches and the JVM.

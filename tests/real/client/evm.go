@@ -103,6 +103,21 @@ func CallEVM[T any](ctx context.Context, cluster *Cluster, pod Pod, method strin
 	return result, err
 }
 
+// BehindProxy returns the direct endpoint of the EVM node to which a Service with session affinity routes this client.
+// The JSON-RPC method must return a different string on each node.
+func (c *Cluster) BehindProxy(ctx context.Context, service Endpoint, method string) (Endpoint, error) {
+	wanted, err := call[string](ctx, service.Address, method)
+	if err != nil {
+		return Endpoint{}, err
+	}
+	for _, pod := range c.Pods("node") {
+		if identity, _ := CallEVM[string](ctx, c, pod, method); identity == wanted {
+			return c.Service(fmt.Sprintf("%s:%d", pod.Workload, evmPort))
+		}
+	}
+	return Endpoint{}, fmt.Errorf("no node returns %s for %s", wanted, method)
+}
+
 func quantity(ctx context.Context, address, method string) (uint64, error) {
 	text, err := call[string](ctx, address, method)
 	if err != nil {
