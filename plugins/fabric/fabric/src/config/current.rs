@@ -72,7 +72,18 @@ impl<'a> Source<'a> {
 
     /// Returns the newest config block.
     pub async fn config(&self) -> Option<ConfigBlock> {
-        self.config_before(self.height).await
+        if !self.node.is_peer() {
+            return self.config_before(self.height).await;
+        }
+        let block = blocks::from_peer(
+            self.context,
+            self.channel,
+            BlockSelector::Config,
+            self.node,
+            self.admin,
+        )
+        .await;
+        open_config_block(block.ok()?).ok()
     }
 
     /// Returns the newest config block whose number is less than `number`.
