@@ -26,7 +26,7 @@ const previousGasLimit = 0xe0000000
 func init() {
 	registerNetwork(poolNetwork("besu-pool", "besu", "evm", "hyperledger/besu:26.8.0",
 		withClientOptions("lower-gas-limit", object{"gasLimit": previousGasLimit}, lowerGasLimit),
-		scenario{name: "paid-gas", initial: &settings{}, create: testWithPaidGas, steps: testTwiceAtOnce}))
+		scenario{name: "paid-gas", initial: &settings{extraVoters: -1}, create: testWithPaidGas, steps: testTwiceAtOnce}))
 	registerNetwork(poolNetwork("goquorum-pool", "goquorum-qbft", "quorum", "quorumengineering/quorum:24.4.1",
 		scenario{name: "first-transaction", initial: &settings{extraVoters: 2}, create: createWithoutRedial, steps: testTwiceAtOnce}))
 }

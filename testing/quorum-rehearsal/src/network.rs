@@ -95,7 +95,9 @@ impl Network {
             now_ms: fixture::BORN,
             seed: 1,
         };
-        Self::of(definition, nodes, nodes).with_voters("qbft", nodes)
+        let mut network = Self::of(definition, nodes, nodes).with_voters("qbft", nodes);
+        network.ledger.pool.is_besu = true;
+        network
     }
 
     /// A QBFT chain of `nodes` observers that joins a network with these validators.

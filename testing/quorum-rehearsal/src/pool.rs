@@ -48,10 +48,9 @@ impl Transaction {
         })
     }
 
-    /// The hash stands in for the raw transaction.
     fn to_json(&self) -> Value {
         json!({
-            "hash": self.hash, "raw": self.hash, "from": self.from, "input": self.input, "nonce": quantity(self.nonce),
+            "hash": self.hash, "from": self.from, "input": self.input, "nonce": quantity(self.nonce),
             "gas": quantity(self.gas), "gasPrice": quantity(self.price), "blockNumber": self.block.map(quantity),
         })
     }
@@ -74,6 +73,8 @@ pub struct Pool {
     pub allowed: BTreeSet<String>,
     /// Whether the validators commit nothing, for a reason that no node reports.
     pub ignored: bool,
+    /// Whether the nodes run Besu instead of GoQuorum.
+    pub is_besu: bool,
 }
 
 impl Pool {
@@ -147,6 +148,14 @@ impl Pool {
                     .filter(|tx| tx.block.is_some())
                     .map(Transaction::to_json)
             ),
+            // The hash stands in for the raw transaction.
+            "eth_getRawTransactionByHash" if !self.is_besu => json!(key),
+            "txpool_besuPendingTransactions" if self.is_besu => {
+                let sender = params.pointer("/1/from/eq")?;
+                let sent = self.waiting().filter(|tx| *sender == tx.from);
+                sent.map(|tx| json!({"hash": tx.hash, "raw": tx.hash}))
+                    .collect()
+            }
             "eth_sendRawTransaction" => return Some(self.send(&key).map_err(str::to_owned)),
             "eth_call" if params.pointer("/0/data")? == ENDLESS_LOOP => {
                 return Some(Err("out of gas".to_owned()));

@@ -112,10 +112,10 @@ impl Removal {
             "these nodes do not respond, and may send the transaction again: {}",
             nodes.names(&silent)
         );
-        let notes = Vec::from_iter((!silent.is_empty()).then(|| warning(NAME, "", message)));
+        let warnings = Vec::from_iter((!silent.is_empty()).then(|| warning(NAME, "", message)));
         let Some(transaction) = pending else {
             let text = format!("transaction {hash} is not pending; no node was restarted");
-            return Ok(report(text, &json!({"restarted": []}), notes));
+            return Ok(report(text, &json!({"restarted": []}), warnings));
         };
         let entry = (self.client.encode)(&transaction) + "\n";
         for result in join_all(running.iter().map(|id| self.mark(id, &entry))).await {
@@ -130,7 +130,7 @@ impl Removal {
             if self.is_done(&running).await {
                 let text =
                     format!("dropped transaction {hash}; its sender must use the same nonce again");
-                return Ok(report(text, &json!({"restarted": running}), notes));
+                return Ok(report(text, &json!({"restarted": running}), warnings));
             }
         }
         let message = "the nodes did not reconnect without the transaction; if other parties run nodes, they must drop it at the \
@@ -152,9 +152,23 @@ impl Removal {
         if found.is_null() || found.get("blockNumber").is_some_and(Value::is_string) {
             return Ok(None);
         }
-        let raw = match found.get("raw") {
-            Some(raw) => raw.clone(),
-            None => call("eth_getRawTransactionByHash").await?,
+        let raw = match call("eth_getRawTransactionByHash").await {
+            // Besu lacks that method.
+            Err(RpcError::Refused(_)) => {
+                let filter = json!([1, {"from": {"eq": found.get("from")}, "nonce": {"eq": found.get("nonce")}}]);
+                let listed = self
+                    .probe
+                    .call(&self.runner, id, "txpool_besuPendingTransactions", &filter)
+                    .await?;
+                let entry = listed
+                    .get(0)
+                    .filter(|entry| entry.get("hash") == found.get("hash"));
+                entry
+                    .and_then(|entry| entry.get("raw"))
+                    .cloned()
+                    .unwrap_or_default()
+            }
+            result => result?,
         };
         Ok(raw.as_str().and_then(Signed::from_hex))
     }

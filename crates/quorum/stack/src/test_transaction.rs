@@ -73,8 +73,8 @@ pub fn start(
         };
         Ok(match test.run(&runner, &args).await {
             Ok(commit) => {
-                let text = format!("committed {} in block {}", commit.transaction, commit.block);
-                report(text, &json!([commit]), Vec::new())
+                let summary = format!("committed {} in block {}", commit.transaction, commit.block);
+                report(summary, &json!([commit]), Vec::new())
             }
             Err(note) => report("", &json!([]), vec![note]),
         })

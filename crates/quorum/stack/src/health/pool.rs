@@ -58,8 +58,11 @@ pub async fn executable(
     probe: &ChainProbe,
     node: &NodeState,
 ) -> Option<Vec<Pending>> {
-    let (client, id, none) = (probe.client(runner), &node.id, json!([]));
-    let mut content = client.call(id, "", "txpool_content", &none).await.ok()?;
+    let (client, id, no_params) = (probe.client(runner), &node.id, json!([]));
+    let mut content = client
+        .call(id, "", "txpool_content", &no_params)
+        .await
+        .ok()?;
     let mut senders = Vec::new();
     for (sender, by_nonce) in content.get_mut("pending")?.as_object_mut()? {
         let queue = by_nonce.as_object_mut()?.values_mut();
@@ -79,7 +82,7 @@ pub async fn executable(
         .call_each(id, "eth_getBalance", accounts)
         .await
         .ok()?;
-    let suggested = rpc::wei(&client.call(id, "", "eth_gasPrice", &none).await.ok()?)?;
+    let suggested = rpc::wei(&client.call(id, "", "eth_gasPrice", &no_params).await.ok()?)?;
     let base_fee = u128::from(node.base_fee);
     // The suggested price follows recent blocks, even if gas is free. A pool accepts the price 0 only in that case.
     let is_free = base_fee == 0
