@@ -241,3 +241,22 @@ fn a_node_that_advances_far_behind_is_not_ready() {
         assert_note(&mut network, "health", severity, "node4 is catching up");
     }
 }
+
+#[test]
+fn a_lost_request_does_not_hide_an_endless_loop() {
+    let mut fresh = Network::besu(1);
+    fresh.ledger.gas_limit = PREVIOUS;
+    fresh.ledger.pool.transactions.push(Transaction {
+        input: ENDLESS_LOOP,
+        ..transaction(2, PREVIOUS)
+    });
+    let call = OperationCall::new("health", "chain", json!({}));
+    // Without the first answer, no node responds, which the hook `status` reports.
+    for request in 1..run(&mut fresh.clone(), &call, &BTreeMap::new()).sent {
+        let end = run(&mut fresh.clone(), &call, &[(request, FAULTS[0])].into());
+        assert!(
+            matches!(&end.turn, Turn::Done(report) if report.notes[0].code == "stuck-transactions"),
+            "{request}: {end:?}"
+        );
+    }
+}

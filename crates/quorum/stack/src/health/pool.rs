@@ -124,9 +124,11 @@ pub async fn endless_loop(
             "from": field("from"), "to": field("to"), "value": field("value"), "data": field("input"),
             "gas": format!("{HEAVY_GAS:#x}"),
         }, "latest"]);
+        let deadline_ms = runner.now_ms().saturating_add(client.timeout_ms.into());
         let reason = match client.call(id, "", "eth_call", &params).await {
             Ok(_) => continue,
             Err(RpcError::Refused(reason)) => reason.to_lowercase(),
+            Err(RpcError::Unreachable(_)) if runner.now_ms() >= deadline_ms => "timeout".to_owned(),
             Err(RpcError::Unreachable(_)) => return None,
         };
         if reason.contains("out of gas") || reason.contains("timeout") {
@@ -161,26 +163,43 @@ pub async fn empty_blocks(
         .iter()
         .filter(|state| probe.is_validator(state, &state.id));
     let id = &validators.find(|state| state.has_pending)?.id;
-    let start = probe.state(runner, id).await.filter(is_affected)?;
-    let waiting = executable(runner, probe, &start).await?;
-    let largest = waiting.first()?;
+    let name = probe.nodes.name(id);
+    let logs = probe.nodes.command(&format!("logs {name} --tail 20"));
+    // A node that runs a loop can be slow to answer, so a failed request is no sign of health.
     let mut retry = Retry::new(runner, POLL_INTERVAL_MS, MAX_WATCH_MS);
+    let (start, waiting) = loop {
+        if let Some(state) = probe.state(runner, id).await {
+            let state = Some(state).filter(is_affected)?;
+            if let Some(waiting) = executable(runner, probe, &state).await {
+                break (state, waiting);
+            }
+        }
+        if !retry.wait(id, "").await {
+            let message =
+                format!("transactions wait on {name}, and the node does not report its pool");
+            return Some(error(CODE, "", message).hint(logs));
+        }
+    };
+    let largest = waiting.first()?;
+    retry.reset_timeout(MAX_WATCH_MS);
     let mut stays_pending = async |blocks: u64| {
-        while probe.state(runner, id).await.filter(is_affected)?.height
-            < start.height.saturating_add(blocks)
-        {
+        loop {
+            if let Some(state) = probe.state(runner, id).await
+                && Some(state).filter(is_affected)?.height >= start.height.saturating_add(blocks)
+                && let Ok(found) = probe
+                    .call(
+                        runner,
+                        id,
+                        "eth_getTransactionByHash",
+                        &json!([largest.text("hash")]),
+                    )
+                    .await
+            {
+                return (found.is_object() && found.get("blockNumber").is_none_or(Value::is_null))
+                    .then_some(());
+            }
             retry.wait(id, "").await.then_some(())?;
         }
-        let found = probe
-            .call(
-                runner,
-                id,
-                "eth_getTransactionByHash",
-                &json!([largest.text("hash")]),
-            )
-            .await
-            .ok()?;
-        (found.is_object() && found.get("blockNumber").is_none_or(Value::is_null)).then_some(())
     };
     stays_pending(MISSED_BLOCKS).await?;
     if let Some(note) = endless_loop(runner, probe, id, &waiting).await {
@@ -189,7 +208,7 @@ pub async fn empty_blocks(
     // A transaction that only this validator has must wait for the validator's turn.
     let blocks = MISSED_BLOCKS + start.validators.len() as u64;
     stays_pending(blocks).await?;
-    let (name, gas) = (probe.nodes.name(id), largest.number("gas"));
+    let gas = largest.number("gas");
     let message = format!(
         "the last {blocks} blocks are empty, but {name} has executable transactions; the largest is {} with {gas} gas",
         largest.text("hash")
@@ -198,7 +217,7 @@ pub async fn empty_blocks(
     let hint = if gas > HEAVY_GAS {
         drop_command(probe, largest)
     } else {
-        probe.nodes.command(&format!("logs {name} --tail 20"))
+        logs
     };
     Some(error(CODE, "", message).hint(hint))
 }
