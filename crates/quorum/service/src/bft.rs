@@ -1,6 +1,5 @@
 //! What Istanbul, QBFT and IBFT 2 share: options, and the facts that follow from them.
 
-use serde_json::Value;
 use std::collections::BTreeMap;
 
 use chain_plugin_sdk::schema::{JsonSchema, SmartDefault, schemars};
@@ -81,17 +80,4 @@ pub fn configured_with_transition(
     };
     remarks.extend(crate::genesis_settings::adopt(nodes, at, &mut facts));
     Ok(member::configured(&facts, remarks))
-}
-
-/// The default block period of QBFT in seconds, as in Besu's tutorial.
-pub const QBFT_BLOCK_PERIOD: u64 = 2;
-
-/// The schema of the options for QBFT. Istanbul and IBFT 2 keep the longer block period of existing networks.
-pub fn qbft_schema() -> Value {
-    let mut schema = chain_plugin_sdk::schema::of::<Options>();
-    if let Some(Value::Object(period)) = schema.pointer_mut("/properties/blockPeriod") {
-        let previous = period.insert("default".to_owned(), QBFT_BLOCK_PERIOD.into());
-        period.insert("x-chain-previous-default".to_owned(), previous.into());
-    }
-    schema
 }

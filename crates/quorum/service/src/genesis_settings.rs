@@ -8,13 +8,12 @@ use quorum_formats::genesis::consensus::EPOCH;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
-use crate::bft::QBFT_BLOCK_PERIOD;
 use crate::facts::{ConsensusFacts, ProposerPolicy, known};
 use crate::member::MILLIS_PER_SECOND;
 use crate::transitions::block_of;
 use crate::{CLIENT, Nodes};
 
-/// The default block period of GoQuorum, and of each consensus other than QBFT, in seconds.
+/// The default of the option `blockPeriod`, and of GoQuorum, in seconds.
 const BLOCK_PERIOD: u64 = 5;
 
 /// The default of the option `requestTimeout`, and of GoQuorum, in seconds.
@@ -168,8 +167,7 @@ impl Settings {
         if let Some(period) = self.block_period {
             replace(
                 "blockPeriod",
-                Some(seconds(facts.block_period_ms))
-                    .filter(|given| facts.kind != "qbft" || *given != QBFT_BLOCK_PERIOD),
+                Some(seconds(facts.block_period_ms)),
                 Some(BLOCK_PERIOD),
                 Some(period),
             );

@@ -5,7 +5,7 @@
 
 use chain_plugin_sdk::descriptor::Descriptor;
 use chain_plugin_sdk::{
-    CallContext, Configured, Diagnostics, Plugin, Provisioned, Topology, export_plugin,
+    CallContext, Configured, Diagnostics, Plugin, Provisioned, Topology, export_plugin, schema,
 };
 use quorum_formats::extra_data::bft::{Bft, Dialect};
 use quorum_service::{Nodes, bft, member};
@@ -25,7 +25,7 @@ impl Plugin for Qbft {
             ..member::descriptor(
                 KIND,
                 "consensus: QBFT, Byzantine fault tolerant with immediate finality; requires two thirds of the validators",
-                bft::qbft_schema(),
+                schema::of::<bft::Options>(),
             )
         }
     }
