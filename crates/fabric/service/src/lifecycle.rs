@@ -160,7 +160,7 @@ metrics() {
     gossip_privdata_list_missing_duration_count 20 gossip_privdata_commit_block_duration_count $3 \
     gossip_privdata_commit_block_duration_sum BUSY
 }
-touch starts skipped; run_peer skipped"#;
+mkdir -p ledgersData/chains/chains/main; touch starts skipped; run_peer ./skipped"#;
         let folder = tempfile::tempdir().unwrap();
         let mut shell = Command::new("sh");
         shell.args(["-c", &script(&[RUN_PEER, &fakes.replace("BUSY", busy)])]);

@@ -36,15 +36,17 @@ await_catch_up() {
       END { for (name in stalled) if (height[name] <= stalled[name]) behind = 1; exit behind }' "$stalled" - || calm=0
   done
 }
-# Argument: the file that records where the peer skipped private data.
+# Argument: the file that records where the peer skipped private data, next to the folder ledgersData.
 run_peer() {
   stalled=${TMPDIR:-/tmp}/stalled
+  # A new or repaired peer must fetch private data with each block. Fabric's reconciler retries a failure only after an hour.
+  channels=$(ls "${1%/*}/ledgersData/chains/chains" 2>/dev/null)
   trap 'kill $peer; wait $peer; exit' TERM
   while :; do
     rm -f "$stalled"
     peer node start & peer=$!
     # After SIGTERM, the peer would finish its wait first.
-    await_stall >"$stalled" && kill -KILL $peer &
+    [ -n "$channels" ] && await_stall >"$stalled" && kill -KILL $peer &
     wait $peer
     status=$?
     [ -s "$stalled" ] || exit $status
