@@ -319,7 +319,15 @@ pub async fn wait_for_membership(
                     )
                 }
             };
-            context.retry(&peer.id, check).await?;
+            // The time limit starts again while the peer receives blocks.
+            let mut previous = None;
+            while let Err(errors) = context.retry(&peer.id, &check).await {
+                let height = context.ledger_height(peer, &channel.name).await;
+                if height <= previous {
+                    return Err(errors);
+                }
+                previous = height;
+            }
         }
     }
     Ok(())
