@@ -104,6 +104,8 @@ async fn private_state_is_backed_up_only_from_a_stopped_chain() {
     stderr.assert_contains("private");
     stderr.assert_contains(&hint);
     home.run("backup p -o keys.age -R backup.pub --volumes none");
+    home.run("backup p -o p.age -R backup.pub --consistent");
+    assert_eq!(running(&home).await, ["p-node0"]);
     home.run("stop p --all");
     home.run("backup p -o p.age -R backup.pub");
 }

@@ -41,7 +41,8 @@ impl Command {
             _ if self.0.contains("--dry-run") => Scope::Query,
             ["doctor", ..] if self.has("--fix") => Scope::Amendment,
             [
-                "doctor" | "status" | "diff" | "logs" | "events" | "describe" | "history" | "get",
+                "doctor" | "status" | "diff" | "logs" | "events" | "describe" | "history" | "get"
+                | "test",
                 ..,
             ]
             | ["run", "status" | "channel-list", ..] => Scope::Query,
@@ -102,6 +103,7 @@ impl Command {
         self.verb() == "delete"
             || (self.verb() == "stop" && self.has("--all"))
             || self.has("--allow-quorum-loss")
+            || self.has("--consistent")
     }
 
     /// Whether the command may fail although the chain is healthy, current and completely running.

@@ -63,7 +63,8 @@ const COMMANDS: &[Choice] = &[
     (3, ALL, "restart {node}"),
     (1, ALL, "restart --all"),
     (2, ALL, "restart --rebalance"),
-    (4, ALL, "backup"),
+    (3, ALL, "backup"),
+    (1, ALL, "backup --consistent"),
     (2, ALL, "repair {same-node}"),
     (2, ALL, "doctor --fix"),
     (2, Chain::has_schedules, "run-schedule backup"),
@@ -81,6 +82,7 @@ const COMMANDS: &[Choice] = &[
 
 const QUERIES: &[Choice] = &[
     (1, ALL, "status"),
+    (1, ALL, "test"),
     (1, ALL, "apply --dry-run=server"),
     (2, FABRIC, "run channel-list"),
     (2, |chain| !chain.is_fabric(), "run status node0"),

@@ -349,3 +349,51 @@ fn doctor_names_the_stopped_peer_for_which_a_hook_waits() {
     world.expect("start peer1.org1", &[0]);
     world.step("heal").unwrap();
 }
+
+#[test]
+fn a_killed_consistent_backup_is_cleaned_up_and_a_complete_one_restores() {
+    let mut world = start("cita");
+    world
+        .step("kill 1,after,POST,pod/ backup --consistent")
+        .unwrap();
+    assert!(world.now.nodes().all(|node| !world.now.has_replica(node)));
+    world.expect("test", &[1]);
+    world
+        .expect("backup --consistent", &[0])
+        .assert_contains("interrupts commits");
+    assert!(world.now.nodes().all(|node| world.now.has_replica(node)));
+    let result: serde_json::Value =
+        serde_json::from_str(&world.expect("test -o json", &[0])).unwrap();
+    assert!(
+        result["passed"] == true && result["commits"][0]["block"].as_u64() > Some(0),
+        "{result}"
+    );
+    world.succeed("delete --purge").unwrap();
+    world
+        .run("restore --wait")
+        .output
+        .assert_contains("test transaction committed");
+}
+
+#[test]
+fn a_peer_that_is_added_to_a_stopped_chain_joins_its_channel_at_the_start() {
+    let mut world = start("fabric");
+    for step in ["stop --all", "scale --peers 3", "start --all", "doctor"] {
+        world.expect(step, &[0]);
+    }
+}
+
+#[test]
+fn plans_say_when_they_interrupt_commits() {
+    let mut world = start("fabric");
+    assert!(!world.expect("stop peer1.org1", &[0]).contains("interrupts"));
+    for step in [
+        "stop peer0.org1 --dry-run=client",
+        "restart peer0.org1",
+        "set image peer=example/good1:test",
+    ] {
+        world.expect(step, &[0]).assert_contains(
+            "the downtime of peer0.org1 interrupts commits (affected: endorsement on channel ch)",
+        );
+    }
+}

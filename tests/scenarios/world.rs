@@ -345,6 +345,11 @@ impl World {
             if doctor.succeeded() {
                 self.count(&format!("healed with {} remedies", tried.len()));
                 self.lost.clear();
+                require!(
+                    "diagnosis",
+                    self.run("test --timeout 60s").succeeded(),
+                    "doctor is clean, but the test transaction fails"
+                );
                 return Ok(tried);
             }
             require!(
