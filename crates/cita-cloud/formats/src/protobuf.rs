@@ -255,9 +255,11 @@ mod tests {
 
     #[test]
     fn settings_are_read_by_their_tags_and_unknown_fields_are_skipped() {
-        let encoded = b"\x08\x01\x12\x01c\x1a\x01a\x20\xac\x02\x2a\x01v\x2a\x01w\x30\x01\x4a\x01-\x52\x01x\x5a\x01y\x62\x01z\x68\x05";
+        let encoded = b"\x08\x01\x12\x01c\x1a\x01a\x20\xac\x02\x2a\x01v\x2a\x01w\x30\x01\x4a\x01-\x52\x01x\x5a\x01y\x62\x01z\x68\x05\x78\x64";
         let expected = SystemConfig {
             version: 1,
+            chain_id: b"c".to_vec(),
+            block_limit: Some(100),
             admin: b"a".to_vec(),
             block_interval: 300,
             validators: vec![b"v".to_vec(), b"w".to_vec()],

@@ -31,13 +31,13 @@ impl ReadWriteSet {
                         .push(CollectionHashedReadWriteSet {
                             collection_name: collection.to_owned(),
                             pvt_rwset_hash: vec![1],
-                        })
+                        });
                 }
                 None => {
                     set.rwset = Some(KvRwSet {
                         writes: vec![Empty {}],
                         metadata_writes: Vec::new(),
-                    })
+                    });
                 }
             }
             set

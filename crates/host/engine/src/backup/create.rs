@@ -173,8 +173,8 @@ async fn write(
         && !request.is_consistent()
     {
         pauses.check_others_run(node)?;
-        let paused = nodes.iter().filter(is_paused).map(|node| &node.own.id);
-        Box::pin(report_pauses(chain, paused, progress)).await?;
+        let ids = nodes.iter().filter(is_paused).map(|node| &node.own.id);
+        Box::pin(report_pauses(chain, ids, progress)).await?;
     }
     for node in &nodes {
         copier.check(node).await?;

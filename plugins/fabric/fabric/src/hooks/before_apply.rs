@@ -90,7 +90,7 @@ impl SpecChange {
                     .collect();
                 if !joining.is_empty() && !self.arguments.plan {
                     votes::update(&self.context, channel, |state| {
-                        state.joining.extend(joining)
+                        state.joining.extend(joining);
                     })
                     .await?;
                     answer.after_ready.push(channel.id.clone());

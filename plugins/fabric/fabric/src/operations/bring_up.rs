@@ -113,7 +113,7 @@ async fn join_and_deploy(
     for (channel, late) in channels.filter(|(channel, _)| !incomplete.contains(&channel.id)) {
         members::wait_for_membership(context, channel, late).await?;
         votes::update(context, channel, |state| {
-            state.joining.retain(|org| late.outside.contains(org))
+            state.joining.retain(|org| late.outside.contains(org));
         })
         .await?;
         let outcome = orderers::add_missing_consenters(context, roster, channel).await?;

@@ -77,7 +77,7 @@ fn each_channel_commits_one_transaction_in_every_release() {
 fn chaincodes_without_a_read_only_function_are_not_committed() {
     let (mut network, mut ledger) = changed(|kinds| {
         kinds["chaincodes"] =
-            json!([{"name": "basic", "image": "a:1"}, {"name": "other", "image": "b:1"}])
+            json!([{"name": "basic", "image": "a:1"}, {"name": "other", "image": "b:1"}]);
     });
     invoke(&mut network, &mut ledger, BASIC, "put api writes");
     invoke(&mut network, &mut ledger, "chaincode/other", "put api none");
@@ -117,7 +117,7 @@ fn a_halted_channel_is_an_error() {
 #[test]
 fn only_the_policy_of_the_chaincode_decides() {
     let (mut network, mut ledger) = changed(|kinds| {
-        kinds["chaincodes"][0]["policy"] = json!("OR('Org1MSP.peer','Org2MSP.peer')")
+        kinds["chaincodes"][0]["policy"] = json!("OR('Org1MSP.peer','Org2MSP.peer')");
     });
     let mut without_api = ledger.clone();
     ledger.stop(PEER);

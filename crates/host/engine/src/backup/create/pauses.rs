@@ -85,7 +85,7 @@ impl Pauses<'_> {
 
     /// Pauses the batches in order, copies them, and resumes them. Returns whether all nodes were ready before the pause.
     async fn copy_paused(&self, batches: &[&[&Node]], copier: &Copier<'_>) -> Result<bool> {
-        let (engine, chain, copied) = (self.engine, self.chain, batches.concat());
+        let (engine, chain, members) = (self.engine, self.chain, batches.concat());
         let copying = async {
             for batch in batches.iter().filter(|batch| !batch.is_empty()) {
                 copier.interrupt.check()?;
@@ -102,7 +102,7 @@ impl Pauses<'_> {
             for batch in batches {
                 copier.copy_together(batch.iter().copied()).await?;
             }
-            for node in &copied {
+            for node in &members {
                 self.check_still_paused(node).await?;
             }
             Result::<()>::Ok(())
@@ -115,7 +115,7 @@ impl Pauses<'_> {
             .journal()
             .paused;
         let mut nodes = BTreeSet::new();
-        for node in &copied {
+        for node in &members {
             nodes.extend(with_descendants(chain, &node.own.id)?);
         }
         nodes.retain(|id| paused.contains_key(id));
@@ -126,7 +126,7 @@ impl Pauses<'_> {
                 Box::pin(engine.resume(chain, &nodes, self.request.timeout, self.progress)).await;
         }
         result.and(resumed).map(|()| {
-            copied
+            members
                 .iter()
                 .all(|node| paused.get(&node.own.id) == Some(&true))
         })
