@@ -35,7 +35,7 @@ func init() {
 // because each of them needs a CPU core to run a loop.
 func poolNetwork(name, protocol, stack, clientImage string, own ...scenario) network {
 	return network{
-		name: name, protocol: protocol, voters: 2, voterFormat: "node%d", roundChange: 12 * time.Second,
+		name: name, protocol: protocol, voters: 2, voterFormat: "node%d", roundChange: 15 * time.Second,
 		spec: func(s settings) object {
 			return object{"stack": stack, "nodes": 2 + s.extraVoters, "services": object{"client": object{"image": s.image(clientImage)}}}
 		},
