@@ -21,7 +21,6 @@ use tokio::time::Instant;
 use self::node_steps::Configuration;
 use self::node_steps::NodeSteps;
 use crate::backup::{BackupError, volumes};
-use crate::change::ready_nodes;
 use crate::operate::cluster_executor::{Amend as _, Amendment};
 use crate::operate::network_hooks::NetworkHooks;
 use crate::operate::test_transaction;
@@ -399,8 +398,7 @@ impl NodeRepair<'_> {
         let (chain, id) = (&self.chain, &self.node.id);
         let hook = self.hooks(REPAIR).nth(index);
         let hook = hook.ok_or(RepairError::PluginsChanged)?;
-        let nodes: Vec<Subject> = chain.nodes().cloned().collect();
-        let ready = ready_nodes(&chain.clusters, &chain.head.chain, &nodes).await?;
+        let ready = chain.ready_nodes().await?;
         let args = Arguments {
             plan,
             ready: ready.into_iter().collect(),

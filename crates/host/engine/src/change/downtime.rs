@@ -11,7 +11,7 @@ use chain_render::quorum::Needs;
 use chain_runtime::contract::Subject;
 
 use super::disruption::workload;
-use super::{ChangeEvent, Plan, ready_nodes, with_descendants};
+use super::{ChangeEvent, Plan, with_descendants};
 use crate::operate::network_hooks::NetworkHooks;
 use crate::stored::ChainContext;
 use crate::{Progress, Result};
@@ -62,11 +62,10 @@ pub(crate) async fn report_pauses(
 ) -> Result<()> {
     let batches = paused.into_iter().map(|id| with_descendants(chain, id));
     let batches = batches.collect::<Result<Vec<_>>>()?;
-    let nodes: Vec<Subject> = chain.nodes().cloned().collect();
-    let ready = ready_nodes(&chain.clusters, &chain.head.chain, &nodes).await?;
-    let down = nodes
-        .into_iter()
-        .map(|node| node.id)
+    let ready = chain.ready_nodes().await?;
+    let down = chain
+        .nodes()
+        .map(|node| node.id.clone())
         .filter(|id| !ready.contains(id));
     let mut downtime = Downtime::default();
     downtime.add(

@@ -5,14 +5,13 @@ use std::time::Duration;
 use chain_operate::operate::{TEST, about, hooks};
 use chain_plugin_sdk::test_transaction::Arguments;
 pub use chain_plugin_sdk::test_transaction::Commit;
-use chain_runtime::contract::{Diagnostic, Severity, Subject};
+use chain_runtime::contract::{Diagnostic, Severity};
 use serde_json::json;
 use tokio::time::Instant;
 
 use super::health::fault;
 use super::network_hooks::NetworkHooks;
 use super::{OperationError, OperationEvent};
-use crate::change::ready_nodes;
 use crate::stored::ChainContext;
 use crate::{ErrorContext as _, Progress, Result};
 
@@ -99,8 +98,7 @@ pub(crate) async fn wait(
 }
 
 async fn call_hooks(chain: &ChainContext, timeout: Duration) -> Result<Outcome> {
-    let nodes: Vec<Subject> = chain.nodes().cloned().collect();
-    let ready = ready_nodes(&chain.clusters, &chain.head.chain, &nodes).await?;
+    let ready = chain.ready_nodes().await?;
     let args = json!(Arguments {
         ready: Some(ready.into_iter().collect()),
         timeout_ms: u64::try_from(timeout.as_millis()).unwrap_or(u64::MAX),

@@ -46,6 +46,12 @@ pub struct ChainContext {
 }
 
 impl ChainContext {
+    /// Returns the IDs of the nodes whose pods are ready and not about to stop.
+    pub(crate) async fn ready_nodes(&self) -> Result<BTreeSet<String>> {
+        let nodes: Vec<Subject> = self.nodes().cloned().collect();
+        Ok(crate::change::ready_nodes(&self.clusters, &self.head.chain, &nodes).await?)
+    }
+
     /// Reads the chain called `name`, or the only chain of the namespace. Follows a reference to its primary namespace.
     pub async fn read(
         engine: &mut Engine,
