@@ -15,6 +15,7 @@ mod imported_genesis;
 mod msp_folders;
 mod own_identities;
 mod platform;
+mod private_keys;
 #[cfg(unix)]
 mod program;
 #[cfg(unix)]

@@ -9,6 +9,7 @@ use super::Context;
 use crate::cli::files;
 use chain_render::convert::ConvertedFile;
 use chain_render::manifest::yaml;
+use chain_render::options::private_fields::remove_from_spec;
 
 /// Convert another tool's files to chain.yaml
 ///
@@ -52,6 +53,16 @@ impl Convert {
                 let stack = loaded.file.spec.stack.as_deref();
                 if let Some(stack) = stack.and_then(|it| context.engine.catalog.stack(it).ok()) {
                     loaded.read_declared_scalars(&stack.descriptor.options);
+                    let catalog = &context.engine.catalog;
+                    for plugin in catalog.all() {
+                        if catalog.is_of_stack(&plugin.descriptor, &stack.descriptor.stack)
+                            && remove_from_spec(&plugin.descriptor.options, &mut loaded.file.spec)
+                        {
+                            context
+                                .printer
+                                .note("the output omits the private keys in embedded files");
+                        }
+                    }
                 }
                 (serde_json::to_value(&loaded.file)?, loaded.folder())
             }

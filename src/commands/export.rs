@@ -15,6 +15,7 @@ use chain_model::spec::names::invalid_label;
 use chain_model::state::bundle::{Bundle, ForeignEndpoint, ForeignSubject, Party};
 use chain_render::convert;
 use chain_render::manifest::yaml;
+use chain_render::options::private_fields::remove_from_configured;
 use chain_runtime::contract::Subject;
 
 /// Longest name of a party: it is part of the names of subjects.
@@ -81,7 +82,7 @@ impl Export {
             release: chain.resolved.release.clone(),
             fingerprint: chain.head.fingerprint.clone(),
             born_ms: born_ms(&chain.topology.subjects),
-            configured: chain.public.configured.clone(),
+            configured: remove_from_configured(&chain.resolved, chain.public.configured.clone()),
             subjects,
             plugins: chain.resolved.spec.plugins.clone(),
         };

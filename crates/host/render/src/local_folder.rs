@@ -1,5 +1,6 @@
 //! Packs a local folder into a gzip-compressed tar archive that depends only on the names, content and execute bits of its files.
 
+pub(crate) mod embedded_keys;
 mod ignore;
 #[cfg(test)]
 mod tests;
@@ -248,7 +249,7 @@ fn archive(root: &Dir, entries: &[Entry]) -> Result<Vec<u8>, PackError> {
     Ok(builder.into_inner()?.finish()?.0)
 }
 
-/// Whether a file is PEM and has a private key. Source code that only mentions the PEM header does not count.
+/// Whether a file is PEM and has a private key. [`embedded_keys`] finds the keys in other files.
 fn is_private_key(bytes: &[u8]) -> bool {
     let is_key_header =
         |line: &[u8]| line.starts_with(b"-----BEGIN ") && line.ends_with(b" PRIVATE KEY-----");

@@ -6,6 +6,7 @@
 
 mod bulk;
 mod file;
+pub mod private_fields;
 mod typed;
 mod violations;
 
@@ -128,7 +129,7 @@ pub fn check(
         given: given.keys().cloned().collect(),
         ..Options::default()
     };
-    let mut faults = Vec::new();
+    let mut faults: Vec<OptionFault> = Vec::new();
     let known: BTreeMap<&str, &Value> = properties(schema)
         .map(|(name, schema)| (name.as_str(), schema))
         .collect();
@@ -162,6 +163,12 @@ pub fn check(
     }
     if faults.is_empty() && !schema.is_null() {
         faults.extend(violations(schema, &options.to_value(true, true)));
+    }
+    // A message may quote an invalid value.
+    for OptionFault { message, .. } in &mut faults {
+        if let Some(stripped) = private_fields::strip_all(schema, message) {
+            *message = stripped;
+        }
     }
     if faults.is_empty() {
         Ok(options)

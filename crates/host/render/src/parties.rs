@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use super::resolve::Resolved;
 use super::restore_state::restore_facts;
 use super::run_state::{FactConflict, RunState};
+use crate::options::private_fields::remove_from_configured;
 use chain_model::state::bundle::{Bundle, Party};
 use chain_model::state::{Head, PublicData, SubjectRecord};
 use chain_runtime::contract::{Endpoint, Subject};
@@ -191,6 +192,8 @@ pub fn join(
             party: party.clone(),
         });
     }
+    let mut theirs = theirs.clone();
+    theirs.configured = remove_from_configured(resolved, theirs.configured);
     if head.revision == 0 {
         add_chain_record(head, theirs.born_ms, &resolved.namespace);
         for (subject, results) in &theirs.configured {
@@ -200,7 +203,7 @@ pub fn join(
             }
         }
     }
-    public.parties.insert(party.clone(), theirs.clone());
+    public.parties.insert(party.clone(), theirs);
     Ok(())
 }
 

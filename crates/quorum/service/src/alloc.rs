@@ -12,6 +12,19 @@ use serde_json::Value;
 
 use crate::fault::{refuse, refuse_with};
 
+/// The fields in which genesis files have the keys of their accounts. They are not part of the genesis block.
+pub const PRIVATE_FIELDS: [&str; 9] = [
+    "privateKey",
+    "privateKeys",
+    "accountPrivateKey",
+    "privKey",
+    "secretKey",
+    "secret",
+    "mnemonic",
+    "seedPhrase",
+    "password",
+];
+
 /// The most accounts.
 const MAX_ACCOUNTS: usize = 1000;
 

@@ -53,7 +53,7 @@ pub struct Options {
     #[schemars(range(min = 1, max = i32::MAX), extend("x-chain-fixed" = true))]
     pub contract_size_limit: Option<u64>,
     /// genesis file of an existing chain, used unchanged (default: generated)
-    #[schemars(extend("format" = "file", "x-chain-fixed" = true, "x-chain-bulk" = ["alloc"], "x-chain-selects" = consensus_rules()))]
+    #[schemars(extend("format" = "file", "x-chain-fixed" = true, "x-chain-bulk" = ["alloc"], "x-chain-private-fields" = alloc::PRIVATE_FIELDS, "x-chain-selects" = consensus_rules()))]
     pub genesis: Option<String>,
     /// use `genesis` as a template for a new chain: replace its `extraData` with the initial validators
     #[schemars(extend("x-chain-fixed" = true, "default" = null))]

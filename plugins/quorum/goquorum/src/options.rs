@@ -83,7 +83,7 @@ pub struct Options {
     /// extra arguments to append to the client's command line; renamed flags are translated for the client version
     pub extra_args: Vec<String>,
     /// genesis file of an existing chain, used unchanged (default: generated)
-    #[schemars(extend("format" = "file", "x-chain-fixed" = true, "x-chain-bulk" = ["alloc"], "x-chain-selects" = consensus_rules()))]
+    #[schemars(extend("format" = "file", "x-chain-fixed" = true, "x-chain-bulk" = ["alloc"], "x-chain-private-fields" = quorum_service::alloc::PRIVATE_FIELDS, "x-chain-selects" = consensus_rules()))]
     pub genesis: Option<String>,
     /// activation block of Berlin, the latest fork that GoQuorum supports (default: never)
     #[schemars(range(max = MAX_SAFE_INTEGER), extend("x-chain-fixed" = true))]

@@ -10,7 +10,7 @@ use chain_render::options::{NAME_TAKEN, PREVIOUS_DEFAULT, is_secret, properties,
 use chain_runtime::flags;
 
 /// The keys that begin with `x-chain-` and have a meaning for this host.
-const KEYS: [&str; 16] = [
+const KEYS: [&str; 17] = [
     chain_render::options::ALIASES,
     "x-chain-allow-empty",
     "x-chain-bulk",
@@ -27,6 +27,7 @@ const KEYS: [&str; 16] = [
     "x-chain-read",
     "x-chain-ignore",
     chain_render::options::KEY_FILES,
+    chain_render::options::private_fields::KEYWORD,
 ];
 
 /// The schema of the options.

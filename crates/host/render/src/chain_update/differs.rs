@@ -5,9 +5,10 @@ use std::fmt;
 use serde_json::{Map, Value, json};
 
 use super::ChainUpdateError;
+use crate::options::private_fields;
 use crate::resolve::Resolved;
 use chain_model::spec::shared_keys::{PREFIX, qualified};
-use chain_model::state::{Head, ObjectMetadata, Phase, Revision};
+use chain_model::state::{Head, ObjectMetadata, Phase, PublicData, Revision};
 use chain_process::suggestion::suggest;
 
 /// Differences that are named; the others are counted.
@@ -38,7 +39,11 @@ impl fmt::Display for Difference {
 /// # Errors
 /// [`ChainUpdateError::Exists`] with what differs.
 pub fn differs(head: &Head, was: &Resolved, asked: &Resolved) -> Result<(), ChainUpdateError> {
-    refuse(head, differences(&tree(was), &tree(asked)))
+    let [was, asked] = [was, asked].map(|resolved| {
+        let (stripped, _) = private_fields::remove(resolved, None, &PublicData::default());
+        tree(stripped.as_ref().unwrap_or(resolved))
+    });
+    refuse(head, differences(&was, &asked))
 }
 
 /// As [`differs`], with the spec as the revision has it, without resolving it again.

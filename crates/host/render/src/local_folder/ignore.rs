@@ -76,6 +76,12 @@ impl IgnoreRules {
         rules.collect::<Result<_, _>>().map(Self)
     }
 
+    /// Whether a line with `!` has exactly this path.
+    pub(super) fn includes_by_path(&self, path: &str) -> bool {
+        let mut rules = self.0.iter();
+        rules.any(|rule| rule.includes && rule.pattern.as_str() == path)
+    }
+
     pub(super) fn ignores(&self, path: &str, is_directory: bool) -> bool {
         let name = path.rsplit('/').next().unwrap_or(path);
         let decisive = self.0.iter().rfind(|rule| {

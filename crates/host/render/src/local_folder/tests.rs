@@ -151,3 +151,21 @@ fn keys_and_empty_or_oversized_folders_are_refused() {
         "the folder exceeds the limit of 256 MiB"
     );
 }
+
+#[test]
+fn an_embedded_key_is_refused_unless_it_is_stored_or_included_by_path() {
+    use chain_runtime::contract::Severity;
+    let source = format!("privateKey = '{}'", "1f".repeat(32));
+    for (rules, is_stored, expected) in [
+        ("", false, Some(Severity::Error)),
+        ("!*.js", false, Some(Severity::Error)),
+        ("", true, Some(Severity::Warning)),
+        ("!lib/a.js", false, Some(Severity::Warning)),
+        ("lib/", false, None),
+    ] {
+        let root = folder(&[("main.js", ""), ("lib/a.js", &source), (IGNORE_FILE, rules)]);
+        let (_, packed) = pack(root.path(), &PathKey::default()).unwrap();
+        let found = embedded_keys::inspect(&packed, is_stored).unwrap();
+        assert_eq!(found.map(|note| note.severity), expected, "{rules}");
+    }
+}

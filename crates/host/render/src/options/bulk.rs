@@ -46,7 +46,7 @@ pub(super) fn abridge(property: &Value, text: &str) -> Option<String> {
 }
 
 /// Parses the JSON value at the start of `text`, and returns it with the remaining text.
-fn next_value<T: DeserializeOwned>(text: &str) -> Option<(T, &str)> {
+pub(super) fn next_value<T: DeserializeOwned>(text: &str) -> Option<(T, &str)> {
     let mut values = Deserializer::from_str(text).into_iter();
     let value = values.next()?.ok()?;
     Some((value, text.get(values.byte_offset()..)?))
