@@ -13,6 +13,7 @@ mod hostile_guests;
 mod mini_stack;
 mod pages;
 mod plugin_check;
+mod profile;
 mod seed_script;
 
 #[allow(dead_code, reason = "the other test program uses the rest")]

@@ -32,6 +32,7 @@ use super::number;
 use chain_engine::change::SpecOverlay;
 use chain_model::spec::{ChainSpec, LoadedSpec};
 use chain_render::options::{is_secret, properties};
+use chain_render::profile;
 use chain_runtime::flags::{RESERVED, SHARED, kebab, qualified};
 use chain_runtime::{Catalog, is_file_name};
 
@@ -261,7 +262,18 @@ impl SpecFlags {
             let removed = counted::nodes(&mut spec.nodes, count);
             warnings.extend(removal_warning("nodes", count, &removed));
         }
+        // The release decides which plugins the flags belong to. An existing chain may still keep its own release.
+        let release = spec.release.clone();
+        if release.is_none() {
+            let flag = typed
+                .values
+                .get(profile::OPTION)
+                .and_then(|values| values.last());
+            let name = flag.map(String::as_str).or(profile::selected(spec));
+            spec.release = name.and_then(|name| profile::release(&stack, name));
+        }
         warnings.extend(typed.overlay_flags(spec, &stack, catalog, &mut note)?);
+        spec.release = release;
         self.platform.set(loaded);
         warnings.extend(self.addons.set(loaded, catalog)?);
         Ok(warnings)

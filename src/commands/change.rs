@@ -136,8 +136,10 @@ pub async fn resolve(
         .await?;
     engine.catalog = catalog;
     let mut pins = Vec::new();
+    let warnings = flags.set(&mut loaded, &mut engine.catalog);
+    let last = engine.revision_for_profile(source, &loaded).await;
     let complete = || -> anyhow::Result<Resolved> {
-        for warning in flags.set(&mut loaded, &mut engine.catalog)? {
+        for warning in warnings? {
             printer.warning(&warning);
         }
         if let Some(uid) = target.uid.filter(|_| loaded.flags.is_empty()) {
@@ -145,7 +147,7 @@ pub async fn resolve(
                 printer.note(&format!("reading {path} again"));
             }
         }
-
+        chain_render::profile::fill(&mut loaded, &mut engine.catalog, last.as_ref())?;
         pins.clone_from(&loaded.file.spec.plugins);
         Ok(resolve_pinned(
             Inputs { loaded, namespace },

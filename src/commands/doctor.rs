@@ -2,7 +2,7 @@
 
 use std::fmt::Write as _;
 
-use clap::{Args, ValueEnum};
+use clap::{Arg, Args, ValueEnum};
 use serde_json::{Value, json};
 
 use super::Context;
@@ -28,7 +28,13 @@ use chain_render::manifest::yaml;
   kubectl chain doctor
 
   # Fix the problems that are safe to fix automatically
-  kubectl chain doctor test-chain --fix")]
+  kubectl chain doctor test-chain --fix
+
+  # Check whether the chain is ready for production
+  kubectl chain doctor test-chain --profile production")]
+// A new field would break callers that write this struct as a literal.
+#[command(arg = Arg::new("profile").long("profile").value_name("NAME")
+    .help("Also check the chain against a profile, e.g. production"))]
 pub struct Doctor {
     /// Name of the chain, if the namespace has more than one
     #[arg(value_name = "CHAIN")]
@@ -66,8 +72,11 @@ impl Doctor {
             probe: !self.no_probe,
             fix: self.fix,
         };
+        let matches = context.matches.subcommand();
+        let profile =
+            matches.and_then(|(_, flags)| flags.try_get_one::<String>("profile").ok()?.cloned());
         print(
-            &examine(&request, context).await?,
+            &examine(&request, profile.as_deref(), context).await?,
             self.output,
             &context.printer,
         )
@@ -80,7 +89,11 @@ pub(super) async fn print_findings(context: &mut Context, chain: &str) -> anyhow
         chain: Some(chain.to_owned()),
         ..Request::default()
     };
-    print(&examine(&request, context).await?, None, &context.printer)
+    print(
+        &examine(&request, None, context).await?,
+        None,
+        &context.printer,
+    )
 }
 
 fn print(
@@ -102,13 +115,18 @@ fn print(
     Ok(!diagnosis.findings.iter().any(is_wrong))
 }
 
-async fn examine(request: &Request, context: &mut Context) -> anyhow::Result<Diagnosis> {
+async fn examine(
+    request: &Request,
+    profile: Option<&str>,
+    context: &mut Context,
+) -> anyhow::Result<Diagnosis> {
     let connection = Connection::open(&context.engine.connect).await?;
-    Ok(Box::pin(
-        context
-            .engine
-            .doctor(&connection, request, &context.progress),
-    )
+    Ok(Box::pin(context.engine.doctor_with_profile(
+        &connection,
+        request,
+        profile,
+        &context.progress,
+    ))
     .await?)
 }
 

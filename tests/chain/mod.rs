@@ -19,6 +19,7 @@ mod platform;
 mod plugin_defaults;
 mod plugin_versions;
 mod ports;
+mod profile;
 mod race;
 mod readme;
 mod refusal;

@@ -90,6 +90,10 @@ pub(super) fn plugin_flags(
     // By flag: whether all who have it take true or false.
     let mut switches: BTreeMap<String, bool> = BTreeMap::new();
     let mut note = |flag: String, schema: &Value| {
+        // Another stack may have a boolean option `profile`, whose flag needs no value.
+        if schema.get(chain_render::profile::KEYWORD).is_some() {
+            return;
+        }
         let is_boolean = schema.get("type").and_then(Value::as_str) == Some("boolean");
         *switches.entry(flag).or_insert(true) &= is_boolean;
     };

@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"google.golang.org/grpc"
+	"google.golang.org/grpc/credentials"
 	"google.golang.org/grpc/credentials/insecure"
 	"google.golang.org/grpc/keepalive"
 
@@ -62,7 +63,14 @@ func main() {
 	if err != nil {
 		log.Fatal(err)
 	}
+	transport := insecure.NewCredentials()
+	if key := os.Getenv("CHAINCODE_TLS_KEY"); key != "" {
+		if transport, err = credentials.NewServerTLSFromFile(os.Getenv("CHAINCODE_TLS_CERT"), key); err != nil {
+			log.Fatal(err)
+		}
+	}
 	server := grpc.NewServer(
+		grpc.Creds(transport),
 		grpc.ForceServerCodec(wire.Codec{}),
 		// Peers ping once a minute. By default gRPC closes a connection that pings so often.
 		grpc.KeepaliveEnforcementPolicy(keepalive.EnforcementPolicy{MinTime: 30 * time.Second, PermitWithoutStream: true}),

@@ -58,11 +58,12 @@ impl SampleChain {
     /// # Errors
     /// The file is not accepted, or a plugin fails.
     pub fn make(
-        loaded: LoadedSpec,
+        mut loaded: LoadedSpec,
         catalog: &Catalog,
         seed: u8,
         runtime: &Runtime,
     ) -> Result<Self, SampleChainError> {
+        chain_render::profile::fill(&mut loaded, &mut catalog.clone(), None)?;
         let inputs = Inputs {
             loaded,
             namespace: NAMESPACE.to_owned(),

@@ -115,6 +115,14 @@ impl Engine {
             );
             Box::pin(selecting).await?;
         }
+        // A stored spec already has the values of its profile.
+        let last = self.revision_for_profile(Source::Cluster, &spec).await;
+        let is_stored = spec.path.is_none()
+            && spec.file.spec.release.is_some()
+            && spec.file.spec.nodes.is_some();
+        if !is_stored || last.is_none() {
+            chain_render::profile::fill(&mut spec, &mut catalog, last.as_ref())?;
+        }
         let resolved = declined.check(request::resolve(self, spec, catalog))?;
         ResolvedRequest::new(self, resolved, options, progress)
     }
@@ -287,6 +295,22 @@ pub(crate) async fn apply_amendment(
     allow_quorum_loss: bool,
     progress: &Progress,
 ) -> Result<()> {
+    let options = Options {
+        allow_quorum_loss,
+        command: Some(command.to_owned()),
+        ..Options::default()
+    };
+    apply_amendment_with(engine, chain, amendment, options, progress).await
+}
+
+/// Like [`apply_amendment`], with all options.
+pub(crate) async fn apply_amendment_with(
+    engine: &Engine,
+    chain: &ChainContext,
+    amendment: &Amendment,
+    mut options: Options,
+    progress: &Progress,
+) -> Result<()> {
     let mut file = chain.latest_file().await?;
     let before = engine
         .resolve(
@@ -295,12 +319,7 @@ pub(crate) async fn apply_amendment(
         )
         .await?
         .resolved;
-    let mut options = Options {
-        only_stops: matches!(amendment, Amendment::Stop(_)),
-        allow_quorum_loss,
-        command: Some(command.to_owned()),
-        ..Options::default()
-    };
+    options.only_stops = matches!(amendment, Amendment::Stop(_));
     match amendment {
         Amendment::Spec(patch) | Amendment::Stop(patch) => {
             file.spec = match amended_spec(&chain.store, patch).await {

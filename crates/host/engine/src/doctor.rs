@@ -3,6 +3,7 @@
 mod certificates;
 mod clocks;
 mod identities;
+mod profile;
 mod schedules;
 mod stopped_nodes;
 
@@ -52,6 +53,17 @@ impl Engine {
         request: &Request,
         progress: &Progress,
     ) -> Result<Diagnosis> {
+        Box::pin(self.doctor_with_profile(connection, request, None, progress)).await
+    }
+
+    /// Like [`Engine::doctor`], and also checks the chain against a profile of its stack.
+    pub async fn doctor_with_profile(
+        &mut self,
+        connection: &Connection,
+        request: &Request,
+        profile: Option<&str>,
+        progress: &Progress,
+    ) -> Result<Diagnosis> {
         let found = home_connection::find(connection, request.chain.as_deref(), progress).await?;
         let (home, chain) = (found.connection, found.head.chain);
         if request.fix && !exclusive(self.fix(&home, &chain, progress)).await? {
@@ -71,6 +83,10 @@ impl Engine {
                     findings.extend(resilience.unwrap_or_else(|error| vec![of_error(&error)]));
                     findings.extend(certificates::check(&stored));
                     findings.extend(newer_images(&stored));
+                    if let Some(name) = profile {
+                        let checked = profile::check(&stored, name);
+                        findings.extend(checked.unwrap_or_else(|error| vec![of_error(&error)]));
+                    }
                     findings.extend(
                         schedules::missing_objects(&home, &stored.resolved.spec.schedules).await,
                     );

@@ -95,6 +95,20 @@ impl Engine {
         Ok(declined)
     }
 
+    /// Returns the revision that [`chain_render::profile::fill`] needs. Reads nothing if the spec selects no profile.
+    pub async fn revision_for_profile(
+        &self,
+        source: Source<'_>,
+        loaded: &LoadedSpec,
+    ) -> Option<Revision> {
+        chain_render::profile::selected(&loaded.file.spec)?;
+        Some(
+            Box::pin(read(&self.connect, source, loaded))
+                .await?
+                .revision,
+        )
+    }
+
     /// Like [`Engine::select_builds`], without the selection. With `skips_addons`, placeholders replace all add-ons.
     pub(crate) async fn provide_builds(
         &self,

@@ -30,6 +30,7 @@ pub mod options;
 pub mod output_dir;
 pub mod parties;
 pub mod platform;
+pub mod profile;
 pub mod quorum;
 pub mod resolve;
 pub mod restore_state;

@@ -20,7 +20,7 @@ use chain_model::state::labels::CHAIN;
 pub use chain_transaction::amend::affects_schedules as is_affected;
 
 /// The repository of this program's published image. Only release builds have one.
-pub(crate) const PUBLISHED_IMAGE: Option<&str> = option_env!("CHAIN_IMAGE");
+pub const PUBLISHED_IMAGE: Option<&str> = option_env!("CHAIN_IMAGE");
 const RBAC: &str = "rbac.authorization.k8s.io";
 
 /// Returns the image that runs a schedule.

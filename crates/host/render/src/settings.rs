@@ -36,7 +36,7 @@ fn is_image(path: &str) -> bool {
 }
 
 /// Returns the name of a setting in a revision.
-fn place(key: &str, plugin: &str, path: &str) -> String {
+pub(crate) fn place(key: &str, plugin: &str, path: &str) -> String {
     format!("{key}:{plugin}/{path}")
 }
 
@@ -58,7 +58,7 @@ fn default_of(plugin: &Descriptor, path: &str, image_prefix: &str) -> Option<Val
 }
 
 /// Returns whether a value of a stored spec is a default. Without a record of that value, `build` decides.
-fn was_default(
+pub(crate) fn was_default(
     last: &Revision,
     place: &str,
     path: &str,

@@ -1,5 +1,7 @@
 //! The descriptor of a stack plugin: roles, kinds, volumes, the disruption group, operations.
 
+mod profile;
+
 use chain_plugin_sdk::descriptor::{
     Descriptor, Kind, Operation, Phase, Release, Role, Rollout, Volume,
 };
@@ -66,7 +68,7 @@ fn descriptor(profile: &StackProfile) -> Descriptor {
         license: "Apache-2.0".to_owned(),
         stack: profile.name.to_owned(),
         series: vec![profile.release.to_owned()],
-        options: schema::of::<options::Options>(),
+        options: schema::merge([schema::of::<options::Options>(), profile::schema()]),
         on: [(Phase::Render, render)].into(),
         needs: vec![
             // What the client works with; and for the converter, which writes the list of external nodes.

@@ -1,5 +1,7 @@
 //! The descriptor of the stack: roles, kinds, volumes, the rollout group, its own container.
 
+mod profile;
+
 use chain_plugin_sdk::descriptor::{
     Descriptor, Image, Kind, Need, Operation, Phase, Release, Role, Rollout, Volume,
 };
@@ -38,6 +40,7 @@ pub fn descriptor() -> Descriptor {
         options: schema::merge([
             schema::of::<options::Options>(),
             schema::of::<crate::device::Options>(),
+            profile::schema(),
         ]),
         on: [
             (Phase::Provision, vec!["node".to_owned()]),

@@ -1,5 +1,7 @@
 //! The descriptor of the stack: roles, kinds, rollout groups, options and operations.
 
+mod profile;
+
 use std::collections::BTreeMap;
 
 use chain_plugin_sdk::descriptor::{
@@ -33,8 +35,10 @@ const ROLES: [(&str, &str, &str); 8] = [
 
 /// The schema of the stack's options, and how the host reads the values of chaincode entries.
 fn options_schema() -> Value {
-    let mut schema =
-        chaincode_files::paths().declare(key::CHAINCODES, schema::of::<options::Options>());
+    let mut schema = chaincode_files::paths().declare(
+        key::CHAINCODES,
+        schema::merge([schema::of::<options::Options>(), profile::schema()]),
+    );
     let block = KindPaths {
         keys: vec![PathKey::file("block")],
         ..KindPaths::default()

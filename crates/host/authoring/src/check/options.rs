@@ -10,7 +10,7 @@ use chain_render::options::{NAME_TAKEN, PREVIOUS_DEFAULT, is_secret, properties,
 use chain_runtime::flags;
 
 /// The keys that begin with `x-chain-` and have a meaning for this host.
-const KEYS: [&str; 17] = [
+const KEYS: [&str; 18] = [
     chain_render::options::ALIASES,
     "x-chain-allow-empty",
     "x-chain-bulk",
@@ -23,6 +23,7 @@ const KEYS: [&str; 17] = [
     exclusive::CLAIM_KEY,
     NAME_TAKEN,
     PREVIOUS_DEFAULT,
+    chain_render::profile::KEYWORD,
     chain_render::resolve::SELECTS,
     "x-chain-read",
     "x-chain-ignore",
@@ -37,6 +38,13 @@ pub fn check(subject: &CheckedPlugin<'_>) -> Check {
     check_schema(&mut check, "/options", schema);
     if !check.passed() {
         return check;
+    }
+    if let Err(error) = chain_render::profile::declared(subject.descriptor()) {
+        check.fault(
+            "/options/properties/profile",
+            format!("invalid profile: {error}"),
+            None,
+        );
     }
     let known: BTreeMap<&str, &Value> = properties(schema)
         .map(|(name, property)| (name.as_str(), property))

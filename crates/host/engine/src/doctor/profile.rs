@@ -1,0 +1,108 @@
+//! Checks a chain against a profile of its stack, and for the schedules that production needs.
+
+use chain_model::finding::{Code, Finding};
+use chain_process::suggestion::suggest;
+use chain_render::profile::{self, Fix};
+use chain_render::schedules::{PUBLISHED_IMAGE, is_renewal};
+
+use crate::Result;
+use crate::stored::ChainContext;
+
+/// The profile for which the host has its own checks.
+const PRODUCTION: &str = "production";
+
+/// Returns a warning for each deviation. Fails if the stack's declaration is malformed.
+pub(super) fn check(chain: &ChainContext, name: &str) -> Result<Vec<Finding>> {
+    let resolved = &chain.resolved;
+    let stack = &resolved.stack.plugin.descriptor;
+    let apply = suggest!("apply", resolved.chain).in_namespace(&resolved.namespace);
+    let edit = |change: &str| {
+        format!(
+            "{} > exported-chain.yaml\n# edit exported-chain.yaml: {change}\n{}",
+            suggest!("get", resolved.chain, "-o", "yaml").in_namespace(&resolved.namespace),
+            apply.clone().with(["-f", "exported-chain.yaml"]),
+        )
+    };
+    let mut findings = Vec::new();
+    let mut profiles = profile::declared(stack)?;
+    if !profiles.contains_key(name) {
+        let message = format!(
+            "stack `{}` has no profile `{name}`, so the chain's settings were not checked",
+            stack.stack
+        );
+        findings.push(if name == PRODUCTION {
+            Code::CheckFailed.warning(message, None)
+        } else {
+            let known = profiles.keys().next().map_or(PRODUCTION, String::as_str);
+            let command = suggest!("doctor", resolved.chain, "--profile", known);
+            Code::CheckFailed.error(
+                message,
+                command.in_namespace(&resolved.namespace).to_string(),
+            )
+        });
+    }
+    let rules = profiles.remove(name).unwrap_or_default();
+    for deviation in profile::check(
+        &rules,
+        &chain.revision.spec,
+        resolved,
+        &chain.topology.subjects,
+    ) {
+        let hint = match deviation.fix {
+            Fix::Flag(flag) => apply.clone().with([flag]).to_string(),
+            Fix::Profile => apply.clone().with(["--profile", name]).to_string(),
+            Fix::Edit(change) => edit(&change),
+            Fix::Manual(advice) => advice,
+        };
+        findings.push(Code::Profile.warning(deviation.message, hint));
+    }
+    if name != PRODUCTION {
+        return Ok(findings);
+    }
+    let active = || {
+        resolved
+            .spec
+            .schedules
+            .values()
+            .filter(|schedule| !schedule.suspend)
+    };
+    let mut operations = resolved
+        .all()
+        .flat_map(|service| &service.plugin.descriptor.operations);
+    let image = if PUBLISHED_IMAGE.is_some() {
+        ""
+    } else {
+        ", image: KUBECTL_CHAIN_IMAGE"
+    };
+    let mut report = |task: &str, key: &str, settings: &str| {
+        let hint = if resolved.spec.clusters.is_empty() {
+            edit(&format!(
+                "set spec.schedules.{key} to {{{settings}{image}}}"
+            ))
+        } else {
+            "a schedule cannot reach several clusters, so run this task from your own scheduler"
+                .to_owned()
+        };
+        findings.push(Code::Profile.warning(format!("no active schedule {task}"), hint));
+    };
+    if !active().any(|schedule| {
+        schedule
+            .backup
+            .as_ref()
+            .is_some_and(|backup| backup.volumes)
+    }) {
+        report(
+            "backs up the chain's keys and volumes",
+            "backup",
+            r#"cron: "0 2 * * *", backup: {url: s3://BUCKET, secret: S3_SECRET, recipients: [PUBLIC_KEY]}"#,
+        );
+    }
+    if operations.any(is_renewal) && active().all(|schedule| schedule.renew.is_none()) {
+        report(
+            "renews the chain's certificates",
+            "renew",
+            r#"cron: "0 4 * * *", renew: {daysBefore: 45}"#,
+        );
+    }
+    Ok(findings)
+}

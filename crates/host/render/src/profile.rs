@@ -1,0 +1,205 @@
+//! Profiles: named lists of rules that a stack declares on its option `profile`.
+//!
+//! [`fill`] writes a profile's values into a spec before it is resolved. The values are then stored like any other setting, so
+//! reading, restoring and rolling back a chain do not depend on the rules. [`check`] compares a stored spec with the same rules.
+
+mod deviations;
+mod spec_tree;
+#[cfg(test)]
+mod tests;
+
+use std::collections::BTreeMap;
+
+use chain_model::object::{get, text};
+use chain_model::spec::names::quantity;
+use chain_model::spec::{ChainSpec, LoadedSpec};
+use chain_model::state::Revision;
+use chain_plugin_sdk::descriptor::Descriptor;
+use chain_runtime::{Catalog, is_file_name};
+use serde::Deserialize;
+use serde_json::Value;
+
+use self::spec_tree::SpecTree;
+use crate::options::is_fixed;
+use crate::{ResolveError, settings};
+
+pub use deviations::{Deviation, Fix, check};
+
+/// The stack option that selects a profile.
+pub const OPTION: &str = "profile";
+/// The keyword in the schema of [`OPTION`] that maps each profile to its rules.
+pub const KEYWORD: &str = "x-chain-profiles";
+
+/// One setting of a profile. All paths are JSON pointers below `spec`.
+#[derive(Debug, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub struct Rule {
+    /// A segment `*` matches each entry of a list.
+    path: String,
+    value: Value,
+    reason: String,
+    #[serde(default)]
+    compare: Comparison,
+    /// The rule applies only if each path has one of the listed values. Null matches a missing value.
+    #[serde(default)]
+    when: BTreeMap<String, Vec<Value>>,
+    /// Settings that conflict with the value. If the user has set one, the rule is only checked.
+    #[serde(default)]
+    conflicts: Vec<String>,
+    #[serde(default)]
+    check_only: bool,
+    /// The check counts the subjects of this kind instead of reading `path`.
+    count: Option<String>,
+    #[serde(default)]
+    per_parent: bool,
+    /// The remedy, if `apply` cannot change the value.
+    hint: Option<String>,
+}
+
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+enum Comparison {
+    #[default]
+    Equal,
+    AtLeast,
+    AtMost,
+}
+
+impl Comparison {
+    /// Compares maps key by key, and lists by their length.
+    fn accepts(self, actual: &Value, expected: &Value) -> bool {
+        if let Value::Object(fields) = expected {
+            return fields
+                .iter()
+                .all(|(key, value)| self.accepts(actual.get(key).unwrap_or_default(), value));
+        }
+        let amounts = quantity(&unquoted(&counted(actual))).zip(quantity(&unquoted(expected)));
+        match self {
+            Self::Equal => unquoted(actual) == unquoted(expected),
+            Self::AtLeast => amounts.is_some_and(|(amount, limit)| amount >= limit),
+            Self::AtMost => amounts.is_some_and(|(amount, limit)| amount <= limit),
+        }
+    }
+}
+
+fn unquoted(value: &Value) -> String {
+    value
+        .as_str()
+        .map_or_else(|| value.to_string(), str::to_owned)
+}
+
+/// Replaces a list with its length.
+fn counted(value: &Value) -> Value {
+    value
+        .as_array()
+        .map_or_else(|| value.clone(), |entries| entries.len().into())
+}
+
+/// Returns the profiles of a stack by name. Fails if the declaration is malformed.
+pub fn declared(stack: &Descriptor) -> Result<BTreeMap<String, Vec<Rule>>, serde_json::Error> {
+    get(&stack.options, &["properties", OPTION, KEYWORD])
+        .map_or_else(|| Ok(BTreeMap::new()), BTreeMap::deserialize)
+}
+
+/// Returns the value of the option `profile`.
+pub fn selected(spec: &ChainSpec) -> Option<&str> {
+    spec.options.get(OPTION)?.as_str()
+}
+
+/// Returns the release that a profile selects for a new chain.
+pub fn release(stack: &Descriptor, profile: &str) -> Option<String> {
+    let rules = declared(stack).ok()?.remove(profile)?;
+    let rule = rules
+        .iter()
+        .find(|rule| rule.path == "/release" && !rule.check_only)?;
+    Some(unquoted(&rule.value))
+}
+
+/// Sets each value of the spec's profile that the user has left out. `last` is the current revision of an existing chain, which
+/// keeps its release, its node count, its immutable options and larger sizes.
+///
+/// Fails if the profile is malformed. An unknown stack, plugin or profile is reported when the spec is resolved.
+pub fn fill(
+    loaded: &mut LoadedSpec,
+    catalog: &mut Catalog,
+    last: Option<&Revision>,
+) -> Result<(), ResolveError> {
+    let Some(profile) = selected(&loaded.file.spec).map(str::to_owned) else {
+        return Ok(());
+    };
+    let stack = match &loaded.file.spec.stack {
+        Some(name) if is_file_name(name) => catalog.find(name).ok(),
+        Some(name) => catalog.stack(name).ok(),
+        None => catalog.stacks().next().cloned(),
+    };
+    let Some(stack) = stack else { return Ok(()) };
+    let descriptor = &stack.descriptor;
+    let invalid = |error: serde_json::Error| {
+        let message = format!(
+            "stack `{}` declares an invalid profile: {error}",
+            descriptor.stack
+        );
+        loaded.refuse("/spec/options/profile", message, None)
+    };
+    let Some(rules) = declared(descriptor).map_err(invalid)?.remove(&profile) else {
+        return Ok(());
+    };
+    let last = last.filter(|last| text(&last.spec, &["stack"]) == descriptor.stack);
+    let mut spec = loaded.file.spec.clone();
+    crate::resolve::yield_keys(&mut spec, catalog);
+    if spec.release.is_none() {
+        spec.release = match last {
+            Some(last) => Some(text(&last.spec, &["release"]).to_owned()),
+            None => release(descriptor, &profile),
+        };
+    }
+    let mut tree = SpecTree::of_request(&spec, &stack, catalog);
+    // A stored spec lists every default. Only `--profile` replaces those.
+    let has_flag = |path: &str| loaded.flags.contains_key(&format!("/spec{path}"));
+    let stored = last.filter(|_| loaded.path.is_none() && has_flag("/options/profile"));
+    for rule in rules.iter().filter(|rule| !rule.check_only) {
+        for path in tree.paths(rule) {
+            let is_default = tree.given(&path).is_none()
+                || (!has_flag(&path)
+                    && stored.is_some_and(|last| is_stored_default(&tree, &path, last)));
+            if is_default
+                && tree.may_set(&path, &rule.value)
+                && tree.conflict(rule).is_none()
+                && let Some(value) = value_for(rule, &path, &tree, last)
+            {
+                tree.set(&path, value);
+            }
+        }
+    }
+    loaded.file.spec = tree.into_spec().map_err(invalid)?;
+    Ok(())
+}
+
+fn is_stored_default(tree: &SpecTree, path: &str, last: &Revision) -> bool {
+    tree.option(path).is_some_and(|option| {
+        let setting = format!("options/{}", option.name);
+        let place = settings::place(option.role, option.plugin.name(), &setting);
+        settings::was_default(
+            last,
+            &place,
+            &setting,
+            &tree.value(path),
+            Some(option.plugin),
+        )
+    })
+}
+
+/// Returns the value for a setting that the user has left out, or `None` to keep its default.
+fn value_for(rule: &Rule, path: &str, tree: &SpecTree, last: Option<&Revision>) -> Option<Value> {
+    let previous = last.and_then(|last| last.spec.pointer(path));
+    let is_enough = |value: &Value| {
+        rule.compare == Comparison::AtLeast && rule.compare.accepts(value, &rule.value)
+    };
+    match tree.option(path) {
+        Some(option) if last.is_some() && is_fixed(option.schema) => previous.cloned(),
+        None if last.is_some() && path == "/nodes" => previous.map(counted),
+        None if previous.is_some_and(is_enough) => previous.cloned(),
+        _ if is_enough(&tree.value(path)) => None,
+        _ => Some(rule.value.clone()),
+    }
+}

@@ -1,0 +1,154 @@
+//! Compares a stored chain with the rules of a profile.
+
+use std::collections::BTreeMap;
+
+use chain_model::spec::names::quantity;
+use chain_runtime::contract::Subject;
+use chain_runtime::flags::kebab;
+use serde_json::Value;
+
+use super::spec_tree::SpecTree;
+use super::{Comparison, Rule, unquoted};
+use crate::options::is_fixed;
+use crate::resolve::{Resolved, STACK_ROLE};
+
+/// A setting that does not meet its rule.
+#[derive(Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Deviation {
+    /// The setting, its value, the expected value and the reason.
+    pub message: String,
+    /// How to meet the rule.
+    pub fix: Fix,
+}
+
+/// How to resolve a [`Deviation`].
+#[derive(Debug, PartialEq, Eq)]
+pub enum Fix {
+    /// Pass this argument to `apply`.
+    Flag(String),
+    /// Apply the profile.
+    Profile,
+    /// Make this change in the chain file.
+    Edit(String),
+    /// `apply` cannot change the setting, so follow this advice.
+    Manual(String),
+}
+
+/// Returns the settings of the `stored` spec that do not meet the rules, including those that a node overrides.
+pub fn check(
+    rules: &[Rule],
+    stored: &Value,
+    resolved: &Resolved,
+    subjects: &[Subject],
+) -> Vec<Deviation> {
+    let tree = SpecTree::of_stored(stored, resolved);
+    let mut deviations = Vec::new();
+    for rule in rules {
+        let mut paths = tree.paths(rule);
+        if !paths.is_empty() && rule.hint.is_none() {
+            let of_nodes = tree.expand(&format!("/nodes/*{}", rule.path));
+            paths.extend(
+                of_nodes
+                    .into_iter()
+                    .filter(|path| tree.given(path).is_some()),
+            );
+        }
+        for path in paths {
+            let (mut actual, mut target) = (tree.value(&path), unquoted(&rule.value));
+            if let Some(kind) = &rule.count {
+                let Some((least, most)) = count(subjects, kind, rule.per_parent) else {
+                    continue;
+                };
+                actual = least.into();
+                // The flag applies to every parent, and must not shrink the largest.
+                if rule.compare == Comparison::AtLeast && quantity(&target) < Some(f64::from(most))
+                {
+                    target = most.to_string();
+                }
+            }
+            if rule.compare.accepts(&actual, &rule.value) {
+                continue;
+            }
+            let bound = match rule.compare {
+                Comparison::Equal => "",
+                Comparison::AtLeast => "at least ",
+                Comparison::AtMost => "at most ",
+            };
+            let actual = if actual.is_null() {
+                "not set".to_owned()
+            } else {
+                unquoted(&actual)
+            };
+            deviations.push(Deviation {
+                message: format!(
+                    "{} is {actual}, but should be {bound}{}: {}",
+                    key(&path),
+                    unquoted(&rule.value),
+                    rule.reason
+                ),
+                fix: fix(rule, &path, &target, &tree, resolved),
+            });
+        }
+    }
+    deviations
+}
+
+/// Returns the sizes of the smallest and the largest group. Only a total includes the subjects of other parties.
+fn count(subjects: &[Subject], kind: &str, per_parent: bool) -> Option<(u32, u32)> {
+    let mut groups = BTreeMap::<_, u32>::new();
+    for subject in subjects
+        .iter()
+        .filter(|subject| subject.kind == kind && !(per_parent && subject.foreign))
+    {
+        *groups
+            .entry(subject.parent.as_ref().filter(|_| per_parent))
+            .or_default() += 1;
+    }
+    Some((*groups.values().min()?, *groups.values().max()?))
+}
+
+fn key(path: &str) -> String {
+    format!("spec{}", path.replace('/', "."))
+}
+
+fn fix(rule: &Rule, path: &str, target: &str, tree: &SpecTree, resolved: &Resolved) -> Fix {
+    let edit = format!("set {} to {target}", key(path));
+    if let Some(hint) = &rule.hint {
+        return Fix::Manual(hint.clone());
+    }
+    if let Some(conflict) = tree.conflict(rule) {
+        return Fix::Edit(format!(
+            "if you do not need {}, remove it and {edit}",
+            key(&conflict)
+        ));
+    }
+    let flag = match tree.option(path) {
+        Some(option) if is_fixed(option.schema) => {
+            return Fix::Manual(format!("the option is immutable; in a new chain, {edit}"));
+        }
+        Some(option) if option.role == STACK_ROLE => Some(kebab(option.name)),
+        Some(option) => Some(format!("{}-{}", kebab(option.role), kebab(option.name))),
+        None => match path.trim_start_matches('/') {
+            name @ ("nodes" | "release" | "storage/size" | "expose/type") => {
+                Some(name.replace('/', "-"))
+            }
+            name => {
+                let mut kinds = resolved.stack.plugin.descriptor.kinds.iter();
+                kinds
+                    .find(|kind| kind.key == name && !kind.flag.is_empty())
+                    .map(|kind| kind.flag.clone())
+            }
+        },
+    };
+    match flag {
+        Some(flag) => Fix::Flag(format!("--{flag}={target}")),
+        None if !rule.check_only
+            && tree.given(path).is_none()
+            && tree.may_set(path, &rule.value) =>
+        {
+            Fix::Profile
+        }
+        None => Fix::Edit(edit),
+    }
+}

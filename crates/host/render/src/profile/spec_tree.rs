@@ -1,0 +1,222 @@
+//! A spec as JSON, with the defaults of its plugins, so that rules can address settings by path.
+
+use std::collections::BTreeMap;
+
+use chain_model::object::{fill_missing, get, list, set, text};
+use chain_model::spec::names::quantity;
+use chain_model::spec::{ChainSpec, Services};
+use chain_runtime::{Catalog, Plugin, SharedPlugin};
+use serde_json::{Value, json};
+
+use super::{Comparison, Rule};
+use crate::options::{PREVIOUS_DEFAULT, is_secret, rename};
+use crate::resolve::{HOST_KEYS, Resolved, STACK_ROLE};
+
+/// The longest path whose parents are created.
+const MAX_DEPTH: usize = 16;
+
+pub(super) struct SpecTree {
+    spec: Value,
+    /// The stack, and the plugin of each role that has one instance.
+    plugins: BTreeMap<String, SharedPlugin>,
+    /// A stored spec lacks only the options that are newer than the chain.
+    is_stored: bool,
+}
+
+pub(super) struct PluginOption<'a> {
+    pub role: &'a str,
+    pub plugin: &'a Plugin,
+    pub name: &'a str,
+    pub schema: &'a Value,
+}
+
+fn segments(path: &str) -> Vec<&str> {
+    path.split('/').skip(1).collect()
+}
+
+impl SpecTree {
+    pub fn of_request(spec: &ChainSpec, stack: &SharedPlugin, catalog: &mut Catalog) -> Self {
+        let (mut spec, descriptor) = (spec.clone(), &stack.descriptor);
+        rename(&descriptor.options, &mut spec.options);
+        let mut plugins = BTreeMap::from([(STACK_ROLE.to_owned(), stack.clone())]);
+        let release = spec
+            .release
+            .get_or_insert_with(|| descriptor.default_release.clone());
+        let release = descriptor.releases.get(release.as_str());
+        for role in release.into_iter().flat_map(|release| &release.roles) {
+            let services = spec.services.get(&role.name).cloned();
+            let services = services.unwrap_or_else(|| Services::One(Box::default()));
+            if let [service] = services.instances().as_mut_slice()
+                && let Ok(plugin) = catalog.find(service.plugin.as_ref().unwrap_or(&role.default))
+            {
+                rename(&plugin.descriptor.options, &mut service.options);
+                spec.services
+                    .insert(role.name.clone(), Services::One(Box::new(service.clone())));
+                plugins.insert(role.name.clone(), plugin);
+            }
+        }
+        Self {
+            spec: json!(spec),
+            plugins,
+            is_stored: false,
+        }
+    }
+
+    pub fn of_stored(spec: &Value, resolved: &Resolved) -> Self {
+        let single = resolved.all().filter(|service| {
+            !service.is_addon() && list(spec, &["services", service.role.as_str()]).is_empty()
+        });
+        Self {
+            spec: spec.clone(),
+            plugins: single
+                .map(|service| (service.role.clone(), service.plugin.clone()))
+                .collect(),
+            is_stored: true,
+        }
+    }
+
+    pub fn into_spec(self) -> Result<ChainSpec, serde_json::Error> {
+        ChainSpec::from_json(self.spec)
+    }
+
+    pub fn given(&self, path: &str) -> Option<&Value> {
+        self.spec.pointer(path).filter(|value| !value.is_null())
+    }
+
+    pub fn option<'a>(&'a self, path: &'a str) -> Option<PluginOption<'a>> {
+        let (role, name) = match *segments(path).as_slice() {
+            ["options", name] => (STACK_ROLE, name),
+            ["services", role, "options", name] => (role, name),
+            _ => return None,
+        };
+        let plugin: &Plugin = self.plugins.get(role)?;
+        let schema = get(&plugin.descriptor.options, &["properties", name])?;
+        Some(PluginOption {
+            role,
+            plugin,
+            name,
+            schema,
+        })
+    }
+
+    fn default_value(&self, path: &str) -> Option<Value> {
+        match *segments(path).as_slice() {
+            ["services", role, "plugin"] => Some(self.plugins.get(role)?.name().into()),
+            ["services", role, "resources"] => {
+                Some(self.plugins.get(role)?.descriptor.resources.clone())
+            }
+            ["storage", "size"] => {
+                let volumes = self
+                    .plugins
+                    .values()
+                    .flat_map(|plugin| &plugin.descriptor.volumes);
+                let sizes =
+                    volumes.filter_map(|volume| Some((quantity(&volume.size)?, &volume.size)));
+                sizes
+                    .max_by(|a, b| a.0.total_cmp(&b.0))
+                    .map(|(_, size)| json!(size))
+            }
+            _ => {
+                let schema = self.option(path)?.schema;
+                let previous = schema.get(PREVIOUS_DEFAULT).filter(|_| self.is_stored);
+                previous.or(schema.get("default")).cloned()
+            }
+        }
+    }
+
+    /// Returns the effective value, or null.
+    pub fn value(&self, path: &str) -> Value {
+        let default = self.default_value(path).unwrap_or_default();
+        // The spec may name a plugin by its file or an alias.
+        let Some(mut value) = self
+            .given(path)
+            .filter(|_| !path.ends_with("/plugin"))
+            .cloned()
+        else {
+            return default;
+        };
+        fill_missing(&mut value, default);
+        value
+    }
+
+    /// Returns the paths to which a rule applies.
+    pub fn paths(&self, rule: &Rule) -> Vec<String> {
+        let exists = match *segments(&rule.path).as_slice() {
+            ["options", _] | ["services", _, "options", _] => self.option(&rule.path).is_some(),
+            ["services", role, ..] => self.plugins.contains_key(role),
+            _ => true,
+        };
+        let is_met = rule.when.iter().all(|(path, values)| {
+            let actual = self.value(path);
+            values
+                .iter()
+                .any(|value| Comparison::Equal.accepts(&actual, value))
+        });
+        if exists && is_met {
+            self.expand(&rule.path)
+        } else {
+            Vec::new()
+        }
+    }
+
+    /// Replaces each `*` with the indexes of a list. A single entry may replace the list.
+    pub fn expand(&self, pattern: &str) -> Vec<String> {
+        let Some((parent, rest)) = pattern.split_once("/*") else {
+            return vec![pattern.to_owned()];
+        };
+        match self.given(parent) {
+            Some(Value::Array(entries)) => (0..entries.len())
+                .flat_map(|index| self.expand(&format!("{parent}/{index}{rest}")))
+                .collect(),
+            // Each step must descend, so that the depth of the spec bounds the recursion.
+            Some(Value::Object(_)) if rest.starts_with('/') && !rest.starts_with("/*") => {
+                self.expand(&format!("{parent}{rest}"))
+            }
+            _ => Vec::new(),
+        }
+    }
+
+    /// Returns the path of a setting that conflicts with a rule.
+    pub fn conflict(&self, rule: &Rule) -> Option<String> {
+        let mut paths = rule
+            .conflicts
+            .iter()
+            .flat_map(|pattern| self.expand(pattern));
+        paths.find(|path| {
+            self.given(path)
+                .is_some_and(|value| self.default_value(path).as_ref() != Some(value))
+        })
+    }
+
+    /// Returns whether a profile may set a value. A spec has the user's authority, so a plugin must not write free text into it,
+    /// such as a patch or the name of a file, a Secret or an image.
+    pub fn may_set(&self, path: &str, value: &Value) -> bool {
+        let is_plain = value.is_boolean() || value.is_number();
+        if let Some(PluginOption { schema, .. }) = self.option(path) {
+            let is_choice =
+                text(schema, &["format"]).is_empty() && list(schema, &["enum"]).contains(value);
+            return !is_secret(schema) && (is_plain || is_choice);
+        }
+        match *segments(path).as_slice() {
+            ["storage", "size"]
+            | ["placement", "spread"]
+            | ["expose", "type"]
+            | ["services", _, "resources"] => true,
+            ["nodes"] => is_plain,
+            [key, ..] => is_plain && !HOST_KEYS.contains(&key) && !path.contains('~'),
+            [] => false,
+        }
+    }
+
+    /// Sets a value and creates its missing parents. Does nothing if a parent is not a map.
+    pub fn set(&mut self, path: &str, value: Value) {
+        let Some((parent, key)) = path.rsplit_once('/') else {
+            return;
+        };
+        match self.spec.pointer_mut(parent) {
+            Some(map) if map.is_object() => set(map, &[], key, value),
+            None if segments(path).len() <= MAX_DEPTH => self.set(parent, json!({key: value})),
+            _ => {}
+        }
+    }
+}

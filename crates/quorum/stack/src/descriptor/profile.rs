@@ -1,0 +1,84 @@
+//! The values of `--profile production`. The host applies the rules in order, and `doctor` checks them.
+
+use serde_json::{Value, json};
+
+/// Two rules share this reason, so that `doctor` prints one finding.
+const UNLOCKED: &str = "any client can send transactions from a node's account";
+
+/// Returns a schema with the option `profile`.
+pub(super) fn schema() -> Value {
+    let production = [
+        json!({
+            "path": "/services/client/plugin", "value": "besu", "checkOnly": true,
+            "when": {"/services/client/plugin": ["goquorum"]},
+            "hint": "move the chain to Besu; see docs/guides/migrate-qubernetes.md",
+            "reason": "GoQuorum is no longer maintained",
+        }),
+        json!({
+            "path": "/nodes", "value": 4, "compare": "at-least", "count": "node",
+            "when": {"/services/consensus/plugin": ["qbft", "istanbul", "ibft2"], "/services/client/options/bootnodes": [null, []]},
+            "reason": "fewer voters tolerate no Byzantine fault",
+        }),
+        json!({
+            "path": "/nodes", "value": 3, "compare": "at-least", "count": "node",
+            "when": {"/services/consensus/plugin": ["raft", "clique"], "/services/client/options/bootnodes": [null, []]},
+            "reason": "fewer voters tolerate no crash",
+        }),
+        json!({
+            "path": "/placement/spread", "value": "strict",
+            "when": {"/placement/spread": [null, "preferred"], "/placement/topologySpreadConstraints": [null]},
+            "reason": "the scheduler may put a whole quorum on one Kubernetes node",
+        }),
+        json!({
+            "path": "/storage/size", "value": "100Gi", "compare": "at-least",
+            "when": {"/storage/claim": [null]},
+            "reason": "a node stops when its volume is full",
+        }),
+        json!({
+            "path": "/services/client/resources", "value": {"requests": {"cpu": "1", "memory": "2Gi"}, "limits": {"memory": "2Gi"}}, "compare": "at-least",
+            "when": {"/services/client/plugin": ["besu"]},
+            "reason": "a node needs spare capacity under load",
+        }),
+        json!({
+            "path": "/services/client/resources", "value": {"requests": {"cpu": "1", "memory": "4Gi"}}, "compare": "at-least",
+            "when": {"/services/client/plugin": ["goquorum"]},
+            "reason": "a node needs spare capacity under load",
+        }),
+        json!({
+            "path": "/expose/type", "value": "ClusterIP",
+            "when": {"/expose/type": ["NodePort"]},
+            "conflicts": ["/expose/port"],
+            "reason": "a NodePort is open on every Kubernetes node",
+        }),
+        json!({
+            "path": "/options/networkPolicy", "value": true,
+            "reason": "any pod can connect to the nodes",
+        }),
+        json!({
+            "path": "/options/rpcProxy", "value": true,
+            "reason": "clients can call every JSON-RPC method",
+        }),
+        json!({
+            "path": "/options/rpcAdmin", "value": false,
+            "when": {"/options/rpcProxy": [true]},
+            "reason": "other pods can administer the nodes and vote for validators",
+        }),
+        // Clique signs with the unlocked account, and a genesis file may select Clique after the profile is applied.
+        json!({
+            "path": "/services/client/options/unlock", "value": false,
+            "when": {"/services/consensus/plugin": ["qbft", "istanbul", "raft"], "/services/client/options/genesis": [null]},
+            "reason": UNLOCKED,
+        }),
+        json!({
+            "path": "/services/client/options/unlock", "value": false, "checkOnly": true,
+            "when": {"/services/consensus/plugin": ["qbft", "istanbul", "raft"]},
+            "reason": UNLOCKED,
+        }),
+    ];
+    json!({"properties": {"profile": {
+        "type": "string",
+        "enum": ["production"],
+        "description": "preset for the settings that you omit; `production` enables fault tolerance and closes access",
+        "x-chain-profiles": {"production": production},
+    }}})
+}
