@@ -100,6 +100,7 @@ pub enum Command {
     Start(stop::Start),
     Restart(restart::Restart),
     Repair(repair::Repair),
+    Rotate(crate::commands::rotate::Rotate),
     TakeOver(take_over::TakeOver),
     Exec(exec::Exec),
     PortForward(port_forward::PortForward),

@@ -144,6 +144,7 @@ async fn dispatch(command: Command, mut context: Context, failure: ExitCode) -> 
         Command::History(command) => command.run(&context).await,
         Command::Rollback(command) => Box::pin(command.run(&mut context)).await,
         Command::Restart(command) => Box::pin(command.run(&mut context)).await,
+        Command::Rotate(command) => Box::pin(command.run(&mut context)).await,
         Command::Repair(command) => Box::pin(command.run(&mut context)).await,
         Command::Connect(command) => Box::pin(command.run(&mut context)).await,
         Command::Exec(command) => command.run(&context).await,

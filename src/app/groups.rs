@@ -37,7 +37,10 @@ const GROUPS: [(&str, &[&str]); 7] = [
             "cp",
         ],
     ),
-    ("Recovery commands", &["backup", "restore", "repair"]),
+    (
+        "Recovery commands",
+        &["backup", "restore", "repair", "rotate"],
+    ),
     (
         "Multi-party and migration commands",
         &["export", "join", "convert", "take-over"],

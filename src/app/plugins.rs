@@ -101,6 +101,7 @@ fn needs_plugins(command: &Command) -> bool {
         | Command::Rollback(_)
         | Command::Restart(_)
         | Command::Repair(_)
+        | Command::Rotate(_)
         | Command::Connect(_)
         | Command::Run(_)
         | Command::RunSchedule(_)

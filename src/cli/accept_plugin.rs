@@ -4,7 +4,7 @@ use clap::{Arg, ArgAction, ArgMatches, Command};
 
 /// The ID that the flag has in all commands.
 const ID: &str = "accept_plugin";
-const COMMANDS: [&str; 20] = [
+const COMMANDS: [&str; 21] = [
     "backup",
     "connect",
     "dashboard",
@@ -15,6 +15,7 @@ const COMMANDS: [&str; 20] = [
     "images",
     "metrics",
     "repair",
+    "rotate",
     "report",
     "restart",
     "run",

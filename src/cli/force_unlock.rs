@@ -6,7 +6,7 @@ use chain_engine::transaction::WhenBusy;
 
 const ID: &str = "host.force-unlock";
 const FLAG: &str = "force-unlock";
-const COMMANDS: [&str; 17] = [
+const COMMANDS: [&str; 18] = [
     "apply",
     "backup",
     "connect",
@@ -16,6 +16,7 @@ const COMMANDS: [&str; 17] = [
     "image",
     "join",
     "repair",
+    "rotate",
     "restart",
     "restore",
     "rollback",

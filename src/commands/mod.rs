@@ -36,6 +36,7 @@ pub mod report;
 pub mod restart;
 pub mod restore;
 pub mod rollback;
+pub mod rotate;
 pub mod run;
 pub mod run_schedule;
 pub mod scale;

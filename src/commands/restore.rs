@@ -88,6 +88,7 @@ impl Restore {
         let outcome = Box::pin(restoring).await?;
         let (chain, home) = (outcome.chain, outcome.namespace);
         printer.line(&format!("chain/{chain} restored in namespace {home}"))?;
+        printer.note("keys that were replaced or revoked after the backup are valid again; repeat those rotations and revocations");
         for copy in outcome.other_copies {
             let delete = copy.target(suggest!("delete", chain, "--purge"));
             printer.note(&format!(

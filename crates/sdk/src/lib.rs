@@ -29,6 +29,7 @@ pub mod metrics;
 pub mod observe;
 pub mod quorum;
 pub mod repair;
+pub mod rotate;
 #[cfg(feature = "schema")]
 pub mod schema;
 pub mod spec;

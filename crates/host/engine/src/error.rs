@@ -68,6 +68,8 @@ pub enum Error {
     Schedule(#[from] crate::schedule::ScheduleError),
     #[error("{0}")]
     Repair(#[from] crate::repair::RepairError),
+    #[error(transparent)]
+    Rotate(#[from] crate::rotate::RotateError),
     #[error("{0}")]
     TakeOver(#[from] crate::take_over::TakeOverError),
     #[error("{0}")]

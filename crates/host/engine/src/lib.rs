@@ -30,6 +30,7 @@ mod progress;
 pub mod repair;
 pub mod restore;
 pub mod revision;
+pub mod rotate;
 pub mod run_inputs;
 pub mod schedule;
 pub mod status;

@@ -71,8 +71,10 @@ pub const REPAIR: &str = "repair";
 pub const CONNECT: &str = "connect";
 /// The hook that commits a test transaction.
 pub const TEST: &str = "test";
+/// The hook that plans and runs a key rotation.
+pub const ROTATE: &str = chain_plugin_sdk::rotate::HOOK;
 /// The hooks: when the host calls an operation by itself.
-pub const HOOKS: [&str; 18] = [
+pub const HOOKS: [&str; 19] = [
     "before-add",
     "after-ready",
     BACKUP,
@@ -89,6 +91,7 @@ pub const HOOKS: [&str; 18] = [
     QUORUM,
     READY,
     REPAIR,
+    ROTATE,
     STATUS,
     TEST,
 ];

@@ -150,6 +150,15 @@ impl RunState {
         lock(self.items.read()).contains_key(place)
     }
 
+    /// Returns an item. A secret has its bytes only if they were loaded.
+    pub fn item(&self, place: &ItemAddress) -> Option<Item> {
+        let mut item = lock(self.items.read()).get(place).cloned()?;
+        item.bytes = item
+            .bytes
+            .or_else(|| self.secrets.as_ref()?.read(place).ok()?);
+        Some(item)
+    }
+
     /// Adds a configured file.
     pub fn configure(&self, place: ItemAddress, bytes: Vec<u8>) {
         lock(self.configured.write()).insert(place, bytes);
@@ -221,6 +230,8 @@ pub struct ServiceView {
     takes: BTreeSet<(String, String)>,
     whole_chain: bool,
     current: Mutex<String>,
+    /// Replaces stored items while a new key is generated. `None` hides an item.
+    overlay: Mutex<HashMap<ItemAddress, Option<Vec<u8>>>>,
 }
 
 impl ServiceView {
@@ -275,6 +286,7 @@ impl ServiceView {
             needs,
             takes,
             whole_chain: false,
+            overlay: Mutex::default(),
             current: Mutex::default(),
         }
     }
@@ -287,6 +299,11 @@ impl ServiceView {
     /// Sets the subject of the next call.
     pub fn about(&self, subject: &str) {
         *lock(self.current.lock()) = subject.to_owned();
+    }
+
+    /// Shows the plugin these contents in place of the stored items. `None` hides an item.
+    pub fn set_overlay(&self, overlay: HashMap<ItemAddress, Option<Vec<u8>>>) {
+        *lock(self.overlay.lock()) = overlay;
     }
 
     fn may_see(&self, from: &Ref) -> bool {
@@ -344,8 +361,13 @@ impl GuestView for ServiceView {
             return Ok(Some(bytes.clone()));
         }
         let Some(item) = lock(self.run_state.items.read()).get(&place).cloned() else {
-            return Ok(None);
+            return Ok(lock(self.overlay.lock()).get(&place).cloned().flatten());
         };
+        if let Some(bytes) = lock(self.overlay.lock()).get(&place)
+            && (!item.secret || self.may_see(from))
+        {
+            return Ok(bytes.clone());
+        }
         if !item.secret {
             return Ok(item.bytes);
         }

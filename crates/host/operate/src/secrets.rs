@@ -144,7 +144,8 @@ impl Secrets {
             {
                 match store.read_vault(record.location(), id, listed).await {
                     // The user may have deleted the namespace of a removed subject.
-                    Err(_) if record.retired => {}
+                    Err(StoreError::VaultMissing { .. } | StoreError::VaultUnreadable { .. })
+                        if record.retired => {}
                     vault => secrets.add_some(&vault?, wanted),
                 }
             }

@@ -16,6 +16,7 @@ mod head;
 mod hosts;
 mod known;
 mod own_secrets;
+mod returning;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::atomic::{AtomicUsize, Ordering};
@@ -174,6 +175,12 @@ pub async fn prepare_from<S: Store>(
     let resolved = fixed.as_ref().map_or(resolved, |(resolved, _)| resolved);
     let with_secrets = connect_secret::with_effective_entries(resolved, last.as_ref());
     let resolved = with_secrets.as_ref().unwrap_or(resolved);
+    let (without_keys, mut key_warnings) =
+        crate::options::private_fields::remove(resolved, last.as_ref(), &public);
+    let resolved = without_keys.as_ref().unwrap_or(resolved);
+    key_warnings.extend(crate::local_folder::embedded_keys::check(
+        resolved, &public,
+    )?);
     check_verb(verb, resolved, before.as_ref(), last.as_ref())?;
     if let Some(last) = &last {
         check_record(resolved, last)?;
@@ -238,23 +245,23 @@ pub async fn prepare_from<S: Store>(
         .filter(|(_, it)| it.retired && !it.due.is_empty())
         .filter_map(|(id, _)| Some((id.clone(), public.facts.get(id)?.clone())))
         .collect();
-    let secrets =
-        ancestor_secrets(store, &head, &subjects, &vaults, &settings.run_inputs.renew).await?;
+    known::check_original_keys(last.as_ref(), &vaults)?;
+    let (inputs, old_keys) = returning::keys(
+        resolved,
+        before.as_ref(),
+        &public,
+        &subjects,
+        settings.run_inputs,
+    );
+    let secrets = ancestor_secrets(store, &head, &subjects, &vaults, &inputs.renew).await?;
     let mut known = Known {
         head: Some(head.clone()),
         public,
         secrets: None,
         vaults,
     };
-    let run_once = |known: &Known| {
-        run(
-            resolved,
-            subjects.clone(),
-            known,
-            settings.run_inputs,
-            settings.runtime,
-        )
-    };
+    let run_once =
+        |known: &Known| run(resolved, subjects.clone(), known, &inputs, settings.runtime);
     let mut outcome = Box::pin(own_secrets::run_with_secrets(
         store, resolved, &mut known, secrets, run_once,
     ))
@@ -262,6 +269,9 @@ pub async fn prepare_from<S: Store>(
     outcome
         .notes
         .extend(fixed.iter().flat_map(|(_, notes)| notes.clone()));
+    outcome
+        .notes
+        .extend(key_warnings.into_iter().chain(old_keys));
     // The hook `before-remove` may still need the facts about its subject.
     outcome.public.facts.extend(facts_of_removed);
     for vault in &outcome.vaults {

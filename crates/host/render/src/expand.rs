@@ -34,7 +34,16 @@ pub(super) fn recorded_subject(id: &str, record: &SubjectRecord) -> Subject {
         workload: None,
         endpoints: Vec::new(),
         folder: String::new(),
-        extra: (record.extra.as_ref()).map_or_else(|| "{}".to_owned(), Value::to_string),
+        extra: record
+            .extra
+            .as_ref()
+            .or_else(|| {
+                record
+                    .state
+                    .get(crate::resolve::STACK_ROLE)?
+                    .get("forExpand")
+            })
+            .map_or_else(|| "{}".to_owned(), Value::to_string),
     }
 }
 

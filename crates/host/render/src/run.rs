@@ -5,6 +5,7 @@ mod given;
 mod inputs;
 mod jobs;
 mod new_items;
+pub mod replace;
 mod url_passwords;
 
 use std::collections::{BTreeMap, HashMap};
@@ -195,7 +196,8 @@ pub fn run(
             .find_map(|result| result.fingerprint.clone())
     });
     notes.extend(unused_secret_options(
-        &services,
+        resolved,
+        &subjects,
         known.vaults.iter().chain(&vaults),
     ));
     public.folders = super::local_folder::in_use(resolved, &parts);

@@ -122,7 +122,7 @@ impl Commit<'_> {
     /// Makes the state name the keys and the revision, and retires the removed subjects.
     fn complete(&self, head: &mut Head) {
         self.copy_retirement(self.head, head);
-        for NewVault { name, vault, .. } in self.vaults.iter().chain(&self.found) {
+        for NewVault { name, vault, .. } in self.found.iter().chain(&self.vaults) {
             if let Some(record) = head.subjects.get_mut(&vault.subject)
                 && record.vaults.iter().all(|known| known.name != *name)
             {

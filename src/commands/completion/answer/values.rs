@@ -83,6 +83,7 @@ fn named(
     Some(match (command, id) {
         ("create" | "apply" | "backup" | "delete" | "diff" | "images" | "rollback", "name")
         | (_, "chain" | CHAIN_FLAG) => flags().map(live::chain_names).unwrap_or_default(),
+        ("rotate", "owner") => chains().nodes(),
         ("logs" | "start" | "stop" | "restart" | "repair" | "events" | "take-over", "nodes") => {
             let chains = chains();
             let mut nodes = chains.nodes();

@@ -8,6 +8,7 @@ use chain_runtime::contract::operate::Report;
 use serde_json::json;
 
 use super::{ChangeEvent, Plan};
+use crate::ErrorContext as _;
 use crate::operate::hooks::due;
 use crate::operate::network_hooks::NetworkHooks;
 use crate::stored::ChainContext;
@@ -48,8 +49,13 @@ impl Plan {
         let Some(before) = self.stored_chain.as_ref().filter(|_| !reports.is_empty()) else {
             return Ok(false);
         };
-        for report in reports {
-            let answer: Answer = serde_json::from_str(&report.table).unwrap_or_default();
+        for report in reports
+            .iter()
+            .filter(|report| !["", "null"].contains(&report.table.as_str()))
+        {
+            let answer: Answer = serde_json::from_str(&report.table).context(format!(
+                "the hook `{BEFORE_APPLY}` returned an invalid table"
+            ))?;
             for id in answer.after_ready {
                 if let Some(record) = self
                     .prepared

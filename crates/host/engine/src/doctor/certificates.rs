@@ -60,7 +60,11 @@ fn findings(
 ) -> Vec<Finding> {
     let mut ending: BTreeMap<(bool, String, &str), Vec<&str>> = BTreeMap::new();
     for (subject, roles) in public.items.iter().filter(|(id, _)| is_own(id)) {
-        for (name, content) in roles.values().flatten() {
+        for (name, content) in roles
+            .values()
+            .flatten()
+            .filter(|(name, _)| !name.starts_with(chain_plugin_sdk::rotate::STAGED))
+        {
             let pem = STANDARD.decode(content).ok();
             let Some(end) = pem.as_deref().and_then(expiry) else {
                 continue;

@@ -261,6 +261,12 @@ impl<S: Store> StepExecutor for ClusterExecutor<'_, S> {
         for item in items {
             // `SUBJECT:ITEM` names an item of another subject, so that many nodes restart in one rollout.
             let (subject, name) = item.rsplit_once(':').unwrap_or((&on.id, item));
+            if chain_render::run::replace::is_replacement(name) {
+                return Err(failure(
+                    "forbidden",
+                    "only `kubectl chain rotate` replaces keys",
+                ));
+            }
             let names = renewal.entry(subject.to_owned()).or_default();
             names.insert(name.to_owned());
         }

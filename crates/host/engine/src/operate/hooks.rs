@@ -5,6 +5,7 @@ use std::collections::BTreeSet;
 use std::fmt;
 use std::time::Duration;
 
+use chain_operate::operate::ROTATE;
 use chain_plugin_sdk::descriptor::Operation;
 use futures::future::try_join_all;
 use serde_json::Value;
@@ -374,6 +375,7 @@ pub fn pod_rights(services: &[ResolvedService]) -> BTreeSet<Right> {
         OBSERVE,
         QUORUM,
         REPAIR,
+        ROTATE,
         STATUS,
         TEST,
     ];

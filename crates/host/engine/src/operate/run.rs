@@ -74,6 +74,9 @@ impl Engine {
         progress: &Progress,
     ) -> Result<Report> {
         let (_, operation) = request.operation;
+        if operation.hook == chain_operate::operate::ROTATE {
+            return Err(crate::rotate::RotateError::PartOfRotation(operation.name.clone()).into());
+        }
         if operation.hook == REPAIR {
             let mut subjects = chain.topology.subjects.iter();
             let node = subjects.find(|subject| subject.id == request.subject);

@@ -149,6 +149,16 @@ impl Head {
                     .resolved_by(remedy, &self.chain, home),
             );
         };
+        for (id, rotation) in self.rotations() {
+            let (name, key) = (name_of_id(id).to_owned(), rotation.key);
+            add(
+                Code::RotationUnfinished,
+                format!(
+                    "the rotation of key `{key}` of {name} is unfinished, so the old key may still work"
+                ),
+                Remedy::Rotate { name, key },
+            );
+        }
         if journal.needs_cleanup() {
             let paused = journal
                 .paused

@@ -16,6 +16,7 @@ pub mod lock;
 pub mod marks;
 pub mod memory;
 pub mod revision;
+pub mod rotation;
 pub mod store;
 mod unknown_fields;
 pub mod vault;

@@ -13,6 +13,12 @@ pub(super) fn is_allowed(
     match (act, owner) {
         // A renewal applies to the items of all plugins.
         (Act::Amend(_), _) | (Act::Renew(_) | Act::Other(_), None) => false,
+        // `SUBJECT:ITEM` names an item of any subject.
+        (Act::Renew(items), Some(owner)) => {
+            let mut subjects = items.iter().filter_map(|item| item.rsplit_once(':'));
+            owner == addon
+                && subjects.all(|(id, _)| chain_model::addon::owner_of_id(id) == Some(addon))
+        }
         (_, Some(owner)) => owner == addon,
         // An add-on could give its main container the name of a node's container.
         (Act::Exec(Exec { container, .. }) | Act::Logs(Logs { container, .. }), None) => {
@@ -45,6 +51,12 @@ mod tests {
             (&amend, Some("own"), "", false),
             (&renew, Some("own"), "", true),
             (&renew, None, SIDECAR, false),
+            (
+                &Act::Renew(vec!["org/a:ca-cert".to_owned()]),
+                Some("own"),
+                "",
+                false,
+            ),
         ] {
             assert_eq!(
                 is_allowed("own", owner, act, |permission| permission == grant),

@@ -61,6 +61,9 @@ pub(super) async fn ancestor_secrets<S: Store>(
     let mut wanted = BTreeSet::new();
     let concerned = |(id, it): &(&String, &SubjectRecord)| it.pending || renew.contains_key(*id);
     for (id, _) in head.subjects.iter().filter(concerned) {
+        if renew.contains_key(id) {
+            wanted.insert(id.as_str());
+        }
         let above = |id: &&str| parents.get(*id).copied().flatten();
         wanted.extend(std::iter::successors(above(&id.as_str()), above).take(16));
     }
@@ -118,4 +121,27 @@ pub(super) async fn find_vaults<S: Store>(
         all.extend(vaults?);
     }
     Ok(all)
+}
+
+/// Refuses to rebuild lost records from replaced keys, which would give another genesis block.
+pub(super) fn check_original_keys(
+    last: Option<&Revision>,
+    found: &[Vault],
+) -> Result<(), ChainUpdateError> {
+    let is_replaced = |vault: &&Vault| {
+        vault
+            .items
+            .keys()
+            .any(|(_, _, name)| name.starts_with(chain_plugin_sdk::rotate::STAGED))
+    };
+    match found.iter().find(is_replaced) {
+        Some(vault) if last.is_none() => Err(ChainUpdateError::Fixed {
+            message: format!(
+                "the chain's revisions are missing, and cannot be rebuilt because a key of {} was replaced",
+                vault.subject
+            ),
+            hint: "restore the chain from a backup".to_owned(),
+        }),
+        _ => Ok(()),
+    }
 }

@@ -1,4 +1,4 @@
-//! Removes private keys from JSON files that are stored in ConfigMaps. `x-chain-private-fields` on a file option names the
+//! Removes private keys from JSON files that are stored in `ConfigMap` objects. `x-chain-private-fields` on a file option names the
 //! fields that hold them.
 
 use std::collections::{BTreeMap, BTreeSet};

@@ -143,7 +143,7 @@ impl SpecTree {
     pub fn paths(&self, rule: &Rule) -> Vec<String> {
         let exists = match *segments(&rule.path).as_slice() {
             ["options", _] | ["services", _, "options", _] => self.option(&rule.path).is_some(),
-            ["services", role, ..] => self.plugins.contains_key(role),
+            ["services", service, ..] => self.plugins.contains_key(service),
             _ => true,
         };
         let is_met = rule.when.iter().all(|(path, values)| {

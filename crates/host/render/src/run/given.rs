@@ -46,29 +46,33 @@ impl Run<'_> {
             if self.run_state.has_item(&place) && !again {
                 return Err(refuse(&item.name, "it exists and is immutable").into());
             }
-            self.run_state.keep(
+            self.keep(
                 place,
-                Item {
-                    bytes: Some(item.bytes.clone()),
+                KeptItem {
+                    bytes: item.bytes,
                     secret: item.secret,
+                    media: item.media,
                 },
             );
-            let key = (service.role.clone(), service.instance.clone(), item.name);
-            let kept = KeptItem {
-                bytes: item.bytes,
-                secret: item.secret,
-                media: item.media,
-            };
-            let mut new_items = self
-                .new_items
-                .lock()
-                .unwrap_or_else(PoisonError::into_inner);
-            new_items
-                .entry(subject.id.clone())
-                .or_default()
-                .insert(key, kept);
         }
         Ok(())
+    }
+
+    /// Adds an item to the run, and to the next key Secret of its subject.
+    pub(super) fn keep(&self, place: ItemAddress, item: KeptItem) {
+        let (subject, key) = (place.subject.clone(), place.key());
+        self.run_state.keep(
+            place,
+            Item {
+                bytes: Some(item.bytes.clone()),
+                secret: item.secret,
+            },
+        );
+        let mut new_items = self
+            .new_items
+            .lock()
+            .unwrap_or_else(PoisonError::into_inner);
+        new_items.entry(subject).or_default().insert(key, item);
     }
 
     /// Uses the result of an earlier `configure` for this subject, if there is one. Returns whether there was.

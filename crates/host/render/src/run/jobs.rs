@@ -131,12 +131,14 @@ impl Run<'_> {
             let call = self.call(service, subject, job.phase);
             match job.phase {
                 Phase::Provision => {
+                    self.replace_keys(service, subject, view, session)?;
                     let stream = Entropy::stream(
                         &self.run_inputs.seed,
                         service.plugin.name(),
                         &service.instance,
                         &subject.id,
                     );
+                    view.set_overlay(self.renewal_secrets(service, subject, &call.renew));
                     let given = session.provision(&call, stream)?;
                     self.store_provisioned(service, subject, given)?;
                 }

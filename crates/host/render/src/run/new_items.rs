@@ -5,9 +5,10 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::Known;
 use crate::options::{is_key_folder, properties};
-use crate::resolve::ResolvedService;
+use crate::resolve::Resolved;
 use chain_model::state::vault::ItemKey;
 use chain_model::state::{KeptItem, Vault};
+use chain_runtime::contract::Subject;
 use chain_runtime::contract::{Diagnostic, Severity};
 
 /// New items by subject.
@@ -28,7 +29,7 @@ pub(super) fn new_vaults(uid: &str, known: &Known, new_items: NewItems) -> Vec<V
                 .iter()
                 .filter(|vault| vault.subject == subject)
                 .count();
-            let version = u32::try_from(before.max(found))
+            let version = u32::try_from(before + found)
                 .unwrap_or(u32::MAX)
                 .saturating_add(1);
             Vault {
@@ -41,36 +42,67 @@ pub(super) fn new_vaults(uid: &str, known: &Known, new_items: NewItems) -> Vec<V
         .collect()
 }
 
-/// Warnings for secret options that had no effect. They are read only when a plugin makes new keys, and are stored nowhere.
+/// Warns about secret options that had no effect. Plugins read them only for new keys. An option with `x-chain-compared` is left to
+/// its plugin, which knows whether the value names the current key.
 pub(super) fn unused_secret_options<'a>(
-    services: &[ResolvedService],
+    resolved: &Resolved,
+    subjects: &[Subject],
     vaults: impl Iterator<Item = &'a Vault>,
 ) -> Vec<(String, Diagnostic)> {
-    let with_items: BTreeSet<(&str, &str)> = vaults
-        .flat_map(|vault| vault.items.keys())
-        .map(|(role, instance, _)| (role.as_str(), instance.as_str()))
+    let mut created = BTreeMap::<String, BTreeSet<&str>>::new();
+    for vault in vaults {
+        for (role, instance, _) in vault.items.keys() {
+            created
+                .entry(crate::resolve::service_key(role, instance))
+                .or_default()
+                .insert(&vault.subject);
+        }
+    }
+    let mut unused: Vec<_> = resolved
+        .all()
+        .filter(|service| !created.contains_key(&service.key()))
+        .map(|service| (service, None))
         .collect();
-    let without_items = services
+    for node in subjects
         .iter()
-        .filter(|it| !with_items.contains(&(it.role.as_str(), it.instance.as_str())));
-    without_items.flat_map(|service| {
-        // A folder with keys stays in the file while its nodes are added one at a time.
-        let options = properties(&service.plugin.descriptor.options).filter(|(name, property)| {
-            service.options.secret.contains_key(*name) && !is_key_folder(property)
+        .filter(|subject| subject.workload.is_some() && !resolved.overrides.is_empty())
+    {
+        let Some(index) = super::node_of(node, subjects) else {
+            continue;
+        };
+        let own = resolved
+            .overrides
+            .range((index, String::new())..(index + 1, String::new()));
+        let existing = own.filter(|((_, key), _)| {
+            created
+                .get(key)
+                .is_none_or(|ids| !ids.contains(node.id.as_str()))
         });
-        options.map(|(option, _)| {
-            let message = format!(
-                "`{option}` has no effect: it applies only to new keys, and this run generates none; existing keys keep their original value"
-            );
-            let note = Diagnostic {
-                severity: Severity::Warning,
-                code: "unread".to_owned(),
-                path: format!("/{option}"),
-                message,
-                hint: Some("remove the option".to_owned()),
-            };
-            (service.plugin.name().to_owned(), note)
-        })
-    })
-    .collect()
+        unused.extend(existing.map(|(_, service)| (service, Some(node))));
+    }
+    let mut notes = Vec::new();
+    for (service, node) in unused {
+        let inherited =
+            node.and_then(|_| resolved.all().find(|other| other.key() == service.key()));
+        for (option, property) in properties(&service.plugin.descriptor.options) {
+            let value = service.options.secret.get(option);
+            // A folder with keys stays in the file while its nodes are added one at a time.
+            if value.is_none()
+                || is_key_folder(property)
+                || property.get("x-chain-compared") == Some(&true.into())
+                || inherited.is_some_and(|base| base.options.secret.get(option) == value)
+            {
+                continue;
+            }
+            let owner = node
+                .map(|node| format!(" of {}", node.name))
+                .unwrap_or_default();
+            notes.push((service.plugin.name().to_owned(), Diagnostic {
+severity: Severity::Warning, code: "unread".to_owned(), path: format!("/{option}"),
+message: format!("`{option}`{owner} has no effect: it applies only to new keys, and this run generates none; existing keys keep their original value"),
+hint: Some("remove the option".to_owned()),
+}));
+        }
+    }
+    notes
 }

@@ -18,6 +18,9 @@ pub struct Key {
     pub kinds: Vec<String>,
     /// A secret option whose value replaces the generated one.
     pub option: Option<String>,
+    /// Whether `rotate` may replace the key.
+    #[serde(default, skip_serializing)]
+    replaceable: bool,
     /// The roles that may request the key.
     #[serde(default, skip_serializing)]
     share: Vec<String>,
@@ -46,6 +49,12 @@ enum Encoding {
 }
 
 impl Key {
+    /// Returns the declaration for `rotate`, if the key is replaceable.
+    pub fn rotation(&self, name: &str) -> Option<chain_plugin_sdk::rotate::Key> {
+        self.replaceable
+            .then(|| chain_plugin_sdk::rotate::Key::new(&[name, &self.public_item]))
+    }
+
     pub fn is_text(&self) -> bool {
         self.encoding != Some(Encoding::Raw)
     }

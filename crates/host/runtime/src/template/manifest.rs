@@ -190,8 +190,14 @@ pub fn parse(text: &str, templates: &Templates) -> Result<Manifest, ManifestErro
         operations: hook.into_iter().collect(),
         ..Descriptor::default()
     };
+    let replaceable = fields
+        .keys
+        .iter()
+        .filter_map(|(name, key)| Some((name, key.rotation(name)?)));
     Ok(Manifest {
-        descriptor,
+        descriptor: replaceable.fold(descriptor, |descriptor, (name, key)| {
+            descriptor.with_key(name, &key)
+        }),
         keys: fields.keys,
         facts,
         connect: fields.connect,

@@ -131,6 +131,7 @@ fn arguments(
             timeout_ms: 10_000
         }),
         QUORUM => json!(quorum::Arguments { ready: Some(ready) }),
+        chain_plugin_sdk::rotate::HOOK => json!({"subject": ready.first(), "key": "node"}),
         REPAIR => json!(repair::Arguments {
             plan: true,
             ready,

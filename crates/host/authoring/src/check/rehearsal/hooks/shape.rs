@@ -30,6 +30,7 @@ pub fn check(operation: &Operation, table: &str, subjects: &[Subject]) -> Result
         BEFORE_RESTART => parse::<BeforeRestart>(table).map(drop),
         CHOOSE_OPTIONS => parse::<change::Chosen>(table).map(drop),
         METRICS => parse::<metrics::Answer>(table).map(drop),
+        chain_plugin_sdk::rotate::HOOK => parse::<chain_plugin_sdk::rotate::Plan>(table).map(drop),
         REPAIR => parse::<repair::Plan>(table).map(drop),
         STATUS => check_row(&operation.columns, table),
         TEST => {

@@ -1,0 +1,146 @@
+//! Selects the key that a user names, and gets the plan for its rotation.
+
+use chain_model::reasons::list;
+use chain_model::state::head::name_of_id;
+use chain_operate::operate::{ROTATE, hooks};
+use chain_plugin_sdk::rotate::{Action, Arguments, Key, Plan};
+use chain_render::run::replace::keys_of;
+use chain_runtime::addon::addon_of;
+use chain_runtime::contract::Subject;
+use chain_runtime::contract::operate::Report;
+use serde_json::json;
+
+use super::{RotateError, Rotation, command};
+use crate::operate::ServiceOperation;
+use crate::operate::network_hooks::NetworkHooks;
+use crate::stored::ChainContext;
+use crate::{ErrorContext as _, Event, Progress, Result};
+
+/// Returns the subject with this name or ID that has a declared key.
+pub(super) fn subject<'a>(chain: &'a ChainContext, name: &str) -> Result<&'a Subject, RotateError> {
+    let has_keys = |subject: &&Subject| {
+        !subject.foreign && !keys_of(&chain.services, &chain.public, &subject.id).is_empty()
+    };
+    let subjects = || chain.topology.subjects.iter();
+    subjects()
+        .filter(|subject| [&subject.id, &subject.name, name_of_id(&subject.id)].contains(&name))
+        .find(has_keys)
+        .ok_or_else(|| {
+            let known: Vec<&str> = subjects()
+                .filter(has_keys)
+                .map(|subject| subject.name.as_str())
+                .collect();
+            RotateError::NoKeys {
+                name: name.to_owned(),
+                known: if known.is_empty() {
+                    "none".to_owned()
+                } else {
+                    list(&known)
+                },
+            }
+        })
+}
+
+pub(super) fn show_notes((service, _): ServiceOperation<'_>, report: &Report, progress: &Progress) {
+    for note in &report.notes {
+        progress.emit(Event::PluginNote {
+            plugin: service.plugin.name(),
+            note,
+        });
+    }
+}
+
+/// Returns the subject's unfinished rotation, or plans a new one. Changes nothing.
+pub(super) async fn make(
+    chain: &ChainContext,
+    subject: &Subject,
+    wanted: Option<&str>,
+    progress: &Progress,
+) -> Result<Rotation> {
+    let (head, name) = (&chain.head, subject.name.clone());
+    // A CA and a certificate that it issues must not change at the same time.
+    if let Some((id, rotation)) = head
+        .rotations()
+        .find(|(id, _)| head.is_within(id, &subject.id) || head.is_within(&subject.id, id))
+    {
+        if id == subject.id && wanted.is_none_or(|key| key == rotation.key) {
+            return Ok(rotation);
+        }
+        return Err(RotateError::Unfinished(command(chain, name_of_id(id), &rotation.key)).into());
+    }
+    let keys = keys_of(&chain.services, &chain.public, &subject.id);
+    // The default is the one key that matters most to the network.
+    let rank = |(name, key): &(&String, &Key)| {
+        (
+            key.refusal.is_none(),
+            key.coordinated,
+            **name == subject.kind,
+        )
+    };
+    let best = keys.iter().max_by_key(rank).filter(|best| {
+        keys.iter()
+            .filter(|other| rank(other) == rank(best))
+            .count()
+            == 1
+    });
+    let selected = wanted.map_or(best, |name| keys.get_key_value(name));
+    let Some((key, declared)) = selected else {
+        return Err(RotateError::SelectKey {
+            name,
+            known: keys.keys().cloned().collect::<Vec<_>>().join(", "),
+        }
+        .into());
+    };
+    let refuse = |reason: &str| {
+        RotateError::Refused {
+            name: name.clone(),
+            key: key.clone(),
+            reason: reason.to_owned(),
+        }
+        .into()
+    };
+    let rotation = |service: String, plan: Plan| Rotation {
+        key: key.clone(),
+        service,
+        steps: plan.steps,
+        done: 0,
+    };
+    if let Some(reason) = &declared.refusal {
+        return Err(refuse(reason));
+    }
+    if !declared.coordinated {
+        let mut plan = Plan::generate();
+        plan.add(
+            "activate the new key, and restart the pods that use it",
+            Action::Activate,
+        );
+        return Ok(rotation(String::new(), plan));
+    }
+    let network = NetworkHooks::new(chain)?;
+    let arguments = json!(Arguments::<()> {
+        subject: subject.id.clone(),
+        key: key.clone(),
+        step: None
+    });
+    for hook in hooks(&chain.services, ROTATE).filter(|_| addon_of(subject).is_none()) {
+        let secrets = network.secrets(hook, "chain").await?;
+        let report = network
+            .call(
+                hook,
+                "chain",
+                arguments.clone(),
+                secrets,
+                &network.quiet_executor(),
+            )
+            .await?;
+        let plan: Plan = serde_json::from_str(&report.table).context(format!(
+            "the hook `{ROTATE}` of plugin `{}` returned an invalid plan",
+            hook.0.plugin.name()
+        ))?;
+        if !plan.steps.is_empty() {
+            show_notes(hook, &report, progress);
+            return Ok(rotation(hook.0.key(), plan));
+        }
+    }
+    Err(refuse("no plugin of this chain can update the network"))
+}

@@ -1,0 +1,72 @@
+//! What `rotate` records in a chain's state.
+
+use chain_plugin_sdk::rotate::Step;
+use serde::{Deserialize, Serialize};
+use serde_json::json;
+
+use super::Head;
+
+/// Of a subject: its unfinished [`Rotation`].
+const ROTATION: &str = "chain.dev/rotation";
+/// Of a removed subject: the number of its key Secrets when a key of an ancestor was replaced.
+const OUTDATED: &str = "chain.dev/outdated-keys";
+
+/// The plan and progress of a key rotation.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Rotation {
+    /// The name of the key.
+    pub key: String,
+    /// The service whose hook made the plan. Empty if the key needs no hook.
+    pub service: String,
+    /// All steps.
+    pub steps: Vec<Step>,
+    /// The number of finished steps.
+    pub done: usize,
+}
+
+impl Head {
+    /// Returns the unfinished rotations, each with the ID of its subject.
+    pub fn rotations(&self) -> impl Iterator<Item = (&str, Rotation)> {
+        let current = self.subjects.iter().filter(|(_, record)| !record.retired);
+        current.filter_map(|(id, _)| Some((id.as_str(), self.parsed_mark(id, ROTATION)?)))
+    }
+
+    /// Records the progress of a rotation, or its end.
+    pub fn record_rotation(&mut self, subject: &str, rotation: &Rotation) {
+        self.set_mark(
+            subject,
+            ROTATION,
+            (rotation.done < rotation.steps.len()).then(|| json!(rotation)),
+        );
+    }
+
+    /// Returns whether `subject` is `ancestor` or one of its descendants.
+    pub fn is_within(&self, subject: &str, ancestor: &str) -> bool {
+        let mut line = std::iter::successors(Some(subject), |id| {
+            self.subjects.get(*id)?.parent.as_deref()
+        })
+        .take(16);
+        line.any(|id| id == ancestor)
+    }
+
+    /// Records that the removed descendants of a subject missed its new key, such as that of their CA.
+    pub fn outdate_removed(&mut self, ancestor: &str) {
+        let removed = self
+            .subjects
+            .iter()
+            .filter(|(id, record)| record.retired && self.is_within(id, ancestor));
+        let removed: Vec<_> = removed
+            .map(|(id, record)| (id.clone(), record.vaults.len()))
+            .collect();
+        for (id, count) in removed {
+            self.set_mark(&id, OUTDATED, Some(count.into()));
+        }
+    }
+
+    /// Returns whether a subject needs new keys when it is added again. The write that lists the new keys makes this false.
+    pub fn has_outdated_keys(&self, subject: &str) -> bool {
+        self.subjects
+            .get(subject)
+            .is_some_and(|record| self.parsed_mark(subject, OUTDATED) == Some(record.vaults.len()))
+    }
+}

@@ -1,0 +1,68 @@
+//! The keys of subjects that were removed, and are added again.
+
+use chain_model::state::{Head, PublicData};
+use chain_process::suggestion::suggest;
+use chain_runtime::contract::{Diagnostic, Severity, Subject};
+
+use crate::Resolved;
+use crate::run::RunInputs;
+use crate::run::replace::{ACTIVATE, GENERATE, keys_of};
+
+/// Returns the inputs that also replace outdated keys, and a warning for each node that gets its old key back.
+pub(super) fn keys(
+    resolved: &Resolved,
+    before: Option<&Head>,
+    public: &PublicData,
+    subjects: &[Subject],
+    inputs: &RunInputs,
+) -> (RunInputs, Vec<(String, Diagnostic)>) {
+    let mut inputs = RunInputs {
+        consents: inputs.consents.clone(),
+        renew: inputs.renew.clone(),
+        ..*inputs
+    };
+    let mut notes = Vec::new();
+    let Some(head) = before else {
+        return (inputs, notes);
+    };
+    for subject in subjects {
+        let replaceable = || {
+            keys_of(resolved.all(), public, &subject.id)
+                .into_iter()
+                .filter(|(_, key)| key.refusal.is_none())
+        };
+        if head.has_outdated_keys(&subject.id) {
+            let entries = replaceable()
+                .flat_map(|(name, _)| [GENERATE, ACTIVATE].map(|prefix| format!("{prefix}{name}")));
+            inputs
+                .renew
+                .entry(subject.id.clone())
+                .or_default()
+                .extend(entries);
+        } else if head
+            .subjects
+            .get(&subject.id)
+            .is_some_and(|record| record.retired)
+            && subject
+                .workload
+                .as_ref()
+                .is_some_and(|workload| workload.starts_with("statefulset/"))
+            && replaceable().next().is_some()
+        {
+            let command = suggest!("rotate", subject.name, "--chain", head.chain)
+                .in_namespace(&resolved.namespace);
+            let note = Diagnostic {
+                severity: Severity::Warning,
+                code: "old-key".to_owned(),
+                path: String::new(),
+                message: format!(
+                    "{} was removed earlier, and gets its old keys back",
+                    subject.name
+                ),
+                hint: Some(format!("if a key has leaked, run: {command}")),
+            };
+            notes.push((resolved.stack.plugin.name().to_owned(), note));
+        }
+    }
+    (inputs, notes)
+}

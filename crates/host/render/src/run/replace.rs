@@ -1,0 +1,198 @@
+//! Generates and activates the successors of replaceable keys.
+
+use std::collections::{BTreeMap, HashMap};
+
+use chain_model::state::{ItemAddress, KeptItem, PublicData};
+use chain_operate::run_state::ServiceView;
+use chain_plugin_sdk::rotate::{Key, previous, staged};
+use chain_runtime::PluginError;
+use chain_runtime::contract::Subject;
+use chain_runtime::{Entropy, Session};
+
+use super::{PipelineError, Run};
+use crate::ResolvedService;
+
+/// In a [`Renewal`](super::Renewal), precedes the name of a key whose successor is generated.
+pub const GENERATE: &str = "@generate/";
+/// In a [`Renewal`](super::Renewal), precedes the name of a key that is replaced with its successor.
+pub const ACTIVATE: &str = "@activate/";
+
+/// Returns whether an entry of a [`Renewal`](super::Renewal) replaces a key.
+pub fn is_replacement(entry: &str) -> bool {
+    entry.starts_with(GENERATE) || entry.starts_with(ACTIVATE)
+}
+
+/// Returns the keys that a subject has, by name. Of several declarations, the strictest applies.
+pub fn keys_of<'a>(
+    services: impl IntoIterator<Item = &'a ResolvedService>,
+    public: &PublicData,
+    subject: &str,
+) -> BTreeMap<String, Key> {
+    let mut keys = BTreeMap::<String, Key>::new();
+    for service in services {
+        let stored =
+            [&public.sealed, &public.items].map(|items| items.get(subject)?.get(&service.key()));
+        for (name, declared) in service.plugin.descriptor.keys() {
+            if declared.items.iter().any(|item| {
+                stored
+                    .iter()
+                    .flatten()
+                    .any(|items| items.contains_key(item))
+            }) {
+                let key = keys.entry(name).or_default();
+                key.coordinated |= declared.coordinated;
+                key.refusal = key.refusal.take().or(declared.refusal);
+                key.items.extend(declared.items);
+            }
+        }
+    }
+    keys
+}
+
+fn successor(item: &ItemAddress) -> ItemAddress {
+    ItemAddress {
+        name: staged(&item.name),
+        ..item.clone()
+    }
+}
+
+impl Run<'_> {
+    /// Returns the existing items of the keys that the run names after `prefix`.
+    fn requested(
+        &self,
+        prefix: &str,
+        service: &ResolvedService,
+        subject: &Subject,
+    ) -> Vec<ItemAddress> {
+        let entries = self.run_inputs.renew.get(&subject.id).into_iter().flatten();
+        entries
+            .filter_map(|entry| {
+                service
+                    .plugin
+                    .descriptor
+                    .keys()
+                    .remove(entry.strip_prefix(prefix)?)
+            })
+            .flat_map(|key| key.items)
+            .map(|name| ItemAddress::new(&subject.id, &service.role, &service.instance, &name))
+            .filter(|item| self.run_state.has_item(item))
+            .collect()
+    }
+
+    /// Returns the secrets of the keys that have a renewed item. A root CA needs its own key for a renewal.
+    pub(super) fn renewal_secrets(
+        &self,
+        service: &ResolvedService,
+        subject: &Subject,
+        renewed: &[String],
+    ) -> HashMap<ItemAddress, Option<Vec<u8>>> {
+        let keys = renewed.iter().flat_map(|name| {
+            service
+                .plugin
+                .descriptor
+                .keys()
+                .into_values()
+                .filter(|key| key.items.contains(name))
+        });
+        let items = keys
+            .flat_map(|key| key.items)
+            .map(|name| ItemAddress::new(&subject.id, &service.role, &service.instance, &name));
+        items
+            .filter_map(|item| {
+                let bytes = self.run_state.item(&item)?.bytes;
+                Some((item, bytes))
+            })
+            .collect()
+    }
+
+    /// Generates and activates the requested keys of one service. The regular call of `provision` then derives the facts.
+    pub(super) fn replace_keys(
+        &self,
+        service: &ResolvedService,
+        subject: &Subject,
+        view: &ServiceView,
+        session: &mut Session,
+    ) -> Result<(), PipelineError> {
+        let refuse = |item: &ItemAddress, why: &str| PluginError::Refused {
+            plugin: service.plugin.name().to_owned(),
+            what: format!("a new `{}` for {}", item.name, subject.id),
+            why: why.to_owned(),
+        };
+        let bytes_of = |item: &ItemAddress| self.run_state.item(item)?.bytes;
+        let is_secret = |item: &ItemAddress| {
+            self.run_state
+                .item(item)
+                .is_some_and(|stored| stored.secret)
+        };
+        let hidden = self.requested(GENERATE, service, subject);
+        if !hidden.is_empty() {
+            // A plugin may derive its items from the new key of an earlier plugin.
+            let items = self
+                .services
+                .iter()
+                .flat_map(|other| self.requested(GENERATE, other, subject));
+            let mut overlay: HashMap<_, _> = items
+                .map(|item| (item.clone(), bytes_of(&successor(&item))))
+                .collect();
+            for item in &hidden {
+                overlay.insert(item.clone(), None);
+                overlay.insert(
+                    ItemAddress {
+                        name: previous(&item.name),
+                        ..item.clone()
+                    },
+                    bytes_of(item).filter(|_| !is_secret(item)),
+                );
+            }
+            view.set_overlay(overlay);
+            let mut call = self.call(
+                service,
+                subject,
+                chain_plugin_sdk::descriptor::Phase::Provision,
+            );
+            call.renew = hidden.iter().map(|item| item.name.clone()).collect();
+            let entropy = Entropy::stream(
+                &self.run_inputs.seed,
+                service.plugin.name(),
+                &service.instance,
+                &staged(&subject.id),
+            );
+            let generated = session.provision(&call, entropy)?.keep;
+            view.set_overlay(HashMap::new());
+            for item in &hidden {
+                let new = generated
+                    .iter()
+                    .find(|new| new.name == item.name)
+                    .ok_or_else(|| refuse(item, "`provision` did not create the item"))?;
+                let secret = is_secret(item);
+                if secret && bytes_of(item).as_ref() == Some(&new.bytes) {
+                    return Err(refuse(item, "it equals the current secret").into());
+                }
+                self.keep(
+                    successor(item),
+                    KeptItem {
+                        bytes: new.bytes.clone(),
+                        secret,
+                        media: new.media.clone(),
+                    },
+                );
+            }
+        }
+        for item in self.requested(ACTIVATE, service, subject) {
+            let bytes = bytes_of(&successor(&item))
+                .ok_or_else(|| refuse(&item, "the plan has not generated it"))?;
+            if bytes_of(&item).as_ref() != Some(&bytes) {
+                let (secret, media) = (is_secret(&item), "application/octet-stream".to_owned());
+                self.keep(
+                    item,
+                    KeptItem {
+                        bytes,
+                        secret,
+                        media,
+                    },
+                );
+            }
+        }
+        Ok(())
+    }
+}

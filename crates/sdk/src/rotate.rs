@@ -1,0 +1,196 @@
+//! Replaceable keys, and the hook `rotate`.
+//!
+//! To generate a new key, the host calls `provision` as if the key's items did not exist, and stores the result under the
+//! [`staged`] names. It activates the key in a later step. The hook is needed only if the network must learn about the new key.
+//!
+//! ```
+//! use chain_plugin_sdk::descriptor::Descriptor;
+//! use chain_plugin_sdk::rotate::Key;
+//!
+//! let descriptor = Descriptor::default().with_key("password", &Key::new(&["password", "password-hash"]));
+//! assert_eq!(descriptor.keys()["password"].items, ["password", "password-hash"]);
+//! ```
+
+use std::collections::BTreeMap;
+
+use serde::de::DeserializeOwned;
+use serde::{Deserialize, Serialize};
+use serde_json::{Value, json};
+
+use crate::descriptor::{Descriptor, Operation};
+use crate::{Diagnostics, Report, Request, error};
+
+/// The name of the hook.
+pub const HOOK: &str = "rotate";
+/// The keyword at the top level of the options schema that declares the keys.
+pub const KEYWORD: &str = "x-chain-rotate";
+/// The prefix of the items of the most recently generated key.
+pub const STAGED: &str = "@next/";
+
+/// Returns the name under which the host stores the successor of an item. After the activation, both have the same content.
+pub fn staged(item: &str) -> String {
+    format!("{STAGED}{item}")
+}
+
+/// Returns the name under which `provision` can read a public item while it generates the successor.
+pub fn previous(item: &str) -> String {
+    format!("@previous/{item}")
+}
+
+/// Kept items that are replaced together. Keys of several plugins that have the same name are one key.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+#[non_exhaustive]
+pub struct Key {
+    /// The secrets, and the public items that are derived from them.
+    pub items: Vec<String>,
+    /// Whether a hook must plan the rotation.
+    pub coordinated: bool,
+    /// Why the key cannot be replaced, and what to do instead.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub refusal: Option<String>,
+}
+
+impl Key {
+    /// A key for which a restart of the pods that use it is enough.
+    pub fn new(items: &[&str]) -> Self {
+        Self {
+            items: items.iter().map(|item| (*item).to_owned()).collect(),
+            ..Self::default()
+        }
+    }
+
+    /// A key whose rotation a hook plans.
+    pub fn coordinated(items: &[&str]) -> Self {
+        Self {
+            coordinated: true,
+            ..Self::new(items)
+        }
+    }
+
+    /// A key that cannot be replaced.
+    pub fn refused(item: &str, reason: &str) -> Self {
+        Self {
+            refusal: Some(reason.to_owned()),
+            ..Self::new(&[item])
+        }
+    }
+}
+
+impl Descriptor {
+    /// Declares a key for `kubectl chain rotate`. Call this after you set `options`.
+    #[must_use]
+    pub fn with_key(mut self, name: &str, key: &Key) -> Self {
+        let mut keys = self.keys();
+        keys.insert(name.to_owned(), key.clone());
+        if self.options.is_null() {
+            self.options =
+                json!({"type": "object", "additionalProperties": false, "properties": {}});
+        }
+        if let Some(schema) = self.options.as_object_mut() {
+            schema.insert(KEYWORD.to_owned(), json!(keys));
+        }
+        self
+    }
+
+    /// Returns the declared keys by name.
+    pub fn keys(&self) -> BTreeMap<String, Key> {
+        self.options
+            .get(KEYWORD)
+            .and_then(|keys| Deserialize::deserialize(keys).ok())
+            .unwrap_or_default()
+    }
+}
+
+/// Returns the descriptor's entry for the hook, which runs on the chain.
+pub fn operation(name: &str) -> Operation {
+    Operation {
+        name: name.to_owned(),
+        summary: "plan and run the steps of `kubectl chain rotate`".to_owned(),
+        hook: HOOK.to_owned(),
+        ..Operation::default()
+    }
+}
+
+/// The arguments of the hook. `T` is the plugin's type for its own steps.
+#[derive(Debug, Clone, Serialize, Deserialize)]
+pub struct Arguments<T = Value> {
+    /// The ID of the subject that has the key.
+    pub subject: String,
+    /// The name of the key.
+    pub key: String,
+    /// The data of an [`Action::Call`]. If absent, change nothing, and return a [`Plan`] or fail.
+    pub step: Option<T>,
+}
+
+impl<T: DeserializeOwned> Arguments<T> {
+    /// Parses the arguments of a request.
+    pub fn of(request: &Request) -> Result<Self, Diagnostics> {
+        serde_json::from_str(&request.args)
+            .map_err(|cause| vec![error("args", "", cause.to_string())])
+    }
+}
+
+/// What a step does.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub enum Action {
+    /// Stores a new key under the [`staged`] names.
+    Generate,
+    /// Replaces the key with the staged key, and restarts the pods that use it.
+    Activate,
+    /// Stops the subject's pod.
+    Stop,
+    /// Starts the subject's pod, and waits until the network is healthy.
+    Start,
+    /// Calls the hook with this public data as `step`. The hook sees the results of all earlier steps, and must be idempotent.
+    Call(Value),
+}
+
+/// One step of a [`Plan`].
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Step {
+    /// The line in the printed plan.
+    pub says: String,
+    /// What the step does.
+    pub action: Action,
+}
+
+/// The steps of a rotation. The host stores them, and resumes an interrupted rotation at the unfinished step. A hook returns no
+/// steps for a key that it does not handle.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct Plan {
+    /// The steps in order.
+    pub steps: Vec<Step>,
+}
+
+impl Plan {
+    /// Returns a plan whose first step generates the key.
+    pub fn generate() -> Self {
+        let mut plan = Self::default();
+        plan.add("generate and store a new key", Action::Generate);
+        plan
+    }
+
+    /// Adds a step.
+    pub fn add(&mut self, says: impl Into<String>, action: Action) {
+        self.steps.push(Step {
+            says: says.into(),
+            action,
+        });
+    }
+
+    /// Adds a step that calls the hook.
+    pub fn call(&mut self, says: impl Into<String>, step: &impl Serialize) {
+        self.add(says, Action::Call(json!(step)));
+    }
+}
+
+/// Marks the report of a step that waits for other parties. The host shows the report, and repeats the step in the next run.
+pub fn pending(report: Report) -> Report {
+    Report {
+        table: json!({"pending": true}).to_string(),
+        ..report
+    }
+}
