@@ -33,6 +33,7 @@ pub mod quorum;
 pub mod raft_cluster;
 pub mod restart_validators;
 pub mod resync;
+pub mod rotation;
 pub mod rpc;
 pub mod rpc_proxy;
 pub mod timeout;

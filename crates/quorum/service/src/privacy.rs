@@ -56,7 +56,7 @@ pub fn descriptor(name: &str, summary: &str, image: &str, memory: &str) -> Descr
         resources: requests("50m", memory),
         operations: crate::private_data::operations(),
         ..Descriptor::default()
-    }
+    }.with_key("privacy", &chain_plugin_sdk::rotate::Key::refused(KEY, "private transactions are encrypted for this key; add a new node, and stop sending to this one"))
 }
 
 /// An existing key that the user gives to a node; read only when the node is created. Not `Debug`, so that it is never printed.

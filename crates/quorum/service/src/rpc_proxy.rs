@@ -52,6 +52,20 @@ pub fn is_enabled(extra: &Extra) -> bool {
     extra.options.get("rpcProxy") == Some(&Value::Bool(true))
 }
 
+/// Whether the proxy also serves the node's own JSON-RPC address, without the administrative methods.
+pub fn guards_node(extra: &Extra) -> bool {
+    is_enabled(extra) && extra.options.get("rpcAdmin") == Some(&Value::Bool(false))
+}
+
+/// The address at which the client serves JSON-RPC over HTTP. Port-forwards reach the loopback address, and other pods do not.
+pub fn client_address(extra: &Extra) -> &'static str {
+    if guards_node(extra) {
+        "127.0.0.1"
+    } else {
+        "0.0.0.0"
+    }
+}
+
 /// The namespaces that applications may call, separated by commas. `None` if the proxy is disabled.
 pub fn apis(extra: &Extra) -> Option<String> {
     let listed = extra.options.get("rpcApis").and_then(Value::as_array);
@@ -92,16 +106,22 @@ pub fn add_containers(
     // A node that joins a network is not in sync before it has a peer, even if it is the chain's only node.
     let joins = crate::bootnodes::Peering::of(at.host, node).joins_network;
     let peers = min_peers(nodes, node).max(joins.into());
+    let mut environment = vec![
+        json!({"name": "PORT", "value": port().number.to_string()}),
+        json!({"name": "RPC_APIS", "value": apis}),
+        json!({"name": "MIN_PEERS", "value": peers.to_string()}),
+    ];
+    if guards_node(&nodes.extra) {
+        environment.push(
+            json!({"name": "POD_IPS", "valueFrom": {"fieldRef": {"fieldPath": "status.podIPs"}}}),
+        );
+    }
     let proxy = json!({
         "name": NAME,
         "image": at.image(NAME),
         "restartPolicy": "Always",
         "command": ["sh", format!("{FOLDER}/start.sh")],
-        "env": [
-            {"name": "PORT", "value": port().number.to_string()},
-            {"name": "RPC_APIS", "value": apis},
-            {"name": "MIN_PEERS", "value": peers.to_string()},
-        ],
+        "env": environment,
         "resources": {
             "requests": {"cpu": "50m", "memory": "64Mi"},
             "limits": {"cpu": "500m", "memory": "256Mi"},

@@ -37,7 +37,7 @@ const MAX_QUORUM_FAILURES: u8 = 3;
 
 /// A vote on one address.
 #[derive(Debug)]
-struct Vote {
+pub(crate) struct Vote {
     methods: VoteMethods,
     /// Whether the target is to become a validator; else it is to be removed.
     join: bool,
@@ -85,7 +85,7 @@ pub fn start(
 }
 
 impl Vote {
-    fn new(
+    pub(crate) fn new(
         topology: Topology,
         request: &Request,
         host: &dyn Host,
@@ -140,7 +140,7 @@ impl Vote {
         })
     }
 
-    async fn run(mut self, client: Client) -> Result<Report, Diagnostics> {
+    pub(crate) async fn run(mut self, client: Client) -> Result<Report, Diagnostics> {
         if self.nodes.is_empty() {
             return Err(self.no_voters());
         }
@@ -338,6 +338,11 @@ impl Vote {
     }
 }
 
+/// Whether the report of a vote says that the chain has counted it.
+pub(crate) fn is_decided(report: &Report) -> bool {
+    serde_json::from_str::<Value>(&report.table).is_ok_and(|table| table.get("in").is_some())
+}
+
 /// Returns the items for which the value at the same index passes `test`.
 fn select<T: Clone, V>(items: &[T], values: &[V], test: impl Fn(&V) -> bool) -> Vec<T> {
     let selected = items.iter().zip(values).filter(|(_, value)| test(value));
@@ -346,7 +351,7 @@ fn select<T: Clone, V>(items: &[T], values: &[V], test: impl Fn(&V) -> bool) -> 
 
 /// Refuses votes where a transition gives the validators to a contract. GoQuorum would still write them into blocks, which Besu
 /// never imports; one that is cast before the transition may be pending when it comes.
-fn check_no_contract(what: &Request) -> Result<(), Diagnostics> {
+pub(crate) fn check_no_contract(what: &Request) -> Result<(), Diagnostics> {
     let options: Value = serde_json::from_str(&what.options).unwrap_or_default();
     let mut all = transitions::read(&options)?.into_iter().flatten();
     let Some((block, contract)) = all.find_map(|it| Some((it.block, it.validator_contract?)))

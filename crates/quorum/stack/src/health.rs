@@ -51,7 +51,10 @@ pub fn start(
     let probe = ChainProbe::new(topology, host)?;
     Ok(AsyncOperation::new(request.now_ms, |runner| async move {
         let mut notes = check(&runner, &probe, &args).await;
-        notes.extend(rpc_service::unfiltered_warning(&probe.nodes));
+        notes.extend(
+            rpc_service::unfiltered_warning(&probe.nodes)
+                .or_else(|| rpc_service::admin_warning(&probe.nodes)),
+        );
         Ok(summary(notes))
     }))
 }

@@ -49,6 +49,10 @@ pub struct Options {
     #[default = true]
     #[schemars(extend("x-chain-previous-default" = false))]
     pub rpc_proxy: bool,
+    /// let other pods call the methods that administer a node or change the validators, at <chain>-<node>:8545; on for chains that
+    /// were created without this option
+    #[schemars(extend("x-chain-previous-default" = true))]
+    pub rpc_admin: bool,
     /// JSON-RPC namespaces that `rpcProxy` and WebSocket serve (default: eth, net, web3, txpool)
     #[schemars(length(min = 1, max = 32), inner(pattern("^[a-z][a-zA-Z0-9]{0,31}$")))]
     pub rpc_apis: Option<Vec<String>>,

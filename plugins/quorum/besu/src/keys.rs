@@ -18,7 +18,7 @@ pub const NODE_ID: &str = "node-id";
 #[serde(rename_all = "camelCase")]
 pub struct ImportedKey {
     /// existing node key, as 64 hex digits (default: generated)
-    #[schemars(extend("x-chain-secret" = true))]
+    #[schemars(extend("x-chain-secret" = true, "x-chain-compared" = true))]
     node_key: Option<String>,
 }
 

@@ -32,6 +32,7 @@ use quorum_service::fault::refuse_with;
 use quorum_service::funded_account;
 use quorum_service::genesis_settings::{self, Imported};
 use quorum_service::nodes::plain_enode;
+use quorum_service::rotation;
 use quorum_service::{CHAIN, CLIENT, CONSENSUS, EXPLORER, MONITOR, Nodes, PRIVACY, RELEASE, STACK};
 use serde::Serialize;
 
@@ -82,7 +83,7 @@ impl Plugin for Besu {
             CHAIN,
             false,
         ));
-        Descriptor {
+        rotation::with_keys(Descriptor {
             name: "besu".to_owned(),
             version: env!("CARGO_PKG_VERSION").to_owned(),
             summary: "client: Besu, with JSON-RPC on port 8545 and WebSocket on port 8546"
@@ -116,7 +117,7 @@ impl Plugin for Besu {
             operations: operations::operations(),
             budget: genesis_settings::budget().into(),
             ..Descriptor::default()
-        }
+        })
     }
 
     fn open(topology: Topology) -> Result<Self, Diagnostics> {
@@ -156,6 +157,7 @@ impl Plugin for Besu {
         };
         Ok(Provisioned {
             keep,
+            notes: Vec::from_iter(rotation::ignored_key(&self.nodes, at)),
             ..facts::provisioned(&facts)
         })
     }

@@ -177,7 +177,7 @@ pub fn render_node(nodes: &Nodes, at: &CallContext<'_>) -> Result<Rendered, Diag
         ],
         "ports": container::ports(&ports()),
         "startupProbe": probe("/liveness", 1, probes),
-        "livenessProbe": probe("/liveness", 30, 10),
+        "livenessProbe": liveness_probe(nodes),
         "readinessProbe": probe(&ready, 1, 10),
     });
     if discovery.peering.discovery {
@@ -276,7 +276,7 @@ fn arguments(
     set("logging", &options.logging.to_ascii_uppercase());
     set("host-allowlist", "*");
     set("rpc-http-enabled", "true");
-    set("rpc-http-host", "0.0.0.0");
+    set("rpc-http-host", rpc_proxy::client_address(&nodes.extra));
     set("rpc-http-api", &apis);
     // More than the proxy can open. At the limit, Besu also refuses the kubelet's probes.
     set("rpc-http-max-active-connections", "2560");
@@ -320,6 +320,18 @@ fn arguments(
 /// The name of an argument, without its value.
 fn name_of(argument: &str) -> &str {
     argument.split_once('=').map_or(argument, |(name, _)| name)
+}
+
+/// The proxy also detects a sync that hangs.
+fn liveness_probe(nodes: &Nodes) -> Value {
+    let mut liveness = probe("/liveness", 30, 10);
+    if let Some(request) = liveness
+        .get_mut("httpGet")
+        .filter(|_| rpc_proxy::is_enabled(&nodes.extra))
+    {
+        *request = json!({"path": "/rpc-proxy/alive", "port": rpc_proxy::port().number});
+    }
+    liveness
 }
 
 fn probe(path: &str, period: u32, failures: u32) -> Value {

@@ -6,6 +6,7 @@ use chain_plugin_sdk::{Diagnostics, Host, Operate, Outcome, Request, Topology, T
 use quorum_formats::transaction::Signed;
 use quorum_service::fault::refuse;
 use quorum_service::metrics;
+use quorum_service::rotation;
 use quorum_service::{
     accept, drop_transaction, restart_validators, resync, transition_check, validators, vote,
     voting,
@@ -41,6 +42,7 @@ impl Operate for RunningOperation {
             metrics::NAME => {
                 AsyncOperation::ready(metrics::describe(topology, &request, host, metrics::BESU))
             }
+            rotation::NAME => rotation::start(topology, &request, host, false)?,
             "accept" => accept::start(topology, &request, host)?,
             transition_check::NAME => transition_check::start(topology, &request, host)?,
             upgrade::SCHEDULE => upgrade::schedule(topology, &request, host)?,
@@ -71,6 +73,7 @@ pub fn operations() -> Vec<Operation> {
     all.extend(upgrade::operations());
     all.push(metrics::operation());
     all.push(resync::operation());
+    all.push(chain_plugin_sdk::rotate::operation(rotation::NAME));
     all.push(restart_validators::operation(CONTAINER));
     all.push(drop_transaction::operation(CONTAINER));
     all.push(accept::operation(

@@ -19,6 +19,7 @@ mod recommit;
 mod transitions;
 
 use chain_plugin_sdk::descriptor::{Descriptor, Image, Phase};
+use chain_plugin_sdk::rotate::Key;
 use chain_plugin_sdk::{
     CallContext, Configured, Diagnostics, Plugin, Provisioned, Rendered, Topology, export_plugin,
 };
@@ -29,6 +30,7 @@ use quorum_service::facts::{self, ClientFacts};
 use quorum_service::funded_account;
 use quorum_service::genesis_settings::{self, Imported, Settings};
 use quorum_service::nodes::enode;
+use quorum_service::rotation;
 use quorum_service::{CHAIN, CLIENT, CONSENSUS, Nodes, PRIVACY, RELEASE, STACK};
 use serde::Serialize;
 
@@ -67,7 +69,7 @@ impl Plugin for GoQuorum {
             ]);
         }
         needs.extend(operations::needs());
-        Descriptor {
+        rotation::with_keys(Descriptor {
             name: "goquorum".to_owned(),
             version: env!("CARGO_PKG_VERSION").to_owned(),
             summary: "client: GoQuorum, with JSON-RPC on port 8545 and WebSocket on port 8546".to_owned(),
@@ -102,7 +104,8 @@ impl Plugin for GoQuorum {
             // This also covers the standard parameters of scrypt, which take 256 MiB at once.
             budget: genesis_settings::budget().into(),
             ..Descriptor::default()
-        }
+        })
+        .with_key(rotation::ACCOUNT, &Key::coordinated(&[keys::KEYSTORE, keys::ACCOUNT, keys::PASSWORD]))
     }
 
     fn open(topology: Topology) -> Result<Self, Diagnostics> {
@@ -134,6 +137,7 @@ impl Plugin for GoQuorum {
         };
         Ok(Provisioned {
             keep,
+            notes: Vec::from_iter(rotation::ignored_key(&self.nodes, at)),
             ..facts::provisioned(&facts)
         })
     }

@@ -52,6 +52,7 @@ pub fn render_chain(nodes: &Nodes, at: &CallContext<'_>) -> Result<Rendered, Dia
     check_same_client(nodes, at.host, false)?;
     let options = Options::of(at)?;
     let mut enodes = peers::enodes(nodes, at, nodes.all())?;
+    enodes.extend(peers::successors(nodes, at)?);
     // With a Raft port, the client keeps a host name that does not resolve yet.
     enodes.extend(discovery::bootnodes(&options).static_peers(&enodes, Some(RAFT_PORT)));
     let list = NodeList::new(enodes).map_err(fault_at("node-list", ""))?;
@@ -138,6 +139,12 @@ pub fn render_node(nodes: &Nodes, at: &CallContext<'_>) -> Result<Rendered, Diag
     };
     let (further, changes) = replace_dropped_flags(&options.extra_args, &version);
     let mut arguments = flags.arguments(&version);
+    let mut address = arguments
+        .iter_mut()
+        .skip_while(|flag| !["--http.addr", "--rpcaddr"].contains(&flag.as_str()));
+    if let Some(address) = address.nth(1) {
+        rpc_proxy::client_address(&nodes.extra).clone_into(address);
+    }
     let later_rules = transitions::of_node(at, &consensus, &version)?;
     let rules = later_rules.as_deref().unwrap_or_default();
     arguments.extend(transitions::arguments(rules, own.gas_limit));

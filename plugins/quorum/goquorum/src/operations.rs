@@ -9,6 +9,7 @@ use quorum_formats::transaction::Signed;
 use quorum_service::container::need;
 use quorum_service::fault::refuse;
 use quorum_service::metrics;
+use quorum_service::rotation;
 use quorum_service::{
     CHAIN, CONSENSUS, PRIVACY, accept, contract, drop_transaction, restart_validators, resync,
     timeout, transition_check, validators, vote, voting,
@@ -42,6 +43,16 @@ impl Operate for RunningOperation {
                 host,
                 metrics::GOQUORUM,
             )),
+            rotation::NAME => {
+                let options: serde_json::Value =
+                    serde_json::from_str(&request.options).unwrap_or_default();
+                rotation::start(
+                    topology,
+                    &request,
+                    host,
+                    options.get("permissioned") != Some(&json!(false)),
+                )?
+            }
             "accept" => accept::start(topology, &request, host)?,
             transition_check::NAME => transition_check::start(topology, &request, host)?,
             resync::NAME => resync::start(topology, request, host, CHAIN_DATA)?,
@@ -89,6 +100,7 @@ pub fn operations() -> Vec<Operation> {
         transition_check::operation(),
         metrics::operation(),
         resync::operation(),
+        rotation::goquorum_operation(rotation::NAME),
         restart_validators::operation(CONTAINER), drop_transaction::operation(CONTAINER),
         of_node(
             "exec-js",

@@ -107,7 +107,7 @@ pub struct Options {
 #[serde(rename_all = "camelCase", default)]
 pub struct ImportedKeys {
     /// existing node key, as 64 hex digits (default: generated)
-    #[schemars(extend("x-chain-secret" = true))]
+    #[schemars(extend("x-chain-secret" = true, "x-chain-compared" = true))]
     pub node_key: Option<String>,
     /// existing account, as a Web3 Secret Storage keystore file (default: generated)
     #[schemars(extend("x-chain-secret" = true))]

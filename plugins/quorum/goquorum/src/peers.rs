@@ -66,3 +66,20 @@ pub fn distinct<'a>(
     }
     Ok(())
 }
+
+/// The enode URLs that nodes will have after an unfinished rotation.
+pub fn successors(nodes: &Nodes, at: &CallContext<'_>) -> Result<Vec<Enode>, Diagnostics> {
+    let mut enodes = Vec::new();
+    for node in nodes.own() {
+        if let Some(id) = quorum_service::rotation::staged_node_id(at.host, &node.id)
+            && at.fact::<ClientFacts>(&node.id, CLIENT)?.node_id != id
+        {
+            enodes.push(enode(
+                nodes,
+                node,
+                id.parse().map_err(fault_at("node-id", ""))?,
+            )?);
+        }
+    }
+    Ok(enodes)
+}

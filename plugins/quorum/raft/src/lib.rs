@@ -10,6 +10,7 @@ mod membership_change;
 mod quorum;
 mod records;
 mod rejoin;
+mod rotation;
 
 use chain_plugin_sdk::descriptor::{Descriptor, Operation, Phase};
 use chain_plugin_sdk::schema::{self, JsonSchema, SmartDefault, schemars};
@@ -107,7 +108,7 @@ fn operations() -> Vec<Operation> {
             "show the Raft role of a node; the leader is restarted last",
             "before-restart",
         ),
-        rejoin::operation(),
+        rejoin::operation(), quorum_service::rotation::goquorum_operation(rotation::NAME),
         member("raft-promote", "promote a learner to a voting member"),
         member("raft-add", "request a Raft ID for another party's node"),
         Operation {
@@ -134,6 +135,7 @@ impl Plugin for Raft {
         let mut descriptor = Descriptor {
             ports: vec![port(RAFT_ENDPOINT, RAFT_PORT, "peers", "consensus")],
             operations: operations(),
+            permissions: vec![format!("exec:{}", quorum_service::rotation::GOQUORUM)],
             ..member::descriptor(
                 KIND,
                 "consensus: Raft, for parties that trust each other; requires a majority of the members",

@@ -40,6 +40,7 @@ impl Operate for RunningOperation {
         Ok(Self(match request.operation.as_str() {
             NAME => Members::start(topology, &request, host)?,
             leader_last::NAME => leader_last::start(&topology, request),
+            crate::rotation::NAME => crate::rotation::start(topology, &request, host)?,
             rejoin::NAME => rejoin::start(topology, request, host)?,
             _ => MembershipChange::start(topology, request, host)?.0,
         }))

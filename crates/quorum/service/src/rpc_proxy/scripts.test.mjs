@@ -12,7 +12,7 @@ test.after(() => fs.rmSync(folder, { recursive: true }));
 Object.assign(process.env, { RPC_APIS: 'eth,net', MIN_PEERS: '1' });
 
 async function load(name) {
-    const source = fs.readFileSync(new URL(name, import.meta.url), 'utf8').replace('/tmp/warm-up', warmUpFile);
+    const source = fs.readFileSync(new URL(name, import.meta.url), 'utf8').replaceAll('/tmp/', `${folder}/`);
     return (await import(`data:text/javascript,${encodeURIComponent(source)}`)).default;
 }
 
@@ -20,9 +20,9 @@ const filter = await load('filter.js');
 const readiness = await load('readiness.js');
 
 // Returns the body that reaches the client, or the status of a refusal.
-function forwarded(requestText, method = 'POST') {
+function forwarded(requestText, method = 'POST', port = '8555') {
     let result;
-    const r = { method, requestText, headersOut: {}, variables: { filtered_body: '' } };
+    const r = { method, requestText, headersOut: {}, variables: { filtered_body: '', server_port: port } };
     filter.handle(Object.assign(r, {
         return: (status) => (result = status),
         internalRedirect: () => (result = r.variables.filtered_body),
@@ -30,15 +30,23 @@ function forwarded(requestText, method = 'POST') {
     return result;
 }
 
-async function isReady(results) {
+async function isReady(results, probe = readiness.handle) {
     let status;
     const answer = (call) => ({ id: call.id, result: results[call.method] });
-    await readiness.handle({
+    await probe({
         return: (code) => (status = code),
         subrequest: async (_, { body }) => ({ status: 200, responseText: JSON.stringify(JSON.parse(body).map(answer)) }),
     });
     return status === 200;
 }
+
+test('the port of the node refuses only administrative methods', () => {
+    const reaches = (method) => JSON.parse(forwarded(JSON.stringify({ method }), 'POST', '8545')).method === method;
+    const allowed = 'eth_call txpool_status admin_peers debug_traceTransaction qbft_getValidatorsByBlockNumber raft_cluster personal_sign';
+    const refused = 'admin_addPeer admin_exportChain debug_setHead debug_standardTraceBlockToFile miner_stop istanbul_propose clique_discard'
+        + ' qbft_proposeValidatorVote ibft_discardValidatorVote raft_removePeer personal_lockAccount perm_addAccountsToAllowlist';
+    assert.deepEqual(`${allowed} ${refused}`.split(' ').filter(reaches), allowed.split(' '));
+});
 
 test('an allowed request keeps its text', () => {
     const text = '{"id": 18446744073709551615, "method": "eth_blockNumber"}';
@@ -78,4 +86,14 @@ test('after the warm-up, only a node that is catching up is unready', async () =
     const behind = { eth_syncing: { currentBlock: '0x1', highestBlock: '0x4' } };
     assert.equal(await isReady({ ...behind, net_peerCount: '0x1' }), false);
     assert.equal(await isReady({ ...behind, net_peerCount: '0x0' }), true);
+});
+
+test('a node is alive unless it stays behind its peers at the same height', async () => {
+    const isAlive = (currentBlock, net_peerCount = '0x1') =>
+        isReady({ eth_syncing: currentBlock && { currentBlock, highestBlock: '0x20' }, net_peerCount }, readiness.alive);
+    const results = [];
+    for (const state of [[false], [false], ['0x1'], ['0x1'], ['0x2'], ['0x2', '0x0']]) {
+        results.push(await isAlive(...state));
+    }
+    assert.deepEqual(results, [true, true, true, false, true, true]);
 });

@@ -173,6 +173,13 @@ pub async fn empty_blocks(
             if let Some(waiting) = executable(runner, probe, &state).await {
                 break (state, waiting);
             }
+            // Besu has this method from 26.4.0.
+            if let Err(RpcError::Refused(reason)) =
+                probe.call(runner, id, "txpool_content", &json!([])).await
+                && reason.to_lowercase().contains("method")
+            {
+                return None;
+            }
         }
         if !retry.wait(id, "").await {
             let message =
@@ -222,14 +229,40 @@ pub async fn empty_blocks(
     Some(error(CODE, "", message).hint(hint))
 }
 
-/// A warning if the gas limit of a Besu chain is too high, and is not falling. GoQuorum lowers its limit by itself.
+/// A warning if the gas limit is too high. Besu gets none while its limit is falling to a target.
 pub async fn high_gas_limit(
     runner: &StepRunner,
     probe: &ChainProbe,
     top: &NodeState,
 ) -> Option<Diagnostic> {
-    if probe.nodes.extra.service(CLIENT)?.plugin != "besu" || top.gas_limit <= gas_limit::DEFAULT {
+    // Raft has no time limit for a block.
+    if probe.is_raft() || top.gas_limit <= gas_limit::DEFAULT {
         return None;
+    }
+    let message = format!(
+        "the block gas limit is {}, so one transaction with an endless loop can block all senders",
+        top.gas_limit
+    );
+    // The remedies are options of these two plugins.
+    let hint = match probe.nodes.extra.service(CLIENT)?.plugin.as_str() {
+        "besu" => format!(
+            "{} --client-target-gas-limit {}",
+            probe.nodes.chain_command("apply"),
+            gas_limit::DEFAULT
+        ),
+        "goquorum" => format!(
+            "with GoQuorum 22.7.0 or later, add `{{block: {}, gasLimit: {}}}` to `services.client.options.transitions` in chain.yaml, and apply the file",
+            top.height.saturating_add(1000),
+            gas_limit::DEFAULT
+        ),
+        _ => return None,
+    };
+    let note = warning("gas-limit", "", message).hint(hint);
+    // GoQuorum lowers its limit by itself, but only to a minimum that is still too high.
+    if probe.nodes.extra.service(CLIENT)?.plugin == "goquorum"
+        && top.gas_limit >= gas_limit::GOQUORUM_MINIMUM
+    {
+        return Some(note);
     }
     let earlier = top.height.saturating_sub(top.validators.len() as u64);
     let params = json!([format!("{earlier:#x}"), false]);
@@ -237,12 +270,5 @@ pub async fn high_gas_limit(
         .call(runner, &top.id, "eth_getBlockByNumber", &params)
         .await
         .ok()?;
-    (rpc::quantity(block.get("gasLimit")?)? <= top.gas_limit).then(|| {
-        let message = format!(
-            "the block gas limit is {}, so one transaction with an endless loop can block all senders",
-            top.gas_limit
-        );
-        let hint = format!("{} --client-target-gas-limit {}", probe.nodes.chain_command("apply"), gas_limit::DEFAULT);
-        warning("gas-limit", "", message).hint(hint)
-    })
+    (rpc::quantity(block.get("gasLimit")?)? <= top.gas_limit).then_some(note)
 }

@@ -1,0 +1,291 @@
+//! The hook `rotate` of the clients: replaces the key of a validator or member.
+//!
+//! The old key is voted out first, so it stops working early, and the node restarts while it has no vote.
+
+use chain_plugin_sdk::async_operation::{AsyncOperation, Retry, StepRunner};
+use chain_plugin_sdk::descriptor::{Descriptor, Operation};
+use chain_plugin_sdk::rotate::{self, Action, Arguments, Key, Plan};
+use chain_plugin_sdk::{
+    Act, CallContext, Diagnostic, Diagnostics, Exec, Host, Report, Request, Topology, reference,
+    warning,
+};
+use quorum_formats::node_key::NodeKey;
+use serde::{Deserialize, Serialize};
+use serde_json::{Value, json};
+
+use crate::facts::{ClientFacts, Identity, known};
+use crate::fault::{refuse, refuse_with};
+use crate::operation::step;
+use crate::probe::ChainProbe;
+use crate::vote::{self, Vote};
+use crate::voting::voting_address;
+use crate::{CLIENT, Nodes, funded_account};
+
+/// The name of the operation.
+pub const NAME: &str = "rotate-key";
+/// The name of the node key.
+pub const NODE: &str = "node";
+/// The name of a GoQuorum node's account key.
+pub const ACCOUNT: &str = "account";
+/// The container of GoQuorum, which rereads its list of permitted nodes at each connection.
+pub const GOQUORUM: &str = "quorum";
+
+const NODE_ID: &str = "node-id";
+const PERMITTED_NODES: &str = "/etc/quorum/nodes/permissioned-nodes.json";
+/// The kubelet updates a mounted `ConfigMap` within about two minutes.
+const LIST_TIMEOUT_MS: u64 = 300_000;
+const ACCOUNTS_STAY_VALID: &str =
+    "an Ethereum account cannot be revoked; move its funds and contract roles to a new account";
+
+/// Declares the keys that both clients have.
+pub fn with_keys(client: Descriptor) -> Descriptor {
+    client
+        .with_key(NODE, &Key::coordinated(&["nodekey", NODE_ID]))
+        .with_key(
+            "funded-account",
+            &Key::refused(funded_account::KEY, ACCOUNTS_STAY_VALID),
+        )
+}
+
+/// The entry for the descriptor of a plugin that waits for the node lists of GoQuorum.
+pub fn goquorum_operation(name: &str) -> Operation {
+    Operation {
+        exec: vec![GOQUORUM.to_owned()],
+        ..rotate::operation(name)
+    }
+}
+
+/// Returns the public key that `rotate` has most recently generated for a node.
+pub fn staged_node_id(host: &dyn Host, node: &str) -> Option<String> {
+    String::from_utf8(host.kept(&reference(CLIENT, node, &rotate::staged(NODE_ID)))?).ok()
+}
+
+/// Returns a warning if the option `nodeKey` names another key than an existing node has.
+pub fn ignored_key(nodes: &Nodes, at: &CallContext<'_>) -> Option<Diagnostic> {
+    let (stored, options) = (at.kept_text(NODE_ID)?, at.options::<Value>().ok()?);
+    let given = NodeKey::parse(options.get("nodeKey")?.as_str()?);
+    (!given.is_ok_and(|key| key.id().to_string() == stored)).then(|| {
+        let name = nodes.name(&at.call.subject);
+        let hint = format!(
+            "remove the option; to replace the node's key, run: {}",
+            nodes.command(&format!("rotate {name}"))
+        );
+        warning(
+            "node-key",
+            "/nodeKey",
+            format!("`nodeKey` is ignored: {name} already has a different key"),
+        )
+        .hint(hint)
+    })
+}
+
+/// A step that does not depend on the consensus.
+#[derive(Debug, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub enum PeerList {
+    /// Waits until the nodes permit the staged key.
+    Permit,
+    /// Waits until the nodes refuse this key, and closes its connections.
+    Refuse(ClientFacts),
+}
+
+impl PeerList {
+    /// Adds this step to a plan.
+    pub fn add_to(&self, plan: &mut Plan) {
+        let says = match self {
+            Self::Permit => "wait until all nodes permit connections with the new key",
+            Self::Refuse(_) => "wait until all nodes refuse connections with the old key",
+        };
+        plan.call(says, &json!({"peerList": self}));
+    }
+
+    /// Runs the step. A node that is down reads the current list when it starts.
+    pub async fn run(
+        &self,
+        runner: &StepRunner,
+        probe: &ChainProbe,
+        staged: &str,
+    ) -> Result<Report, Diagnostics> {
+        let (key, outdated_code) = match self {
+            Self::Permit => (staged, 1),
+            Self::Refuse(old) => (old.node_id.as_str(), 0),
+        };
+        let mut retry = Retry::new(runner, 2000, LIST_TIMEOUT_MS);
+        for id in probe.own_ids() {
+            let command = ["grep", "-q", key, PERMITTED_NODES]
+                .map(str::to_owned)
+                .to_vec();
+            let search = Exec {
+                container: GOQUORUM.to_owned(),
+                command,
+                stdin: Vec::new(),
+                tty: false,
+            };
+            while runner
+                .act(step(id, "", 0, Act::Exec(search.clone())))
+                .await
+                .answer
+                .is_ok_and(|found| found.code == outdated_code)
+            {
+                if !retry.wait(id, "").await {
+                    let name = probe.nodes.name(id);
+                    return Err(refuse_with(
+                        NAME,
+                        "",
+                        format!("{name} still has the old node list"),
+                        probe.nodes.command(&format!("restart {name}")),
+                    ));
+                }
+            }
+            if let Self::Refuse(old) = self {
+                let _ = probe
+                    .call(runner, id, "admin_removePeer", &json!([old.enode]))
+                    .await;
+            }
+        }
+        Ok(Report::from_text(""))
+    }
+}
+
+#[derive(Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+enum Step {
+    /// Votes on the node's current address.
+    Vote {
+        join: bool,
+    },
+    PeerList(PeerList),
+}
+
+/// Starts the hook. `has_node_list` is whether the client accepts only listed peers.
+pub fn start(
+    topology: Topology,
+    request: &Request,
+    host: &dyn Host,
+    has_node_list: bool,
+) -> Result<AsyncOperation, Diagnostics> {
+    let Arguments { subject, key, step } = Arguments::<Step>::of(request)?;
+    let probe = ChainProbe::new(topology.clone(), host)?;
+    let address =
+        voting_address(host, &subject, probe.consensus.identity).map(|address| address.to_string());
+    match step {
+        Some(Step::Vote { join }) => {
+            let request = Request {
+                args: json!({"validator": address}).to_string(),
+                ..request.clone()
+            };
+            let vote = Vote::new(topology, &request, host, join)?;
+            Ok(AsyncOperation::new(request.now_ms, |runner| async move {
+                let report = vote.run(probe.client(&runner)).await?;
+                Ok(if vote::is_decided(&report) {
+                    report
+                } else {
+                    rotate::pending(report)
+                })
+            }))
+        }
+        Some(Step::PeerList(list)) => {
+            let staged = staged_node_id(host, &subject).unwrap_or_default();
+            Ok(AsyncOperation::new(request.now_ms, |runner| async move {
+                list.run(&runner, &probe, &staged).await
+            }))
+        }
+        None if key == ACCOUNT && probe.consensus.identity != Identity::Account => {
+            Err(refuse(NAME, "", ACCOUNTS_STAY_VALID))
+        }
+        None if probe.is_raft() || ![NODE, ACCOUNT].contains(&key.as_str()) => {
+            Ok(AsyncOperation::ready(Report::from_table(&Plan::default())))
+        }
+        None => {
+            let old = known(host, &subject, CLIENT).filter(|_| has_node_list && key == NODE);
+            let may_vote = vote::check_no_contract(request);
+            Ok(AsyncOperation::new(request.now_ms, |runner| async move {
+                plan(&runner, &probe, (&subject, &key), old, may_vote).await
+            }))
+        }
+    }
+}
+
+/// `listed` is the node's entry in the lists of permitted nodes, if that entry changes.
+async fn plan(
+    runner: &StepRunner,
+    probe: &ChainProbe,
+    (id, key): (&str, &str),
+    listed: Option<ClientFacts>,
+    may_vote: Result<(), Diagnostics>,
+) -> Result<Report, Diagnostics> {
+    let (nodes, name) = (&probe.nodes, probe.nodes.name(id));
+    let states = probe.states(runner, probe.own_ids()).await;
+    let top = states.iter().find(|state| !state.validators.is_empty());
+    let top = top.ok_or_else(|| {
+        refuse_with(
+            NAME,
+            "",
+            "no node reports the validators",
+            nodes.chain_command("doctor"),
+        )
+    })?;
+    let votes = probe.is_validator(top, id)
+        && (key == ACCOUNT) == (probe.consensus.identity == Identity::Account);
+    let mut plan = Plan::generate();
+    if votes {
+        may_vote?;
+        if top.validators.len() == 1 {
+            let message = format!(
+                "{name} is the only validator, and another validator must produce blocks while its key changes"
+            );
+            return Err(refuse_with(
+                NAME,
+                "",
+                message,
+                format!(
+                    "add a node, and then run: {}",
+                    nodes.command("run add-validator validator=NODE")
+                ),
+            ));
+        }
+        plan.call(
+            format!(
+                "vote the old key out, which leaves {} of {} validators",
+                top.validators.len() - 1,
+                top.validators.len()
+            ),
+            &Step::Vote { join: false },
+        );
+    }
+    if listed.is_some() {
+        PeerList::Permit.add_to(&mut plan);
+    }
+    plan.add(
+        format!("restart {name} with the new key, and update the peer lists"),
+        Action::Activate,
+    );
+    if votes {
+        plan.call("vote the new key in", &Step::Vote { join: true });
+    }
+    if let Some(old) = listed {
+        PeerList::Refuse(old).add_to(&mut plan);
+    }
+    let funds = (key == ACCOUNT).then(|| {
+        warning(
+            NAME,
+            "",
+            "the funds of the old account do not move; transfer them first",
+        )
+    });
+    Ok(Report {
+        notes: funds.into_iter().chain(parties_warning(probe)).collect(),
+        ..Report::from_table(&plan)
+    })
+}
+
+/// Returns a warning if other operators have the node's key in their peer lists.
+pub fn parties_warning(probe: &ChainProbe) -> Option<Diagnostic> {
+    probe.is_shared().then(|| {
+        let hint = format!(
+            "after the node restarts, send them a new bundle from `{}`",
+            probe.nodes.chain_command("export")
+        );
+        warning(NAME, "", "other parties must update their peer lists").hint(hint)
+    })
+}
